@@ -16,7 +16,7 @@ import { changeHold, heldActions } from "./container-hold.js";
 import { findNamedContainer } from "./container-names.js";
 import { describesContainers, withSwarmNames } from "./container-networks.js";
 import { Recreations } from "./container-recreation.js";
-import { stateHandler } from "./container-state.js";
+import { replicaHandler, stateHandler } from "./container-state.js";
 import { Query } from "./decode/query.js";
 import { enginePath } from "./engine-path.js";
 import { type EngineFacts, EngineProbe } from "./engine-probe.js";
@@ -129,8 +129,9 @@ export class Api {
       const relay = isLocal
         ? (request: ApiRequest) => this.#relay({ ...request, path: resolved }, containerId, action)
         : undefined;
+      const state = view && { view, clock, relay, ask: this.#remote.ask.bind(this.#remote) };
       const handler =
-        view && stateHandler(action, serviceId, { view, clock, relay, ask: (...args) => this.#remote.ask(...args) });
+        state && (stateHandler(action, serviceId, state) ?? (task && replicaHandler(action, task, state)));
       if (handler) return handler;
       if (containerId === "") return path;
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");

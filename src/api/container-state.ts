@@ -4,8 +4,19 @@
 import { type Clock, sleep } from "../base/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { canOverrideStops, specOf, type View } from "../manager/control/index.js";
-import { isJob, isOnNode, isStopped, isWanted, keepsContainers, replicasOf, stackOf, stateOf } from "../model/index.js";
+import { canOverrideStops, specOf, taskSpecOf, type View } from "../manager/control/index.js";
+import {
+  isJob,
+  isOnNode,
+  isStopped,
+  isWanted,
+  keepsContainers,
+  manualStopError,
+  replicasOf,
+  stackOf,
+  stateOf,
+} from "../model/index.js";
+import { heldActions } from "./container-hold.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse } from "./http.js";
 
 /** @limit Stacks: time that `docker start` and `docker stop` wait for a service's container */
@@ -61,10 +72,45 @@ export function stateHandler(action: string, serviceId: string, { view, clock, a
         : `/skep/v1/stacks/${stackOf(spec)}/${starts ? "start" : "stop"}`,
     );
     if (sent.status !== 200) return sent;
-    const endMs = clock.monotonic() + waitMaxMs;
-    while (!outcome() && clock.monotonic() < endMs && !request.closed().aborted) await sleep(clock, pollMs);
-    return outcome() ?? errorResponse(500, `the ${action} timed out: see 'skep service explain ${service.name}'`);
+    return (await waitFor(outcome, request, clock)) ?? timedOut(action, service.name);
   };
+}
+
+/** Stops, starts or restarts one replica on another node, which holds its task meanwhile. */
+export function replicaHandler(action: string, task: Task, { view, clock, ask, relay }: Modules) {
+  const spec = taskSpecOf(view, task);
+  if (relay || !heldActions.includes(action) || !keepsContainers(spec) || !isWanted(task)) return undefined;
+  if (action === "start" && !isHeld(task)) return undefined;
+  const change = async (step: "stop" | "start", request: ApiRequest): Promise<ApiResponse> => {
+    const query = `action=${step}&task=${task.id}&${request.query}`;
+    const sent = await ask({ ...request, query }, `/skep/v1/services/${task.serviceId}/signal`);
+    if (sent.status !== 200) return sent;
+    const outcome = (): ApiResponse | undefined => {
+      const current = view.table("task").get(task.id);
+      if (!current || !isWanted(current)) return errorResponse(409, `the container's task ended during the ${step}`);
+      return isHeld(current) === (step === "stop") ? done(204) : undefined;
+    };
+    return (await waitFor(outcome, request, clock)) ?? timedOut(step, spec.annotations?.name ?? "");
+  };
+  return async (request: ApiRequest): Promise<ApiResponse> => {
+    if (action !== "restart") return change(action === "start" ? "start" : "stop", request);
+    // A client that gives up must not leave the container stopped.
+    const lasting = { ...request, closed: () => new AbortController().signal };
+    const stopped = await change("stop", lasting);
+    return stopped.status === 204 ? change("start", lasting) : stopped;
+  };
+}
+
+const isHeld = ({ status }: Task): boolean => status?.err === manualStopError;
+
+async function waitFor(outcome: () => ApiResponse | undefined, request: ApiRequest, clock: Clock) {
+  const endMs = clock.monotonic() + waitMaxMs;
+  while (!outcome() && clock.monotonic() < endMs && !request.closed().aborted) await sleep(clock, pollMs);
+  return outcome();
+}
+
+function timedOut(action: string, service: string): ApiResponse {
+  return errorResponse(500, `the ${action} timed out: see 'skep service explain ${service}'`);
 }
 
 function hasFinished(spec: ServiceSpec, tasks: readonly Task[]): boolean {

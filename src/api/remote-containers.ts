@@ -38,12 +38,8 @@ export class RemoteContainers {
     if (found.status !== 200) return found;
     const { ServiceID, Slot, NodeID, Status, Spec, CreatedAt } = JSON.parse(await collect(found.body)) as Task;
     if (request.method === "POST" && action === "exec") return this.#create(request, `${ServiceID}.${Slot ?? NodeID}`);
-    if (request.method === "POST" && action === "start" && Status.State === "running" && Status.Err !== manualStopError)
-      return done(304);
-    if (
-      request.method === "POST" &&
-      (/^(kill|pause|unpause)$/.test(action) || (action === "start" && Status.Err === manualStopError))
-    ) {
+    if (request.method === "POST" && action === "start" && Status.State === "running") return done(304);
+    if (request.method === "POST" && /^(kill|pause|unpause)$/.test(action)) {
       const query = `action=${action}&task=${taskId}&${request.query}`;
       const sent = await this.ask({ ...request, query }, `/skep/v1/services/${ServiceID}/signal`);
       return sent.status === 200 ? done(204) : sent;
@@ -55,7 +51,7 @@ export class RemoteContainers {
       );
     const { ContainerID: Id, ExitCode } = Status.ContainerStatus ?? {};
     const { Image, Labels, TTY: Tty = false } = Spec.ContainerSpec ?? {};
-    const Running = Status.State === "running" || Status.State === "starting";
+    const Running = (Status.State === "running" || Status.State === "starting") && Status.Err !== manualStopError;
     const State = { Status: Running ? "running" : "exited", Running, ExitCode };
     return jsonText(
       JSON.stringify({ Id, Name: `/${name}`, Created: CreatedAt, State, Config: { Image, Labels, Tty } }),

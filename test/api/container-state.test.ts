@@ -49,11 +49,16 @@ test("a name stops and starts only its own replica, with the caller's signal and
     0,
   ]);
   expect([await post("web-1/restart"), tasks("web").length]).toEqual([204, 1]);
-  expect([await post("pair-1/stop"), tasks("pair").length]).toEqual([409, 2]);
+  const pair = () => cluster.running("shop_pair").map(({ containerId }) => containerId);
+  const both = pair();
+  expect([await post("pair-1/stop", "t=7"), await post("pair-1/stop"), pair().length]).toEqual([204, 204, 1]);
+  await cluster.advance(60_000);
+  expect([pair().length, await post("pair-2/start"), await post("pair-1/start"), pair()]).toEqual([1, 304, 204, both]);
+  expect([await post(`${both[1]}/restart`, "signal=TERM"), pair()]).toEqual([204, both]);
   Object.assign(node.current, { nodeId: cluster.running("shop_web")[0]?.nodeId });
   expect([await post("web-1/stop", "t=120&signal=INT"), tasks("web")]).toEqual([204, []]);
   expect([await post(`${id}/start`), await post(`${id}/stop`), tasks("web")]).toEqual([204, 204, []]);
-  expect(stops).toEqual(["t=120", "INT", "t=undefined"]);
+  expect(stops).toEqual(["t=120", "t=7", "TERM", "INT", "t=undefined"]);
 });
 
 test("a copy of a Compose container is refused, or gets the service's next container", async () => {

@@ -93,9 +93,9 @@ declare module "../operations.js" {
     "POST /services/{id}/restart": { query: StopQuery & { inPlace?: boolean }; status: 200 };
     /** Returns the newest level of the stored format that every node supports. Workers that are down do not count. */
     "GET /format": { answer: { Level: number } };
-    /** Signals, pauses or unpauses the containers of a service or of one task. `start` undoes a node's `docker stop`. */
+    /** Signals, pauses or unpauses the containers of a service or of one task. `stop` keeps a Compose container stopped until `start`. */
     "POST /services/{id}/signal": {
-      query: { action?: "kill" | "pause" | "unpause" | "start"; signal?: string; task?: string };
+      query: { action?: "kill" | "pause" | "unpause" | "stop" | "start"; signal?: string; t?: number; task?: string };
       status: 200;
     };
   }

@@ -58,15 +58,15 @@ async function restart({ control, request, id, query }: LeaderCall): Promise<Api
   return done();
 }
 
-const signalActions = ["kill", "pause", "unpause", "start"];
+const signalActions = ["kill", "pause", "unpause", "stop", "start"];
 
 async function signal(call: LeaderCall): Promise<ApiResponse> {
   const { control, id, query } = call;
   const action = query.get("action") || "kill";
   if (!signalActions.includes(action)) throw invalid(`action: must be one of ${signalActions.join(", ")}`);
-  const request = { action, signal: decodeSignal(query) || "SIGKILL" };
+  const options = action === "stop" ? decodeStopOptions(query) : { signal: decodeSignal(query) || "SIGKILL" };
   const tasks = [...control.view.table("task").by("service", findService(control.view, id).id)];
   const chosen = tasks.filter((task) => [task.id, ""].includes(query.get("task")));
-  await leaderPart(call, "containers").signal(chosen, request);
+  await leaderPart(call, "containers").signal(chosen, { action, signal: "", ...options });
   return done();
 }

@@ -19,7 +19,7 @@ export class TaskContainers {
   }
 
   /** Skips the tasks that do not run. Rejects unless all others were reached. */
-  async signal(tasks: readonly Task[], request: Pick<SignalRequest, "action" | "signal">): Promise<void> {
+  async signal(tasks: readonly Task[], request: Omit<SignalRequest, "number" | "taskIds">): Promise<void> {
     const targets = [...groupBy(tasks.filter(hasProcess), ({ nodeId }) => nodeId)].flatMap(([id, own]) => {
       const node = this.#view.table("node").get(id);
       const isGivenUp = node?.status?.state === NodeState.DOWN && !own.some(isWanted);

@@ -1,10 +1,11 @@
-// Keeps a Compose container stopped after a `docker stop` on this node's socket, until `docker start`. A backup tool
-// relies on that. A worker may not stop a service, so the task stays, and is reported as unhealthy meanwhile.
+// Keeps a Compose container stopped after a `docker stop` that cannot stop its whole service, until `docker start`. A
+// backup tool relies on that. The task stays, and is reported as unhealthy meanwhile.
 
+import { type Clock, SwarmError } from "../../base/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { defaultsLabel, manualStopError } from "../../model/index.js";
 import type { LocalTask } from "../tasks/local-task.js";
-import { startOf } from "../tasks/stop-once.js";
+import { type StopOptions, startOf, stopOnce } from "../tasks/stop-once.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const manualStopStep: MakeTaskStep = (task) => {
@@ -42,6 +43,16 @@ export const manualStopStep: MakeTaskStep = (task) => {
 /** Call it before the engine stops the process that began at `startedAt`. */
 export function hold(task: LocalTask, startedAt: string): void {
   if (canHold(task)) task.note({ heldStart: startedAt });
+}
+
+/** Begins to stop the container. The task's status reports the result, because a grace period may be long. */
+export function holdAndStop(task: LocalTask, startedAt: string, options: StopOptions, clock: Clock): void {
+  if (!canHold(task)) throw new SwarmError("FailedPrecondition", `${task.name} is not a replica of a Compose service`);
+  hold(task, startedAt);
+  stopOnce(task, clock, task.calls, options).then(
+    () => task.wake.notify(),
+    () => task.calls.aborted || releaseHold(task),
+  );
 }
 
 export function releaseHold(task: LocalTask): void {

@@ -2,6 +2,7 @@
 // a second signal as the order to end at once.
 
 import { type Clock, sleep } from "../../base/index.js";
+import type { StopOverride } from "../../gen/skep/v1/objects.js";
 import { stopGraceSeconds } from "../container/config.js";
 import type { LocalTask } from "./local-task.js";
 import { type Report } from "./step.js";
@@ -12,21 +13,29 @@ const pollMs = 500;
 /** The engine gets this long after the grace period to kill the container. */
 const killMarginMs = 2_000;
 
+export type StopOptions = Pick<StopOverride, "signal" | "timeoutSeconds">;
+
 /** Resolves when the container has ended and was inspected. */
-export async function stopOnce(task: LocalTask, clock: Clock, signal: AbortSignal): Promise<void> {
+export async function stopOnce(
+  task: LocalTask,
+  clock: Clock,
+  signal: AbortSignal,
+  options?: StopOptions,
+): Promise<void> {
   const startedAt = startOf(task);
   const sidecars = task.stopSidecars?.(signal);
   if (sidecars) await sidecars;
-  if (await endsByEarlierStop(task, clock, signal)) return;
+  const graceSeconds = options?.timeoutSeconds ?? stopGraceSeconds(task.assignment);
+  if (await endsByEarlierStop(task, graceSeconds, clock, signal)) return;
   const onSend = (): void => task.note({ stop: startedAt ? { startedAt, atMs: clock.now() } : undefined });
   try {
-    const ownSignal = task.assignment.stopOverride?.signal;
+    const ownSignal = (options ?? task.assignment.stopOverride)?.signal;
     if (ownSignal) {
       onSend();
       await task.container.kill(ownSignal, signal);
-      if (await endsByEarlierStop(task, clock, signal)) return;
+      if (await endsByEarlierStop(task, graceSeconds, clock, signal)) return;
     }
-    await task.container.stop(ownSignal ? 0 : stopGraceSeconds(task.assignment), onSend, signal);
+    await task.container.stop(ownSignal ? 0 : graceSeconds, onSend, signal);
   } catch (error) {
     // The engine may not have sent the signal, so the next try must not wait.
     if (!signal.aborted) task.note({ stop: undefined });
@@ -46,10 +55,15 @@ export async function endTask(task: LocalTask, report: Report, clock: Clock, sig
  * Waits for the rest of a grace period that an earlier daemon began. A container that outlives it may never have got
  * the signal, so it needs a whole new stop.
  */
-async function endsByEarlierStop(task: LocalTask, clock: Clock, signal: AbortSignal): Promise<boolean> {
+async function endsByEarlierStop(
+  task: LocalTask,
+  graceSeconds: number | undefined,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { stop } = task.memo;
   if (stop === undefined || stop.startedAt !== startOf(task)) return false;
-  const graceMs = (stopGraceSeconds(task.assignment) ?? graceDefaultSeconds) * 1000;
+  const graceMs = (graceSeconds ?? graceDefaultSeconds) * 1000;
   const endMs = clock.monotonic() + graceMs + killMarginMs - Math.max(0, clock.now() - stop.atMs);
   while (clock.monotonic() < endMs) {
     await sleep(clock, pollMs, signal);

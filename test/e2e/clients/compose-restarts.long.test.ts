@@ -29,6 +29,7 @@ services:
     volumes: ["/var/run/docker.sock:/tmp/docker.sock"]
     deploy: {labels: {skep.socket: viewer}}
   far: {<<: *base, command: sleep 9999, profiles: [far], deploy: {placement: {constraints: [node.hostname==h1]}}}
+  pair: {<<: *base, command: sleep 9999, profiles: [pair], deploy: {replicas: 2, placement: {constraints: [node.hostname==h2]}}}
 networks: {back: {}}
 volumes: {data: {}}
 secrets: {password: {environment: PASSWORD}}`;
@@ -126,6 +127,18 @@ onRealHosts("the containers of a Compose project", () => {
       await expectKept();
     },
   );
+
+  test("docker stop, start and restart reach one of two replicas on another node", async () => {
+    await sh("skep compose up -d pair");
+    const pair = await idsOf("service=pair");
+    await sh(`docker stop --signal INT ${pair[0]}`);
+    await sleep(3_000);
+    expect(await idsOf("service=pair")).toEqual([pair[1]]);
+    expect(await sh(`docker inspect -f {{.State.ExitCode}} ${pair[0]}`, worker)).toBe("130\n");
+    await sh(`docker start ${pair[0]}; docker restart shop-pair-2`);
+    expect(await idsOf("service=pair")).toEqual(pair);
+    await sh("skep compose down pair");
+  });
 
   test.each(["orderly", "power cut"] as const)("survive a reboot during which the node is down: %s", async (how) => {
     await worker.shutDown(how);

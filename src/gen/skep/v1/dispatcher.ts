@@ -601,14 +601,16 @@ export interface TaskAssignment_ServiceLabelsEntry {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** Signals, pauses or unpauses running containers. */
+/** Acts on the containers of tasks, without ending the tasks. */
 export interface SignalRequest {
   readonly number: number;
   readonly taskIds: readonly string[];
-  /** `kill`, `pause`, `unpause` or `start` */
+  /** `kill`, `pause`, `unpause`, `stop` or `start` */
   readonly action: string;
-  /** Only for `kill`. */
+  /** Only for `kill` and `stop`. */
   readonly signal: string;
+  /** Only for `stop`. Absent: the task's grace period. */
+  readonly timeoutSeconds?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4981,7 +4983,7 @@ export const TaskAssignment_ServiceLabelsEntry = {
 };
 
 function createBaseSignalRequest(): SignalRequest {
-  return { number: 0, taskIds: [], action: "", signal: "" };
+  return { number: 0, taskIds: [], action: "", signal: "", timeoutSeconds: undefined };
 }
 
 export const SignalRequest = {
@@ -4997,6 +4999,9 @@ export const SignalRequest = {
     }
     if (message.signal !== "") {
       writer.uint32(34).string(message.signal);
+    }
+    if (message.timeoutSeconds !== undefined) {
+      writer.uint32(40).uint64(message.timeoutSeconds);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5037,6 +5042,13 @@ export const SignalRequest = {
 
           message.signal = reader.string();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.timeoutSeconds = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5056,6 +5068,7 @@ export const SignalRequest = {
     message.taskIds = object.taskIds?.map((e) => e) || [];
     message.action = object.action ?? "";
     message.signal = object.signal ?? "";
+    message.timeoutSeconds = object.timeoutSeconds ?? undefined;
     return message;
   },
 };
