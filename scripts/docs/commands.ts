@@ -6,11 +6,13 @@ import type { FlagTable } from "../../src/cli/flags/flag.js";
 import { exampleLines } from "../../src/cli/help.js";
 import { globalFlags } from "../../src/cli/run.js";
 import { daemonCommand } from "../../src/daemon/flags.js";
+import { FlagTables, flagsTable } from "./flag-tables.js";
 import { code, compareText, page, table } from "./markdown.js";
 
 export function commandsPage(): string {
   const all = [...nouns, ...topVerbs].sort(byName);
   const link = ({ name }: Noun | Verb): string => `[\`skep ${name}\`](#skep-${name})`;
+  const tables = new FlagTables(new Map(all.flatMap(flagsByCommand)));
   return page(
     "Commands",
     "`skep COMMAND --help` prints the same texts. [Coming from Docker Swarm](docker-swarm.md) lists what differs from " +
@@ -21,7 +23,9 @@ export function commandsPage(): string {
     ),
     "## Global flags",
     flagsTable(globalFlags),
-    ...all.flatMap((each) => ("verbs" in each ? nounBlocks(each) : verbBlocks("##", "skep", each))),
+    ...all.flatMap((each) => ("verbs" in each ? nounBlocks(each, tables) : verbBlocks("##", "skep", each, tables))),
+    "## Shared flags",
+    ...tables.sharedBlocks(),
   );
 }
 
@@ -41,12 +45,18 @@ export function daemonPage(): string {
   );
 }
 
-function nounBlocks({ name, about, details, verbs, flags }: Noun): readonly string[] {
-  const blocks = verbs.toSorted(byName).flatMap((verb) => verbBlocks("###", `skep ${name}`, verb));
-  return [`## skep ${name}`, summary(about), fenced("text", details), flags ? flagsTable(flags) : "", ...blocks];
+function flagsByCommand(command: Noun | Verb): readonly (readonly [string, FlagTable])[] {
+  const name = `skep ${command.name}`;
+  const verbs = "verbs" in command ? command.verbs.toSorted(byName) : [];
+  return [[name, command.flags ?? {}], ...verbs.map((verb) => [`${name} ${verb.name}`, verb.flags] as const)];
 }
 
-function verbBlocks(level: string, parent: string, verb: Verb): readonly string[] {
+function nounBlocks({ name, about, details, verbs }: Noun, tables: FlagTables): readonly string[] {
+  const blocks = verbs.toSorted(byName).flatMap((verb) => verbBlocks("###", `skep ${name}`, verb, tables));
+  return [`## skep ${name}`, summary(about), fenced("text", details), tables.of(`skep ${name}`), ...blocks];
+}
+
+function verbBlocks(level: string, parent: string, verb: Verb, tables: FlagTables): readonly string[] {
   const usage = `${parent} ${verb.name} ${verb.use}`.trim();
   const [, ...details] = verb.about.split("\n");
   return [
@@ -56,23 +66,12 @@ function verbBlocks(level: string, parent: string, verb: Verb): readonly string[
     fenced("text", verb.details),
     fenced("sh", verb.examples && exampleLines(verb.examples)),
     verb.aliases?.length ? `Aliases: ${verb.aliases.map((alias) => code(`${parent} ${alias}`)).join(", ")}` : "",
-    verb.name === "daemon" ? "See the [flags of the daemon](daemon.md)." : flagsTable(verb.flags),
+    verb.name === "daemon" ? "See the [flags of the daemon](daemon.md)." : tables.of(`${parent} ${verb.name}`),
   ];
 }
 
 function fenced(language: string, text: string | undefined): string {
   return text === undefined ? "" : `\`\`\`${language}\n${text}\n\`\`\``;
-}
-
-function flagsTable(flags: FlagTable): string {
-  const rows = Object.entries(flags)
-    .sort(([a], [b]) => compareText(a, b))
-    .map(([name, { short, type, usage, shown }]) => [
-      code(`${short ? `-${short}, ` : ""}--${name} ${type.label}`.trim()),
-      usage,
-      shown ?? "",
-    ]);
-  return rows.length === 0 ? "" : table(["flag", "meaning", "default"], rows);
 }
 
 function summary(about: string): string {
