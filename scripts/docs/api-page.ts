@@ -1,9 +1,9 @@
-// The reference page of the /skep/v1 API: its routes grouped by resource, with examples.
+// The reference page of the API: Skep's routes grouped by resource, with examples, and then Docker's.
 
 import { type Example, readExamples } from "./api-examples.js";
 import { code, page, table } from "./markdown.js";
 import { apiPrefix, type Operation, type Operations, routeKey } from "./read-operations.js";
-import { lowestRole } from "./routes.js";
+import { routeCells, routeColumns, sortedRoutes } from "./routes.js";
 
 export const introduction =
   "Skep extends the Docker Engine API with these routes, and serves both on the same socket. " +
@@ -44,15 +44,18 @@ const resources: Readonly<Record<string, readonly string[]>> = {
   "Migration from Docker Swarm": ["move"],
 };
 
+const dockerTitle = "Docker Engine API";
+
 export function apiPage({ operations }: Operations): string {
   const examples = readExamples();
   const titles = Object.keys(resources);
   return page(
-    "The /skep/v1 API",
+    "API",
     introduction,
     `The paths in the tables are relative to ${code(apiPrefix)}. [openapi.json](openapi.json) has the schemas of all ` +
-      "requests and responses. [Access](../guides/access.md) explains the roles, and how to connect from another host.",
-    titles.map((title) => `- [${title}](#${title.toLowerCase().replaceAll(" ", "-")})`).join("\n"),
+      "requests and responses. [Access](../guides/access.md) explains the roles, and how to connect from another host. " +
+      "A successful request is logged with the message in the last column.",
+    [...titles, dockerTitle].map((title) => `- [${title}](#${title.toLowerCase().replaceAll(" ", "-")})`).join("\n"),
     "## Streaming responses",
     streamFormats,
     ...titles.flatMap((title) => [
@@ -60,6 +63,14 @@ export function apiPage({ operations }: Operations): string {
       routesTable(operations.filter(({ route }) => resourceOf(routeKey(route)) === title)),
       ...examples.filter(({ route }) => resourceOf(route) === title).flatMap(exampleBlocks),
     ]),
+    `## ${dockerTitle}`,
+    "These paths have no prefix. Any other request is proxied to the node's engine, for admins only.",
+    table(
+      ["route", ...routeColumns],
+      sortedRoutes
+        .filter(({ path }) => !path.startsWith(apiPrefix))
+        .map((route) => [code(`${route.method} ${route.path}`), ...routeCells(route)]),
+    ),
   );
 }
 
@@ -77,9 +88,9 @@ function routesTable(operations: readonly Operation[]): string {
     Object.keys(query?.properties ?? {})
       .map(code)
       .join(", "),
-    lowestRole(route),
+    ...routeCells(route),
   ]);
-  return table(["route", "description", "query parameters", "minimum role"], rows);
+  return table(["route", "description", "query parameters", ...routeColumns], rows);
 }
 
 function exampleBlocks({ title, route, url, body, response }: Example): readonly string[] {

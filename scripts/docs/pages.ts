@@ -11,7 +11,6 @@ import { metricsPage } from "./metrics.js";
 import { problemsPage } from "./problems.js";
 import { readOperations } from "./read-operations.js";
 import { releasesPage } from "./releases.js";
-import { routesPage } from "./routes.js";
 import { readSources } from "./source.js";
 
 const sources = once(readSources);
@@ -29,7 +28,6 @@ export const generatedPages: Readonly<Record<string, () => string>> = {
   "docs/reference/openapi.json": () => openApiDocument(operations()),
   "docs/reference/problems.md": problemsPage,
   "docs/reference/releases.md": releasesPage,
-  "docs/reference/routes.md": routesPage,
 };
 
 function once<T>(read: () => T): () => T {
