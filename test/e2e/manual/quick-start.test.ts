@@ -4,16 +4,17 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { blocksOf } from "../../support/manual.js";
+import { blocksOf, stepsOf } from "../../support/manual.js";
 import { needs } from "../../support/programs.js";
 import { asRoot, type Image, startHosts, web } from "../support/index.js";
 import { SUBNET } from "../support/network.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Rental, rentalPrograms } from "../support/rented/index.js";
 
-const text = readFileSync("README.md", "utf8").split("\n## ", 2).join("\n").replaceAll("203.0.113", SUBNET);
+const text = readFileSync("README.md", "utf8").split("\n## ", 3).join("\n").replaceAll("203.0.113", SUBNET);
+const [init = "", up = ""] = stepsOf(text).map(({ command }) => command);
 // The first block installs the CLI.
-const [init = "", up = "", ...others] = blocksOf(text, "sh").slice(1).join("").trim().split("\n");
+const others = blocksOf(text, "sh").slice(1).join("").trim().split("\n");
 
 onRealHosts(...needs(rentalPrograms, "the README's quick start"), () => {
   test("works as written", { timeout: 600_000 }, async () => {

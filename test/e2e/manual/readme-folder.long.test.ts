@@ -1,4 +1,4 @@
-// Types the README's example of a build, in a folder with a Dockerfile, on one host that gets only the package.
+// Types the README's example with `build: .`, in a directory with a Dockerfile, on one host that gets only the package.
 // Only the address and the authority are replaced. `.ci/packages` runs it with the finished .deb.
 
 import { readFileSync } from "node:fs";
@@ -13,14 +13,14 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { testDeb } from "../support/tarball.js";
 
-const example = /^## Deploy your own code$(.+?)^## /ms.exec(readFileSync("README.md", "utf8"))?.[1] ?? "";
-const [compose = ""] = blocksOf(example, "yaml");
-const [{ command, shown } = expect.unreachable("the README shows no command")] = stepsOf(example);
+const example = readFileSync("README.md", "utf8");
+const compose = blocksOf(example, "yaml").join("").replace("image: nginx", "build: .");
+const [, { command, shown } = expect.unreachable("the README shows no command")] = stepsOf(example);
 
 const Dockerfile = `FROM ${busybox.name}
 RUN mkdir /www && echo built > /www/index.html
 USER nobody
-CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]
+CMD ["httpd", "-f", "-p", "80", "-h", "/www"]
 `;
 
 onRealHosts(
@@ -30,17 +30,17 @@ onRealHosts(
       const { deb } = await testDeb();
       await using hosts = await startHosts(1, { images: [] });
       const pebble = await Pebble.start(hosts);
-      await pebble.point("hello.example.com", hosts.all);
+      await pebble.point("shop.example.com", hosts.all);
       const h1 = await BareHost.start(hosts, hosts.host(1), [asRoot(busybox)], [deb]);
       expect(await h1.type("sudo apt-get install ./skep_*.deb; sudo skep doctor")).toMatch(/programs +ok .*restic/);
       await h1.type(`skep swarm init --advertise-addr ${h1.host.address} ${pebble.flags.join(" ")}`);
-      new Project(h1.host, "hello").write({ "compose.yaml": compose, Dockerfile });
+      new Project(h1.host, "shop").write({ "compose.yaml": compose, Dockerfile });
 
-      const output = await h1.type(`cd hello; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
+      const output = await h1.type(`cd shop; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
 
-      expect(output).toContain("https://hello.example.com");
+      expect(output).toContain("https://shop.example.com");
       expect(missingLines(shown, output), output).toEqual([]);
-      expect(await pebble.fetch("hello.example.com", h1.host)).toBe("built\n");
+      expect(await pebble.fetch("shop.example.com", h1.host)).toBe("built\n");
     });
   },
 );
