@@ -9,6 +9,8 @@ export interface Import {
   readonly target: string;
   readonly isOurs: boolean;
   readonly isTypeOnly: boolean;
+  /** The names in braces, as the target exports them. */
+  readonly names: readonly string[];
 }
 
 export interface SourceFile {
@@ -52,12 +54,16 @@ const DYNAMIC = /\bimport\(\s*["']([^"'\n]+)["']\s*\)/g;
 function importsOf(path: string, code: string): Import[] {
   return [
     ...[...code.matchAll(STATEMENT)].map(([, , type, names = "", target = ""]) =>
-      importOf(path, target, type !== undefined || areAllTypes(names)),
+      importOf(path, target, type !== undefined || areAllTypes(names), namesIn(names)),
     ),
     ...[...code.matchAll(SIDE_EFFECT)].map(([, target = ""]) => importOf(path, target, false)),
     // This scan cannot tell `import("x").Y` in a type position from a call. So it counts as an import of values.
     ...[...code.matchAll(DYNAMIC)].map(([, target = ""]) => importOf(path, target, false)),
   ];
+}
+
+function namesIn(clause: string): string[] {
+  return [...clause.matchAll(/[{,]\s*(?:type\s+)?(\w+)/g)].map(([, name = ""]) => name);
 }
 
 /** `{ type A, type B }` */
@@ -71,10 +77,10 @@ function areAllTypes(names: string): boolean {
   return parts.length > 0 && parts.every((name) => name.startsWith("type "));
 }
 
-function importOf(path: string, target: string, isTypeOnly: boolean): Import {
-  if (!target.startsWith(".")) return { target, isOurs: false, isTypeOnly };
+function importOf(path: string, target: string, isTypeOnly: boolean, names: readonly string[] = []): Import {
+  if (!target.startsWith(".")) return { target, isOurs: false, isTypeOnly, names };
   const resolved = posix.normalize(posix.join(posix.dirname(path), target)).replace(/\.js$/, ".ts");
-  return { target: resolved, isOurs: true, isTypeOnly };
+  return { target: resolved, isOurs: true, isTypeOnly, names };
 }
 
 /** Replaces comments with spaces. Strings and templates stay, so that `"//"` in a string is not taken for a comment. */
