@@ -160,6 +160,7 @@ async function homeAfterLoss(event: string, ageMs: number): Promise<string | und
   const cluster = await withDatabase("w1", event === "an election" ? 3 : 1);
   const original = cluster.host("w1");
   const snapshot = { folder: { ...original.disk?.folderOf("data") }, stamp: original.disk?.stamp };
+  if (event === "a refusal") (await cluster.clone("w1")).startDaemon();
   await cluster.advance(ageMs);
   original.powerOff();
   if (event !== "no pause") await cluster.advance(20_000);
@@ -169,7 +170,7 @@ async function homeAfterLoss(event: string, ageMs: number): Promise<string | und
   clone.engine.namedVolumes.add("data", 0);
   Object.assign(clone.disk?.folderOf("data") ?? expect.unreachable(), snapshot.folder);
   Object.assign(clone.disk ?? {}, { stamp: snapshot.stamp });
-  await (ageMs > 0 ? cluster : cluster.clock).advance(25_000);
+  await (ageMs > 0 && event !== "a refusal" ? cluster : cluster.clock).advance(25_000);
   const { home, stale } = cluster.store.table("volume").get("data") ?? expect.unreachable();
   expect(stale.includes(clone.nodeId)).toBe(home !== clone.nodeId);
   return cluster.hosts.find(({ nodeId }) => nodeId === home)?.name;
@@ -179,6 +180,9 @@ describe.each(["no pause", "an election", "node rm"])("a host that joins after w
   test("is not the home with an earlier disk", async () => expect(await homeAfterLoss(event, 140_000)).toBe("w1"));
   test("is the home with the latest disk", async () => expect(await homeAfterLoss(event, 0)).toBe("w2"));
 });
+
+test("a refused host becomes the home if the other one is shut down for it", async () =>
+  expect(await homeAfterLoss("a refusal", 140_000)).toBe("w2"));
 
 describe("the check finds", () => {
   test("a leader that forgets the disk stamp of a lost home", async () => {

@@ -8,7 +8,7 @@ const storeIntervalMs = 3_600_000;
 
 export class DiskStamps {
   readonly #stamps = new Map<string, { readonly latest: number; readonly storeAt: number }>();
-  readonly #due = new Map<string, number>();
+  readonly #due = new Map<string, number | undefined>();
 
   get hasWork(): boolean {
     return this.#due.size > 0;
@@ -26,6 +26,12 @@ export class DiskStamps {
     this.#stamps.delete(nodeId);
   }
 
+  /** Lets any disk take the node's place. */
+  waive(nodeId: string): void {
+    this.#stamps.delete(nodeId);
+    this.#due.set(nodeId, undefined);
+  }
+
   /** Returns the transaction that stores one node's due stamp. */
   takeWrite(): (tx: Transaction) => void {
     const [[nodeId, diskStamp] = ["", undefined]] = this.#due;
@@ -33,7 +39,7 @@ export class DiskStamps {
     return (tx) => {
       if (!mayWrite(tx, "volume.copy.diskStamp")) return;
       for (const row of [...tx.table("volume").by("home", nodeId)])
-        if (row.copy) tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });
+        if (row.copy && row.copy.diskStamp !== diskStamp) tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });
     };
   }
 }

@@ -204,6 +204,8 @@ export class Verifier {
   }
 
   #noteNode(id: string, node: Node | undefined, previous: Node | undefined): void {
+    // A user chooses a refused host by shutting the other one down, and the refused host may be the original.
+    if (node?.status?.state === NodeState.DOWN && node.status.duplicate) this.#stamps.waive(id);
     const stateText = (each: Node | undefined) => each && `${each.status?.state} ${isResponsive(each)}`;
     if (stateText(node) === stateText(previous)) return;
     if (node === undefined || node.status?.state === NodeState.DOWN) this.#stamps.lost(id);
