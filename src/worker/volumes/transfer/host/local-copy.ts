@@ -3,7 +3,7 @@
 
 import { constants, copyFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { isKind } from "../../../../base/index.js";
+import { isKind, shellQuote } from "../../../../base/index.js";
 import { type Folders, inside } from "./jail.js";
 import { type Changes, compare, type NameList } from "./listing.js";
 import { addOtherNames, makePlaceholders } from "./placeholders.js";
@@ -14,6 +14,8 @@ export interface LocalPass {
   readonly folders: Required<Folders>;
   /** The name of the pass's listing among the notes. */
   readonly listing: string;
+  /** Tasks may change the files meanwhile. */
+  readonly isLive: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -61,19 +63,29 @@ export async function copyChanges({ files, others, hasHardLinks }: Changes, pass
     return rsync(["--recursive", "--delete"], pass);
   }
   // The folders come first, so that cp finds a real folder wherever the volume has one.
-  if (others > 0) await rsync([...named("others", pass), "--dirs", "--max-size=1", "--delete"], pass);
+  const structure = [...named("others", pass), "--dirs", "--max-size=1", "--delete"];
+  // cp also changes the times of the files' folders.
+  const attributes = [...named("filesAndParents", pass), "--dirs", ...attributesOnly];
+  if (files > 0 && !pass.isLive) {
+    // Setting up a sandbox takes longer than a small copy, and the members of a group compete for the CPU.
+    const commands = [...(others > 0 ? [rsyncCommand(structure)] : []), cpCommand(pass), rsyncCommand(attributes)];
+    const script = commands.map((words) => words.map((word) => shellQuote(word)).join(" ")).join(" && ");
+    if (await succeeds(["sh", "-c", script], pass)) return;
+  }
+  if (others > 0) await rsync(structure, pass);
   if (files === 0) return;
   await copyFiles(pass);
-  // cp has also changed the times of the files' folders.
-  await rsync([...named("filesAndParents", pass), "--dirs", ...attributesOnly], pass);
+  await rsync(attributes, pass);
 }
 
 async function copyFiles(pass: LocalPass): Promise<void> {
-  const each = [...cp, "--parents", "--remove-destination", "--target-directory", inside.copy];
   // cp fails on a file that has vanished, or that took a folder's name.
-  if (!(await succeeds(["xargs", "--null", "--arg-file", pathOf("files", pass), ...each], pass))) {
-    await rsync([...named("files", pass), "--ignore-times"], pass);
-  }
+  if (!(await succeeds(cpCommand(pass), pass))) await rsync([...named("files", pass), "--ignore-times"], pass);
+}
+
+function cpCommand(pass: LocalPass): Command {
+  const each = [...cp, "--parents", "--remove-destination", "--target-directory", inside.copy];
+  return ["xargs", "--null", "--arg-file", pathOf("files", pass), ...each];
 }
 
 function named(list: NameList, pass: LocalPass): string[] {
@@ -95,6 +107,10 @@ function succeeds(command: Command, pass: LocalPass): Promise<boolean> {
 }
 
 function rsync(options: readonly string[], pass: LocalPass): Promise<void> {
+  return run(rsyncCommand(options), { ...pass, tolerated: exitCodes.vanished });
+}
+
+function rsyncCommand(options: readonly string[]): Command {
   const flags = [...preserveFlags, "--sparse", "--force", "--modify-window=-1", ...options];
-  return run(["rsync", ...flags, "./", `${inside.copy}/`], { ...pass, tolerated: exitCodes.vanished });
+  return ["rsync", ...flags, "./", `${inside.copy}/`];
 }

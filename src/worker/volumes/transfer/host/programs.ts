@@ -23,7 +23,7 @@ const packages = {
 } as const;
 const messageLengthMax = 400;
 
-export type Command = readonly [keyof typeof packages, ...string[]];
+export type Command = readonly [keyof typeof packages | "sh", ...string[]];
 
 export interface Exit {
   /** -1: a signal ended the program, or it never ran. */

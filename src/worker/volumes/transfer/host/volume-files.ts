@@ -147,7 +147,7 @@ export class HostVolumeFiles implements VolumeFiles {
       // A pause needs no flush, so the estimate leaves it out.
       startedMs += performance.now() - listedMs;
       const copyWith = (bounded: AbortSignal): Promise<void> => {
-        const pass = { folders: { volume, copy, notes: found.notes }, listing, signal: bounded };
+        const pass = { folders: { volume, copy, notes: found.notes }, listing, isLive, signal: bounded };
         return found.changes ? copyChanges(found.changes, pass) : copyFirst(pass);
       };
       await whileRoomIsLeft(() => freeBytesAt(copy), copyWith, signal);
