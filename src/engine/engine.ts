@@ -430,6 +430,8 @@ export interface Engine {
   createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** A missing volume is no error. FailedPrecondition while a container uses the volume. */
   removeVolume(name: string, signal: AbortSignal): Promise<void>;
+  /** Sets the existing volumes that `owner` protects from the engine's other clients. `removeVolume` still works. */
+  protectVolumes?(owner: string, names: readonly string[], signal: AbortSignal): Promise<void>;
   /** Makes a network of this host and returns its id. AlreadyExists when the name is taken. */
   createNetwork(config: CreateNetwork, signal: AbortSignal): Promise<string>;
   /** A missing network is not an error; a network with running containers is refused. */

@@ -111,7 +111,7 @@ export {
   nestedVolumes,
   rowsWithAnonymousPaths,
 } from "./volumes/anonymous.js";
-export { borrowedMountsOf, ownerTaskOf } from "./volumes/borrowed.js";
+export { borrowedMountsOf, idleServiceOfRun, ownerTaskOf } from "./volumes/borrowed.js";
 export {
   boundVolumesOf,
   type DataUser,
@@ -120,6 +120,7 @@ export {
   homedVolumesOf,
   isBoundToHome,
   isSingleWriterSlot,
+  newerCopiesOn,
   onlyCopiesOn,
   slotsWithData,
   slotWithHome,

@@ -96,7 +96,7 @@ export interface Indexes {
   acmeAccount: never;
   certificate: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
-  volume: "home" | "move" | "keeper";
+  volume: "home" | "move" | "keeper" | "newer";
   backup: never;
   journal: never;
   audit: never;
@@ -172,6 +172,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   volume: {
     home: byField((volume) => volume.home),
     move: byField((volume) => volume.move?.id ?? ""),
+    newer: byField(({ newer, abandoned }) => (newer.length + abandoned.length > 0 ? anyNewerCopy : "")),
     keeper: byField((volume) => volume.keptAt?.service ?? ""),
   },
   backup: {},
@@ -185,6 +186,9 @@ function byField<Row>(key: (row: Row) => string): IndexRule<Row> {
 }
 
 export const tableNames = Object.keys(indexRules) as readonly TableName[];
+
+/** The only key of the `newer` index of volumes. It finds those whose old copies have, or may have, newer writes. */
+export const anyNewerCopy = "newer";
 
 /** The only key of the `manager` index of nodes. It finds nodes that are managers, or are being promoted or demoted. */
 export const anyManager = "manager";

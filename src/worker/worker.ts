@@ -34,6 +34,7 @@ import { Visitors } from "./tasks/visitors.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
+import { NewerCopies } from "./volumes/newer-copies.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
 import type { StartBlocker } from "./volumes/write-gate.js";
 
@@ -87,6 +88,7 @@ export class Worker {
   readonly #failedLogs: FailedLogs | undefined;
   readonly #transfers: TransferJobs;
   readonly #anonymous: AnonymousKeeper | undefined;
+  readonly #newerCopies: NewerCopies;
   readonly #agent: Agent;
   readonly #usage: UsageSampler;
   readonly #awaitingClient: AwaitingClient = new Map();
@@ -120,6 +122,7 @@ export class Worker {
     const { files, volumeFiles } = modules;
     const anonymous = files && volumeFiles && new AnonymousKeeper({ ...modules, files, volumeFiles });
     this.#anonymous = anonymous;
+    this.#newerCopies = new NewerCopies(options.nodeId, modules);
     this.#failedLogs = modules.logFolder && new FailedLogs(modules.logFolder, modules);
     const node = () => this.#tasks.nodeFacts();
     const projectFiles = modules.sentCopies && new ProjectFiles({ ...modules, copies: modules.sentCopies, node });
@@ -258,6 +261,7 @@ export class Worker {
         modules.engine.slackMs = slackMsOf(millis(state.heartbeatPeriod));
         this.#reporter.setLevel(state.level ?? 0);
         this.#imageCollector?.setLimit(state.diskLimit);
+        this.#newerCopies.set(state);
         this.#setMigration(state.moveIn);
         modules.stateChanged(state);
       },
@@ -369,6 +373,7 @@ export class Worker {
       this.#usage.run(signal),
       this.#transfers.run(signal),
       this.#anonymous?.run(signal),
+      this.#newerCopies.run(signal),
     ]);
   }
 
@@ -389,6 +394,7 @@ export class Worker {
   async removeAll(signal: AbortSignal): Promise<void> {
     // The keys of the sites leave the node even if its engine hangs.
     await Promise.all([this.#sites.removeAll(signal), this.#tasks.removeAll(signal)]);
+    await this.#newerCopies.releaseAll(signal);
     await this.#attachments.releaseAll(signal);
     await this.#nodeLocal.prune(signal);
     await this.#networks.removeAll(signal);

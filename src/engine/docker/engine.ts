@@ -61,6 +61,7 @@ import {
 import { outageFromEvents } from "./outage.js";
 import { parseStats } from "./stats.js";
 import { createVolume, describeVolumes, listVolumes, removeVolume } from "./volume-calls.js";
+import { protectVolumes } from "./volume-protection.js";
 
 /** Offers a stored image to the engine while `pull` runs, which gets the value of X-Registry-Auth. */
 export type ServeImage = (id: string, pull: (auth: string) => Promise<void>, signal: AbortSignal) => Promise<void>;
@@ -101,6 +102,7 @@ export class DockerEngine implements Engine {
   readonly describeVolumes: Engine["describeVolumes"] = (...args) => describeVolumes(this.#api, ...args);
   readonly createVolume: Engine["createVolume"] = (...args) => createVolume(this.#api, ...args);
   readonly removeVolume: Engine["removeVolume"] = (...args) => removeVolume(this.#api, ...args);
+  readonly protectVolumes: NonNullable<Engine["protectVolumes"]> = (...args) => protectVolumes(this.#api, ...args);
 
   readonly networks: Engine["networks"] = (...args) => listNetworks(this.#api, ...args);
   readonly createNetwork: Engine["createNetwork"] = (...args) => createNetwork(this.#api, ...args);

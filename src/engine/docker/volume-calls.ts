@@ -1,11 +1,12 @@
 // The engine's calls for volumes.
 
-import { tryParseJson } from "../../base/index.js";
+import { isKind, tryParseJson } from "../../base/index.js";
 import { bounds } from "../bounds.js";
 import type { EngineVolume } from "../volumes.js";
 import { type EngineApi, ignoreNotFound, labelFilter } from "./api.js";
 import { path } from "./http.js";
 import { items, object, text } from "./json.js";
+import { unprotectVolume } from "./volume-protection.js";
 import { parseVolumes } from "./volumes.js";
 
 export async function listVolumes(
@@ -56,5 +57,11 @@ export async function createVolume(
 
 export async function removeVolume(api: EngineApi, name: string, signal: AbortSignal): Promise<void> {
   const request = { what: `remove volume ${name}`, signal, boundMs: bounds.workMs };
-  await ignoreNotFound(api.send("DELETE", path`/volumes/${name}`, request));
+  const remove = () => ignoreNotFound(api.send("DELETE", path`/volumes/${name}`, request));
+  await remove().catch(async (error: unknown) => {
+    const wasProtected =
+      isKind(error, "FailedPrecondition") && (await unprotectVolume(api, name, signal).catch(() => false));
+    if (!wasProtected) throw error;
+    await remove();
+  });
 }

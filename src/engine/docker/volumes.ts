@@ -4,12 +4,14 @@ import { append } from "../../base/index.js";
 import type { EngineVolume } from "../volumes.js";
 import { parseContainerSummary } from "./container.js";
 import { items, object, text, textMap } from "./json.js";
+import { protectorLabel } from "./volume-protection.js";
 
 /** From the bodies of `GET /volumes` and `GET /containers/json`. */
 export function parseVolumes(volumes: unknown, containers: unknown): readonly EngineVolume[] {
   const users = new Map<string, EngineVolume["containers"][number][]>();
   for (const container of items(containers)) {
     const user = parseContainerSummary(container);
+    if (protectorLabel in user.labels) continue;
     const names = new Set(items(object(container)["Mounts"]).map((mount) => text(object(mount)["Name"])));
     for (const volume of names) if (volume !== "") append(users, volume, user);
   }

@@ -12,7 +12,7 @@ import type {
 import type { ExecOffer } from "../../gen/skep/v1/exec.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import type { Project } from "../../gen/skep/v1/projects.js";
-import { deepEqual, hasStaging, isServing, type SessionPeer, stackOf } from "../../model/index.js";
+import { deepEqual, hasStaging, isServing, newerCopyNodeIds, type SessionPeer, stackOf } from "../../model/index.js";
 import {
   type LoopModules,
   lacksNode,
@@ -209,7 +209,8 @@ export class Dispatcher {
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
       else if (change.table === "project") this.#noteProject(change.id, change.row, change.previous);
       else if (change.table === "volume")
-        for (const row of [change.row, change.previous]) this.#sessions.of(row?.home ?? "")?.touchState();
+        for (const row of [change.row, change.previous])
+          for (const nodeId of row ? [row.home, ...newerCopyNodeIds(row)] : []) this.#sessions.of(nodeId)?.touchState();
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
     if (changes.some(concernsDiskPressure)) this.#noteDiskLimit();

@@ -5,7 +5,7 @@ import { joinAddress, splitHostPort, type WallTime, wallTime } from "../../base/
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { stateForNodes } from "../../migration/model/index.js";
 import { deepEqual, heartbeatMsOf, outsideAddressesOf, reconnectSpreadMsOf, trustedRoots } from "../../model/index.js";
-import { newestLevel, onlyCopiesOn, type View } from "../../store/index.js";
+import { newerCopiesOn, newestLevel, onlyCopiesOn, type View } from "../../store/index.js";
 
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
 const renewalGapMs = 50;
@@ -20,7 +20,7 @@ export function reconnectSpreadMs(view: View): number {
   return reconnectSpreadMsOf(view.table("node").size);
 }
 
-type Shared = Omit<SessionState, "node" | "onlyCopies">;
+type Shared = Omit<SessionState, "node" | "onlyCopies" | "newerCopies">;
 
 export class SessionStates {
   readonly #view: View;
@@ -47,8 +47,14 @@ export class SessionStates {
     return () => {
       const node = this.#view.table("node").get(nodeId);
       const onlyCopies = onlyCopiesOn(this.#view, nodeId);
-      if (of?.shared !== this.#shared || of.state.node !== node || !deepEqual(of.state.onlyCopies, onlyCopies)) {
-        of = { shared: this.#shared, state: { ...this.#shared, node, onlyCopies } };
+      const newerCopies = newerCopiesOn(this.#view, nodeId);
+      if (
+        of?.shared !== this.#shared ||
+        of.state.node !== node ||
+        !deepEqual(of.state.onlyCopies, onlyCopies) ||
+        !deepEqual(of.state.newerCopies, newerCopies)
+      ) {
+        of = { shared: this.#shared, state: { ...this.#shared, node, onlyCopies, newerCopies } };
       }
       return of.state;
     };

@@ -44,6 +44,11 @@ export function suspectsOf({ abandoned, lostCopy, home }: Volume, nodes: KnownNo
   };
 }
 
+/** The nodes whose old copies have newer writes, or have yet to be examined. */
+export function newerCopyNodeIds({ newer, abandoned }: Volume): readonly string[] {
+  return [...newer, ...abandoned.map(({ nodeId }) => nodeId)];
+}
+
 /** The warning that outlasts a restore and a `volume forget`. Only `volume dismiss` gives up a newer copy. */
 export function newerCopyWarningOf({ newer, warning }: Volume): Volume["warning"] {
   return newer.length > 0 ? warning : undefined;

@@ -1,7 +1,7 @@
 // Lets a `pre_start` step or a `service run` reach the anonymous volumes of its service that no row describes yet: those
 // that are still empty, and those whose files will only move into a retained volume when the next task starts.
 
-import type { Task } from "../../gen/skep/v1/objects.js";
+import { type Service, type Task } from "../../gen/skep/v1/objects.js";
 import { Mount } from "../../gen/skep/v1/specs.js";
 import {
   allMountsOf,
@@ -13,6 +13,7 @@ import {
   keepsUnnamed,
   keptMount,
   mountAt,
+  retainsImageFiles,
   stackOf,
 } from "../../model/index.js";
 import { specOf, taskSpecOf } from "../joins.js";
@@ -50,4 +51,19 @@ export function ownerTaskOf(view: View, jobId: string): Task | undefined {
   return [...view.table("task").by("service", owner.id)]
     .filter((task) => unnamedVolumesOf(task).length > 0)
     .sort((a, b) => Number(isOnNode(b)) - Number(isOnNode(a)) || createdAtMs(b) - createdAtMs(a))[0];
+}
+
+/**
+ * For a run: its service, if that has no task and retains what the run writes to a new anonymous volume. Under Compose's
+ * defaults, such a volume belongs to the run alone, unless it shares the service's data.
+ */
+export function idleServiceOfRun(view: View, task: Task): Service | undefined {
+  const spec = taskSpecOf(view, task);
+  if (!spec.task?.isOneOff) return undefined;
+  const service = view.table("service").get(view.table("service").get(task.serviceId)?.oneOffOf ?? "");
+  if (service === undefined) return undefined;
+  const owner = specOf(view, service);
+  const isPrivate = retainsImageFiles(owner.annotations?.labels) && dataWriters.of(spec) !== "many";
+  const isIdle = ![...view.table("task").by("service", service.id)].some(isOnNode);
+  return keepsUnnamed(owner) && isIdle && !isPrivate ? service : undefined;
 }

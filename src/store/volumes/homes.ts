@@ -16,9 +16,10 @@ import {
   keepsReplicasTogether,
   type LocalData,
   localDataOf,
+  newerCopyNodeIds,
 } from "../../model/index.js";
 import { specOf, taskSpecOf } from "../joins.js";
-import { slotKey } from "../schema.js";
+import { anyNewerCopy, slotKey } from "../schema.js";
 import type { View } from "../view.js";
 
 /** The rows whose home the task must run on. Empty: the task may run anywhere. */
@@ -110,6 +111,12 @@ export function slotsWithData(view: View, service: Service): readonly number[] {
 export function onlyCopiesOn(view: View, nodeId: string): readonly string[] {
   const rows = [...view.table("volume").by("home", nodeId)];
   return rows.flatMap((row) => (isCopyLost(row) || row.copy?.isAbsent ? [] : row.id)).sort();
+}
+
+/** The data whose old copies the node must protect. */
+export function newerCopiesOn(view: View, nodeId: string): readonly string[] {
+  const rows = [...view.table("volume").by("newer", anyNewerCopy)];
+  return rows.flatMap((row) => (newerCopyNodeIds(row).includes(nodeId) ? row.id : [])).sort();
 }
 
 /** The row's slot, or the first slot if the service no longer has that slot. */

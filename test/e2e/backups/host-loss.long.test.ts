@@ -78,8 +78,14 @@ async function expectNewerCopiesOn(host: Host): Promise<void> {
   await until("the old copies are reported", async () => (await objectsWith("volume-left-behind")).length === 3);
   await skep("system status");
   await skep("volume prune -f");
+  const protectors = async () => (await host.docker(["ps", "-aqf", "label=skep.protector"], { to: "engine" })).stdout;
+  await until("both volumes are protected", async () => (await protectors()).trim().split("\n").length === 2);
+  await host.docker(["container", "prune", "-f", "--filter", "label=com.docker.swarm.task.id"], { to: "engine" });
+  // Before API 1.42, a prune includes named volumes.
+  await host.engine.http.ok("POST", "/v1.41/volumes/prune");
   expect([hasDatabase(), await containersOn(host)]).toEqual([true, []]);
   for (const volume of volumes) await skep(`volume dismiss ${volume}`);
+  await until("the protection has ended", async () => (await protectors()) === "");
   await skep("volume prune -f");
   expect([hasDatabase(), await objectsWith("volume-left-behind")]).toEqual([false, []]);
 }

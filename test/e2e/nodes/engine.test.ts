@@ -1,5 +1,8 @@
 // The acceptance suite against a real Docker Engine, started for it in namespaces of its own.
 
+import { once } from "node:events";
+import { request } from "node:http";
+import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../../src/base/host/index.js";
 import { type CreateContainer, DockerEngine, engineBounds, parseEngineAddress } from "../../../src/engine/index.js";
@@ -53,6 +56,26 @@ if (why) {
 
     test("a missing command is reported with the engine's message", async () => {
       await expect(start("nowhere", ["/no/such/program"])).rejects.toThrow(/\/no\/such\/program.*no such file/);
+    });
+
+    test("a protected volume survives a prune, has no users, and can still be removed", async () => {
+      const labels = { test: "protection" };
+      const names = ["kept", "released", "removed"];
+      for (const name of names) await engine.createVolume(name, labels, signal);
+      await engine.protectVolumes("earlier", ["kept"], signal);
+      await engine.protectVolumes("node", names, signal);
+      await engine.protectVolumes("node", ["kept", "removed"], signal);
+      await engine.removeVolume("removed", signal);
+      // Before API 1.42, a prune includes named volumes.
+      const socketPath = dockerd.address.replace("unix://", "");
+      const [response] = await once(
+        request({ socketPath, method: "POST", path: "/v1.41/volumes/prune" }).end(),
+        "response",
+      );
+      expect(await json(response)).toMatchObject({ VolumesDeleted: ["released"] });
+      expect(await engine.describeVolumes(signal)).toMatchObject([{ name: "kept", containers: [] }]);
+      expect(await engine.imageStore?.list(signal)).not.toEqual([]);
+      await engine.protectVolumes("node", [], signal);
     });
 
     test("a line longer than the engine's log chunks arrives whole, with one timestamp", async () => {

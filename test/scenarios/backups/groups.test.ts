@@ -9,6 +9,7 @@ import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
 import { summarizeData } from "../../../src/manager/insight/index.js";
 import { TransferJobs } from "../../../src/manager/volumes/transfer/index.js";
 import { longPauseError } from "../../../src/model/index.js";
+import { NewerCopies } from "../../../src/worker/volumes/newer-copies.js";
 import { type BackedUpGroup, rows, startGroup, uploads } from "../../support/backed-up-group.js";
 
 afterEach(() => {
@@ -143,6 +144,21 @@ test.each([0, 1])("a returning host that has only deleted files, and has %i left
   await w.bootHome();
   await w.cluster.advance(15_000);
   expect(w.kinds()).toEqual(["volume-left-behind", "volume-left-behind"]);
+});
+
+test("a returning host is told to protect each newer copy until it is dismissed", async () => {
+  const w = await startGroup();
+  await w.loseHome();
+  await w.skep("backup restore --all -y");
+  const set = vi.spyOn(NewerCopies.prototype, "set");
+  const told = () =>
+    set.mock.calls.flatMap(([{ node, newerCopies }]) => (node?.id === w.home.nodeId ? newerCopies.join() : []));
+  await w.bootHome();
+  await w.cluster.advance(15_000);
+  w.check.dismissed(rows);
+  await w.skep(`volume dismiss ${rows}`);
+  await w.cluster.advance(1_000);
+  expect([...new Set(told())]).toEqual([[rows, uploads].sort().join(), uploads]);
 });
 
 test("a second restore does not dismiss a newer copy", async () => {

@@ -469,7 +469,11 @@ export interface SessionState {
     | number
     | undefined;
   /** The highest level that the leader reads. Leaders below level 6 send none. */
-  readonly leaderLevel?: number | undefined;
+  readonly leaderLevel?:
+    | number
+    | undefined;
+  /** The volumes of which this node may have an old copy with writes that the home lacks. */
+  readonly newerCopies: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -578,6 +582,14 @@ export interface TaskAssignment {
   /** The node names each volume of the image that has no files, so that the next task gets it too. */
   readonly keepsUnnamed?:
     | boolean
+    | undefined;
+  /** For a `service run`: the node names those volumes as it would for this service. */
+  readonly keepsUnnamedFor?:
+    | string
+    | undefined;
+  /** For a task with bind mounts: sorts before that of every task that was created later. */
+  readonly seniority?:
+    | string
     | undefined;
   /** The task will take the place of one that serves on another node. */
   readonly takesOver?:
@@ -3969,6 +3981,7 @@ function createBaseSessionState(): SessionState {
     diskLimit: undefined,
     reconnectSpreadMs: undefined,
     leaderLevel: undefined,
+    newerCopies: [],
   };
 }
 
@@ -4009,6 +4022,9 @@ export const SessionState = {
     }
     if (message.leaderLevel !== undefined) {
       writer.uint32(264).uint32(message.leaderLevel);
+    }
+    for (const v of message.newerCopies) {
+      writer.uint32(7682).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4105,6 +4121,13 @@ export const SessionState = {
 
           message.leaderLevel = reader.uint32();
           continue;
+        case 960:
+          if (tag !== 7682) {
+            break;
+          }
+
+          message.newerCopies.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4136,6 +4159,7 @@ export const SessionState = {
     message.diskLimit = object.diskLimit ?? undefined;
     message.reconnectSpreadMs = object.reconnectSpreadMs ?? undefined;
     message.leaderLevel = object.leaderLevel ?? undefined;
+    message.newerCopies = object.newerCopies?.map((e) => e) || [];
     return message;
   },
 };
@@ -4560,6 +4584,8 @@ function createBaseTaskAssignment(): TaskAssignment {
     deployerStacks: undefined,
     routed: undefined,
     keepsUnnamed: undefined,
+    keepsUnnamedFor: undefined,
+    seniority: undefined,
     takesOver: undefined,
     ties: undefined,
     files: [],
@@ -4635,6 +4661,12 @@ export const TaskAssignment = {
     }
     if (message.keepsUnnamed !== undefined) {
       writer.uint32(5360).bool(message.keepsUnnamed);
+    }
+    if (message.keepsUnnamedFor !== undefined) {
+      writer.uint32(7682).string(message.keepsUnnamedFor);
+    }
+    if (message.seniority !== undefined) {
+      writer.uint32(7690).string(message.seniority);
     }
     if (message.takesOver !== undefined) {
       writer.uint32(5760).bool(message.takesOver);
@@ -4819,6 +4851,20 @@ export const TaskAssignment = {
 
           message.keepsUnnamed = reader.bool();
           continue;
+        case 960:
+          if (tag !== 7682) {
+            break;
+          }
+
+          message.keepsUnnamedFor = reader.string();
+          continue;
+        case 961:
+          if (tag !== 7690) {
+            break;
+          }
+
+          message.seniority = reader.string();
+          continue;
         case 720:
           if (tag !== 5760) {
             break;
@@ -4913,6 +4959,8 @@ export const TaskAssignment = {
       ? RoutedTask.fromPartial(object.routed)
       : undefined;
     message.keepsUnnamed = object.keepsUnnamed ?? undefined;
+    message.keepsUnnamedFor = object.keepsUnnamedFor ?? undefined;
+    message.seniority = object.seniority ?? undefined;
     message.takesOver = object.takesOver ?? undefined;
     message.ties = (object.ties !== undefined && object.ties !== null) ? TaskTies.fromPartial(object.ties) : undefined;
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
