@@ -25,6 +25,7 @@ import {
   borrowedMountsOf,
   claimedFilesOf,
   confinementOf,
+  idleServiceOfRun,
   openPortsOf,
   serviceConfinement,
   taskSpecOf,
@@ -75,6 +76,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const resolved = withHostname(withResolvedMounts(view, task, spec), hostname);
   const taskSpec = isOfDeployer ? withTaggedImage(resolved) : resolved;
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
+  const keepsUnnamedFor = idleServiceOfRun(view, task)?.name;
   return {
     id: task.id,
     version: assignmentVersion(view, task),
@@ -103,6 +105,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(hasStopOverride(view, task) && { stopOverride: task.stopOverride }),
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(keepsUnnamed(spec) && { keepsUnnamed: true }),
+    ...(keepsUnnamedFor && { keepsUnnamedFor }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
     ...(confinement && { confinement }),
     ...taskTies(view, task, spec),

@@ -15,7 +15,11 @@ export function runStatusOf(view: View, job: Service, nowMs: number): RunStatus 
   const { err, message, container } = task.status;
   if (state === TaskState.COMPLETE || isOwnExitError(err)) {
     const Discarded = [
-      ...new Set(container?.unnamed?.volumes.flatMap(({ path, isWritten }) => (isWritten ? path : []))),
+      ...new Set(
+        container?.unnamed?.volumes.flatMap(({ path, name, isWritten }) =>
+          isWritten && view.table("volume").get(name)?.home !== task.nodeId ? path : [],
+        ),
+      ),
     ];
     return { State: "exited", ExitCode: container?.exitCode ?? 0, ...(Discarded.length > 0 && { Discarded }) };
   }

@@ -134,11 +134,21 @@ export function recordUnnamedVolumes(tx: Transaction, task: Task, at: WallTime):
   const service = tx.table("service").get(task.serviceId);
   if (service === undefined || unnamedVolumesOf(task).length === 0) return;
   for (const { name, left } of unnamedVolumesOf(task)) if (left) endTakeover(tx, task, name, left.names, at);
+  if (service.oneOffOf) return retainWritesOfRun(tx, task, service.oneOffOf);
   const wanted = [...tx.table("task").by("service", service.id)].filter(isWanted);
   if (!hasOneTask(specOf(tx, service)) || wanted.some(({ slot }) => slot !== task.slot)) return;
   const { nodeId } = (wanted.includes(task) ? task : wanted.find((each) => each.nodeId !== "")) ?? task;
   for (const row of rowsForKeeping(tx, specOf(tx, service), task))
     tx.put("volume", row.keptAt && row.home !== nodeId ? leftBehind(tx, row, nodeId, at) : row);
+}
+
+/** A run may be the first to write to a volume of its service. */
+function retainWritesOfRun(tx: Transaction, task: Task, ownerId: string): void {
+  const owner = tx.table("service").get(ownerId);
+  for (const row of owner ? rowsForKeeping(tx, specOf(tx, owner), task) : []) {
+    const isWritten = unnamedVolumesOf(task).some(({ name, isWritten }) => isWritten && name === row.id);
+    if (isWritten && row.keptAt && !tx.table("volume").get(row.id)) tx.put("volume", row);
+  }
 }
 
 function endTakeover(tx: Transaction, task: Task, name: string, left: readonly string[], at: WallTime): void {

@@ -40,9 +40,9 @@ export const unnamedVolumesStep: MakeTaskStep = (task, modules) => {
   if (!anonymous || !engine.imageVolumes) return undefined;
   const step = new UnnamedVolumes(task, { ...modules, anonymous });
   if (!task.assignment.spec?.isOneOff) return step;
-  // A run retains nothing of its own, so its client warns about what it wrote.
+  // A run retains nothing of its own, so its client warns about what it wrote outside the service's volumes.
   return {
-    prepare: (config) => step.renewReleased(config.Image).then(() => config),
+    prepare: (config) => step.renewReleased(config.Image).then(() => step.withServiceVolumes(config)),
     beforeStart: () => step.beforeStart(),
     follow: (signal) => step.searchAtEnd(signal),
   };
@@ -97,6 +97,23 @@ class UnnamedVolumes implements TaskStep {
       );
     }
     return Mounts.length + kept.length === 0 ? config : { ...config, HostConfig: { ...config.HostConfig, Mounts } };
+  }
+
+  /** Gives a run the volumes that the first task of its service would get. */
+  async withServiceVolumes(config: CreateContainer): Promise<CreateContainer> {
+    const { assignment, calls } = this.#task;
+    const { keepsUnnamedFor, serviceLabels, spec } = assignment;
+    if (!keepsUnnamedFor) return config;
+    const given = spec?.container?.mounts ?? [];
+    const fresh = unnamedPathsOf(given, (await this.#modules.engine.imageVolumes?.(config.Image, calls)) ?? []);
+    const filled = await this.#withImageFiles(config.Image, fresh, calls);
+    const paths = fresh.filter((path) => !filled.includes(path));
+    if (paths.length === 0) return config;
+    const Mounts = [
+      ...(config.HostConfig.Mounts ?? []).filter(({ Target }) => !paths.includes(cleanPath(Target))),
+      ...containerMounts(paths.map((path) => keptMount(keepsUnnamedFor, stackIn(serviceLabels), path))).Mounts,
+    ];
+    return { ...config, HostConfig: { ...config.HostConfig, Mounts } };
   }
 
   /** Refuses a new VOLUME of the image that would cover written files of a retained volume. The deploy checks mounts. */
@@ -225,14 +242,14 @@ class UnnamedVolumes implements TaskStep {
     try {
       for (const mount of this.#unwritten) {
         if (!times || !(await this.#modules.anonymous.isWritten(mount, times, signal, withinMs))) continue;
-        const { path, name, isKept } = mount;
+        const { path, name, isKept, isDeclared } = mount;
         // The answer matters only in a stack, and `prepare` has it for the volumes that it named.
         const asks =
           !isKept &&
           !this.#task.assignment.spec?.isOneOff &&
           stackIn(this.#task.assignment.serviceLabels) !== undefined;
         const filled = asks ? await this.#withImageFiles(image, [path], signal) : [];
-        this.#report({ path, name, isWritten: true, hasImageFiles: filled.length > 0 });
+        this.#report({ path, name, isDeclared, isWritten: true, hasImageFiles: filled.length > 0 });
       }
     } catch (error) {
       signal.throwIfAborted();

@@ -1,6 +1,8 @@
 // A retained anonymous volume must behave like a named volume, so most tests here run once with each.
+
 import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
+import { runStatusOf } from "../../../src/manager/insight/one-off.js";
 import { backupPlansOf } from "../../../src/store/index.js";
 import { commandLineOf, transportOf } from "../support/cluster.js";
 import { type App, startBlog } from "./blog.js";
@@ -39,7 +41,17 @@ async function start(base: App = {}) {
       const { ID, ReadOnly, message } = JSON.parse(await text(response.body));
       await cluster.advance(3_000);
       const [container] = blog.containersOf(cluster.store.table("service").get(ID)?.name ?? "", "created");
-      return { container, ReadOnly, message };
+      const finish = async () => {
+        const [task] = cluster.store.table("task").by("service", ID);
+        const { engine } = cluster.hosts.find(({ nodeId }) => nodeId === task?.nodeId) ?? expect.unreachable();
+        const id = task?.status?.container?.containerId ?? "";
+        await cluster.do(engine.start(id, new AbortController().signal));
+        await cluster.advance(500);
+        engine.killProcess(id);
+        await cluster.advance(3_000);
+        return runStatusOf(cluster.store, cluster.store.table("service").get(ID) ?? expect.unreachable(), 0);
+      };
+      return { container, ReadOnly, message, finish };
     },
   };
 }
@@ -72,6 +84,19 @@ describe.each<[string, App]>([
     await cluster.advance(60_000);
     await ok("service scale blog_app=1");
     expect(seen()).toEqual(["upload", "import"]);
+  });
+
+  test.each([0, 1])("takes its first write from a run at 0 replicas, after a deploy with %i", async (replicas) => {
+    const { cluster, deploy, ok, run, seen } = await start(base);
+    await deploy({ replicas });
+    await ok("service scale blog_app=0");
+    await cluster.advance(5_000);
+    const { container, finish } = await run();
+    container?.write("/www/import");
+    expect(await finish()).toEqual({ State: "exited", ExitCode: expect.any(Number) });
+    await cluster.advance(40_000);
+    await ok("service scale blog_app=1");
+    expect(seen()).toEqual(["import"]);
   });
 
   test("takes its first write from a run that shares data", async () => {

@@ -6,7 +6,9 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { sharedSwarm } from "./swarm.js";
 
 onRealHosts("a volume without a name", () => {
-  test("keeps an upload through a deploy and a later name, and goes with its stack", { timeout: 240_000 }, async () => {
+  test("keeps a run's upload through a deploy and a later name, and goes with its stack", {
+    timeout: 240_000,
+  }, async () => {
     const image = { ...asRoot(busybox), name: "blog:1", changes: ["VOLUME /www", 'CMD ["sleep", "9999"]'] };
     const host = (await sharedSwarm([image])).host(1);
     const inTask = async (script: string) =>
@@ -20,8 +22,11 @@ onRealHosts("a volume without a name", () => {
       });
     };
 
-    await deploy({ volumes: ["/www", "/extra"] });
-    await inTask("echo photo > /www/upload; touch /extra/file");
+    await deploy({ volumes: ["/www", "/extra"], deploy: { replicas: 0 } });
+    const run = await host.skep(["service", "run", "blog_app", "sh", "-c", "echo photo > /www/upload"]);
+    expect(run.stderr).not.toContain("WARNING");
+    await deploy({ volumes: ["/www", "/extra"], deploy: { replicas: 1, update_config: { monitor: "1ms" } } });
+    await inTask("touch /extra/file");
     await expect.poll(async () => (await host.skep(["volume", "ls"])).stdout.match(/ home /g)).toHaveLength(2);
     // Only the image still asks for /www, and nothing asks for /extra.
     expect((await deploy({})).stderr.match(/(?<=files that it wrote at )\S+/g)).toEqual(["/extra."]);
