@@ -3,7 +3,7 @@
 import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { DeployedFiles } from "../../gen/skep/v1/projects.js";
-import type { ServiceSpec, TaskSpec } from "../../gen/skep/v1/specs.js";
+import { MountType, type ServiceSpec, type TaskSpec } from "../../gen/skep/v1/specs.js";
 import {
   allMountsOf,
   isJob,
@@ -34,6 +34,7 @@ import {
   withPreviews,
 } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
+import { seniorityOf } from "./seniority.js";
 import { taskData } from "./task-data.js";
 import { taskTies } from "./task-ties.js";
 
@@ -105,6 +106,9 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(hasStopOverride(view, task) && { stopOverride: task.stopOverride }),
     ...(roleOf(task) === "canary" && { isCanary: true }),
     ...(keepsUnnamed(spec) && { keepsUnnamed: true }),
+    ...(resolved?.container?.mounts.some(({ type }) => type === MountType.BIND) && {
+      seniority: seniorityOf(view, task),
+    }),
     ...(keepsUnnamedFor && { keepsUnnamedFor }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
     ...(confinement && { confinement }),

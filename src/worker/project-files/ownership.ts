@@ -6,8 +6,13 @@ export interface Owner {
   readonly gid: number;
 }
 
+export interface Claimant extends Owner {
+  /** `TaskAssignment.seniority`. Absent: an older leader or node made the claim, which then stands. */
+  readonly seniority?: string | undefined;
+}
+
 /** The user that a task runs as, and how it uses a directory. */
-export interface User extends Owner {
+export interface User extends Claimant {
   readonly service: string;
   readonly role: (typeof roles)[number];
 }
@@ -21,10 +26,22 @@ export function roleOf(use: { isRoot: boolean; isJob: boolean; writes: boolean }
   return use.isJob ? "job" : "writer";
 }
 
-/** The files follow their service to a new user. Another service needs a higher role, so a restart changes nothing. */
+/** The files follow their service to a new user. Another service must outrank it, so a restart changes nothing. */
 export function nextOwner(owner: User, user: User): User {
-  const lead = roles.indexOf(user.role) - roles.indexOf(owner.role);
-  return user.service === owner.service || lead > 0 || (lead === 0 && isSameOwner(owner, user)) ? user : owner;
+  if (outranks(user, owner)) return user;
+  if (user.service !== owner.service && !(user.role === owner.role && isSameOwner(owner, user))) return owner;
+  const { seniority: _, ...successor } = user;
+  return owner.seniority === undefined ? successor : { ...successor, seniority: owner.seniority };
+}
+
+export function outranks(user: User, other: User): boolean {
+  const lead = roles.indexOf(user.role) - roles.indexOf(other.role);
+  return lead > 0 || (lead === 0 && isSenior(user, other));
+}
+
+/** Whether the task was created first. A task that is created later never takes a directory from one that uses it. */
+export function isSenior({ seniority }: Pick<Claimant, "seniority">, other: Claimant): boolean {
+  return seniority !== undefined && seniority < (other.seniority ?? "");
 }
 
 export const isSameOwner = (a: Owner, b: Owner): boolean => a.uid === b.uid && a.gid === b.gid;

@@ -85,8 +85,8 @@ export class ProjectFiles {
     return [...new Set(conflicts.flat())];
   }
 
-  async isUnclaimed(path: string): Promise<boolean> {
-    return (await this.#modules.syncedDirectories?.isUnclaimed?.(path)) ?? false;
+  async mayClaim(path: string, { seniority }: TaskAssignment): Promise<boolean> {
+    return (await this.#modules.syncedDirectories?.mayClaim?.(path, seniority)) ?? false;
   }
 
   /** `writer`: the task's user, if the task may write there. Root writes without being the owner, unless it is confined. */
@@ -94,7 +94,8 @@ export class ProjectFiles {
     const isConfined =
       task.spec?.container?.capabilityDrop.some((name) => /^(CAP_)?(ALL|DAC_OVERRIDE)$/i.test(name)) ?? false;
     const claims = writer !== undefined && (!isSameOwner(writer, this.#root) || isConfined);
-    await this.#modules.syncedDirectories?.create(path, writer ?? this.#root, claims, writer && task.serviceName);
+    const claimant = { ...(writer ?? this.#root), seniority: task.seniority };
+    await this.#modules.syncedDirectories?.create(path, claimant, claims, writer && task.serviceName);
   }
 
   async #syncPath(path: string, own: string, { task, owner, onlyIf, signal }: TaskSync): Promise<readonly string[]> {
@@ -126,6 +127,7 @@ export class ProjectFiles {
     return {
       ...owner,
       service: task.serviceName,
+      ...(task.seniority && { seniority: task.seniority }),
       role: roleOf({ isRoot: owner.uid === this.#root.uid, isJob, writes }),
     };
   }

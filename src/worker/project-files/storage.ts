@@ -1,6 +1,6 @@
 // What project files need from the node's file system.
 
-import type { Owner, User } from "./ownership.js";
+import type { Claimant, Owner, User } from "./ownership.js";
 
 /** The node's immutable copies of the files that deploys have sent. */
 export interface SentCopies {
@@ -19,9 +19,9 @@ export interface SyncedDirectories {
   /** Resolves with the conflicts: paths that changed in the project, but keep a change made on the node. */
   sync(request: SyncRequest): Promise<readonly string[]>;
   /** Creates a directory unless the path exists. With `claims`, the owner also gets a directory that is unclaimed. */
-  create(path: string, owner: Owner, claims: boolean, writingService?: string): Promise<void>;
-  /** Whether the node created the directory, and no task has needed to own it so far. */
-  isUnclaimed?(path: string): Promise<boolean>;
+  create(path: string, owner: Claimant, claims: boolean, writingService?: string): Promise<void>;
+  /** Whether the node created the directory, and no older task has needed to own it. */
+  mayClaim?(path: string, seniority: string | undefined): Promise<boolean>;
 }
 
 export interface SyncRequest {

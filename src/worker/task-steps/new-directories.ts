@@ -11,7 +11,7 @@ export const newDirectoriesStep: MakeTaskStep = (task, { projectFiles, files }) 
   const { container, isOneOff } = task.assignment.spec ?? {};
   const created = container?.mounts.filter(({ bind, source }) => bind?.createMountpoint && holdsData(source)) ?? [];
   const isDue = async (path: string, mayClaim: boolean): Promise<boolean> =>
-    (await files.look(path)) === undefined || (mayClaim && projectFiles.isUnclaimed(path));
+    (await files.look(path)) === undefined || (mayClaim && projectFiles.mayClaim(path, task.assignment));
   return {
     async prepare(config) {
       let owner: Owner | undefined;

@@ -4,6 +4,7 @@ import { afterAll } from "vitest";
 import "./anonymous-volume.js";
 import "./compose-tools.js";
 import "./deployer.js";
+import "./directory-owner.js";
 import "./host-access.js";
 import { endSharedSwarm } from "./swarm.js";
 import "./viewer.js";

@@ -43,7 +43,7 @@ function newNode() {
     reader: () => directories.create(at("data"), db, false),
     inner: () => directories.create(at("data/logs/db"), db, false),
   };
-  return { at, starts, directories };
+  return { at, starts, sync, directories };
 }
 
 describe.runIf(process.platform === "linux")("nested mounts", () => {
@@ -67,6 +67,31 @@ describe.runIf(process.platform === "linux")("nested mounts", () => {
       expect(Object.fromEntries(found.map(([name, { uid, mode }]) => [name, [uid, mode & 0o777]]))).toEqual(expected);
     });
     await fc.assert(property, { seed: 1, numRuns: 12 });
+  });
+
+  test("of several non-root users belong to the oldest task, in any order of starts and after restarts", async () => {
+    const user = (rank: number, restarts = 0): User => ({
+      ...(isRoot ? { uid: 100 + rank, gid: 100 } : owner),
+      service: `s${rank}`,
+      role: "writer",
+      seniority: `${restarts}${rank}`,
+    });
+    const order = fc.shuffledSubarray([0, 1, 2], { minLength: 3 });
+    const property = fc.asyncProperty(order, fc.nat(2), async (ranks, inner) => {
+      const { at, sync, directories } = newNode();
+      const start = async (rank: number, restarts: number) => {
+        await directories.create(at("data"), user(rank, restarts), true, `s${rank}`);
+        await (rank === inner
+          ? sync("init", "app/sql/init", user(rank, restarts))
+          : sync("app", "app", user(rank, restarts)));
+      };
+      for (const round of [0, 1]) {
+        for (const rank of ranks) await start(rank, rank === 0 ? round : 0);
+        const uids = ["data", "app/sql/init", "app/index"].map((name) => fs.statSync(at(name)).uid);
+        expect(uids).toEqual([0, 0, inner === 0 ? 1 : 0].map((rank) => user(rank).uid));
+      }
+    });
+    await fc.assert(property, { seed: 1, numRuns: 18 });
   });
 
   test("leave a parent that a deploy may fill, until somebody else puts a file there", async () => {

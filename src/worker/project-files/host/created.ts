@@ -5,7 +5,7 @@ import { lstat, opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { sentRootName } from "../../../model/index.js";
 import { Semaphore } from "../../tasks/semaphore.js";
-import type { Owner } from "../ownership.js";
+import { type Claimant, isSenior, type Owner } from "../ownership.js";
 import { ignoring } from "./entries.js";
 import { birthOf, PathRecords } from "./records.js";
 import { Tree } from "./tree.js";
@@ -16,7 +16,7 @@ const hostRoot: Owner = { uid: 0, gid: 0 };
 
 interface CreatedRecord {
   readonly birth: string;
-  readonly owner: Owner;
+  readonly owner: Claimant;
   /** `parent`: no task has mounted it. `unclaimed`: none of its tasks needs to own it. */
   readonly use: "parent" | "unclaimed" | "claimed";
   /** The service that has it unclaimed as root. Its files are root's, so a new user of that service claims nothing. */
@@ -35,7 +35,7 @@ export class CreatedDirectories {
     return this.#inTurn(() => this.#create(dirname(path), hostRoot, "parent"));
   }
 
-  create(path: string, owner: Owner, claims: boolean, writer?: string): Promise<void> {
+  create(path: string, owner: Claimant, claims: boolean, writer?: string): Promise<void> {
     return this.#inTurn(() => this.#createOrClaim(path, owner, claims, writer));
   }
 
@@ -44,9 +44,9 @@ export class CreatedDirectories {
     return this.#turns.run(0, work, new AbortController().signal);
   }
 
-  async #createOrClaim(path: string, owner: Owner, claims: boolean, writer?: string): Promise<void> {
+  async #createOrClaim(path: string, owner: Claimant, claims: boolean, writer?: string): Promise<void> {
     const use = claims ? "claimed" : "unclaimed";
-    const record = await this.unclaimedRecordOf(path);
+    const record = await this.unclaimedRecordOf(path, claims ? owner.seniority : undefined);
     if (record === undefined) return this.#create(path, owner, use, writer);
     if (!claims && writer && !record.writer) await this.#records.write(path, { ...record, use, writer });
     if (!claims || (writer && writer === record.writer)) return;
@@ -57,13 +57,14 @@ export class CreatedDirectories {
   }
 
   /** Waits for a directory that is being created, because its record comes last. */
-  async isUnclaimed(path: string): Promise<boolean> {
-    return (await this.#inTurn(() => this.unclaimedRecordOf(path))) !== undefined;
+  async isUnclaimed(path: string, seniority?: string): Promise<boolean> {
+    return (await this.#inTurn(() => this.unclaimedRecordOf(path, seniority))) !== undefined;
   }
 
-  async unclaimedRecordOf(path: string): Promise<CreatedRecord | undefined> {
+  /** With `seniority`, the claim of a younger task does not count. */
+  async unclaimedRecordOf(path: string, seniority?: string): Promise<CreatedRecord | undefined> {
     const record = await this.#read(path);
-    return record?.use === "claimed" ? undefined : record;
+    return record?.use === "claimed" && !isSenior({ seniority }, record.owner) ? undefined : record;
   }
 
   /** Whether the directory exists only to hold other mounts. */
@@ -81,7 +82,7 @@ export class CreatedDirectories {
     return this.#records.prune();
   }
 
-  async #create(path: string, owner: Owner, use: CreatedRecord["use"], writer?: string): Promise<void> {
+  async #create(path: string, owner: Claimant, use: CreatedRecord["use"], writer?: string): Promise<void> {
     if (await lstat(path).catch(ignoring("ENOENT"))) return;
     await this.#create(dirname(path), hostRoot, "parent");
     await using tree = new Tree(path, owner, () => createdMode);

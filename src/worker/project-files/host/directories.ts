@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../base/index.js";
 import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
 import { deepEqual, sentRootName, withParents } from "../../../model/index.js";
-import { isSameOwner, nextOwner, type Owner, type User } from "../ownership.js";
+import { type Claimant, isSameOwner, nextOwner, type User } from "../ownership.js";
 import type { SyncedDirectories, SyncRequest } from "../storage.js";
 import { CreatedDirectories, createdMode } from "./created.js";
 import { directoryContent, type Entries, entriesOf, ignoring, isFileContent, stampOf } from "./entries.js";
 import { type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
+import { settleNestedOwners } from "./nested-owners.js";
 import { birthOf, PathRecords, type SyncRecord } from "./records.js";
 import { recover, sync } from "./sync.js";
 import { Tree } from "./tree.js";
@@ -41,7 +42,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   }
 
   /** If this fails, the engine creates the directory or reports why it cannot. */
-  async create(path: string, owner: Owner, claims = true, writer?: string): Promise<void> {
+  async create(path: string, owner: Claimant, claims = true, writer?: string): Promise<void> {
     try {
       await this.#created.create(path, owner, claims, writer);
     } catch (error) {
@@ -49,8 +50,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
     }
   }
 
-  async isUnclaimed(path: string): Promise<boolean> {
-    return (await this.#created.isUnclaimed(path)) && !(await this.#isSynced(path));
+  async mayClaim(path: string, seniority: string | undefined): Promise<boolean> {
+    return (await this.#created.isUnclaimed(path, seniority)) && !(await this.#isSynced(path));
   }
 
   async describe(path: string): Promise<LaidFiles | undefined> {
@@ -96,6 +97,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
     const state = isKnown ? "known" : isEmpty ? "empty" : "replaced";
     const conflicts = isCurrent ? [] : await this.#update(request, record, state, owner);
+    if (!isCurrent)
+      await settleNestedOwners(this.#records, path, owner, isShared || !isSameOwner(record?.owner ?? owner, owner));
     if (birth === "" && !hasOlderTasks)
       // @log A task edited a mounted file while an update replaced it. Merge `file` into `path`, and delete it.
       for (const file of await releaseInodes(path))

@@ -1,0 +1,12 @@
+// Orders tasks by their creation, so that a node can choose a directory's owner whichever task starts first. Pure.
+
+import type { Task } from "../../gen/skep/v1/objects.js";
+import { createdAtMs } from "../../model/index.js";
+import { revisionId, type View } from "../../store/index.js";
+
+/** Tasks of one transaction follow the order of their specs. */
+export function seniorityOf(view: View, task: Task): string {
+  const revision = view.table("revision").get(revisionId(task.serviceId, task.revision));
+  const numbers = [Math.floor(createdAtMs(task)), revision?.meta?.version ?? 0];
+  return numbers.map((each) => String(each).padStart(16, "0")).join(".");
+}

@@ -1,0 +1,62 @@
+// Nested synced directories share files, and whichever sync comes first writes them. This gives each shared file to the
+// non-root user with the highest rank.
+
+import { sentRootName, withParents } from "../../../model/index.js";
+import { isSameOwner, outranks, type User } from "../ownership.js";
+import { createdMode } from "./created.js";
+import { birthOf, type PathRecords, type SyncRecord } from "./records.js";
+import { Tree } from "./tree.js";
+
+interface Synced {
+  readonly owner: User;
+  /** The absolute paths of its project files. */
+  readonly files: ReadonlySet<string>;
+}
+
+/** `mayHaveInner`: a directory inside `path` may have been synced first. That costs a lookup for each file. */
+export async function settleNestedOwners(
+  records: PathRecords<SyncRecord>,
+  path: string,
+  owner: User,
+  mayHaveInner: boolean,
+): Promise<void> {
+  if (!isRanked(owner)) return;
+  const outer = await readAll(records, withParents(path).slice(1));
+  const [own] = outer.length > 0 || mayHaveInner ? await readAll(records, [path]) : [];
+  if (own === undefined) return;
+  const inner = mayHaveInner
+    ? await readAll(
+        records,
+        [...own.files].filter((file) => file !== path),
+      )
+    : [];
+  const ranked = [...outer, own, ...inner].sort(
+    (a, b) => Number(outranks(b.owner, a.owner)) - Number(outranks(a.owner, b.owner)),
+  );
+  for (const [at, winner] of ranked.entries()) {
+    await using tree = new Tree(path, winner.owner, () => createdMode);
+    const isWon = (file: string) => own.files.has(file) && ranked.find(({ files }) => files.has(file)) === winner;
+    for (const loser of ranked.slice(at + 1).filter((each) => !isSameOwner(each.owner, winner.owner)))
+      for (const file of [...loser.files].filter(isWon))
+        await tree.takeFrom(loser.owner, sentRootName + file.slice(path.length));
+    await tree.flush();
+  }
+}
+
+async function readAll(records: PathRecords<SyncRecord>, paths: readonly string[]): Promise<readonly Synced[]> {
+  const found: Synced[] = [];
+  for (const path of paths) {
+    const record = await records.read(path);
+    if (!record?.owner || !isRanked(record.owner) || record.birth !== (await birthOf(path))) continue;
+    found.push({
+      owner: record.owner,
+      files: new Set(record.base.map(([name]) => path + name.slice(sentRootName.length))),
+    });
+  }
+  return found;
+}
+
+/** Root yields at a first sync anyway. */
+function isRanked({ seniority, role }: User): boolean {
+  return seniority !== undefined && role !== "root reader" && role !== "root writer";
+}
