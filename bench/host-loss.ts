@@ -37,15 +37,15 @@ const target = await (await StorageServer.start(hosts)).startRest();
 const keyFile = join(hosts.run.path, "recovery.key");
 await setUp();
 const rows = [["", "measured", "compared with", "bar"]];
+if (flags.only !== "pause") {
+  const [own = 0, plain = 0, start = 0] = await medians(restoreRound);
+  addRow("restore", own, `restic ${plain.toFixed(2)} s, start ${start.toFixed(2)} s`, 2 * plain + start);
+}
 if (flags.only !== "restore") {
   await gallery.startClient();
   const [group = 0, ...members] = await medians(pauseRound);
   await gallery.stopClient();
   addRow("pause", group, `slowest volume ${Math.max(...members).toFixed(2)} s`, 1.2 * Math.max(...members));
-}
-if (flags.only !== "pause") {
-  const [own = 0, plain = 0, start = 0] = await medians(restoreRound);
-  addRow("restore", own, `restic ${plain.toFixed(2)} s, start ${start.toFixed(2)} s`, 2 * plain + start);
 }
 console.log(`\n${align(rows)}`);
 
