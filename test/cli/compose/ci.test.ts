@@ -55,7 +55,12 @@ test("up chooses the logs that it follows", async () => {
     script("b", "echo B", "depends_on: [a]"),
     script("c", "echo C", "attach: false"),
   );
-  for (const [line, shown] of Object.entries({ up: "AB", "up --attach c": "C", "up --attach-dependencies b": "AB" }))
+  for (const [line, shown] of Object.entries({
+    up: "ABC",
+    "up --no-attach a": "B",
+    "up --attach c": "C",
+    "up --attach-dependencies b": "AB",
+  }))
     expect(
       (await ok(line))
         .match(/(?<=\| )\w/g)
@@ -134,7 +139,7 @@ test("the flags of config choose what it prints", async () => {
   const image = `a:2@sha256:${"1".repeat(64)}`;
   expect(await service("--resolve-image-digests")).toMatchObject({
     image,
-    build: { context: resolve("app") },
+    build: { context: "./app" },
     environment: { A: "1" },
   });
   expect(await service("--lock-image-digests")).toEqual({ image });
@@ -143,6 +148,11 @@ test("the flags of config choose what it prints", async () => {
     build: { context: "./app" },
     env_file: [expect.anything()],
   });
+  const elsewhere = { files: { "sub/compose.yaml": "services: {a: {build: ./app}}" } };
+  expect((await skep("compose -f sub/compose.yaml config", elsewhere)).out).toContain(
+    `context: ${resolve("sub/app")}\n`,
+  );
+  expect((await skep("compose version")).out).toMatch(/^Skep version \S+, with the commands of Docker Compose v2/);
   expect(await config("--variables")).toMatch(/^TAG +false +1/m);
   expect(await config("--environment")).toMatch(/^TAG=2$/m);
   expect(await config("--hash *")).toMatch(/^a \w{64}\n$/);

@@ -160,7 +160,11 @@ function chooseKeys({ stack }: ReadProject, { flags, args }: UpCall) {
       services.has(absent) ? `cannot attach to services not included in up: ${absent}` : `no such service: ${absent}`,
     );
   const named = args.length > 0 ? args : started;
-  const usual = (flags["attach-dependencies"] ? started : named).filter((key) => !services.get(key)?.hidesLogs);
+  // Scripts rely on a plain `up` to show and await every service, whatever its `attach` key says.
+  const isPlain = !([...abortFlags, "attach-dependencies", "no-attach"] as const).some((name) => flags[name]);
+  const usual = (flags["attach-dependencies"] ? started : named).filter(
+    (key) => isPlain || !services.get(key)?.hidesLogs,
+  );
   const attached = (flags.attach ?? usual).filter((key) => !flags["no-attach"]?.includes(key));
   const watched = args.length > 0 || attached.length === 0 ? named : attached;
   return { attached, watched: [...watched, ...chosen], stopped: [...named, ...chosen] };

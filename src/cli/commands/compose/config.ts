@@ -1,6 +1,7 @@
 // `skep compose config` and `version`, which need a daemon only to resolve digests.
 
 import { createHash } from "node:crypto";
+import { resolve } from "node:path";
 import { singleChunk } from "../../../base/index.js";
 import {
   checkStack,
@@ -56,7 +57,9 @@ function describeProject(call: ConfigCall): Promise<string> {
     if (!flags["no-interpolate"] && !flags["no-consistency"])
       checkStack(await convertStack(whole, whole.name ?? "", false, "compose"));
     if (flags.quiet) return "";
-    const plain = plainProject(project, flags["no-path-resolution"] ? "typed" : "absolute") as Printed;
+    // A build's relative paths are printed as they are wherever they are valid, because scripts compare them.
+    const paths = flags.output || whole.reading.folder !== resolve() ? "absolute" : undefined;
+    const plain = plainProject(project, flags["no-path-resolution"] ? "typed" : paths) as Printed;
     const services = Object.entries(plain.services ?? {});
     if (flags.hash)
       return linesOf(
@@ -102,6 +105,6 @@ export function version({ flags, io }: ComposeCall<typeof versionFlags>): void {
   const long =
     flags.format === "json"
       ? JSON.stringify({ version: `v${composeVersion}`, skep: cliVersion })
-      : `Docker Compose version v${composeVersion} (Skep version ${cliVersion})`;
+      : `Skep version ${cliVersion}, with the commands of Docker Compose v${composeVersion}`;
   io.stdout.write(`${flags.short ? composeVersion : long}\n`);
 }
