@@ -5,7 +5,16 @@ import { groupBy } from "../base/index.js";
 import { containerNameLabel, containerNameOf, startsWithStack } from "../docker/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import { serviceConfinement, specOf, type View } from "../manager/control/index.js";
-import { confinedLabel, createdAtMs, isWanted, replicasOf, stackOf, stateOf } from "../model/index.js";
+import {
+  composeHashLabel,
+  confinedLabel,
+  createdAtMs,
+  isWanted,
+  metadataLabels,
+  replicasOf,
+  stackOf,
+  stateOf,
+} from "../model/index.js";
 import { fetchText, withinEngineLimit } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 
@@ -177,10 +186,12 @@ export function withComposeNames(text: string): string {
       composeNameOf(Labels),
     ]),
   );
-  return text.replace(/("Name":|"Names":\[)"\/([\w.-]+)"/g, (whole, key: string, own: string) => {
-    const name = names.get(slotIn(own));
-    return name === undefined ? whole : `${key}${JSON.stringify(`/${name}`)}${key.endsWith("[") ? `,"/${own}"` : ""}`;
-  });
+  return text
+    .replaceAll(`"${metadataLabels.hash}":`, `"${composeHashLabel}":`)
+    .replace(/("Name":|"Names":\[)"\/([\w.-]+)"/g, (whole, key: string, own: string) => {
+      const name = names.get(slotIn(own));
+      return name === undefined ? whole : `${key}${JSON.stringify(`/${name}`)}${key.endsWith("[") ? `,"/${own}"` : ""}`;
+    });
 }
 
 /** A task that adopts a container puts its own ID into the name, but cannot change the labels. */

@@ -60,6 +60,8 @@ export interface ReloadOptions {
 export interface Project {
   readonly name: string | undefined;
   readonly isNamedAfterDirectory: boolean;
+  /** The absolute paths of its Compose files, or `-` for standard input. */
+  readonly paths: readonly string[];
   /** In the long form, with only the services that the profiles switch on. */
   readonly tree: Tree;
   /** The same without its implied parts. */
@@ -171,6 +173,7 @@ export async function loadProject(
   return {
     name,
     isNamedAfterDirectory: named === undefined,
+    paths: sources.map(({ path }) => path),
     tree: normalize(withKeys(merged, { services }), name),
     merged: withKeys(merged, { services }),
     allServices: all,

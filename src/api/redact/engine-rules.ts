@@ -1,8 +1,10 @@
 // The parts of the engine's answers that a caller other than an admin may read.
 
 import {
+  composeHashLabel,
   hiddenValue,
   isPublicNetworkOption,
+  metadataLabels,
   publicError,
   redactCommand,
   redactHealthTest,
@@ -14,11 +16,14 @@ import { containerImage, imageEvent, listedContainerImage, listedImage } from ".
 const options = fields(() => hide);
 const networkOptions = fields((name) => (isPublicNetworkOption(name) ? keep : hide));
 const command = words(redactCommand);
+/** The hash covers the environment, so it would confirm a guessed password. */
+const containerLabels = changing({ [metadataLabels.hash]: hide, [composeHashLabel]: hide });
 const endpoint = changing({ DriverOpts: networkOptions });
 const networkSettings = changing({ Networks: fields(() => endpoint) });
 const mountPoints = each(only("Type Name Source Destination Driver Mode RW Propagation"));
 
-const listedContainer = only("Id Names Image ImageID Created Ports SizeRw SizeRootFs Labels State Status Health", {
+const listedContainer = only("Id Names Image ImageID Created Ports SizeRw SizeRootFs State Status Health", {
+  Labels: containerLabels,
   Command: hide,
   HostConfig: only("NetworkMode"),
   NetworkSettings: networkSettings,
@@ -45,8 +50,9 @@ const containerFields = only("Id Created Image Name RestartCount Driver Platform
   Mounts: mountPoints,
   Config: only(
     `Hostname Domainname User AttachStdin AttachStdout AttachStderr ExposedPorts Tty OpenStdin StdinOnce Image Volumes
-     WorkingDir Labels StopSignal StopTimeout`,
+     WorkingDir StopSignal StopTimeout`,
     {
+      Labels: containerLabels,
       Env: each(text(redactVariable)),
       Cmd: command,
       Entrypoint: command,
@@ -83,5 +89,9 @@ export function publicAction(action: string): string {
     : action.replace(/:.*/s, `: ${hiddenValue}`);
 }
 
-const actions = changing({ Action: text(publicAction), status: text(publicAction) });
+const actions = changing({
+  Action: text(publicAction),
+  status: text(publicAction),
+  Actor: changing({ Attributes: containerLabels }),
+});
 export const event: Rule = (json) => imageEvent(actions(json));

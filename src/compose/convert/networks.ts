@@ -1,7 +1,7 @@
 // The networks of a stack, and the names of each service in them.
 import { definedFields, getOrInsert } from "../../base/index.js";
-import type { NetworkAttachmentConfig, NetworkCreateRequest } from "../../docker/index.js";
-import { parseSubnet, subnetText } from "../../model/index.js";
+import { type Labels, type NetworkAttachmentConfig, type NetworkCreateRequest } from "../../docker/index.js";
+import { composeProjectLabel, composeVersion, metadataLabels, parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { child, entriesOf, itemsOf, textAt } from "../tree.js";
 import { auxiliaryAddresses, convertFixedAddress } from "./fixed-addresses.js";
@@ -18,6 +18,8 @@ export interface StackNetwork {
   readonly request?: NetworkCreateRequest;
   /** The file does not ask for an attachable network, so an existing one need not be. */
   readonly isAttachableByDefault?: true;
+  /** A new network also gets these labels. An existing one need not have them. */
+  readonly metadata?: Labels;
 }
 
 export function convertNetworks(scope: Scope): readonly StackNetwork[] {
@@ -44,10 +46,21 @@ export function convertNetworks(scope: Scope): readonly StackNetwork[] {
     else
       networks.set(
         name,
-        isExternal(network) ? { name, origin } : { name, origin, request: networkRequest(network, scope) },
+        isExternal(network)
+          ? { name, origin }
+          : { name, origin, request: networkRequest(network, scope), ...composeLabelsOf(key, scope) },
       );
   }
   return [...networks.values()];
+}
+
+function composeLabelsOf(key: string, { name, defaults }: Scope): Pick<StackNetwork, "metadata"> {
+  const metadata = {
+    "com.docker.compose.network": key,
+    [composeProjectLabel]: name,
+    [metadataLabels.version]: composeVersion,
+  };
+  return defaults === "compose" ? { metadata } : {};
 }
 
 function networkRequest(network: Value, scope: Scope): NetworkCreateRequest {

@@ -10,6 +10,7 @@ import {
   type ServiceSpec,
 } from "../../gen/skep/v1/specs.js";
 import { backupDump, backupLoad } from "../labels/backups.js";
+import { metadataLabels } from "../tasks/compose-labels.js";
 
 /** Stands for any hidden value, so it tells neither the length nor whether two values are equal. */
 export const hiddenValue = "[hidden by role]";
@@ -32,8 +33,9 @@ export function redactSpec(spec: ServiceSpec): ServiceSpec {
 }
 
 function redactLabels(labels: Options): Options {
-  const commands = [backupDump, backupLoad].filter(({ name }) => name in labels);
-  return { ...labels, ...Object.fromEntries(commands.map(({ name }) => [name, hiddenValue])) };
+  // The hash covers the environment, so it would confirm a guessed password.
+  const hidden = [backupDump.name, backupLoad.name, metadataLabels.hash].filter((name) => name in labels);
+  return { ...labels, ...Object.fromEntries(hidden.map((name) => [name, hiddenValue])) };
 }
 
 function redactContainer(container: ContainerSpec): ContainerSpec {

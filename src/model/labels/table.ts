@@ -56,8 +56,10 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
 export const internalLabels: readonly string[] = [
   "skep.stack.anonymous",
   "skep.stack.client",
+  "skep.stack.config-hash",
   "skep.stack.confined",
   "skep.stack.defaults",
+  "skep.stack.expose",
   "skep.stack.host-routes",
   "skep.stack.on-stop",
   "skep.stack.pull",

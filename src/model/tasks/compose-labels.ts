@@ -8,13 +8,41 @@ export const containerNameLabel = "skep.stack.container-name";
 
 type Labels = Readonly<Record<string, string>>;
 
-/**
- * Adds the labels that are not part of the spec, so they replace no task. `config-hash` is never set, because Docker
- * Compose would take the container for its own.
- */
-export function withReplicaLabels(labels: Labels, slot: number): Labels {
+/** Install scripts compare this with the oldest Docker Compose that they support. */
+export const composeVersion = "2.40.0";
+
+/** Docker Compose takes every container with this label for its own, so only Skep's responses use this name. */
+export const composeHashLabel = "com.docker.compose.config-hash";
+
+/** Service labels that describe the Compose file. They are outside the task template, so they replace no task. */
+export const metadataLabels = {
+  hash: "skep.stack.config-hash",
+  dependencies: "com.docker.compose.depends_on",
+  files: "com.docker.compose.project.config_files",
+  directory: "com.docker.compose.project.working_dir",
+  version: "com.docker.compose.version",
+  /** Such as `80,53/udp,7000-7005`. */
+  expose: "skep.stack.expose",
+} as const;
+
+export const isMetadataLabel = (name: string): boolean => Object.values<string>(metadataLabels).includes(name);
+
+/** Empty unless a deploy has added the labels. A file may set some of them itself. */
+export function metadataIn(labels: Labels | null | undefined): Labels {
+  if (labels?.[metadataLabels.hash] === undefined) return {};
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => isMetadataLabel(name)));
+}
+
+/** Adds the container labels that are not part of the task template. */
+export function withReplicaLabels(labels: Labels, slot: number, serviceLabels: Labels): Labels {
   if (labels[containerNameLabel] === undefined || labels[composeOneOffLabel] !== undefined) return labels;
-  return { "com.docker.compose.container-number": String(Math.max(1, slot)), [composeOneOffLabel]: "False", ...labels };
+  const { [metadataLabels.expose]: _, ...metadata } = metadataIn(serviceLabels);
+  return {
+    ...metadata,
+    "com.docker.compose.container-number": String(Math.max(1, slot)),
+    [composeOneOffLabel]: "False",
+    ...labels,
+  };
 }
 
 /** The name that Docker Compose would give the container. Undefined: it is not in a Compose project. */

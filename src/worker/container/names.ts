@@ -69,7 +69,7 @@ export function taskFromLabels(
 /** The user's labels, then Docker's, then Skep's. So nobody can override the labels that identify a container. */
 export function containerLabels(task: TaskAssignment, node: NodeFacts): Readonly<Record<string, string>> {
   return {
-    ...withReplicaLabels(task.spec?.container?.labels ?? {}, task.slot),
+    ...withReplicaLabels(task.spec?.container?.labels ?? {}, task.slot, task.serviceLabels),
     "com.docker.swarm.task": "",
     [taskLabel]: task.id,
     [nameLabel]: taskName(task, node.nodeId),

@@ -1,6 +1,5 @@
 // `skep compose config` and `version`, which need a daemon only to resolve digests.
 
-import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { singleChunk } from "../../../base/index.js";
 import {
@@ -14,8 +13,10 @@ import {
   variablesOf,
   withOnlyServices,
 } from "../../../compose/index.js";
+import { composeVersion } from "../../../model/index.js";
 import { closureOf } from "../../deploy/decide/keys.js";
 import { ImageSources } from "../../deploy/prepare/image-sources.js";
+import { configHash } from "../../deploy/read/metadata.js";
 import { CliError } from "../../errors.js";
 import { alignTable } from "../../table.js";
 import { cliVersion } from "../../version.js";
@@ -23,9 +24,6 @@ import { hasDigest } from "../images/names.js";
 import { reasonText } from "../service/unchecked-image.js";
 import type { ComposeCall, configFlags, versionFlags } from "./flags.js";
 import { loadWith } from "./project.js";
-
-/** Install scripts compare this with the oldest Docker Compose that they support. */
-const composeVersion = "2.40.0";
 
 type ConfigCall = ComposeCall<typeof configFlags>;
 
@@ -61,19 +59,17 @@ function describeProject(call: ConfigCall): Promise<string> {
     const paths = flags.output || whole.reading.folder !== resolve() ? "absolute" : undefined;
     const plain = plainProject(project, flags["no-path-resolution"] ? "typed" : paths) as Printed;
     const services = Object.entries(plain.services ?? {});
-    if (flags.hash)
-      return linesOf(
-        services
-          .map(([key, each]) => `${key} ${createHash("sha256").update(JSON.stringify(each)).digest("hex")}`)
-          .sort(),
-      );
+    if (flags.hash) return linesOf(services.map(([key, each]) => `${key} ${configHash(each)}`).sort());
     if (flags["resolve-image-digests"] || flags["lock-image-digests"]) await pinImages(plain, call);
     const images = services.flatMap(([key, { image }]) => (image ? [[key, { image }]] : []));
     return printPlain(flags["lock-image-digests"] ? { services: Object.fromEntries(images) } : plain, format);
   });
 }
 
-type Printed = { readonly name?: string; readonly services?: Readonly<Record<string, { image?: string }>> };
+type Printed = {
+  readonly name?: string;
+  readonly services?: Readonly<Record<string, { image?: string; deploy?: object }>>;
+};
 
 async function pinImages({ name = "", services = {} }: Printed, call: ConfigCall): Promise<void> {
   const sources = new ImageSources(name, {}, call);

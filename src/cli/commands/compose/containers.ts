@@ -2,6 +2,7 @@
 
 import { groupBy } from "../../../base/index.js";
 import { containerNameOf, isJob, type PortConfig, type Service, type Task } from "../../../docker/index.js";
+import { metadataLabels } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import { chooseMembers, keyOf, type Outline } from "../../deploy/decide/keys.js";
 import { byName, listStackObjects } from "../../deploy/read/members.js";
@@ -93,4 +94,20 @@ export function portsOf({ service, task }: Container): readonly PortConfig[] {
     const own = chosen.find(({ TargetPort, Protocol }) => TargetPort === port.TargetPort && Protocol === port.Protocol);
     return { ...port, PublishedPort: port.PublishedPort || (own?.PublishedPort ?? 0) };
   });
+}
+
+const portMax = 65_535;
+
+/** The ports under `expose` that are not published. An invalid entry is skipped, because a deploy accepts it. */
+export function exposedPortsOf(container: Container): readonly { TargetPort: number; Protocol: string }[] {
+  const seen = new Set(portsOf(container).map(({ TargetPort, Protocol }) => `${TargetPort}/${Protocol}`));
+  const ports = [];
+  for (const entry of container.service.Spec.Labels?.[metadataLabels.expose]?.split(",") ?? []) {
+    const [, first, last = first, Protocol = "tcp"] = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/.exec(entry) ?? [];
+    for (let port = Number(first); port <= Math.min(Number(last), portMax); port++) {
+      if (!seen.has(`${port}/${Protocol}`)) ports.push({ TargetPort: port, Protocol });
+      seen.add(`${port}/${Protocol}`);
+    }
+  }
+  return ports.sort((a, b) => a.TargetPort - b.TargetPort);
 }

@@ -5,6 +5,7 @@ import {
   mountsOf,
   type Network,
   type Node,
+  type PortConfig,
   type Service,
   type SwarmVolumeList,
   stackImageLabel,
@@ -12,7 +13,14 @@ import {
   stateProgress,
   type Task,
 } from "../../../docker/index.js";
-import { healthPrefixes, manualStopError, pausedError, withReplicaLabels } from "../../../model/index.js";
+import {
+  composeHashLabel,
+  healthPrefixes,
+  manualStopError,
+  metadataLabels,
+  pausedError,
+  withReplicaLabels,
+} from "../../../model/index.js";
 import { filtersParam } from "../../client.js";
 import { chooseMembers } from "../../deploy/decide/keys.js";
 import { listMembers } from "../../deploy/read/members.js";
@@ -21,7 +29,7 @@ import { type Listing, renderListing } from "../../format.js";
 import { warn } from "../../io.js";
 import { compareNatural, humanDuration } from "../../words.js";
 import { portRanges } from "../ports.js";
-import { type Container, findContainers, isRunning, listContainers, portsOf } from "./containers.js";
+import { type Container, exposedPortsOf, findContainers, isRunning, listContainers, portsOf } from "./containers.js";
 import type { ComposeCall, lsFlags, portFlags, psFlags, volumesFlags } from "./flags.js";
 import { findProject } from "./project.js";
 
@@ -52,6 +60,10 @@ export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
     );
   const shown = rows.map((row) => ({
     ...row,
+    // Scripts take the field for the list of published ports, so only the default table adds the others.
+    Ports: [row.Ports || [], flags.format ? [] : exposedRanges(row.Publishers.filter(({ URL }) => !URL))]
+      .flat()
+      .join(", "),
     ID: flags["no-trunc"] ? row.ID : row.ID.slice(0, 12),
     Command: JSON.stringify(flags["no-trunc"] ? row.Command : truncate(row.Command, 20)),
   }));
@@ -60,7 +72,18 @@ export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
 }
 
 function detailsOf(container: Container, networks: readonly Network[]) {
-  const { name, number, task } = container;
+  const { name, number, task, service } = container;
+  const { [metadataLabels.hash]: hash, ...labels } = withReplicaLabels(
+    task.Spec.ContainerSpec?.Labels ?? {},
+    number,
+    service.Spec.Labels ?? {},
+  );
+  const exposed = exposedPortsOf(container).map(({ TargetPort, Protocol }) => ({
+    URL: "",
+    TargetPort,
+    PublishedPort: 0,
+    Protocol,
+  }));
   const Mounts = task.Spec.ContainerSpec?.Mounts ?? [];
   const Publishers = portsOf(container).map(({ HostIP, TargetPort, PublishedPort, Protocol }) => ({
     URL: HostIP || "0.0.0.0",
@@ -70,17 +93,27 @@ function detailsOf(container: Container, networks: readonly Network[]) {
   }));
   return {
     CreatedAt: `${task.CreatedAt.slice(0, 19).replace("T", " ")} +0000 UTC`,
-    Labels: labelsText(withReplicaLabels(task.Spec.ContainerSpec?.Labels ?? {}, number)),
+    Labels: labelsText({ ...(hash && { [composeHashLabel]: hash }), ...labels }),
     LocalVolumes: String(Mounts.filter(({ Type }) => Type === "volume").length),
     Mounts: Mounts.flatMap(({ Source }) => Source || []).join(),
     Names: name,
     Networks: (task.Spec.Networks ?? [])
       .map(({ Target }) => networks.find(({ Id }) => Id === Target)?.Name ?? Target)
       .join(),
-    Publishers: isRunning(task) ? Publishers : [],
+    Publishers: isRunning(task) ? [...Publishers, ...exposed] : [],
     // Compose does not ask the engine for sizes either.
     Size: "0B",
   };
+}
+
+/** Such as `80/tcp` and `7000-7005/udp`. */
+function exposedRanges(
+  ports: readonly { TargetPort?: number | undefined; Protocol?: string | undefined }[],
+): readonly string[] {
+  const identical = ports.map(
+    ({ TargetPort, Protocol }) => ({ TargetPort, PublishedPort: TargetPort, Protocol }) as PortConfig,
+  );
+  return portRanges(identical).map((range) => range.replace(/.*->/, ""));
 }
 
 const labelsText = (labels: Readonly<Record<string, string>>): string =>

@@ -24,7 +24,12 @@ export async function provideResources(
     return ID;
   };
   try {
-    for (const network of operationsOf(plan, "create network")) await create("network", network, network.request);
+    for (const network of operationsOf(plan, "create network")) {
+      const { request, metadata } = network;
+      // Other networks are created in the engines, where Docker Compose would take them for its own.
+      const Labels = { ...(request?.Driver === "overlay" && metadata), ...request?.Labels };
+      await create("network", network, { ...request, Labels });
+    }
     for (const each of payloads.filter(({ action }) => action === "create"))
       ids.set(payloadKey(each.kind, each.name), await create(each.kind, each, { Name: each.name, ...each.spec }));
   } catch (error) {

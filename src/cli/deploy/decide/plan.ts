@@ -11,6 +11,7 @@ import type { Trial } from "./draft.js";
 import { type Snapshot } from "./facts.js";
 import { missingImageLines, missingImagesError, newDigestWarnings } from "./images.js";
 import { capacityLossError } from "./losses.js";
+import { withNewMetadata } from "./metadata.js";
 import { type Operation, type ProjectPlan, type ServiceOperation } from "./operations.js";
 import type { Selection } from "./select.js";
 
@@ -23,7 +24,9 @@ export function planDeploy(
 ): ProjectPlan {
   const { file, orphans } = selection;
   const { resources, trials } = prepared;
-  const services = trials.flatMap((trial) => serviceOperation(trial, request, prepared) ?? []);
+  const services = trials
+    .flatMap((trial) => serviceOperation(trial, request, prepared) ?? [])
+    .map((each) => withNewMetadata(each, selection, record?.CanRenewVolumes === true));
   const pruned = request.prunes ? orphans : [];
   const staying = request.prunes ? [] : orphans.filter((orphan) => isWorthNaming(orphan, request));
   const renews = request.flags["renew-anon-volumes"];

@@ -15,6 +15,7 @@ import { freedPorts, type Trial } from "../decide/draft.js";
 import { type Candidate, type Resources, type Snapshot } from "../decide/facts.js";
 import { withDataNodes, withoutGroups } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
+import { withPresentMetadata } from "../decide/metadata.js";
 import { receivedSpec } from "../decide/moved-keys.js";
 import type { Selection } from "../decide/select.js";
 import {
@@ -168,7 +169,7 @@ async function resolveMounts(
 
 async function toCandidate(
   service: StackService,
-  { roles }: Selection,
+  { roles, file }: Selection,
   known: ReadonlyMap<string | undefined, Service>,
   images: Images,
 ): Promise<Candidate> {
@@ -181,7 +182,11 @@ async function toCandidate(
     : await images.choose(service, present?.Spec, service.currentBuild ?? owner?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present
-    ? keepEquivalentValues(withClearedAddresses(pinned, present.Spec), present.Spec, RunningTasks >= DesiredTasks)
+    ? keepEquivalentValues(
+        withPresentMetadata(withClearedAddresses(pinned, present.Spec), present.Spec, file.metadata?.get(service.key)),
+        present.Spec,
+        RunningTasks >= DesiredTasks,
+      )
     : pinned;
   return {
     ...service,

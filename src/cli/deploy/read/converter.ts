@@ -8,6 +8,8 @@ export {
   convertStack,
   loadProject,
   outlineOf,
+  plainProject,
   printProject,
   Warnings,
 } from "../../../compose/index.js";
+export { metadataOf } from "./metadata.js";

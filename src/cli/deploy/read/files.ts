@@ -1,7 +1,7 @@
 // Reads the Compose files of a command line, and prints their warnings.
 import { resolve } from "node:path";
 import type * as Compose from "../../../compose/index.js";
-import { type ServiceSpec, type StackSource } from "../../../docker/index.js";
+import { type Labels, type ServiceSpec, type StackSource } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
 import { list } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
@@ -30,6 +30,8 @@ export interface ReadStack extends Compose.Stack {
   /** Present if `skep compose` has read a file that mounts paths of its directory. */
   readonly source?: StackSource;
   readonly isNamedAfterDirectory?: boolean;
+  /** In a Compose project: the labels that describe the file, by the key of each service. */
+  readonly metadata?: ReadonlyMap<string, Labels>;
   /** The whole file, with the services of inactive profiles. */
   readonly outline: Pick<ReturnType<typeof Compose.outlineOf>, "services" | "volumes" | "externalObjects">;
   /** `present`: the services in the swarm, with the names of their networks. */
@@ -60,7 +62,9 @@ export async function convertProject(
   buildsAll: boolean | undefined,
   defaults: DefaultsChoice,
 ): Promise<ReadStack> {
-  const { convertStack, checkRoutes, analyzeTakeover, outlineOf } = await import("./converter.js");
+  const { convertStack, checkRoutes, analyzeTakeover, outlineOf, metadataOf, plainProject } = await import(
+    "./converter.js"
+  );
   const { name } = project;
   if (name === undefined)
     throw new CliError('the stack needs a name: pass it as an argument, or set "name" in the Compose file');
@@ -72,7 +76,12 @@ export async function convertProject(
     typeof defaults === "string" ? defaults : await defaults(name),
   );
   checkRoutes(stack.services);
-  return { ...stack, outline: outlineOf(project), takeover: (present) => analyzeTakeover(project, stack, present) };
+  return {
+    ...stack,
+    ...(stack.defaults === "compose" && { metadata: metadataOf(project, plainProject(project)) }),
+    outline: outlineOf(project),
+    takeover: (present) => analyzeTakeover(project, stack, present),
+  };
 }
 
 export function checkStackName(name: string): void {

@@ -3,7 +3,7 @@
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { Release, ReleasedService } from "../../../gen/skep/v1/releases.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isJob, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
+import { isJob, isMetadataLabel, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
 import { releasesOf, revisionOf, type View } from "../../../store/index.js";
 import { withCurrentNetworks } from "../projects/networks.js";
 import { specChanges } from "../spec-changes.js";
@@ -155,7 +155,7 @@ export function releaseChanges(before: ServiceSpec, after: ServiceSpec): readonl
   );
 }
 
-/** Leaves out the labels that repeat the image, name the CLI and hold the pull policy. */
+/** Leaves out the labels that repeat the image, name the CLI, describe the file and hold the pull policy. */
 function withoutToolLabels(spec: ServiceSpec): ServiceSpec {
   const {
     "com.docker.stack.image": _,
@@ -163,7 +163,13 @@ function withoutToolLabels(spec: ServiceSpec): ServiceSpec {
     "skep.stack.pull": ___,
     ...labels
   } = spec.annotations?.labels ?? {};
-  return { ...spec, annotations: { name: "", labels } };
+  return {
+    ...spec,
+    annotations: {
+      name: "",
+      labels: Object.fromEntries(Object.entries(labels).filter(([name]) => !isMetadataLabel(name))),
+    },
+  };
 }
 
 /** Whether at most the number of replicas has changed. */

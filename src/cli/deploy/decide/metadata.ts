@@ -1,0 +1,29 @@
+// The labels that describe a Compose file are sent only along with another change. Otherwise an upgrade or a second
+// checkout would update every service, and run every job again. Pure.
+import type { Labels, ServiceSpec } from "../../../docker/index.js";
+import { metadataIn, metadataLabels } from "../../../model/index.js";
+import { recreateCause } from "./draft.js";
+import type { ServiceOperation } from "./operations.js";
+import type { Selection } from "./select.js";
+
+/** The spec to compare with the present one. Only `expose` counts as a change, because `ps` shows it. */
+export function withPresentMetadata(spec: ServiceSpec, present: ServiceSpec, wanted: Labels = {}): ServiceSpec {
+  const { [metadataLabels.expose]: _, ...kept } = metadataIn(present.Labels);
+  const expose = kept[metadataLabels.hash] && wanted[metadataLabels.expose];
+  return { ...spec, Labels: { ...kept, ...(expose && { [metadataLabels.expose]: expose }), ...spec.Labels } };
+}
+
+/** `isSupported`: every node knows the labels. An older one would show the hash to viewers. @compat 0.7 */
+export function withNewMetadata(
+  operation: ServiceOperation,
+  { file }: Selection,
+  isSupported: boolean,
+): ServiceOperation {
+  const { name, key, role, action, precedes, spec, plan, causes } = operation;
+  const isChanged = plan.Changes.some(({ Field }) => !Field.startsWith("Mode")) || causes.includes(recreateCause);
+  if (role !== "deploy" || precedes || action === "keep" || (action === "update" && !isChanged)) return operation;
+  if (!isSupported && spec.Labels?.[metadataLabels.hash] === undefined) return operation;
+  const own = file.services.find((each) => each.name === name)?.spec.Labels;
+  const added = Object.entries(file.metadata?.get(key) ?? {}).filter(([label]) => own?.[label] === undefined);
+  return { ...operation, spec: { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(added) } } };
+}
