@@ -23,7 +23,8 @@ export async function convertContainer(key: string, service: Value, scope: Scope
   );
   const credentials = convertCredentials(service.at("credential_spec"), scope);
   return definedFields({
-    Image: service.at("image").text ?? builtImage(key, service, scope),
+    // A swarm takes an image ID only with its algorithm.
+    Image: service.at("image").text?.replace(/^[0-9a-f]{64}$/, "sha256:$&") ?? builtImage(key, service, scope),
     Labels: stackLabels(service, scope),
     ...convertCommand(service),
     Hostname:
