@@ -13,6 +13,7 @@
 export { checkRoutes, checkStack } from "./check.js";
 export type { BuildSecret, StackBuild } from "./convert/build.js";
 export type { Dependency } from "./convert/dependencies.js";
+export type { StackVolume } from "./convert/mounts.js";
 export type { StackNetwork } from "./convert/networks.js";
 export type { StackPayload } from "./convert/payloads.js";
 export { parsePorts } from "./convert/ports.js";

@@ -37,6 +37,8 @@ export interface LoadOptions {
   /** Follows Docker Compose: searches the parent directories, and names the project after its directory. */
   readonly findsProject?: boolean;
   readonly projectFolder?: string | undefined;
+  /** Keeps the networks and volumes that no service uses. */
+  readonly allResources?: boolean | undefined;
   /** Services that the command line names. Their profiles are enabled. */
   readonly targets?: readonly string[];
   /** Keys from flags, by service. They are merged like a last file. */
@@ -62,6 +64,7 @@ export interface Project {
   readonly isNamedAfterDirectory: boolean;
   /** The absolute paths of its Compose files, or `-` for standard input. */
   readonly paths: readonly string[];
+  readonly allResources: boolean;
   /** In the long form, with only the services that the profiles switch on. */
   readonly tree: Tree;
   /** The same without its implied parts. */
@@ -173,6 +176,7 @@ export async function loadProject(
   return {
     name,
     isNamedAfterDirectory: named === undefined,
+    allResources: options.allResources === true,
     paths: sources.map(({ path }) => path),
     tree: normalize(withKeys(merged, { services }), name),
     merged: withKeys(merged, { services }),

@@ -61,6 +61,8 @@ function stepOf(operation: Operation, records: readonly VolumeRecord[]): Step | 
       return undefined;
     case "create network":
       return step("create", "network");
+    case "create volume":
+      return step("create", "volume");
     case "payload":
       return step(operation.action, operation.kind);
     case "leave service":

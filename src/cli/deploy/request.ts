@@ -34,6 +34,7 @@ type DeployFlags = FlagValues<typeof changeFlags & typeof buildFlags & typeof re
 } & { readonly [Name in ComposeToggle]?: boolean };
 
 type ComposeToggle =
+  | "all-resources"
   | "always-recreate-deps"
   | "compatibility"
   | "force-recreate"

@@ -2,7 +2,7 @@
 import { definedFields } from "../../base/index.js";
 import type { Mount, MountType, VolumeOptions } from "../../docker/index.js";
 import { checkDepth } from "../budget.js";
-import { quoted } from "../messages.js";
+import { placeText, quoted } from "../messages.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
 import { serviceWithContainerName } from "./sharing.js";
 import { definedFieldsIfAny, type Value } from "./value.js";
@@ -84,6 +84,7 @@ function convertVolume(mount: Value, scope: Scope): Partial<Mount> {
   if (key.includes("/"))
     mount.refuse(`undefined volume ${quoted(key)}. To bind mount a directory, write ${quoted(`./${key}`)}.`);
   const volume = scope.root.definition("volume", key, mount);
+  scope.used.add(volume);
   if (isExternal(volume)) {
     scope.externalVolumes.add(resourceName(volume));
     return { Source: resourceName(volume), VolumeOptions: { ...own } };
@@ -95,6 +96,30 @@ function convertVolume(mount: Value, scope: Scope): Partial<Mount> {
     ...(driver && { DriverConfig: driver }),
   };
   return { Source: resourceName(volume), VolumeOptions: options };
+}
+
+export interface StackVolume {
+  readonly name: string;
+  /** File, line and key, for messages. */
+  readonly origin: string;
+  /** The body of `POST /volumes/create`. */
+  readonly request: object;
+}
+
+/** The project's own volumes that no task would create. A name with a template stands for those of tasks. */
+export function convertUnusedVolumes(scope: Scope): readonly StackVolume[] {
+  return scope.root.at("volumes").entries.flatMap(([, volume]) => {
+    const name = resourceName(volume);
+    if (scope.used.has(volume) || isExternal(volume)) return [];
+    if (name.includes("{{")) return volume.accept() ?? [];
+    const request = {
+      Name: name,
+      Driver: volume.at("driver").text,
+      DriverOpts: volume.at("driver_opts").record,
+      Labels: stackLabels(volume, scope),
+    };
+    return { name, origin: placeText(volume.place), request };
+  });
 }
 
 /** `/run:size=64m,noexec` */

@@ -14,7 +14,7 @@ export interface Scope {
   readonly inactive: readonly string[];
   /** The keys of the services whose secrets and configs are read. Undefined: all are read, even if unused. */
   readonly withInputs: ReadonlySet<string> | undefined;
-  /** The top-level networks, secrets and configs that a service uses. */
+  /** The top-level networks, volumes, secrets and configs that a service uses. */
   readonly used: Set<Value>;
   /** The top-level secrets that a build uses. They reach the swarm only if a service uses them too. */
   readonly buildSecrets: Set<Value>;

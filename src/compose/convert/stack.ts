@@ -5,12 +5,13 @@ import { commandLine, type Project } from "../load.js";
 import { mergedPlaceText, Warnings } from "../messages.js";
 import { normalize } from "../read/normalize.js";
 import { checkSources } from "../schema/project.js";
-import { child, mapping, withDefaults, withKeys } from "../tree.js";
+import { child, entriesOf, mapping, withDefaults, withKeys } from "../tree.js";
 import { convertBuilds, type StackBuild } from "./build.js";
 import { withComposeDefaults, withNetworkDefaults } from "./defaults.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
 import { withGroups } from "./groups.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
+import { convertUnusedVolumes, type StackVolume } from "./mounts.js";
 import { serviceNameOf } from "./names.js";
 import { aliasesOf, convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
 import { convertPayloads, type StackPayload } from "./payloads.js";
@@ -35,6 +36,8 @@ export interface Stack {
   readonly networks: readonly StackNetwork[];
   /** The names of the external volumes that services mount. */
   readonly externalVolumes: ReadonlySet<string>;
+  /** Present with `--all-resources`. */
+  readonly unusedVolumes?: readonly StackVolume[];
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
   readonly services: readonly StackService[];
@@ -47,7 +50,7 @@ export interface Stack {
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
 export async function convertStack(
-  { tree, inactive, inactiveBuilds, withInputs, reading }: Project,
+  { tree, inactive, inactiveBuilds, withInputs, reading, allResources }: Project,
   name: string,
   buildsAll = false,
   defaults: Defaults = "swarm",
@@ -74,9 +77,11 @@ export async function convertStack(
   const services = await convertServices(scope);
   const withJobs = withSteps(services, scope);
   const builds = convertBuilds(services, inactiveBuilds, buildsAll, scope);
+  if (allResources) for (const [key] of entriesOf(child(tree, "networks"))) scope.used.add(root.at("networks").at(key));
+  const unusedVolumes = allResources ? convertUnusedVolumes(scope) : [];
   const networks = convertNetworks(scope);
   const payloads = [...(await convertPayloads("secret", scope)), ...(await convertPayloads("config", scope))];
-  if (services.size + payloads.length === 0) {
+  if (services.size + payloads.length + networks.length + unusedVolumes.length === 0) {
     root
       .at("services")
       .refuse(
@@ -100,6 +105,7 @@ export async function convertStack(
     name,
     networks: defaults === "compose" ? networks.map(withNetworkDefaults) : networks,
     externalVolumes: scope.externalVolumes,
+    ...(allResources && { unusedVolumes }),
     payloads,
     services: withGroups(
       defaults === "compose" ? withComposeDefaults(all, fixedAddresses) : all,

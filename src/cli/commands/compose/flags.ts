@@ -16,7 +16,7 @@ const noEffect = "Accepted for compatibility; has no effect";
 const dryRun = toggle("Show what up, create, run, rm or down would do, without doing it");
 
 export const projectFlags = {
-  "all-resources": toggle(noEffect),
+  "all-resources": toggle("Also create the networks and volumes that no service uses"),
   ansi: text(noEffect),
   compatibility: toggle("Ignored with a warning: container names always use hyphens"),
   "dry-run": dryRun,

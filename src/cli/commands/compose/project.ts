@@ -27,7 +27,12 @@ export interface ReadProject extends ProjectOutline {
 
 export function loadWith<T>({ flags, io }: Source, options: MoreOptions, use: (project: Project) => Promise<T>) {
   const files = { ...flags, "compose-file": flags.file ?? [] };
-  const all = { ...options, findsProject: true, projectFolder: flags["project-directory"] };
+  const all = {
+    ...options,
+    findsProject: true,
+    allResources: flags["all-resources"],
+    projectFolder: flags["project-directory"],
+  };
   return withProject({ loadProject, Warnings, ComposeError }, flags["project-name"] || undefined, files, io, use, all);
 }
 

@@ -1,4 +1,4 @@
-// Creates the networks, secrets and configs of a plan, and rotates those with new content.
+// Creates the networks, volumes, secrets and configs of a plan, and rotates those with new content.
 import type { StackNetwork, StackPayload } from "../../../compose/index.js";
 import type { CommandContext } from "../../command.js";
 import { operationsOf, type ProjectPlan } from "../decide/operations.js";
@@ -32,6 +32,11 @@ export async function provideResources(
     }
     for (const each of payloads.filter(({ action }) => action === "create"))
       ids.set(payloadKey(each.kind, each.name), await create(each.kind, each, { Name: each.name, ...each.spec }));
+    // An engine also reports success for a volume that it already has, so a failure removes no volume.
+    for (const volume of operationsOf(plan, "create volume")) {
+      io.stdout.write(`Creating volume ${volume.name}\n`);
+      await withErrorOrigin(volume, client.post("/volumes/create", { body: volume.request }));
+    }
   } catch (error) {
     for (const { title, path } of created) {
       io.stdout.write(`Removing ${title}\n`);

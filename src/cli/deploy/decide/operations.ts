@@ -1,6 +1,6 @@
 // A plan: the operations of a command with their reasons, and its warnings and refusals.
 
-import type { StackNetwork } from "../../../compose/index.js";
+import type { StackNetwork, StackVolume } from "../../../compose/index.js";
 import type { Service, ServiceSpec } from "../../../docker/index.js";
 import type { RecordChange } from "../../commands/compose/record.js";
 import type { PlannedMount } from "../prepare/mounts/describe.js";
@@ -25,6 +25,7 @@ export interface ProjectPlan extends Findings {
 export type Operation = { readonly name: string; readonly reasons: readonly string[] } & (
   | { readonly type: "record"; readonly change: RecordChange; readonly members: readonly Service[] }
   | ({ readonly type: "create network" } & StackNetwork)
+  | ({ readonly type: "create volume" } & StackVolume)
   | ({ readonly type: "payload" } & PayloadChange)
   | {
       readonly type: "remove service";

@@ -18,7 +18,7 @@ import type { Selection } from "./select.js";
 export function planDeploy(
   selection: Selection,
   request: DeployRequest,
-  { members, record }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "record">>,
+  { members, record, volumes }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "record" | "volumes">>,
   prepared: Prepared,
   answers: Answers,
 ): ProjectPlan {
@@ -32,9 +32,12 @@ export function planDeploy(
   const renews = request.flags["renew-anon-volumes"];
   const existing = new Set(members.map(objectName));
   const changed = new Set(services.map(({ name }) => name));
+  const newVolumes =
+    file.unusedVolumes?.filter(({ name }) => !volumes?.Volumes.some(({ Name }) => Name === name)) ?? [];
   const operations: readonly Operation[] = [
     ...recordOperations(file.name, request, trials, answers, members),
     ...resources.newNetworks.map((network) => ({ ...network, type: "create network", reasons: [] }) as const),
+    ...newVolumes.map((volume) => ({ ...volume, type: "create volume", reasons: [] }) as const),
     ...resources.payloads.map((payload) => {
       const reasons = payload.others.map((other) => `also updates the service ${other}`);
       return { ...payload, type: "payload", reasons } as const;
@@ -54,6 +57,9 @@ export function planDeploy(
     }),
   ];
   const refusals = [
+    newVolumes[0] &&
+      volumes?.Warnings[0] &&
+      `cannot create the volume ${newVolumes[0].name}, which may exist on a node that does not respond: ${volumes.Warnings[0]}`,
     renews && !record?.CanRenewVolumes ? "--renew-anon-volumes needs a newer Skep version on every node" : undefined,
     request.until === "submitted" ? undefined : missingImagesError(services, !isCompose(request)),
     request.flags.force ? undefined : capacityLossError(services, pruned),

@@ -45,7 +45,7 @@ export function select(file: ReadStack, request: DeployRequest, members: readonl
   const receivers = keys ? receiversOf(givers, file, members).filter(({ name }) => roles.get(name) === "leave") : [];
   for (const { name } of receivers) roles.set(name, "receive");
   const used = new Set(services.flatMap(({ spec }) => spec.TaskTemplate.Networks ?? []).map(({ Target }) => Target));
-  const networks = file.networks.filter(({ name }) => !keys || used.has(name));
+  const networks = file.networks.filter(({ name }) => !keys || request.flags["all-resources"] || used.has(name));
   // `stack deploy` also prunes the services of inactive profiles. A step that the file has dropped goes with its service.
   const isKept = ({ Spec }: Service): boolean => {
     const key = ownerKeyOf(Spec, file.outline.services);

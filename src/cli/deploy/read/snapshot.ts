@@ -38,7 +38,11 @@ export async function readSnapshot(file: ReadStack, request: DeployRequest, clie
     client.get<readonly Network[]>("/networks"),
     findPayloads(file.payloads, client),
     hasGroupLabels(services) ? hasLevel7(client) : true,
-    hasVolumeOptions ? listVolumes(client).catch(ignoreCliError) : undefined,
+    file.unusedVolumes?.length
+      ? listVolumes(client)
+      : hasVolumeOptions
+        ? listVolumes(client).catch(ignoreCliError)
+        : undefined,
   ]);
   const selection = select(file, request, members);
   const isFirst = members.length === 0;
