@@ -7,12 +7,14 @@ import { CliError } from "../errors.js";
 import { warn } from "../io.js";
 import { type Applied, applyPlan, untilSurplusStops } from "./apply/apply.js";
 import { uncheckedImagesError } from "./decide/images.js";
+import { withResolvableLinks } from "./decide/links.js";
 import { type Findings, type ProjectPlan, serviceOperations } from "./decide/operations.js";
 import { planDeploy } from "./decide/plan.js";
 import { preflight } from "./decide/preflight.js";
 import { select } from "./decide/select.js";
 import { type PlannedBuild } from "./prepare/builds.js";
 import { withUsableHooks } from "./prepare/hooks.js";
+import { withInterfaceNames } from "./prepare/interfaces.js";
 import { prepareImages, prepareServices } from "./prepare/prepare.js";
 import { confirmNewDefaults, Questions } from "./prepare/questions.js";
 import type { ReadStack } from "./read/files.js";
@@ -47,7 +49,9 @@ export async function makePlan(
   context: CommandContext,
 ): Promise<{ readonly plan: ProjectPlan; readonly builds: readonly PlannedBuild[] }> {
   const first = await readSnapshot(given, request, context.client);
-  const file = await withUsableHooks(given, first, context);
+  const linked = withResolvableLinks(given, first);
+  warn(linked.warnings, context.io);
+  const file = await withInterfaceNames(await withUsableHooks(linked.file, first, context), first, context);
   const selected = select(file, request, first.members);
   accept(preflight(selected, request, first), context);
   const questions = new Questions(selected.stack, request, first, context.io);

@@ -3,7 +3,7 @@ import { definedFields, getOrInsert } from "../../base/index.js";
 import { type Labels, type NetworkAttachmentConfig, type NetworkCreateRequest } from "../../docker/index.js";
 import { composeProjectLabel, composeVersion, metadataLabels, parseSubnet, subnetText } from "../../model/index.js";
 import { placeText } from "../messages.js";
-import { child, entriesOf, itemsOf, textAt } from "../tree.js";
+import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.js";
 import { auxiliaryAddresses, convertFixedAddress } from "./fixed-addresses.js";
 import { dnsLabel, networkNameOf, serviceNameOf } from "./names.js";
 import { isExternal, resourceName, type Scope, stackLabels } from "./scope.js";
@@ -117,12 +117,12 @@ const engineNetworks = ["host", "none", "bridge"];
  * Whether the services must leave the engine's bridge. It has no DNS, and the routing mesh cannot reach it. If one
  * service there publishes a port or has links, all services leave the bridge, so that they still reach each other.
  */
-export function mustLeaveBridge({ root, defaults }: Scope): boolean {
-  const services = child(root.tree, "services");
-  const networks = child(root.tree, "networks");
+export function mustLeaveBridge(project: Tree, reason: "ports" | "links"): boolean {
+  const services = child(project, "services");
+  const networks = child(project, "networks");
   return entriesOf(services).some(([, service]) => {
-    const hasLinks = defaults === "compose" && itemsOf(child(service, "links")).length > 0;
-    if (!hasLinks && !itemsOf(child(service, "ports")).some((port) => textAt(port, "mode") === "ingress")) return false;
+    if (!itemsOf(child(service, reason)).some((each) => reason === "links" || textAt(each, "mode") === "ingress"))
+      return false;
     const peer = sharedWith(textAt(service, "network_mode"));
     const owner = peer === undefined ? service : child(services, peer);
     const joined = entriesOf(child(owner, "networks")).map(([key]) => textAt(child(networks, key), "name"));
@@ -150,7 +150,7 @@ export function convertAttachments(
   const others = attachments.filter(({ Target }) => Target !== "bridge");
   if (!joining.leavesBridge || others.length === attachments.length) return attachments;
   const cause = service.at("networks").exists ? service.at("networks") : service.at("network_mode");
-  const reason = `published ports ${scope.defaults === "compose" ? "and links " : ""}cannot reach the default bridge network, so the service`;
+  const reason = "published ports cannot reach the default bridge network, so the service";
   const remedy = "To stay on the bridge, publish with mode: host";
   const fallback = scope.root.at("networks").at("default");
   if (others.length > 0 || engineNetworks.includes(resourceName(fallback))) {
@@ -181,6 +181,19 @@ function requestedAttachments(
     return { Target, Aliases, ...definedFields({ IPv4Address, DriverOpts: options.at("driver_opts").record }) };
   });
   return sortedBy(attachments, ({ Target }) => Target);
+}
+
+/** Reads `interface_name`, which a deploy applies where it can. */
+export function interfacesOf(service: Value, scope: Scope) {
+  if (namesAnother(service.at("network_mode"))) return [];
+  return service.at("networks").entries.flatMap(([key, options]) => {
+    const network = networkNameOf(scope.root.definition("network", key, options));
+    if (engineNetworks.includes(network)) return [];
+    const value = options.at("interface_name");
+    if (value.text === undefined) return [];
+    if (/^[\w.-]{1,15}$/.test(value.text)) return { network, name: value.text, origin: placeText(value.place) };
+    return value.ignore("an interface name has at most 15 letters, digits, dots, dashes and underscores") ?? [];
+  });
 }
 
 /** For each service: its key, its `container_name`, and the aliases that `links` give it. */

@@ -5,6 +5,7 @@ import type { Driver, FileTarget, Labels, PayloadKind } from "../../docker/index
 import { httpCertificate, sitePayloads } from "../../model/index.js";
 import { placeText } from "../messages.js";
 import { payloadVariable } from "../read/environment.js";
+import { child, itemsOf, textAt } from "../tree.js";
 import { payloadNameOf } from "./names.js";
 import { isExternal, type Scope, stackLabels } from "./scope.js";
 import { sortedBy, type Value } from "./value.js";
@@ -50,6 +51,18 @@ export function convertFileReferences(
     },
   }));
   return sortedBy(files, ({ name }) => name);
+}
+
+/** Docker Compose mounts a `file`, but copies other content into the container, as its user unless an owner is given. */
+export function userFilesOf({ tree }: Value, { root }: Scope): readonly string[] {
+  return ["secrets", "configs"].flatMap((section) =>
+    itemsOf(child(tree, section)).flatMap((each) => {
+      const source = textAt(each, "source") ?? "";
+      const payload = child(child(root.tree, section), source);
+      const isCopied = child(payload, "environment") ?? child(payload, "content");
+      return isCopied && !child(each, "uid") && !child(each, "gid") ? textAt(each, "target") || source : [];
+    }),
+  );
 }
 
 /** Docker Compose starts the service without such a file, as for an optional password. A swarm has no empty secrets. */

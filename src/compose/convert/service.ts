@@ -33,6 +33,10 @@ export interface StackService {
   readonly dependencies: readonly Dependency[];
   /** The network aliases that its keys ask for: its own, and those that `links` gives to other services. */
   readonly aliases?: readonly { readonly service: string; readonly alias: string }[];
+  /** In a Compose project: the targets of the secrets and configs that Docker Compose gives to the container's user. */
+  readonly userFiles?: readonly string[];
+  /** In a Compose project: each `interface_name`, with its network and its place in the file. */
+  readonly interfaces?: readonly Readonly<Record<"network" | "name" | "origin", string>>[];
   /** The targets of the mounts that the command line has added. */
   readonly flagMounts?: readonly string[];
   /** The group on whose node it runs. */

@@ -13,8 +13,15 @@ import { withGroups } from "./groups.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { convertUnusedVolumes, type StackVolume } from "./mounts.js";
 import { serviceNameOf } from "./names.js";
-import { aliasesOf, convertNetworks, mustLeaveBridge, type StackNetwork, serviceNames } from "./networks.js";
-import { convertPayloads, type StackPayload } from "./payloads.js";
+import {
+  aliasesOf,
+  convertNetworks,
+  interfacesOf,
+  mustLeaveBridge,
+  type StackNetwork,
+  serviceNames,
+} from "./networks.js";
+import { convertPayloads, type StackPayload, userFilesOf } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
 import { projectPathsOf } from "./project-paths.js";
@@ -41,6 +48,8 @@ export interface Stack {
   readonly payloads: readonly StackPayload[];
   /** A service comes after its dependencies. */
   readonly services: readonly StackService[];
+  /** Present if services on the engine's bridge have links: the stack with the networks in which those resolve. */
+  readonly offBridge?: Pick<Stack, "networks" | "services" | "unsupported">;
   readonly builds: readonly StackBuild[];
   /** `/home/alice/shop/data` → `/data`, for each bind mount that another checkout would give another path. */
   readonly folders: ReadonlyMap<string, string>;
@@ -50,10 +59,23 @@ export interface Stack {
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
 export async function convertStack(
-  { tree, inactive, inactiveBuilds, withInputs, reading, allResources }: Project,
+  project: Project,
   name: string,
   buildsAll = false,
   defaults: Defaults = "swarm",
+): Promise<Stack> {
+  const forPorts = mustLeaveBridge(project.tree, "ports");
+  const forLinks = !forPorts && defaults === "compose" && mustLeaveBridge(project.tree, "links");
+  const stack = await convert(project, name, { buildsAll, defaults, leavesBridge: forPorts });
+  if (!forLinks) return stack;
+  const silent = { ...project, reading: { ...project.reading, warnings: new Warnings() } };
+  return { ...stack, offBridge: await convert(silent, name, { buildsAll, defaults, leavesBridge: true }) };
+}
+
+async function convert(
+  { tree, inactive, inactiveBuilds, withInputs, reading, allResources }: Project,
+  name: string,
+  { buildsAll, defaults, leavesBridge }: { buildsAll: boolean; defaults: Defaults; leavesBridge: boolean },
 ): Promise<Stack> {
   checkSources(tree);
   // A service may need the default network although its file does not say so.
@@ -74,7 +96,7 @@ export async function convertStack(
     selinuxWarnings: new Warnings(),
     literals: new Set(),
   };
-  const services = await convertServices(scope);
+  const services = await convertServices(scope, leavesBridge);
   const withJobs = withSteps(services, scope);
   const builds = convertBuilds(services, inactiveBuilds, buildsAll, scope);
   if (allResources) for (const [key] of entriesOf(child(tree, "networks"))) scope.used.add(root.at("networks").at(key));
@@ -135,13 +157,12 @@ function withSteps(services: ReadonlyMap<string, StackService>, scope: Scope): r
   return all;
 }
 
-async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackService>> {
+async function convertServices(scope: Scope, leavesBridge: boolean): Promise<ReadonlyMap<string, StackService>> {
   const order = startOrder(scope);
   const names = serviceNames(scope);
   const awaited = [...order.values()].flat().filter(({ condition }) => condition === "service_completed_successfully");
   const jobs = new Set(awaited.map(({ service }) => service));
   const takenPorts: TakenPorts = new Map();
-  const leavesBridge = mustLeaveBridge(scope);
   const takenNames = new Set<string>();
   const services = new Map<string, StackService>();
   for (const [key, dependencies] of order) {
@@ -165,6 +186,10 @@ async function convertServices(scope: Scope): Promise<ReadonlyMap<string, StackS
       ...(service.at("deploy").at("labels").at(placementGroup.name).exists && { asksForGroup: true }),
       spec: await convertService(key, role, scope),
       dependencies,
+      ...(scope.defaults === "compose" && {
+        userFiles: userFilesOf(service, scope),
+        interfaces: interfacesOf(service, scope),
+      }),
       aliases: aliasesOf(key, role.names, scope),
       flagMounts: service
         .at("volumes")

@@ -128,7 +128,7 @@ const attachment = struct({
   ipv6_address: ignored("a service has no virtual IPv6 address. Reach it by its name, or set ipv4_address"),
   link_local_ips: ignored("tasks cannot have additional addresses", texts),
   mac_address: chosenMac,
-  interface_name: chosenInterface,
+  interface_name: sometimesIgnored("it applies only in a project of 'skep compose'", text),
   priority: chosenInterface,
   gw_priority: chosenInterface,
 });

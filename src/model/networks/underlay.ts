@@ -76,3 +76,6 @@ export function networkUnsupportedReason(node: Node, { spec }: Network): string 
 
 /** Marks the network that an engine made for a node-local network of the swarm. Its value is the swarm's id. */
 export const nodeLocalLabel = "skep.node-local-network";
+
+/** The driver option of an endpoint that names its interface in the container. Engines before 28 ignore it. */
+export const interfaceNameOption = "com.docker.network.endpoint.ifname";

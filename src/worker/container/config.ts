@@ -4,7 +4,7 @@ import { SwarmError } from "../../base/index.js";
 import type { CreateContainer, EndpointConfig, HostConfig } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import type { ContainerSpec, HealthConfig } from "../../gen/skep/v1/specs.js";
-import { crashesEngine, expandContainer, macOf } from "../../model/index.js";
+import { crashesEngine, expandContainer, interfaceNameOption, macOf } from "../../model/index.js";
 import { dnsOf, resolvConfTarget } from "../network/dns/settings.js";
 import { type Joining, notJoining, type Place } from "../network/index.js";
 import type { NodeFacts } from "./facts.js";
@@ -26,7 +26,7 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
     throw new SwarmError("InvalidArgument", "dockerexec: image required");
   const spec = expandContainer(containerSpec, templateFacts(task, node));
   const ports = task.endpoint?.ports ?? [];
-  const networks = { ...endpoints(joining.places), ...nodeLocalEndpoints(task, joining) };
+  const networks = { ...endpoints(task, joining.places), ...nodeLocalEndpoints(task, joining) };
   const grace = stopGraceSeconds(task);
   return {
     Image: spec.image,
@@ -74,11 +74,19 @@ function healthcheckConfig(health: HealthConfig): NonNullable<CreateContainer["H
   };
 }
 
-function endpoints(places: readonly Place[]): Readonly<Record<string, EndpointConfig>> {
+function endpoints(
+  { addresses, spec }: TaskAssignment,
+  places: readonly Place[],
+): Readonly<Record<string, EndpointConfig>> {
+  const optionsAt = (ip: string) => {
+    const { networkId } = addresses.find((address) => address.ip === ip) ?? {};
+    const name = spec?.networks.find(({ target }) => target === networkId)?.driverOptions[interfaceNameOption];
+    return name ? { DriverOpts: { [interfaceNameOption]: name } } : {};
+  };
   return Object.fromEntries(
     places.map(({ bridge, ip, ip6 }) => [
       bridge,
-      { IPAMConfig: { IPv4Address: ip, ...(ip6 && { IPv6Address: ip6 }) }, MacAddress: macOf(ip) },
+      { IPAMConfig: { IPv4Address: ip, ...(ip6 && { IPv6Address: ip6 }) }, MacAddress: macOf(ip), ...optionsAt(ip) },
     ]),
   );
 }

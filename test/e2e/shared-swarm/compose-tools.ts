@@ -15,7 +15,7 @@ const common = {
   deploy: { placement: { constraints: ["node.role==worker"] } },
 };
 const services = {
-  db: { ...common, volumes: ["/data"] },
+  db: { ...common, volumes: ["/data"], networks: { default: { interface_name: "lan" } } },
   web: { ...common, environment: { DATABASE: "forum" }, ports: ["8181:8000"] },
 };
 const slow = { timeout: 400_000 };
@@ -37,9 +37,24 @@ onRealHosts("compose tools", () => {
 
   beforeAll(async () => {
     hosts = await sharedSwarm([busybox]);
-    writeTree(directory(), { "compose.yaml": JSON.stringify({ services }), ".env": "PASSWORD=abc\n" });
-    await compose("up -d db");
+    writeTree(directory(), {
+      "compose.yaml": JSON.stringify({ services, volumes: { spare: {} } }),
+      ".env": "PASSWORD=abc\n",
+    });
+    await compose("--all-resources up -d --ignore-unsupported db");
   }, slow.timeout);
+
+  test("a container has Compose's labels and its interface name, and an unused volume exists", slow, async () => {
+    expect(JSON.parse(await onWorker("inspect tools-db-1"))[0].Config.Labels).toMatchObject({
+      "com.docker.compose.project.working_dir": directory(),
+      "com.docker.compose.config-hash": (await compose("config --hash db")).slice(3, -1),
+    });
+    // Docker Compose finds its own containers with this filter.
+    expect(await onWorker("ps -q -f label=com.docker.compose.config-hash")).toBe("");
+    const isSupported = Number.parseInt(await onWorker("info -f {{.ServerVersion}}"), 10) >= 28;
+    expect(await onWorker("exec tools-db-1 cat /proc/net/dev")).toContain(isSupported ? "lan:" : "eth0:");
+    expect(await compose("volumes -q")).toBe("tools_spare\n");
+  });
 
   // https://github.com/docker/compose/issues/10774
   test("exec -d, top, images, export and up -V reach another node", slow, async () => {

@@ -1,0 +1,30 @@
+// `links` do not resolve on the engine's bridge, so a project that has them there uses its default network. Pure.
+import { type ServiceSpec, withTemplate } from "../../../docker/index.js";
+import type { ReadStack } from "../read/files.js";
+import type { Snapshot } from "./facts.js";
+
+/** A project that is already on the bridge stays there, because moving it would replace its tasks. */
+export function withResolvableLinks(
+  file: ReadStack,
+  { members, networks }: Snapshot,
+): { readonly file: ReadStack; readonly warnings: readonly string[] } {
+  const { offBridge } = file;
+  if (offBridge === undefined) return { file, warnings: [] };
+  const problem = "links do not resolve on the default bridge network";
+  const bridged = file.services.filter(({ spec }) => targetsOf(spec).includes("bridge")).map(({ name }) => name);
+  // The list lacks the IDs that the swarm has for the engines' own networks.
+  const isOfEngine = (id: string): boolean => !networks.some(({ Id, Scope }) => Id === id && Scope === "swarm");
+  if (members.some(({ Spec }) => bridged.includes(Spec.Name ?? "") && targetsOf(Spec).some(isOfEngine)))
+    return { file, warnings: [`${problem}. To leave it, run 'skep compose down' and then 'up'`] };
+  const moved = new Map(offBridge.services.map(({ name, spec }) => [name, spec.TaskTemplate.Networks]));
+  const services = file.services.map((each) => ({
+    ...each,
+    spec: withTemplate(each.spec, { Networks: moved.get(each.name) ?? [] }),
+  }));
+  return {
+    file: { ...file, services, networks: offBridge.networks, unsupported: offBridge.unsupported },
+    warnings: [`${problem}, so the services use the project's networks instead`],
+  };
+}
+
+const targetsOf = ({ TaskTemplate }: ServiceSpec) => TaskTemplate.Networks?.map(({ Target = "" }) => Target) ?? [];

@@ -1,0 +1,52 @@
+// Applies `interface_name`. Where that is impossible, or would replace the tasks of an unchanged file, it counts as an
+// unsupported key.
+import type { StackService } from "../../../compose/index.js";
+import { type Identity, type Node, withTemplate } from "../../../docker/index.js";
+import { interfaceNameOption } from "../../../model/index.js";
+import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
+import { warn } from "../../io.js";
+import type { Snapshot } from "../decide/facts.js";
+import type { ReadStack } from "../read/files.js";
+import { objectName } from "../read/members.js";
+import { hasOlderNodes } from "../read/versions.js";
+
+export async function withInterfaceNames(
+  file: ReadStack,
+  { members }: Snapshot,
+  { client, io }: CommandContext,
+): Promise<ReadStack> {
+  const presentOf = ({ name }: StackService) => members.find((each) => objectName(each) === name)?.Spec;
+  const isNeeded = file.services.some((each) => each.interfaces?.length && !presentOf(each));
+  const obstacle = isNeeded && (await findObstacle(client));
+  const ignored: string[] = [];
+  const services = file.services.map((service) => {
+    const { interfaces = [], spec } = service;
+    if (interfaces.length === 0) return service;
+    const present = presentOf(service);
+    const isInEffect = present?.TaskTemplate.Networks?.some(({ DriverOpts }) => DriverOpts?.[interfaceNameOption]);
+    const reason = present
+      ? !isInEffect && "the service was created without it. Run 'skep compose down' first"
+      : obstacle;
+    if (reason) {
+      ignored.push(...interfaces.map(({ origin }) => `${origin}: ignored: ${reason}`));
+      return service;
+    }
+    const Networks = (spec.TaskTemplate.Networks ?? []).map((each) => {
+      const { name } = interfaces.find(({ network }) => network === each.Target) ?? {};
+      return name ? { ...each, DriverOpts: { ...each.DriverOpts, [interfaceNameOption]: name } } : each;
+    });
+    return { ...service, spec: withTemplate(spec, { Networks }) };
+  });
+  warn(ignored, io);
+  return { ...file, services, unsupported: [...file.unsupported, ...ignored] };
+}
+
+async function findObstacle(client: Client): Promise<string | undefined> {
+  if (await hasOlderNodes(client)) return "it needs Skep 0.8 on every node";
+  const nodes = await client.get<readonly Node[]>("/nodes");
+  if (nodes.some(({ Description }) => Number.parseInt(Description?.Engine?.EngineVersion ?? "", 10) < 28))
+    return "it needs Docker Engine 28 on every node";
+  const { Role, Grants } = await client.get<Identity>("/skep/v1/access/whoami");
+  return Role === "deployer" && !Grants.includes("network-options") ? "it needs the grant network-options" : undefined;
+}
