@@ -191,13 +191,30 @@ test.each(cases.map(([name, allowed, ...bugs]) => ({ name, allowed, bugs })))(
   },
 );
 
-test("each allowed difference names a row of the guide", () => {
-  const guide = readFileSync("docs/guides/from-compose.md", "utf8");
-  const [, table = ""] = /## Differences from Docker Compose\n(.*?)\n## /s.exec(guide) ?? [];
-  const rows = [...table.matchAll(/^\| (.+?) \|/gm)].map(([, first]) => first);
-  expect(allowances.map(({ row }) => row).filter((row) => !rows.includes(row))).toEqual([]);
-  // These rows describe the commands. No difference between containers may hide behind them.
-  const ofCommands = ["`run`", "waiting", "output", "labels", "not supported"];
-  expect(allowances.filter(({ row }) => ofCommands.includes(row))).toEqual([]);
-  expect(rows.slice(1).filter((row = "") => !ofCommands.includes(row)).length).toBeLessThanOrEqual(10);
+/** These rows describe the commands. No difference between containers may hide behind them. */
+const ofCommands = ["`run`", "waiting", "output", "labels", "not supported"];
+
+/** `cited`: the rows that the allowances name. */
+function tableErrors(rows: readonly string[], cited: readonly string[]): readonly string[] {
+  const ofContainers = rows.filter((row, at) => !ofCommands.includes(row) || rows.indexOf(row) < at);
+  return [...cited.filter((row) => !ofContainers.includes(row)), ...(ofContainers.length > 10 ? ["too long"] : [])];
+}
+
+const guide = readFileSync("docs/guides/from-compose.md", "utf8");
+const [, table = ""] = /## Differences from Docker Compose\n(.*?)\n## /s.exec(guide) ?? [];
+const rows = [...table.matchAll(/^\| (.+?) \|/gm)].slice(1).map(([, first = ""]) => first);
+
+test("each allowed difference names one of the guide's ten rows about containers", () => {
+  expect(
+    tableErrors(
+      rows,
+      allowances.map(({ row }) => row),
+    ),
+  ).toEqual([]);
+});
+
+test.each(ofCommands)("the row %s excuses no difference, no similar row, and no copy of itself", (row) => {
+  expect(tableErrors(rows, [row])).toEqual([row]);
+  expect(tableErrors([...rows, `${row} of containers`], [])).toEqual(["too long"]);
+  expect(tableErrors([...rows, row], [])).toEqual(["too long"]);
 });
