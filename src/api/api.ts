@@ -30,6 +30,7 @@ import {
   type ForwardedRequest,
   jsonText,
 } from "./http.js";
+import { inspectsImage, withComposeNameFirst } from "./image-names.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
 import { NetworkAliases } from "./network-aliases.js";
@@ -201,7 +202,9 @@ export class Api {
 
   /** The change that the engine's answer needs, if the engine answers with 200. */
   engineRewrite(method: string, path: string): ((text: string) => Promise<string>) | undefined {
-    if (!describesContainers(method, splitVersion(path).rest)) return undefined;
+    const { rest } = splitVersion(path);
+    if (inspectsImage(method, rest)) return async (text) => withComposeNameFirst(text);
+    if (!describesContainers(method, rest)) return undefined;
     return (text) => withSwarmNames(text, this.#shared.aliases);
   }
 

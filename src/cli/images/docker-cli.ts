@@ -18,6 +18,8 @@ type Env = Readonly<Record<string, string | undefined>>;
 const outputBytesMax = 16 * 1024 * 1024;
 /** @limit Images: response timeout of the build engine, except during a build or an export */
 const answerMs = 120_000;
+/** @limit Images: time that `compose up` gives the build engine to list its builds */
+const tagsTimeoutMs = 10_000;
 
 export interface LocalImage {
   readonly id: string;
@@ -72,6 +74,14 @@ export class DockerCli {
   /** Those of the images that the engine has. Never rejects. */
   async find(names: readonly string[]): Promise<readonly LocalImage[]> {
     return names.length === 0 ? [] : ((await this.#inspect(names).catch(ignoreCliError))?.images ?? []);
+  }
+
+  /** All tags of those of the images that the engine has. Empty if the engine is missing or slow. */
+  async tagsOf(names: readonly string[]): Promise<readonly string[]> {
+    const command = ["docker", "image", "inspect", "--", ...names];
+    const { stdout } = await runProgram(command, { env: this.#env, timeoutMs: tagsTimeoutMs });
+    const tags = [tryParseJson(stdout)].flat().flatMap((json) => (isRecord(json) ? json["RepoTags"] : []));
+    return tags.filter((tag) => typeof tag === "string");
   }
 
   /** Removes those of the images that have lost their last name. The engine keeps an image that a container uses. */

@@ -12,9 +12,9 @@ import { startSwarm } from "../support/swarm.js";
 const image = "127.0.0.1:5000/tool:1";
 
 onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
-  test("has its Compose name until down --rmi, and push sends the newest one", { timeout: 480_000 }, async ({
-    onTestFinished,
-  }) => {
+  test("has its Compose name until down --rmi, is built again after docker rmi, and push sends the newest one", {
+    timeout: 480_000,
+  }, async ({ onTestFinished }) => {
     const hosts = await startHosts(1);
     onTestFinished(() => hosts.end());
     await startSwarm(hosts);
@@ -51,6 +51,15 @@ onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
     await compose("build --push --build-arg BUILD");
     await pull();
     expect(await inEngine()).toBe("dotenv");
+    const first = await host.docker(["image", "inspect", "-f", "{{index .RepoTags 0}}", image], { to: "skep" });
+    expect(first.stdout.trim()).toBe(image);
+    await compose("create");
+    expect(await inEngine()).toBe("dotenv");
+    await host.docker(["rmi", image], { to: "engine" });
+    await compose("create");
+    expect(await inEngine()).toBe("default");
+    const { stdout } = await compose("create");
+    expect(stdout).not.toContain("Updating service");
     for (const line of ["create --build", "push", "down --rmi all"]) await compose(line);
     expect(await inEngine()).toBe("");
     await pull();

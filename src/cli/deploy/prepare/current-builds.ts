@@ -1,4 +1,4 @@
-// As in Compose, a project keeps the build of each tag until `pull`, `build` or a flag chooses a new one.
+// As in Compose, a project keeps the build of each tag until `pull`, `build`, `docker rmi` or a flag chooses a new one.
 
 import { isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
@@ -10,22 +10,26 @@ import {
   withContainer,
   withTemplate,
 } from "../../../docker/index.js";
-import type { Client } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { currentBuildOf } from "../../commands/compose/record.js";
 import { hasDigest } from "../../commands/images/names.js";
+import { ignoreCliError } from "../../errors.js";
 import { type Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
 import type { DeployRequest } from "../request.js";
+import { engineNamesOf } from "./builds.js";
 
 /** Gives each service the current build of its tag, and leaves only the builds that are still needed. */
 export async function withCurrentBuilds(
   stack: ReadStack,
   flags: DeployRequest["flags"],
   { members, record }: Snapshot,
-  client: Client,
+  context: CommandContext,
 ): Promise<ReadStack> {
+  const { client } = context;
+  const removed = flags.build || flags["no-build"] ? [] : await findRemovedBuilds(stack, flags, context);
   const mustRebuild = ({ key }: StackBuild): boolean =>
-    flags.build === true || stack.outline.services.get(key)?.isAlwaysBuilt === true;
+    flags.build === true || removed.includes(key) || stack.outline.services.get(key)?.isAlwaysBuilt === true;
   // `image prune` deletes a build that no service uses.
   const exists = async (name: string): Promise<boolean> =>
     members.some(({ Spec }) => imageOf(Spec) === name) ||
@@ -51,6 +55,25 @@ export async function withCurrentBuilds(
       : { ...each, isWanted: false, service: "" },
   );
   return { ...stack, services: services.map((service) => withPullPolicy(service, flags.pull)), builds };
+}
+
+/** The keys of the builds that `docker rmi` has removed from the engine, which then has only their second name. */
+async function findRemovedBuilds(
+  stack: ReadStack,
+  flags: DeployRequest["flags"],
+  { client, io }: CommandContext,
+): Promise<readonly string[]> {
+  const builds = stack.builds
+    .filter(({ fault, service }) => !fault && stack.services.some(({ name }) => name === service))
+    .map(({ key }) => ({ key, names: engineNamesOf(stack.name, key, stack.outline.services.get(key)?.builtImage) }));
+  if (builds.length === 0) return [];
+  const { DockerCli } = await import("../../images/index.js");
+  const docker = await DockerCli.open({ buildHost: flags["build-host"], swarmHost: client.host }, io).catch(
+    ignoreCliError,
+  );
+  const tags = (await docker?.tagsOf(builds.flatMap(({ names }) => names))) ?? [];
+  const has = (name = ""): boolean => tags.some((tag) => shortestImageName(tag) === shortestImageName(name));
+  return builds.flatMap(({ key, names: [own, second] }) => (has(second) && !has(own) ? key : []));
 }
 
 /** Applies `--pull`. The command `pull` only records a digest, so a node may download that build even with `never`. */

@@ -61,7 +61,7 @@ export async function prepareImages(
 ): Promise<{ readonly stack: ReadStack; readonly builds: readonly PlannedBuild[] }> {
   const { flags } = request;
   const { members } = snapshot;
-  const current = isCompose(request) ? await withCurrentBuilds(selected, flags, snapshot, context.client) : selected;
+  const current = isCompose(request) ? await withCurrentBuilds(selected, flags, snapshot, context) : selected;
   const wanted = await withFallbackBuilds(current, flags, members, context);
   const stack = await withoutMissingSources(wanted, flags, members, context.io);
   const builds = await planBuilds(stack, flags, context);

@@ -1,0 +1,16 @@
+// Scripts take an image's first tag for its name. The engine sorts the tags, which puts those of Skep's store first.
+
+import { isStoredImage } from "../base/index.js";
+
+/** `path` has no version. */
+export const inspectsImage = (method: string, path: string): boolean =>
+  method === "GET" && /^\/images\/.+\/json$/.test(path);
+
+/** Changes only a build of `skep compose`, which has a tag that starts with `as-` in the store. */
+export function withComposeNameFirst(text: string): string {
+  return text.replace(/(?<="RepoTags":)\[(?:"[^"\\]*",?)+\]/, (list) => {
+    const tags = JSON.parse(list) as readonly string[];
+    if (!tags.some((tag) => isStoredImage(tag) && tag.includes(":as-"))) return list;
+    return JSON.stringify(tags.toSorted((a, b) => Number(isStoredImage(a)) - Number(isStoredImage(b))));
+  });
+}
