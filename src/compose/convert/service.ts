@@ -48,6 +48,8 @@ export interface StackService {
   readonly asksForGroup?: boolean;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
+  /** Its image is built again, because the user has removed it from the engine. */
+  readonly isRebuilt?: boolean;
   /** Only for the job of a `pre_start` step: the service that waits for it. */
   readonly precedes?: { readonly service: string; readonly sharesImage: boolean };
 }

@@ -192,7 +192,9 @@ function recordOperations(
   members: readonly Service[],
 ): readonly Operation[] {
   const isFresh = isCompose(request) && (request.flags.build || request.flags.pull === "always");
-  const chosen = trials.flatMap(({ role, spec }) => (isFresh && role !== "receive" ? spec : []));
+  const chosen = trials.flatMap(({ role, spec, isRebuilt }) =>
+    (isFresh || isRebuilt) && role !== "receive" ? spec : [],
+  );
   if (chosen.length + sent.length + accepted.length === 0) return [];
   return [{ type: "record", name, change: { chosen, sent, accepted }, members, reasons: [] }];
 }

@@ -38,6 +38,7 @@ export async function withCurrentBuilds(
     const { spec } = service;
     const current = record && currentBuildOf(spec, members, record);
     const build = stack.builds.find(({ images }) => images.includes(tagOf(spec)));
+    if (build && removed.includes(build.key)) return { ...service, isRebuilt: true };
     if (current === undefined || (build && mustRebuild(build))) return service;
     if (!isStoredImage(imageOf(current))) return { ...service, currentBuild: current };
     if (!build || !(await exists(imageOf(current)))) return service;
