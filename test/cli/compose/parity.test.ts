@@ -128,3 +128,12 @@ test.each([
   const { ok } = await startProject(web("command: [sh, -c, 'echo W; sleep 999999']"), batch);
   expect((await ok(line)).match(/(?<=\| )\w/g)).toEqual(logs);
 });
+
+test("a second pause fails, and pauses nothing else", async () => {
+  const { cluster, skep, ok } = await startProject("db: {image: db}", web());
+  await ok("up -d", "pause web");
+  await cluster.advance(2_000);
+  expect(await skep("compose pause")).toMatchObject({ exit: 1, err: expect.stringContaining("already paused") });
+  await cluster.advance(2_000);
+  expect(await ok("ps --format {{.State}}")).toBe("running\npaused\n");
+});

@@ -135,7 +135,7 @@ const verbs = [
     name: "pause",
     about: "Freeze all processes of the services",
     flags: {},
-    run: async (call) => (await load()).setPaused("pause", call),
+    run: async (call) => (await load()).pause(call),
   }),
   verb({
     ...forServices,

@@ -2,6 +2,7 @@
 export { config, version } from "./config.js";
 export { down, rm } from "./down.js";
 export { build, pull, push } from "./images.js";
+export { pause } from "./pause.js";
 export { run } from "./run.js";
 export { kill, restart, setPaused, start, stop } from "./state.js";
 export { scale, up } from "./up.js";

@@ -1,0 +1,25 @@
+// `skep compose pause`
+
+import { pausedError } from "../../../model/index.js";
+import { chooseMembers, keyOf } from "../../deploy/decide/keys.js";
+import { listMembers } from "../../deploy/read/members.js";
+import { CliError } from "../../errors.js";
+import { isRunning, listContainers } from "./containers.js";
+import type { ComposeCall } from "./flags.js";
+import { byName, findProject } from "./project.js";
+import { setPaused } from "./state.js";
+
+/** As in Compose, a second pause fails: whoever made the first may end it at any time. */
+export async function pause(call: ComposeCall): Promise<void> {
+  const project = await findProject(call);
+  const [members, containers] = await Promise.all([
+    listMembers(project.name, call.client),
+    listContainers(project, [], call.client),
+  ]);
+  const keys = chooseMembers(project, members, call.args).map(({ Spec }) => keyOf(Spec));
+  const paused = containers.find(
+    ({ key, task }) => keys.includes(key) && isRunning(task) && task.Status.Err === pausedError,
+  );
+  if (paused) throw new CliError(`container ${paused.name} is already paused`);
+  if (keys.length > 0) await setPaused("pause", byName(project, call, keys));
+}
