@@ -8,6 +8,7 @@ import { authorize } from "./access/authorize.js";
 import { requireRule } from "./access/confine.js";
 import { isBatch, storeBatch } from "./audit/outbox.js";
 import { type Asked, Recorder } from "./audit/recorder.js";
+import { inspectsImage, withComposeNameFirst } from "./build-tags.js";
 import { type Call, type HandlerResult, passToEngine, type SharedState } from "./call.js";
 import { type Caller, decodeCaller } from "./caller.js";
 import { logAction, withChangeLog } from "./changes.js";
@@ -30,7 +31,6 @@ import {
   type ForwardedRequest,
   jsonText,
 } from "./http.js";
-import { inspectsImage, withComposeNameFirst } from "./image-names.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
 import { NetworkAliases } from "./network-aliases.js";

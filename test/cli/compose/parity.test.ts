@@ -1,6 +1,7 @@
 // Details in which `skep compose` follows Docker Compose, without disturbing a project that an older version deployed.
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
+import { withComposeNameFirst } from "../../../src/api/build-tags.js";
 import { hiddenValue, metadataLabels } from "../../../src/model/index.js";
 import { startProject } from "./support.js";
 
@@ -136,4 +137,11 @@ test("a second pause fails, and pauses nothing else", async () => {
   expect(await skep("compose pause")).toMatchObject({ exit: 1, err: expect.stringContaining("already paused") });
   await cluster.advance(2_000);
   expect(await ok("ps --format {{.State}}")).toBe("running\npaused\n");
+});
+
+test("only a build of skep compose gets its own name listed first", () => {
+  const listed = (...RepoTags: string[]) => JSON.parse(withComposeNameFirst(JSON.stringify({ RepoTags }))).RepoTags;
+  const [pulled, mark] = ["127.0.0.1:2374/shop/web:abc", "skep.internal/shop/web:as-web-1"];
+  expect(listed(pulled, mark, "web:1")).toEqual(["web:1", pulled, mark]);
+  expect(listed(pulled, "web:1")).toEqual([pulled, "web:1"]);
 });

@@ -51,8 +51,6 @@ onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
     await compose("build --push --build-arg BUILD");
     await pull();
     expect(await inEngine()).toBe("dotenv");
-    const first = await host.docker(["image", "inspect", "-f", "{{index .RepoTags 0}}", image], { to: "skep" });
-    expect(first.stdout.trim()).toBe(image);
     await compose("create");
     expect(await inEngine()).toBe("dotenv");
     await host.docker(["rmi", image], { to: "engine" });

@@ -1,6 +1,6 @@
 // Scripts take an image's first tag for its name. The engine sorts the tags, which puts those of Skep's store first.
 
-import { isStoredImage } from "../base/index.js";
+import { isNameOfStoredImage } from "../base/index.js";
 
 /** `path` has no version. */
 export const inspectsImage = (method: string, path: string): boolean =>
@@ -10,7 +10,7 @@ export const inspectsImage = (method: string, path: string): boolean =>
 export function withComposeNameFirst(text: string): string {
   return text.replace(/(?<="RepoTags":)\[(?:"[^"\\]*",?)+\]/, (list) => {
     const tags = JSON.parse(list) as readonly string[];
-    if (!tags.some((tag) => isStoredImage(tag) && tag.includes(":as-"))) return list;
-    return JSON.stringify(tags.toSorted((a, b) => Number(isStoredImage(a)) - Number(isStoredImage(b))));
+    if (!tags.some((tag) => isNameOfStoredImage(tag) && tag.includes(":as-"))) return list;
+    return JSON.stringify(tags.toSorted((a, b) => Number(isNameOfStoredImage(a)) - Number(isNameOfStoredImage(b))));
   });
 }
