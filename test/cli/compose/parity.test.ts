@@ -141,7 +141,8 @@ test("a second pause fails, and pauses nothing else", async () => {
 
 test("only a build of skep compose gets its own name listed first", () => {
   const listed = (...RepoTags: string[]) => JSON.parse(withComposeNameFirst(JSON.stringify({ RepoTags }))).RepoTags;
-  const [pulled, mark] = ["127.0.0.1:2374/shop/web:abc", "skep.internal/shop/web:as-web-1"];
+  const pulled = "127.0.0.1:2374/shop/web:abc";
+  const mark = "skep.internal/shop/web:as-web-1";
   expect(listed(pulled, mark, "web:1")).toEqual(["web:1", pulled, mark]);
   expect(listed(pulled, "web:1")).toEqual([pulled, "web:1"]);
 });
