@@ -6,8 +6,9 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import tls from "node:tls";
 import { gzipSync } from "node:zlib";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../scripts/free-ports.js";
 import { systemClock } from "../../src/base/host/index.js";
 import { Client } from "../../src/cli/client.js";
@@ -118,6 +119,19 @@ test("a service that names a tag gets the digest, and an unknown image is refuse
   await expect(run("unknown", "skep.internal/shop/api")).rejects.toThrow(
     "the managers do not store the image skep.internal/shop/api",
   );
+});
+
+test("consecutive requests share a connection, and each is authorized", async () => {
+  const { ID } = await push(version("2"));
+  const source = sourceOf(follower(), [leader()]);
+  const dials = vi.spyOn(tls, "connect");
+  onTestFinished(() => dials.mockRestore());
+  for (let round = 0; round < 4; round++) {
+    await source.manifests(ID, signal);
+    expect(digestOf(await buffer(source.blob(ID, digestOf(base), 0, signal)))).toBe(digestOf(base));
+  }
+  expect(dials.mock.calls.length).toBeLessThan(8);
+  await expect(buffer(source.blob(ID, digestOf("other"), 0, signal))).rejects.toThrow("no such layer");
 });
 
 test("a node pulls an image only for its task, and only with the password of that pull", async () => {

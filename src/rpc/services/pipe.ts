@@ -18,8 +18,11 @@ const windowBytes = 4 * 1024 * 1024;
 const pieceBytesMax = windowBytes / 4;
 /** A tiny piece counts as this many bytes, which bounds the number of waiting pieces. */
 const pieceBytesMin = 1_024;
-/** The first byte of each message after the request. `taken` confirms a quarter of the window. */
-const kinds = { data: 0, end: 1, taken: 2 } as const;
+/**
+ * The first byte of each message after the request. `taken` confirms a quarter of the window. `next` carries another
+ * request, which a manager allows by appending that byte to its `end`.
+ */
+const kinds = { data: 0, end: 1, taken: 2, next: 3 } as const;
 
 export interface PipeCalls {
   /** Returns the bytes for the node. Throws unless the leader gave this job to this node. */
@@ -40,20 +43,24 @@ export function pipeBindingOf(
   protocol: string,
   log: Log,
   answer: (nodeId: string, request: Uint8Array, fromNode: Bytes) => Bytes,
+  { keepsAlive = false } = {},
 ): Binding {
   const serve = (connection: FramedConnection, nodeId: string): FramedConnectionEvents => {
-    const pipe = new Pipe(connection);
+    let pipe = new Pipe(connection);
+    let state: "new" | "busy" | "idle" = "new";
     const attach = async (request: Uint8Array): Promise<void> => {
-      await pipe.send(answer(nodeId, request, pipe.incoming()));
+      state = "busy";
+      pipe = new Pipe(connection);
+      await pipe.send(answer(nodeId, request, pipe.incoming()), keepsAlive);
+      if (keepsAlive) state = "idle";
     };
-    let isAttached = false;
     connection.open();
     return {
       ended: (error) => pipe.ended(error),
       message: (bytes) => {
-        if (isAttached) return pipe.message(bytes);
-        isAttached = true;
-        attach(bytes).catch((error: unknown) => connection.end(toCallStatus(error, log)));
+        const isNext = state === "idle" && bytes[0] === kinds.next;
+        if (state !== "new" && !isNext) return pipe.message(bytes);
+        attach(isNext ? bytes.subarray(1) : bytes).catch((error: unknown) => connection.end(toCallStatus(error, log)));
       },
     };
   };
@@ -76,27 +83,48 @@ export function pipeBindingOf(
 export function openPipe(
   target: ManagerTarget,
   { jobId, outgoing }: { readonly jobId: string; readonly outgoing: Bytes },
-  modules: { readonly clock: Clock; readonly signal: AbortSignal },
-): Bytes {
-  return dialPipe({ ...target, protocol: volumeProtocol }, { request: Buffer.from(jobId), outgoing }, modules);
-}
-
-export function dialPipe(
-  target: ManagerTarget & { readonly protocol: string },
-  { request, outgoing }: { readonly request: Uint8Array; readonly outgoing?: Bytes },
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Bytes {
   signal.throwIfAborted();
-  const connection = dialFramed({ ...target, pingMs, pongMs }, { clock });
-  const pipe = new Pipe(connection);
-  signal.addEventListener("abort", () => connection.end(), { once: true });
-  connection.start({ message: (bytes) => pipe.message(bytes), ended: (error) => pipe.ended(error) });
-  connection.write(request);
-  if (outgoing) pipe.send(outgoing).catch((error: unknown) => connection.destroy(error as Error));
-  return pipe.incoming();
+  const client = new PipeClient({ ...target, protocol: volumeProtocol }, clock);
+  signal.addEventListener("abort", () => client.close(), { once: true });
+  return client.request(Buffer.from(jobId), outgoing);
+}
+
+/** A node's end of the connection. It carries one request at a time. */
+export class PipeClient {
+  readonly #connection: FramedConnection;
+  #pipe: Pipe | undefined;
+
+  constructor(target: ManagerTarget & { readonly protocol: string }, clock: Clock) {
+    this.#connection = dialFramed({ ...target, pingMs, pongMs }, { clock });
+    this.#connection.start({
+      message: (bytes) => this.#pipe?.message(bytes),
+      ended: (error) => this.#pipe?.ended(error),
+    });
+  }
+
+  /** Whether the manager has ended its response, and takes another request. */
+  get isReusable(): boolean {
+    return this.#pipe?.allowsNext ?? false;
+  }
+
+  request(request: Uint8Array, outgoing?: Bytes): Bytes {
+    const connection = this.#connection;
+    if (this.#pipe) connection.writeTagged(kinds.next, request);
+    else connection.write(request);
+    this.#pipe = new Pipe(connection);
+    if (outgoing) this.#pipe.send(outgoing).catch((error: unknown) => connection.destroy(error as Error));
+    return this.#pipe.incoming();
+  }
+
+  close(): void {
+    this.#connection.end();
+  }
 }
 
 class Pipe {
+  allowsNext = false;
   readonly #connection: FramedConnection;
   readonly #pieces = new Queue<Uint8Array>("pieces of a pipe", Number.POSITIVE_INFINITY);
   readonly #windowWake = new Wake();
@@ -109,7 +137,7 @@ class Pipe {
     this.#connection = connection;
   }
 
-  async send(source: Bytes): Promise<void> {
+  async send(source: Bytes, allowsNext = false): Promise<void> {
     for await (const bytes of source) {
       for (let at = 0; at < bytes.length; at += pieceBytesMax) {
         while (this.#sentBytes >= windowBytes && !this.#failure) await this.#windowWake.next();
@@ -119,7 +147,7 @@ class Pipe {
         this.#connection.writeTagged(kinds.data, piece);
       }
     }
-    this.#sendControl(kinds.end);
+    this.#sendControl(kinds.end, ...(allowsNext ? [kinds.next] : []));
   }
 
   /** Throws when the connection ends before the other side's last byte. */
@@ -142,6 +170,7 @@ class Pipe {
         this.#bufferedBytes += windowCost(bytes.subarray(1));
         return this.#pieces.push(bytes.subarray(1));
       case kinds.end:
+        this.allowsNext = bytes[1] === kinds.next;
         return this.#pieces.end();
       case kinds.taken:
         this.#sentBytes = Math.max(0, this.#sentBytes - pieceBytesMax);
@@ -152,13 +181,14 @@ class Pipe {
   }
 
   ended(error: SwarmError | undefined): void {
+    this.allowsNext = false;
     this.#failure = error ?? new SwarmError("Unavailable", "the peer closed the connection");
     this.#pieces.end(this.#failure);
     this.#windowWake.notify();
   }
 
-  #sendControl(kind: number): void {
-    this.#connection.write(Uint8Array.of(kind));
+  #sendControl(...bytes: number[]): void {
+    this.#connection.write(Uint8Array.of(...bytes));
   }
 }
 
