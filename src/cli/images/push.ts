@@ -62,7 +62,9 @@ export class Push {
     for (let tries = 1; ; tries++) {
       try {
         await this.#upload(await this.#openMissing());
-        return await mapAtMost(this.#request.images, uploadsMax, (image) => this.#create(image));
+        // The managers copy all images while the CLI waits for the first.
+        const created = await mapAtMost(this.#request.images, uploadsMax, (image) => this.#create(image));
+        return await mapAtMost(created, uploadsMax, ({ id, image }) => this.#finish(id, image));
       } catch (error) {
         if (tries >= triesMax || !mayPassLater(error)) throw error;
       } finally {
@@ -116,12 +118,16 @@ export class Push {
     });
   }
 
-  async #create(image: PushedImage): Promise<StoredImage> {
+  async #create(image: PushedImage): Promise<{ readonly id: string; readonly image: PushedImage }> {
     const { ID } = await this.#context.client.post<{ ID: string }>("/skep/v1/images/create", {
       query: { stack: this.#request.stack },
       body: { Name: image.name, Tag: image.tag, Configs: image.platforms.map((source) => this.#configOf(source)) },
     });
-    const stored = await this.#untilCopied(ID, image);
+    return { id: ID, image };
+  }
+
+  async #finish(id: string, image: PushedImage): Promise<StoredImage> {
+    const stored = await this.#untilCopied(id, image);
     const parts = this.#sent.get(image) ?? [];
     const bytes = parts.reduce((sum, each) => sum + each, 0);
     const sent =

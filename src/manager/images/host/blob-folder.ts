@@ -48,6 +48,8 @@ export class BlobFolder implements Blobs {
   >();
   /** Listing, adding and removing take turns, so that a listing never undoes a change. */
   #turn: Promise<unknown> = Promise.resolve();
+  /** The listing that waits for its turn. Its callers share it. */
+  #listing: Promise<ReadonlyMap<string, StoredBlob>> | undefined;
 
   constructor(folder: string, { clock, log, metrics }: { clock: Clock; log: Log; metrics: Metrics }) {
     this.#folder = folder;
@@ -57,18 +59,21 @@ export class BlobFolder implements Blobs {
   }
 
   list(): Promise<ReadonlyMap<string, StoredBlob>> {
-    return this.#inTurn(async () => {
+    this.#listing ??= this.#inTurn(async () => {
+      this.#listing = undefined;
       const names = new Set(await readdir(this.#folder).catch(ifMissing([])));
       for (const [digest, { name }] of this.#files) if (!names.delete(name)) this.#forget(digest);
       for (const name of names) await this.#note(name);
       return new Map(this.#files);
     });
+    return this.#listing;
   }
 
   async put(digest: string, gzip: Bytes, bytesMax: number): Promise<void> {
     await this.#withPartial(async (partial) => {
       const name = await this.#write(partial, digest, gzip, bytesMax);
       await this.#inTurn(() => this.#install(partial, name, digest));
+      this.#partial.delete(partial);
     });
   }
 
@@ -137,13 +142,13 @@ export class BlobFolder implements Blobs {
 
   /** Gives `use` a new name, which is removed afterwards, or else after a crash. */
   async #withPartial<T>(use: (name: string) => Promise<T>): Promise<T> {
-    await makeFolders(this.#folder, 0o700);
     const partial = `${randomUUID()}${partialSuffix}`;
     this.#partial.add(partial);
     try {
       return await use(partial);
     } finally {
-      await rm(this.#path(partial), { recursive: true, force: true }).finally(() => this.#partial.delete(partial));
+      if (this.#partial.has(partial))
+        await rm(this.#path(partial), { recursive: true, force: true }).finally(() => this.#partial.delete(partial));
     }
   }
 
@@ -161,16 +166,21 @@ export class BlobFolder implements Blobs {
     const packed = createHash("sha256");
     const unpacked = createHash("sha256");
     let bytes = 0;
-    const file = await open(this.#path(partial), "wx", 0o600);
+    const create = () => open(this.#path(partial), "wx", 0o600);
+    const file = await create().catch(() => makeFolders(this.#folder, 0o700).then(create));
     try {
       const stored = this.#copied(gzip, file, (chunk) => packed.update(chunk), bytesMax);
-      await pipeline(stored, createGunzip({ chunkSize: chunkBytes }), async (chunks: AsyncIterable<Buffer>) => {
-        for await (const chunk of chunks) {
-          bytes += chunk.length;
-          if (bytes > bytesMax) throw tooLarge(digest, bytesMax);
-          unpacked.update(chunk);
-        }
-      }).catch((error: NodeJS.ErrnoException) => {
+      await pipeline(
+        stored,
+        createGunzip({ chunkSize: Math.min(chunkBytes, bytesMax + 64) }),
+        async (chunks: AsyncIterable<Buffer>) => {
+          for await (const chunk of chunks) {
+            bytes += chunk.length;
+            if (bytes > bytesMax) throw tooLarge(digest, bytesMax);
+            unpacked.update(chunk);
+          }
+        },
+      ).catch((error: NodeJS.ErrnoException) => {
         throw error.code?.startsWith("Z_") ? invalid(`the layer ${digest} is corrupt, or not gzip-compressed`) : error;
       });
       if (`sha256:${unpacked.digest("hex")}` !== digest)
