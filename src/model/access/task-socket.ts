@@ -122,6 +122,7 @@ export function isDockerSocket({ type, source }: Mount): boolean {
 
 /** Normalizes a path. The engine resolves `.`, `..` and repeated slashes in the same way. */
 export function cleanPath(path: string): string {
+  if (path.startsWith("/") && !/\/(\.|\/|$)/.test(path)) return path;
   const parts: string[] = [];
   for (const part of path.split("/")) {
     if (part === "..") parts.pop();

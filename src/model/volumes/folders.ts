@@ -14,12 +14,15 @@ export function isFolderPath(path: string): boolean {
 
 /** Removes repeated and final slashes. */
 export function withPlainSlashes(path: string): string {
+  if (!path.includes("//") && !path.endsWith("/")) return path;
   return path.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
 }
 
 /** Whether the path is the folder, or lies inside it. */
 export function isWithin(path: string, folder: string): boolean {
-  return `${withPlainSlashes(path)}/`.startsWith(`${withPlainSlashes(folder)}/`);
+  const inner = withPlainSlashes(path);
+  const outer = withPlainSlashes(folder);
+  return (inner[outer.length] ?? "/") === "/" && inner.startsWith(outer);
 }
 
 /** Whether two paths share files: they are equal, or one lies inside the other. The root overlaps nothing. */

@@ -26,6 +26,7 @@ export class RealFiles implements HostFiles {
 
   /** A folder on a file system that hangs takes one thread, however often the leader asks. */
   readonly #checks = new Map<string, Promise<FolderFacts | undefined>>();
+  readonly #syncChecks = new Map<string, Promise<FolderFacts["laid"]>>();
 
   readonly #synced: Pick<HostSyncedDirectories, "describe"> | undefined;
 
@@ -33,16 +34,18 @@ export class RealFiles implements HostFiles {
     this.#synced = synced;
   }
 
-  look(path: string): Promise<FolderFacts | undefined> {
-    const check = async (): Promise<FolderFacts | undefined> => {
-      const facts = await factsOf(path).catch(goneIsUndefined);
-      const synced = facts && (await this.#synced?.describe(facts.realPath ?? path).catch(() => undefined));
-      return facts && synced ? { ...facts, laid: synced } : facts;
-    };
+  async look(path: string, isBrief = false): Promise<FolderFacts | undefined> {
+    const facts = await this.#once(this.#checks, path, () => factsOf(path).catch(goneIsUndefined));
+    if (facts === undefined || isBrief) return facts;
+    const describe = async () => this.#synced?.describe(facts.realPath ?? path).catch(() => undefined);
+    const laid = await this.#once(this.#syncChecks, path, describe);
+    return laid ? { ...facts, laid } : facts;
+  }
+
+  #once<T>(checks: Map<string, Promise<T>>, path: string, check: () => Promise<T>): Promise<T> {
     const answer =
-      this.#checks.get(path) ??
-      this.#reads.run(-1, check, new AbortController().signal).finally(() => this.#checks.delete(path));
-    this.#checks.set(path, answer);
+      checks.get(path) ?? this.#reads.run(-1, check, new AbortController().signal).finally(() => checks.delete(path));
+    checks.set(path, answer);
     return answer;
   }
 

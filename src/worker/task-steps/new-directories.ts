@@ -11,17 +11,18 @@ export const newDirectoriesStep: MakeTaskStep = (task, { projectFiles, files }) 
   const { container, isOneOff } = task.assignment.spec ?? {};
   const created = container?.mounts.filter(({ bind, source }) => bind?.createMountpoint && holdsData(source)) ?? [];
   const isDue = async (path: string, mayClaim: boolean): Promise<boolean> =>
-    (await files.look(path)) === undefined || (mayClaim && projectFiles.mayClaim(path, task.assignment));
+    (await files.look(path, true)) === undefined || (mayClaim && projectFiles.mayClaim(path, task.assignment));
   return {
     async prepare(config) {
       let owner: Owner | undefined;
       // The config has the sources with their templates filled in.
       for (const { Source = "", Target } of outerFirst(config.HostConfig.Mounts ?? [])) {
         const mount = created.find(({ target }) => target === Target);
-        if (mount === undefined) continue;
+        // A sync has created its directory, and chooses its own owner.
+        if (mount === undefined || mount.files) continue;
         const writes = isDataMount(mount);
-        // `service run --user` must not take a directory from the service, and a sync chooses its own owner.
-        if (!(await isDue(Source, writes && !isOneOff && !mount.files).catch(() => false))) continue;
+        // `service run --user` must not take a directory from the service.
+        if (!(await isDue(Source, writes && !isOneOff).catch(() => false))) continue;
         if (writes) owner ??= await projectFiles.ownerOf(task.assignment, task.waits);
         await projectFiles.createDirectory(Source, task.assignment, writes ? owner : undefined);
       }

@@ -30,8 +30,8 @@ const anonymousVolumeName = /^[0-9a-f]{64}$/;
 
 /** The file system of the engine's host. */
 export interface HostFiles {
-  /** Undefined: the path does not exist. */
-  look(path: string): Promise<FolderFacts | undefined>;
+  /** Undefined: the path does not exist. `isBrief` leaves out `laid`, which needs a walk of all synced files. */
+  look(path: string, isBrief?: boolean): Promise<FolderFacts | undefined>;
   /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
   /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */

@@ -50,7 +50,15 @@ export function mountsBelow(mountInfo: string, path: string): readonly HostMount
   return mountsIn(mountInfo).filter(({ point }) => point !== path && point.startsWith(folder));
 }
 
+/** Callers ask about many paths in a row. */
+let parsed: { readonly mountInfo: string; readonly mounts: readonly Mount[] } | undefined;
+
 function mountsIn(mountInfo: string): readonly Mount[] {
+  if (parsed?.mountInfo !== mountInfo) parsed = { mountInfo, mounts: parseMounts(mountInfo) };
+  return parsed.mounts;
+}
+
+function parseMounts(mountInfo: string): readonly Mount[] {
   return mountInfo.split("\n").map((line) => {
     const [head = "", tail = ""] = line.split(" - ");
     const [escaped = "", options = ""] = head.split(" ").slice(4);

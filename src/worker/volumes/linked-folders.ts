@@ -21,7 +21,7 @@ export async function requireOwnFolders({ data }: TaskAssignment, files: HostFil
 /** Gives the path without links. A node that cannot see its folders gives the path as it is. */
 async function realPathOf(path: string, files: HostFiles | undefined): Promise<string> {
   for (const folder of withParents(path)) {
-    const facts = await files?.look(folder).catch(() => undefined);
+    const facts = await files?.look(folder, true).catch(() => undefined);
     if (facts) return (facts.realPath ?? folder) + path.slice(folder.length);
   }
   return path;

@@ -29,7 +29,7 @@ const gone = "is missing on this node, and the task must not start without it";
 
 /** The error for a missing folder. A node that cannot see the folder leaves it to the engine. */
 async function folderFault(path: string, { files }: RequiredDataModules): Promise<string | undefined> {
-  const exists = await files?.look(path).then(Boolean, () => true);
+  const exists = await files?.look(path, true).then(Boolean, () => true);
   return exists === false ? gone : undefined;
 }
 
