@@ -6,7 +6,7 @@ import { deepEqual } from "../../model/index.js";
 import { LeaderLoop, type LoopModules, neededImageIds, type View } from "../../store/index.js";
 import type { AskManager, ManagerAddress } from "./blobs.js";
 import type { ImageReplica } from "./replica.js";
-import { type Managers, withHoldings, withUse } from "./rows.js";
+import { type Managers, surplusFilesOf, withHoldings, withUse } from "./rows.js";
 
 /** @limit Images: time until the leader notices that a manager has lost an image */
 const askAllMs = 30_000;
@@ -91,10 +91,12 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
   async #reap(): Promise<void> {
     const { store, clock } = this.modules;
     this.#reapedAtMs = clock.monotonic();
-    const usersIn = new WeakMap<View, ReturnType<typeof neededImageIds>>();
+    const needed = neededImageIds(store);
+    const surplus = surplusFilesOf([...store.table("image").all()], needed);
+    const usersIn = new WeakMap<View, ReadonlySet<string>>([[store, needed]]);
     const change = (image: Image, view: View): Image | undefined => {
       if (!usersIn.has(view)) usersIn.set(view, neededImageIds(view));
-      return withUse(image, usersIn.get(view)?.has(image.id) === true, clock.now());
+      return withUse(image, usersIn.get(view)?.has(image.id) === true, clock.now(), surplus.has(image.id));
     };
     const ids = [...store.table("image").all()].flatMap((image) => (change(image, store) === image ? [] : image.id));
     for (let at = 0; at < ids.length; at += batchSize) await this.#write(ids.slice(at, at + batchSize), change);

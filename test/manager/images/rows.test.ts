@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
+import { wallTime } from "../../../src/base/index.js";
 import { Image } from "../../../src/gen/skep/v1/images.js";
-import { withHoldings, withUse } from "../../../src/manager/images/rows.js";
+import { surplusFilesOf, withHoldings, withUse } from "../../../src/manager/images/rows.js";
+import { sentPlatform } from "../../../src/model/index.js";
 
 const dayMs = 24 * 3_600_000;
 const image = Image.fromPartial({ id: "i" });
@@ -17,6 +19,21 @@ test("an image gets ready with a majority of the voters, and stays ready", () =>
     holders: ["a", "learner"],
     faults: { b: "full" },
   });
+});
+
+test("unused project files above 1 GiB are deleted after an hour, the oldest first", () => {
+  const version = (id: string, sinceMs: number, layers: string) => ({
+    ...image,
+    id,
+    platforms: [sentPlatform(true)],
+    unusedSince: wallTime(sinceMs),
+    blobs: layers.split(" ").map((digest) => ({ digest, bytes: 400 * 1024 ** 2 })),
+  });
+  const old = version("old", 2, "a f");
+  const built = { ...version("built", 0, "g"), platforms: [] };
+  const all = [built, version("shared", 1, "a d"), old, version("new", 3, "a d e"), version("used", 0, "a b c")];
+  expect([...surplusFilesOf(all, new Set(["used"]))]).toEqual(["old"]);
+  expect([0.9, 1.1].map((hours) => withUse(old, false, hours * 3_600_000, true))).toEqual([old, undefined]);
 });
 
 test("a node that is no manager any more neither holds nor lacks an image", () => {
