@@ -1,15 +1,15 @@
 // Deploys many small project files to a worker, and copies the same files there with rsync over ssh. Skep's time is what
-// the files add to a deploy. Meanwhile, another stack with project files restarts on that worker.
-//   npm run bench -- project-files [--rounds 5] [--mounts 50] [--files 3000]
+// the files add to a deploy. Without --beside, another stack with project files restarts on that worker meanwhile.
+//   npm run bench -- project-files [--rounds 5] [--mounts 50] [--files 3000] [--beside COMMIT]
 // Exits 1 when a bar is missed. Meant for a quiet machine.
 
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { skepProgram } from "../test/e2e/support/daemon.js";
 import { DataSwarm } from "../test/e2e/support/data-swarm.js";
 import { busybox } from "../test/e2e/support/index.js";
+import { besideOption, type Version, versionsOf } from "./support/beside.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
 import { startSsh } from "./support/ssh.js";
 
@@ -18,57 +18,85 @@ const { values: flags } = parseArgs({
     rounds: { type: "string", default: "5" },
     mounts: { type: "string", default: "50" },
     files: { type: "string", default: "3000" },
+    ...besideOption,
   },
 });
 const kinds = { "read-only": ":ro", writable: "" };
 const sides = ["rsync", "skep"];
-const bars: Bars = { "read-only": { atMost: 3 }, writable: { atMost: 3 } };
+const bars: Bars = { "read-only": { atMost: 2 }, writable: { atMost: 2 } };
 const copies: Measured = new Map();
 const restarts: Measured = new Map();
 
-const swarm = await DataSwarm.start(2, [busybox]);
-const manager = swarm.h(1);
-try {
-  // On the disk, where flushes have their real cost.
-  for (const host of swarm.hosts.all)
-    await host.exec(["sh", "-ec", 'mkdir "$0"; mount --bind "$0" /srv', join(host.folder, "srv")]);
-  await swarm.skep("swarm update --dispatcher-heartbeat 30s");
-  const ssh = (await startSsh(swarm.h(2))).split(" ");
-  await writeProject("other", 1, ":ro");
-  await deploy("other");
-  for (let round = 0; round < Number(flags.rounds); round++) await measure(round, ssh);
-} finally {
-  await swarm.hosts.end();
+/** A swarm of one version. */
+interface Side extends Version {
+  readonly swarm: DataSwarm;
 }
+
+const running: Side[] = [];
+try {
+  for (const version of versionsOf(flags.beside))
+    running.push({ ...version, swarm: await DataSwarm.start(2, [busybox], version.program) });
+  await Promise.all(running.map(prepare));
+  const [own] = running as [Side];
+  const ssh = (await startSsh(own.swarm.h(2))).split(" ");
+  for (let round = 0; round < Number(flags.rounds); round++) {
+    for (const side of running) await measureDeploys(side, round, side === own ? ssh : undefined);
+    if (!flags.beside) await measureRestart(own, round);
+  }
+} finally {
+  for (const { swarm } of running) await swarm.hosts.end();
+}
+console.log(`${table(copies, sides, bars, ["rsync and sync", "skep, whole deploy"])}\n`);
 console.log(
-  `${table(copies, sides, bars, ["rsync and sync", "whole deploy"])}\n\n${table(restarts, ["alone", "beside it"], {})}`,
+  flags.beside
+    ? table(copies, ["rsync", flags.beside], {}, [`${flags.beside}, whole deploy`])
+    : table(restarts, ["alone", "beside it"], {}),
 );
 process.exitCode = missed(copies, sides, bars).length > 0 ? 1 : 0;
 
-async function measure(round: number, ssh: readonly string[]): Promise<void> {
-  await writeProject(`bare${round}`, 0, "");
-  const bareMs = await deploy(`bare${round}`);
-  for (const [kind, options] of Object.entries(kinds)) {
-    const stack = `${kind}${round}`;
-    await writeProject(stack, Number(flags.mounts), options);
-    const rsync = ["rsync", "-a", "--exclude=.git", "-e", ssh.slice(0, -1).join(" ")];
-    const rsyncMs = await timed([...rsync, `/srv/${stack}/`, `${ssh.at(-1)}:/srv/rsync-${stack}`]);
-    note(copies, kind, "rsync", rsyncMs);
-    note(copies, kind, "rsync and sync", rsyncMs + (await timed(["sync", "-f", "/srv"])));
-    const deployMs = await deploy(stack);
-    note(copies, kind, "skep", deployMs - bareMs);
-    note(copies, kind, "whole deploy", deployMs);
-  }
-  const restart = () => skep("service update --force other_app");
-  note(restarts, "another stack's restart", "alone", await restart());
-  await writeProject(`busy${round}`, Number(flags.mounts), "");
-  await deploy(`busy${round}`, "--detach");
-  note(restarts, "another stack's restart", "beside it", await restart());
-  await swarm.hostOf(`busy${round}_app`);
+async function prepare(side: Side): Promise<void> {
+  // On the disk, where flushes have their real cost.
+  for (const host of side.swarm.hosts.all)
+    await host.exec(["sh", "-ec", 'mkdir "$0"; mount --bind "$0" /srv', join(host.folder, "srv")]);
+  await skep(side, "swarm update --dispatcher-heartbeat 30s");
+  await writeProject(side, "other", 1, ":ro");
+  await deploy(side, "other");
 }
 
-async function writeProject(stack: string, mounts: number, options: string): Promise<void> {
-  const project = join(manager.folder, "srv", stack);
+/** With `ssh`, rsync copies each project first. */
+async function measureDeploys(side: Side, round: number, ssh: readonly string[] | undefined): Promise<void> {
+  await writeProject(side, `bare${round}`, 0, "");
+  const bareMs = await deploy(side, `bare${round}`);
+  for (const [kind, options] of Object.entries(kinds)) {
+    const stack = `${kind}${round}`;
+    await writeProject(side, stack, Number(flags.mounts), options);
+    if (ssh) {
+      const rsync = ["rsync", "-a", "--exclude=.git", "-e", ssh.slice(0, -1).join(" ")];
+      const rsyncMs = await timed(side, [...rsync, `/srv/${stack}/`, `${ssh.at(-1)}:/srv/rsync-${stack}`]);
+      note(copies, kind, "rsync", rsyncMs);
+      note(copies, kind, "rsync and sync", rsyncMs + (await timed(side, ["sync", "-f", "/srv"])));
+    }
+    const deployMs = await deploy(side, stack);
+    note(copies, kind, side.name, deployMs - bareMs);
+    note(copies, kind, `${side.name}, whole deploy`, deployMs);
+    const times = [...(copies.get(kind) ?? [])].flatMap(([name, all]) =>
+      all[round] ? `${name} ${Math.round(all[round])}` : [],
+    );
+    console.error(`round ${round + 1}, ${kind}, in ms: ${times.join("; ")}`);
+  }
+}
+
+async function measureRestart(side: Side, round: number): Promise<void> {
+  const restart = () => skep(side, "service update --force other_app");
+  note(restarts, "another stack's restart", "alone", await restart());
+  await writeProject(side, `busy${round}`, Number(flags.mounts), "");
+  await deploy(side, `busy${round}`, "--detach");
+  note(restarts, "another stack's restart", "beside it", await restart());
+  await side.swarm.hostOf(`busy${round}_app`);
+}
+
+async function writeProject(side: Side, stack: string, mounts: number, options: string): Promise<void> {
+  const project = join(side.swarm.h(1).folder, "srv", stack);
   const names = Array.from({ length: mounts }, (_, at) => `m${at}`);
   for (const name of ["", ...names]) mkdirSync(join(project, name));
   for (const name of names)
@@ -83,19 +111,19 @@ async function writeProject(stack: string, mounts: number, options: string): Pro
     deploy: { update_config: { monitor: "1ms" }, placement: { constraints: ["node.role==worker"] } },
   };
   writeFileSync(join(project, "compose.yaml"), JSON.stringify({ services: { app } }));
-  await timed(["sh", "-ec", 'cd "$0"; git init -q; git add -AN; sync -f .', project]);
+  await timed(side, ["sh", "-ec", 'cd "$0"; git init -q; git add -AN; sync -f .', project]);
 }
 
-function deploy(stack: string, flag = "--quiet"): Promise<number> {
-  return skep(`stack deploy ${flag} --resolve-image=never -c /srv/${stack}/compose.yaml ${stack}`);
+function deploy(side: Side, stack: string, flag = "--quiet"): Promise<number> {
+  return skep(side, `stack deploy ${flag} --resolve-image=never -c /srv/${stack}/compose.yaml ${stack}`);
 }
 
-function skep(line: string): Promise<number> {
-  return timed([...skepProgram, "-H", `unix://${manager.daemon.socketPath}`, ...line.split(" ")]);
+function skep(side: Side, line: string): Promise<number> {
+  return timed(side, [...side.program, "-H", `unix://${side.swarm.h(1).daemon.socketPath}`, ...line.split(" ")]);
 }
 
-async function timed(command: readonly string[]): Promise<number> {
+async function timed({ swarm }: Side, command: readonly string[]): Promise<number> {
   const startMs = performance.now();
-  await manager.exec(command, { timeoutMs: 600_000 });
+  await swarm.h(1).exec(command, { timeoutMs: 600_000 });
   return performance.now() - startMs;
 }
