@@ -354,7 +354,15 @@ export interface Operations {
   /** Returns the digest and platforms of a stored image, as Docker's `/distribution` does for a registry. */
   "GET /images/distribution": { query: ImageName; answer: api.DistributionInspect };
   /** Returns the platforms of the nodes that satisfy the constraints. Fails if the caller may not push. */
-  "POST /images/platforms": { query: ForStack; body: { Constraints?: string[] }; answer: { Platforms: string[] } };
+  "POST /images/platforms": {
+    query: ForStack;
+    body: { Constraints?: string[] };
+    answer: {
+      Platforms: string[];
+      /** The managers and eligible nodes that cannot read a mount of more than 10,000 project files or 100 MiB. */
+      TooOldForLargeFiles: string[];
+    };
+  };
   /** Returns the configs and layers that the caller must upload, identified by their uncompressed digests. */
   "POST /images/missing": { query: ForStack; body: { Digests: string[] }; answer: { Digests: string[] } };
   /**

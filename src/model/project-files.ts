@@ -1,4 +1,5 @@
-// The files of a project that a deploy has sent. The managers store each path as an image with one layer, a tar archive.
+// The files of a project that a deploy has sent. The managers store each path as an image. That has one layer, a tar
+// archive, or for a large path the layers that file-index.ts describes.
 // A read-only mount names that image as its source. A bind mount names it in `files`, and stays a folder of its node.
 
 import { isStoredImage, storedImageId } from "../base/index.js";
@@ -6,21 +7,31 @@ import type { Image } from "../gen/skep/v1/images.js";
 import { type Mount, MountType, type Platform } from "../gen/skep/v1/specs.js";
 
 /** @limit Stacks: size of the files that a deploy sends for one mount */
-export const sentBytesMax = 100 * 1024 * 1024;
+export const sentBytesMax = 2 * 1024 ** 3;
 /** @limit Stacks: files, directories and links that a deploy sends for one mount */
-export const sentEntriesMax = 10_000;
+export const sentEntriesMax = 200_000;
+/** @limit Stacks: size of a mount that is sent as a single archive */
+export const archiveBytesMax = 100 * 1024 * 1024;
+/** @limit Stacks: files, directories and links of a mount that is sent as a single archive */
+export const archiveEntriesMax = 10_000;
 
 /** The archive's first entry, which is the mounted folder or file. */
 export const sentRootName = "files";
 const sentArchitecture = "files";
+/** A manager of 0.7 does not take this for project files, and so refuses to mount it. */
+const indexedArchitecture = "indexed-files";
 
 /** Tells sent files from an image that an engine can run, and a single file from a folder. */
-export function sentPlatform(isFolder: boolean): Platform {
-  return { architecture: sentArchitecture, os: isFolder ? "folder" : "file" };
+export function sentPlatform(isFolder: boolean, isIndexed = false): Platform {
+  return { architecture: isIndexed ? indexedArchitecture : sentArchitecture, os: isFolder ? "folder" : "file" };
 }
 
 export function holdsSentFiles({ platforms }: Pick<Image, "platforms">): boolean {
-  return platforms.length === 1 && platforms[0]?.architecture === sentArchitecture;
+  return platforms.length === 1 && [sentArchitecture, indexedArchitecture].includes(platforms[0]?.architecture ?? "");
+}
+
+export function holdsIndexedFiles({ platforms }: Pick<Image, "platforms">): boolean {
+  return platforms.length === 1 && platforms[0]?.architecture === indexedArchitecture;
 }
 
 export function holdsOneFile(image: Pick<Image, "platforms">): boolean {
@@ -34,8 +45,13 @@ export function mountsSentFiles({ type, source }: Pick<Mount, "type" | "source">
 
 /** The id of the image with the files that the mount gets. */
 export function sentFilesOf(mount: Mount): string | undefined {
-  return mountsSentFiles(mount) ? storedImageId(mount.source) : mount.files || undefined;
+  if (!mountsSentFiles(mount)) return mount.files || undefined;
+  if (!imageIds.has(mount)) imageIds.set(mount, storedImageId(mount.source));
+  return imageIds.get(mount);
 }
+
+/** Each download looks at all mounts of its node. */
+const imageIds = new WeakMap<Mount, string | undefined>();
 
 /** Whether the path names a file that Finder, Explorer or WSL writes beside a user's own. */
 export function isDesktopMetadata(path: string): boolean {

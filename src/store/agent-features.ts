@@ -22,6 +22,7 @@ export const firstLevels = {
   deployedFiles: 8,
   moveDirectories: 8,
   lifecycle: 8,
+  indexedFiles: 8,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -46,6 +47,7 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */
-export function agentRequirementOf(spec: ServiceSpec): AgentRequirement | undefined {
+export function agentRequirementOf(spec: ServiceSpec, hasIndexedFiles = false): AgentRequirement | undefined {
+  if (hasIndexedFiles) return { feature: "indexedFiles", part: "a large mount of project files" };
   return requirements.findLast(({ isUsed }) => isUsed(spec));
 }

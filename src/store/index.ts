@@ -54,7 +54,15 @@ export {
 export * from "./groups/members.js";
 export * from "./groups/node.js";
 export * from "./groups/required.js";
-export { findImage, imageIdOf, imageIdsOf, neededImageIds, revisionsByImage, syncsOneFile } from "./images.js";
+export {
+  findImage,
+  imageIdOf,
+  imageIdsOf,
+  mountsIndexedFiles,
+  neededImageIds,
+  revisionsByImage,
+  syncsOneFile,
+} from "./images.js";
 export {
   autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,

@@ -13,6 +13,8 @@ declare module "../operations.js" {
         name: string;
         /** `layer` is a tar archive, and `config` is JSON that lists the untracked files. */
         part: "config" | "layer";
+        /** One of the layers that the config lists. Required for a large mount, whose layers are not tar archives. */
+        digest?: string;
       };
       answer: Uint8Array;
     };

@@ -71,7 +71,12 @@ async function download(call: LeaderCall): Promise<ApiResponse> {
   const part = query.get("part");
   if (part !== "config" && part !== "layer")
     throw invalid(`invalid part ${JSON.stringify(printable(part))}: use config or layer`);
-  const stream = await leaderPart(call, "imageIntake").readSentFiles(query.get("stack"), query.get("name"), part);
+  const stream = await leaderPart(call, "imageIntake").readSentFiles(
+    query.get("stack"),
+    query.get("name"),
+    part,
+    query.get("digest"),
+  );
   return { status: 200, headers: { "Content-Type": "application/gzip" }, body: { kind: "stream", stream } };
 }
 

@@ -1,4 +1,4 @@
-// Packs the files of one path as an image. Equal names, contents and modes give equal bytes on every machine.
+// Packs the files of one path as a single archive. Equal names, contents and modes give equal bytes on every machine.
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -8,7 +8,8 @@ import tar from "tar-stream";
 import { isRecord, tryParseJson } from "../../base/index.js";
 import { sentPlatform, sentRootName } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
-import { type Entries, type Entry, requireWithinLimits } from "./entries.js";
+import { bytesOf } from "./content.js";
+import type { Entries, Entry } from "./entries.js";
 import type { Senders } from "./untracked.js";
 
 export interface Contents {
@@ -27,12 +28,7 @@ export interface Archive extends ImageSource {
 /** The daemon takes a blob in pieces. */
 const pieceBytes = 1024 * 1024;
 
-/** @throws TooLarge */
 export async function pack({ entries, senders, hasSetModes }: Contents): Promise<Archive> {
-  requireWithinLimits(
-    entries.size,
-    [...entries.values()].reduce((sum, { content }) => sum + content.length, 0),
-  );
   const layer = await tarOf(entries);
   const layers = [digestOf(layer)];
   const image = {
@@ -83,8 +79,8 @@ async function tarOf(entries: Entries): Promise<Buffer> {
   const sorted = [...entries].map(([name, entry]) => ({ ...entry, name, key: name.replaceAll("/", "\0") }));
   for (const { name, type, mode, content } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
     const header = { name: join(sentRootName, name), type, mode, mtime: new Date(0), uid: 0, gid: 0 };
-    if (type === "file") archive.entry(header, content);
-    else archive.entry({ ...header, linkname: content.toString() });
+    if (type === "file") archive.entry(header, bytesOf(content));
+    else archive.entry({ ...header, linkname: bytesOf(content).toString() });
   }
   archive.finalize();
   const chunks: Buffer[] = [];
@@ -97,7 +93,7 @@ function blobOf(bytes: Buffer): SourceBlob {
     length: bytes.length,
     unpackedBytes: bytes.length,
     async *gzip(onRead) {
-      const packed = gzipSync(bytes);
+      const packed = gzipSync(bytes, { level: 1 });
       for (let at = 0; at < packed.length; at += pieceBytes) {
         yield packed.subarray(at, at + pieceBytes);
         onRead(bytes.length * Math.min(1, (at + pieceBytes) / packed.length));

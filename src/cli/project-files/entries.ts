@@ -3,13 +3,21 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatBytes } from "../../base/index.js";
-import { folderPlaceholders, isDesktopMetadata, sentBytesMax, sentEntriesMax } from "../../model/index.js";
+import {
+  archiveBytesMax,
+  archiveEntriesMax,
+  folderPlaceholders,
+  isDesktopMetadata,
+  sentBytesMax,
+  sentEntriesMax,
+} from "../../model/index.js";
+import { type Content, isSameContent, LocalFile, sizeOf } from "./content.js";
 
 export interface Entry {
   readonly type: "file" | "directory" | "symlink";
   readonly mode: number;
   /** The target of a symlink, and nothing for a directory. */
-  readonly content: Buffer;
+  readonly content: Content;
 }
 
 /** By the name below the mounted path. "" is that path itself. */
@@ -24,25 +32,45 @@ export class TooLarge extends Error {}
  * with a slash. @throws TooLarge before it reads any file
  */
 export function readEntries(root: string, includes: (name: string, stats: Stats) => boolean = () => true) {
-  const found = new Map<string, Stats>();
+  const found = new Map<string, Entry>();
   const skipped: string[] = [];
   let bytes = 0;
-  const visit = (name: string, stats: Stats): void => {
+  const visit = (name: string, path: string, stats: Stats): void => {
     if (!stats.isFile() && !stats.isDirectory() && !stats.isSymbolicLink()) return;
     if (!includes(name, stats)) {
       if (!stats.isDirectory()) skipped.push(name);
-      else if (hasFiles(join(root, name))) skipped.push(name && `${name}/`);
+      else if (hasFiles(path)) skipped.push(name && `${name}/`);
       return;
     }
-    found.set(name, stats);
+    found.set(name, entryAt(path, stats));
     bytes += stats.isFile() ? stats.size : 0;
     requireWithinLimits(found.size, bytes);
-    for (const child of stats.isDirectory() ? readdirSync(join(root, name)).sort() : [])
-      if (child !== ".git") visit(join(name, child), lstatSync(join(root, name, child)));
+    for (const child of stats.isDirectory() ? readdirSync(path).sort() : [])
+      if (child !== ".git") visit(name ? `${name}/${child}` : child, `${path}/${child}`, lstatSync(`${path}/${child}`));
   };
   const stats = tryStat(root);
-  if (stats) visit("", stats);
-  return { entries: new Map([...found].map(([name, each]) => [name, read(join(root, name), each)])), skipped };
+  if (stats) visit("", root, stats);
+  for (const [name, entry] of fitsArchive(found) ? found : [])
+    if (entry.type === "file") found.set(name, { ...entry, content: readFileSync(join(root, name)) });
+  return { entries: found, skipped };
+}
+
+export function totalBytesOf(entries: Entries): number {
+  let bytes = 0;
+  for (const { content } of entries.values()) bytes += sizeOf(content);
+  return bytes;
+}
+
+export const fitsArchive = (entries: Entries): boolean =>
+  entries.size <= archiveEntriesMax && totalBytesOf(entries) <= archiveBytesMax;
+
+export function isSameEntries(entries: Entries, others: Entries | undefined): boolean {
+  if (entries.size !== others?.size) return false;
+  for (const [name, { type, mode, content }] of entries) {
+    const other = others.get(name);
+    if (other?.type !== type || other.mode !== mode || !isSameContent(other.content, content)) return false;
+  }
+  return true;
 }
 
 /** Undefined: the path does not exist, or this user cannot reach it. */
@@ -60,9 +88,21 @@ export function parentsOf(name: string): readonly string[] {
   return name === "" ? [] : name.split("/").map((_, at, parts) => parts.slice(0, at).join("/"));
 }
 
+/** The `parentsOf` all names, each once. */
+export function directoriesAbove(names: Iterable<string>): Set<string> {
+  const directories = new Set<string>();
+  for (let name of names)
+    while (name !== "") {
+      name = name.slice(0, Math.max(0, name.lastIndexOf("/")));
+      if (directories.has(name)) break;
+      directories.add(name);
+    }
+  return directories;
+}
+
 /** The names of files, symlinks and empty directories. */
 export function leavesOf(entries: Entries): readonly string[] {
-  const parents = new Set([...entries.keys()].flatMap(parentsOf));
+  const parents = directoriesAbove(entries.keys());
   return [...entries.keys()].filter((name) => name !== "" && !parents.has(name));
 }
 
@@ -79,10 +119,10 @@ export function addEntry(
   return true;
 }
 
-function read(path: string, stats: Stats): Entry {
+function entryAt(path: string, stats: Stats): Entry {
   const mode = stats.mode & 0o777;
   if (stats.isDirectory()) return { ...emptyDirectory, mode };
-  if (stats.isFile()) return { type: "file", mode, content: readFileSync(path) };
+  if (stats.isFile()) return { type: "file", mode, content: new LocalFile(path, stats.size) };
   return { type: "symlink", mode: 0o777, content: readlinkSync(path, "buffer") };
 }
 

@@ -1,31 +1,90 @@
 // Downloads the files that an earlier deploy has sent.
 
-import { gunzipSync } from "node:zlib";
-import { readAll } from "../../base/index.js";
-import { sentBytesMax } from "../../model/index.js";
+import { pipeline } from "node:stream";
+import { createGunzip, gunzipSync } from "node:zlib";
+import { groupBy, isRecord, readAll, tryParseJson } from "../../base/index.js";
+import { archiveBytesMax, filesInPack, indexedLayersOf } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, DaemonError } from "../errors.js";
 import { retryDuringOutage } from "../progress/wait.js";
 import { type Contents, unpack } from "./archive.js";
+import { isStored } from "./content.js";
+import type { Entries } from "./entries.js";
+import { unpackIndexed } from "./indexed.js";
+import type { Base } from "./layout.js";
 
 /** Leaves room for the archive's headers. */
-const blobBytesMax = 2 * sentBytesMax;
+const blobBytesMax = 2 * archiveBytesMax;
+const chunkSize = 256 * 1024;
+
+export interface SentImage {
+  /** Its ID. */
+  readonly name: string;
+  readonly stack: string;
+}
+
+export interface Downloaded extends Contents {
+  readonly image: SentImage;
+  /** Present for an indexed image, whose packs stay on the managers. */
+  readonly base?: Base;
+}
 
 /** Undefined: no manager has the image any more, or the leader runs 0.6 and cannot serve it. */
-export async function downloadContents(
-  name: string,
-  stack: string,
-  { client, io }: CommandContext,
-): Promise<Contents | undefined> {
-  const download = async (part: "config" | "layer"): Promise<Buffer> => {
-    const { body } = await client.stream("/skep/v1/images/files", { query: { stack, name, part } });
-    const packed = await readAll(body, blobBytesMax, () => new CliError(`the image ${name} is too large`));
+export async function downloadContents(image: SentImage, context: CommandContext): Promise<Downloaded | undefined> {
+  const download = async (part: "config" | "layer", digest?: string): Promise<Buffer> => {
+    const tooLarge = () => new CliError(`the image ${image.name} is too large`);
+    const packed = await readAll(await open(image, { part, digest }, context), blobBytesMax, tooLarge);
     return gunzipSync(packed, { maxOutputLength: blobBytesMax });
   };
+  async function* indexLayer(digest: string): AsyncGenerator<Uint8Array> {
+    const bytes = await download("layer", digest);
+    for (let at = 0; at < bytes.length; at += chunkSize) yield bytes.subarray(at, at + chunkSize);
+  }
+  const read = async (): Promise<Contents> => {
+    // The leader refuses the second request for an indexed image. For any other, it saves a round trip.
+    const config = download("config");
+    const archive = download("layer");
+    archive.catch(() => undefined);
+    const json = tryParseJson(String(await config));
+    const layers = indexedLayersOf(json);
+    return layers && isRecord(json) ? unpackIndexed(json, layers, indexLayer) : unpack(await config, await archive);
+  };
   try {
-    return await unpack(...(await retryDuringOutage(() => Promise.all([download("config"), download("layer")]), io)));
+    return { ...(await retryDuringOutage(read, context.io)), image };
   } catch (error) {
     if (error instanceof DaemonError && error.status === 404) return undefined;
     throw error;
   }
+}
+
+/** Downloads the content of the named files that only the managers have, such as another checkout's untracked files. */
+export async function withStoredContent(
+  entries: Entries,
+  names: readonly string[],
+  from: Downloaded | undefined,
+  context: CommandContext,
+): Promise<Entries> {
+  const stored = names.flatMap((name) => {
+    const content = entries.get(name)?.content;
+    return content && isStored(content) ? content : [];
+  });
+  if (stored.length === 0 || from === undefined) return entries;
+  const filled = new Map(entries);
+  for (const [pack, files] of groupBy(stored, (file) => file.pack)) {
+    const packed = await open(from.image, { part: "layer", digest: from.base?.packs[pack] }, context);
+    const chunks: Buffer[] = [];
+    for await (const parts of filesInPack(
+      pipeline(packed, createGunzip({ chunkSize }), () => {}),
+      files,
+    ))
+      for (const { file, bytes, isLast } of parts) {
+        chunks.push(Buffer.from(bytes));
+        if (isLast) filled.set(file.name, { type: "file", mode: file.mode, content: Buffer.concat(chunks.splice(0)) });
+      }
+  }
+  return filled;
+}
+
+async function open(image: SentImage, blob: { part: string; digest: string | undefined }, { client }: CommandContext) {
+  return (await client.stream("/skep/v1/images/files", { query: { ...image, ...blob } })).body;
 }

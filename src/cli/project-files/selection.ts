@@ -1,15 +1,17 @@
 // Selects what a deploy sends of one path: the checkout's files, and the untracked files of earlier deploys.
 
 import { basename, dirname, join, relative } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import { listSome } from "../../base/index.js";
 import { folderPlaceholders, isDesktopMetadata, isWithin } from "../../model/index.js";
 import type { Contents } from "./archive.js";
+import { holdsLfsPointer, isSameContent } from "./content.js";
 import {
   addEntry,
+  directoriesAbove,
   type Entries,
   type Entry,
   emptyDirectory,
+  isSameEntries,
   leavesOf,
   parentsOf,
   readEntries,
@@ -17,7 +19,7 @@ import {
 } from "./entries.js";
 import { checkoutIdOf, type GitPath } from "./git.js";
 import { hidesWriteModes, sentModeOf } from "./modes.js";
-import { emptySubmoduleText, isLfsPointer, lfsPointerText } from "./placeholders.js";
+import { emptySubmoduleText, lfsPointerText } from "./placeholders.js";
 import { wasModeSet } from "./times.js";
 import { type Checkout, ciSender, type MissingFiles, sortMissing } from "./untracked.js";
 
@@ -69,7 +71,7 @@ export class Selection implements Checkout {
     const files = [...(git?.tracked ?? [])];
     // A directory with only a tracked .gitkeep is for data, and this user may be unable to read it.
     const isData = files.every((name) => folderPlaceholders.has(name)) && !this.sendsUntracked("");
-    this.#tracked = new Set(isData ? [] : files.flatMap((name) => [...parentsOf(name), name]));
+    this.#tracked = new Set(isData ? [] : withDirectories(files));
     const leadsToUntracked = (name: string) => untrackedPaths.some((each) => isWithin(each, join(path, name)));
     const found = readEntries(path, (name, stats) => {
       if (this.#tracked.has(name)) return true;
@@ -101,9 +103,7 @@ export class Selection implements Checkout {
       postponed.length === 0
         ? merged
         : await this.#merge(previous, new Set([...shared].filter((name) => this.#hadSameMode(name, given))));
-    return isDeepStrictEqual(plain.entries, previous?.entries)
-      ? { ...plain, entries: given.entries, postponed }
-      : merged;
+    return isSameEntries(plain.entries, previous?.entries) ? { ...plain, entries: given.entries, postponed } : merged;
   }
 
   async #merge(previous: Contents | undefined, shared: ReadonlySet<string>): Promise<Selected> {
@@ -153,21 +153,18 @@ export class Selection implements Checkout {
         names.map((name) => (name ? `${shown}/${name}` : shown)),
         3,
       );
-    const filled = new Set(had?.flatMap((name) => [...parentsOf(name), name]));
+    const filled = new Set(withDirectories(had ?? []));
     // A task that mounts the placeholder itself needs its content.
     const isNeeded = (name: string) => had === undefined || filled.has(name) || (name === "" && !previous);
     const submodules = this.git?.emptySubmodules ?? [];
     if (submodules.some(isNeeded)) throw new IncompleteCheckout(emptySubmoduleText(list(submodules.filter(isNeeded))));
     // Git tracks no empty directory, so an export of a commit has one only in place of a submodule.
-    const emptied =
-      !this.git && previous?.senders
-        ? leavesOf(this.entries).filter((name) => this.#hadTrackedFiles(name, previous))
-        : [];
+    const emptied = !this.git && previous?.senders ? this.#emptiedDirectories(previous) : [];
     if (emptied.length > 0)
       throw new IncompleteCheckout(
         `${list(emptied)} is empty, but the last deploy sent files from Git there. Check out the submodule ('submodules: recursive' for actions/checkout), or delete the empty directory`,
       );
-    const isPointer = (entry: Entry | undefined) => entry?.type === "file" && isLfsPointer(entry.content);
+    const isPointer = (entry: Entry | undefined) => entry?.type === "file" && holdsLfsPointer(entry.content);
     const pointers = [...this.entries].flatMap(([name, entry]) =>
       isPointer(entry) && !isPointer(previous?.entries.get(name)) ? name : [],
     );
@@ -179,11 +176,10 @@ export class Selection implements Checkout {
     ];
   }
 
-  #hadTrackedFiles(name: string, { entries, senders }: Contents): boolean {
-    if (this.entries.get(name)?.type !== "directory") return false;
-    return [...entries].some(
-      ([each, { type }]) => type === "file" && each.startsWith(`${name}/`) && !senders?.has(each),
-    );
+  #emptiedDirectories({ entries, senders }: Contents): readonly string[] {
+    const tracked = [...entries].flatMap(([name, { type }]) => (type === "file" && !senders?.has(name) ? name : []));
+    const filled = directoriesAbove(tracked);
+    return leavesOf(this.entries).filter((name) => this.entries.get(name)?.type === "directory" && filled.has(name));
   }
 
   #withSentModes(previous: Contents | undefined, shared: ReadonlySet<string>): Map<string, Entry> {
@@ -195,7 +191,8 @@ export class Selection implements Checkout {
         isTracked: this.#tracked.has(name),
         previous: previous?.entries.get(name)?.mode,
       };
-      entries.set(name, shared.has(name) ? entry : { ...entry, mode: sentModeOf(entry, context) });
+      const mode = shared.has(name) ? entry.mode : sentModeOf(entry, context);
+      entries.set(name, mode === entry.mode ? entry : { ...entry, mode });
     }
     return entries;
   }
@@ -238,6 +235,7 @@ export class Selection implements Checkout {
   }
 
   #withoutMetadata(entries: Entries): Entries {
+    if (this.#metadata.size === 0) return entries;
     return new Map([...entries].filter(([name]) => !this.#metadata.has(name)));
   }
 
@@ -250,7 +248,7 @@ export class Selection implements Checkout {
         (each) => entries.has(childOf(name, each)) && !isDesktopMetadata(each),
       );
       const changed = [...found.entries].flatMap(([each, { content }]) =>
-        entries.get(childOf(name, each))?.content.equals(content) ? [] : childOf(name, each),
+        isSameContent(entries.get(childOf(name, each))?.content, content) ? [] : childOf(name, each),
       );
       return { hasNew: !found.skipped.every(isDesktopMetadata), changed };
     } catch {
@@ -259,4 +257,5 @@ export class Selection implements Checkout {
   }
 }
 
+const withDirectories = (names: readonly string[]): readonly string[] => [...directoriesAbove(names), ...names];
 const childOf = (parent: string, name: string): string => [parent, name].filter(Boolean).join("/");

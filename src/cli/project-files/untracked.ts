@@ -1,6 +1,6 @@
 // Decides whether a file that the tasks have, and this checkout lacks, was deleted or has just never been here.
 
-import { type Entries, parentsOf } from "./entries.js";
+import { directoriesAbove, type Entries, parentsOf } from "./entries.js";
 import type { GitPath } from "./git.js";
 
 /** Who sent each untracked file: the ID of a checkout, `ci`, or "" if that is unknown. */
@@ -34,7 +34,8 @@ export async function sortMissing(
 ): Promise<MissingFiles> {
   const { git } = checkout;
   const missing = names.filter((name) => !git?.tracked.has(name));
-  const ignored = missing.length > 0 ? await git?.ignored(missing) : undefined;
+  if (missing.length === 0) return { kept: [], dropped: [] };
+  const ignored = await git?.ignored(missing);
   const doubtful = missing.filter((name) => !ignored?.has(name) && (senders?.has(name) ?? git !== undefined));
   const committed = doubtful.length > 0 ? await git?.everTracked() : undefined;
   const untracked = [...(ignored ?? []), ...doubtful.filter((name) => !committed?.has(name))].sort();
@@ -66,7 +67,7 @@ export async function sortMissing(
  */
 function regeneratedTest({ git, entries }: Checkout): (name: string) => boolean {
   if (git === undefined) return () => false;
-  const tracked = new Set([...git.tracked].flatMap(parentsOf));
+  const tracked = directoriesAbove(git.tracked);
   const homeOf = (name: string): string => parentsOf(name).findLast((each) => tracked.has(each)) ?? "";
   const generated = [...entries].filter(([name, { type }]) => type !== "directory" && !git.tracked.has(name));
   const homes = new Set(generated.map(([name]) => homeOf(name)));

@@ -6,7 +6,7 @@ import type { SentFilesSource } from "../../worker/host/index.js";
 import type { Member } from "../member.js";
 import { ManagerSource } from "./manager-source.js";
 import { NodeRegistry } from "./node-registry.js";
-import { readSentFiles } from "./sent-files.js";
+import { openSentFiles } from "./sent-files.js";
 
 /** `member`: undefined while this node is in no swarm. */
 export function openStoredImages(
@@ -31,7 +31,7 @@ export function openStoredImages(
     },
   });
   const sentFiles: SentFilesSource = {
-    read: (id, signal) => readSentFiles(source, id, signal),
+    open: (id, signal) => openSentFiles(source, id, signal),
     otherVersions: async (id, signal) => (await source.manifests(id, signal)).otherVersions,
   };
   return { registry: new NodeRegistry(source), sentFiles };

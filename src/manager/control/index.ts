@@ -60,7 +60,7 @@ export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { PreviewLoop } from "./previews/loop.js";
-export { countPath, stacksMounting } from "./project-files.js";
+export { countPath, stacksMounting, tooOldForIndexedFiles } from "./project-files.js";
 export { labelOf } from "./projects/label.js";
 export { formerProjectsOf, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
 export { livingProjects } from "./projects/removed.js";

@@ -11,7 +11,14 @@ import {
   type UploadPiece,
 } from "../../base/index.js";
 import type { ImageBlob } from "../../gen/skep/v1/images.js";
-import { type BlobUpload, holdsSentFiles, type ImageIntake, type NewImage, type Uploader } from "../../model/index.js";
+import {
+  type BlobUpload,
+  holdsIndexedFiles,
+  holdsSentFiles,
+  type ImageIntake,
+  type NewImage,
+  type Uploader,
+} from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import type { Bytes } from "./blobs.js";
 import { describeImage, parseConfig } from "./manifests.js";
@@ -94,12 +101,19 @@ export class Intake implements ImageIntake {
     return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
   }
 
-  async readSentFiles(stack: string, imageId: string, part: "config" | "layer"): Promise<Bytes> {
+  async readSentFiles(stack: string, imageId: string, part: "config" | "layer", digest = ""): Promise<Bytes> {
     const { store, replica } = this.#modules;
     const image = store.table("image").get(imageId);
-    const blob = image?.blobs[part === "config" ? 0 : 1];
+    const blob =
+      part === "config" ? image?.blobs[0] : image?.blobs.slice(1).find((each) => [each.digest, ""].includes(digest));
     if (!blob || image?.stack !== stack || !holdsSentFiles(image) || image.holders.length === 0)
       throw new SwarmError("NotFound", "the managers have no such project files for this stack");
+    // After a 404, a CLI of 0.7 would go on, and drop the untracked files.
+    if (part === "layer" && digest === "" && holdsIndexedFiles(image))
+      throw new SwarmError(
+        "InvalidArgument",
+        "the stack's project files are too large for this CLI: upgrade it to 0.8",
+      );
     if (!(await replica.blobs.verify(blob.digest)))
       throw new SwarmError("Unavailable", "the leader has not yet copied the project files from the other managers");
     return replica.blobs.read(blob.digest);

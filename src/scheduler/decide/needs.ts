@@ -19,7 +19,7 @@ import {
   placementConstraints,
   spreadDescriptors,
 } from "../../model/index.js";
-import { type AgentRequirement, agentRequirementOf } from "../../store/index.js";
+import { type AgentRequirement, agentRequirementOf, mountsIndexedFiles, type View } from "../../store/index.js";
 import type { Affinity } from "../affinity/affinity.js";
 
 export interface Needs {
@@ -81,11 +81,12 @@ export interface Plugin {
   readonly name: string;
 }
 
-/** `networkDrivers`: drivers of the node-local networks that the tasks join. */
+/** `networkDrivers`: drivers of the node-local networks that the tasks join. `view` has their stored images. */
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
   { joinsOverlay = false, encryption = false } = {},
+  view?: View,
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -101,7 +102,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),
-    agent: agentRequirementOf(spec),
+    agent: agentRequirementOf(spec, view && mountsIndexedFiles(view, spec)),
     allowances: allowancesOf(spec),
     joinsOverlay,
     encryption,

@@ -1,6 +1,11 @@
 /** The node's local state on a real disk, the files of its volumes, and the host's part in overlay networks. */
 export { openHostNetwork } from "../network/host/index.js";
-export { HostSentCopies, remoteSentCopies, type SentFilesSource } from "../project-files/host/copies.js";
+export {
+  HostSentCopies,
+  remoteSentCopies,
+  type SentFilesSource,
+  type SentImage,
+} from "../project-files/host/copies.js";
 export { HostSyncedDirectories } from "../project-files/host/directories.js";
 export { Haproxy } from "../sites/host/haproxy.js";
 export { HostPauseGuard } from "../volumes/transfer/host/pause-guard.js";

@@ -7,12 +7,15 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { Mount } from "../../gen/skep/v1/specs.js";
 import { isDataMount, mountsSentFiles, sentFilesOf } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
+import { Semaphore } from "../tasks/semaphore.js";
 import { type ClaimedVersion, Claims } from "./claims.js";
 import { isSameOwner, type Owner, roleOf, type User } from "./ownership.js";
 import type { SentCopies, SyncedDirectories, SyncRequest } from "./storage.js";
 
-/** @limit Stacks: mounts of one task that a node fetches or syncs at a time */
-const mountsAtOnce = 3;
+/** @limit Stacks: mounts of one task that a node downloads at a time */
+const downloadsAtOnce = 3;
+/** Mounts that are written together share their flushes. */
+const mountsAtOnce = 64;
 
 export interface FilesModules {
   readonly copies: SentCopies;
@@ -27,6 +30,7 @@ export interface TaskSync extends Pick<SyncRequest, "onlyIf"> {
   readonly task: TaskAssignment;
   readonly owner: Owner;
   readonly signal: AbortSignal;
+  readonly onProgress?: (imageId: string, text: string) => void;
 }
 
 export class ProjectFiles {
@@ -54,15 +58,18 @@ export class ProjectFiles {
   /** Fetches all files, and mounts the read-only copies. `copiesAll`: a copy also replaces each synced directory. */
   async mountedIn(
     config: CreateContainer,
-    { task, owner, signal }: TaskSync,
+    { task, owner, signal, onProgress }: TaskSync,
     copiesAll = false,
   ): Promise<CreateContainer> {
     const copies = new Map<string | undefined, string>();
+    const turns = new Semaphore(() => downloadsAtOnce);
     await mapAtMost(mountsOf(task), mountsAtOnce, async (mount) => {
       const id = sentFilesOf(mount);
+      if (id === undefined) return;
       const isMounted = copiesAll || mountsSentFiles(mount);
-      const copy = id && (await this.#modules.copies.provide(id, isMounted ? owner : undefined, signal));
-      if (copy && isMounted) copies.set(mount.source, copy);
+      const options = { turns, onProgress: (text: string) => onProgress?.(id, text) };
+      const copy = await this.#modules.copies.provide(id, isMounted ? owner : undefined, signal, options);
+      if (isMounted) copies.set(mount.source, copy);
     });
     const Mounts = (config.HostConfig.Mounts ?? []).map((mount): EngineMount => {
       const Source = copies.get(mount.Source);
@@ -72,15 +79,16 @@ export class ProjectFiles {
   }
 
   async repairCopies(task: TaskAssignment, signal: AbortSignal): Promise<void> {
-    await mapAtMost(imageIdsOf(task), mountsAtOnce, (id) => this.#modules.copies.repair(id, signal));
+    await mapAtMost(imageIdsOf(task), downloadsAtOnce, (id) => this.#modules.copies.repair(id, signal));
   }
 
   /** Brings the task's synced directories to their desired version, and resolves with the conflicts. */
   async sync(request: TaskSync): Promise<readonly string[]> {
     // An outer directory comes first, while it is still empty.
     const paths = [...claimedVersionsOf(request.task, 0)].sort(([a], [b]) => a.length - b.length);
+    const turns = new Semaphore(() => downloadsAtOnce);
     const conflicts = await mapAtMost(paths, mountsAtOnce, ([path, { version }]) =>
-      this.claims.exclusively(path, () => this.#syncPath(path, version, request)),
+      this.claims.exclusively(path, () => this.#syncPath(path, version, request, turns)),
     );
     return [...new Set(conflicts.flat())];
   }
@@ -98,7 +106,12 @@ export class ProjectFiles {
     await this.#modules.syncedDirectories?.create(path, claimant, claims, writer && task.serviceName);
   }
 
-  async #syncPath(path: string, own: string, { task, owner, onlyIf, signal }: TaskSync): Promise<readonly string[]> {
+  async #syncPath(
+    path: string,
+    own: string,
+    { task, owner, onlyIf, signal }: TaskSync,
+    turns: Semaphore,
+  ): Promise<readonly string[]> {
     signal.throwIfAborted();
     const { copies, syncedDirectories } = this.#modules;
     const [desired = own, ...older] = this.claims.versionsAt(path);
@@ -106,12 +119,12 @@ export class ProjectFiles {
     async function* otherVersions(): AsyncGenerator<string> {
       for (const id of await copies.otherVersions(desired, signal)) {
         ids.push(id);
-        yield await copies.provide(id, undefined, signal);
+        yield await copies.provide(id, undefined, signal, { turns });
       }
     }
     const release = this.#lease(() => ids);
     try {
-      const source = await copies.provide(desired, undefined, signal);
+      const source = await copies.provide(desired, undefined, signal, { turns });
       const user = this.#userAt(path, task, owner);
       const request = { source, path, user, onlyIf, hasOlderTasks: older.length > 0, otherVersions };
       return (await syncedDirectories?.sync(request)) ?? [];

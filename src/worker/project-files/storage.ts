@@ -1,17 +1,25 @@
 // What project files need from the node's file system.
 
+import type { Semaphore } from "../tasks/semaphore.js";
 import type { Claimant, Owner, User } from "./ownership.js";
 
 /** The node's immutable copies of the files that deploys have sent. */
 export interface SentCopies {
   /** Fetches the files unless the node has them, and resolves with their path. Without `owner`, any copy will do. */
-  provide(imageId: string, owner: Owner | undefined, signal: AbortSignal): Promise<string>;
+  provide(imageId: string, owner: Owner | undefined, signal: AbortSignal, options?: FetchOptions): Promise<string>;
   /** Restores the modes in the image's copies, if an earlier version of Skep may have changed them. */
   repair(imageId: string, signal: AbortSignal): Promise<void>;
   /** Lists the other images that the managers store for the same path of the project. */
   otherVersions(imageId: string, signal: AbortSignal): Promise<readonly string[]>;
   /** Removes the copies of all other images. `keptIds` is called when the removal has its turn. */
   keepOnly(keptIds: () => readonly string[]): Promise<void>;
+}
+
+export interface FetchOptions {
+  /** Bounds the downloads of one task. */
+  readonly turns?: Semaphore;
+  /** Gets a text such as `1 MiB of 8 MiB`. */
+  readonly onProgress?: (text: string) => void;
 }
 
 /** The bind mounts that hold both project files and what tasks write. */

@@ -4,7 +4,7 @@ import { backoffMs, isKind, messageOf, millis, settledWithin, sleep, truncate } 
 import type { CreateContainer } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { DeployedFiles } from "../../gen/skep/v1/projects.js";
-import { deepEqual, isTerminal, sentFilesOf } from "../../model/index.js";
+import { deepEqual, isTerminal, pullingText, sentFilesOf } from "../../model/index.js";
 import type { Claim } from "../project-files/claims.js";
 import { claimedVersionsOf, type ProjectFiles, type TaskSync } from "../project-files/project-files.js";
 import type { LocalTask } from "../tasks/local-task.js";
@@ -13,14 +13,25 @@ import { isRunning } from "../tasks/step.js";
 import type { MakeTaskStep, TaskStep } from "./task-step.js";
 
 const conflictsShownMax = 5;
+const progressMs = 2_000;
 const backoff = { firstMs: 1_000, maxMs: 30_000 };
 /** @limit Stacks: delay of a task's final status while the previous project files are restored */
 const restoreWaitMs = 10_000;
 
-export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles }) => {
+export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles, clock }) => {
   const release = projectFiles?.lease(task);
   if (!projectFiles || !release) return undefined;
-  return { prepare: async (config) => projectFiles.mountedIn(config, await requestOf(task, projectFiles)), release };
+  let reportedMs: number | undefined;
+  const onProgress = (imageId: string, text: string): void => {
+    reportedMs ??= clock.monotonic();
+    if (clock.monotonic() - reportedMs < progressMs || task.status.state !== TaskState.PREPARING) return;
+    reportedMs = clock.monotonic();
+    task.announce({ message: pullingText(imageId.replace(/@.*/, ""), `project files, ${text}`) });
+  };
+  return {
+    prepare: async (config) => projectFiles.mountedIn(config, { ...(await requestOf(task, projectFiles)), onProgress }),
+    release,
+  };
 };
 
 export const syncedFilesStep: MakeTaskStep = (task, modules) => {

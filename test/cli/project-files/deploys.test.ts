@@ -6,6 +6,7 @@ import { describe, expect, test } from "vitest";
 import { requireCompleteCheckout } from "../../../src/cli/images/checkout.js";
 import type { Io } from "../../../src/cli/index.js";
 import { unpack } from "../../../src/cli/project-files/archive.js";
+import { bytesOf } from "../../../src/cli/project-files/content.js";
 import type { StackBuild } from "../../../src/compose/index.js";
 import { sentFilesOf } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
@@ -68,7 +69,7 @@ async function start(volumes: string) {
       if (!config || !layer) return undefined;
       const entries = [...(await unpack(config, layer)).entries].filter(([, { type }]) => modes || type === "file");
       return entries
-        .map(([name, { mode, content }]) => `${name}:${modes ? mode.toString(8) : String(content)}`)
+        .map(([name, { mode, content }]) => `${name}:${modes ? mode.toString(8) : String(bytesOf(content))}`)
         .join(" ");
     },
   };
@@ -433,6 +434,52 @@ describe(...needs(["git"], "a deploy"), () => {
     expect(await up("-d --yes", "y")).toEqual({ asks: false, warns: true, sent });
     expect(await up("-d", "n")).toEqual({ asks: true, warns: true, sent });
     expect(await up("-d", "y")).toMatchObject({ asks: true, sent: "a:1 own/b:2" });
+  });
+
+  describe("of more than 100 MiB", () => {
+    const grow = "truncate -s 101M conf/model";
+
+    test("sends only its changes, also after a removal, and keeps another checkout's key", async () => {
+      const { ok, skep, sentAt } = await start("./conf:/conf:ro");
+      const laptop = repository(withKey);
+      sh(laptop, grow);
+      await ok(laptop);
+      expect(await ok(laptop)).toContain("is up to date");
+      await skep("stack rm --detach=false shop");
+      expect(await ok(writeTree(laptop, { "conf/app": "2" }))).toMatch(/sent 3 parts, \d+ ?B/);
+      await ok(writeTree(cloneOf(laptop), { "conf/model": "small" }));
+      expect(await sentAt("/conf")).toBe("a.key:k app:1 model:small");
+    });
+
+    test("never reaches a node of 0.7", async () => {
+      const { ok, attempt, skep, cluster, host } = await start("./conf:/conf:ro");
+      const restartAs = async (level: number) => {
+        host.killDaemon();
+        host.level = level;
+        host.startDaemon();
+        await cluster.advance(5_000);
+      };
+      const laptop = repository(withKey);
+      sh(laptop, grow);
+      await ok(laptop);
+      await restartAs(7);
+      expect(await attempt(laptop, "deploy", "other")).toMatchObject({ exit: 1, out: expect.stringContaining("0.8") });
+      await skep("service scale -d shop_web=2");
+      await cluster.advance(5_000);
+      expect(cluster.running("shop_web")).toHaveLength(1);
+      await restartAs(8);
+      expect(cluster.running("shop_web")).toHaveLength(2);
+    });
+
+    test("leaves tasks on the node's own path until it is asked to send a copy", async () => {
+      const { ok, write } = await start("./conf:/conf:ro");
+      const checkout = repository({ "conf/app": "1" });
+      sh(checkout, grow);
+      await write(join(checkout, "conf/app"));
+      await ok(checkout);
+      expect(await ok(checkout, "deploy --auto 1")).toMatch(/--send-untracked.*is up to date/s);
+      expect(await ok(checkout, "plan --send-untracked conf")).toContain("to read-only copy");
+    });
   });
 
   test("leaves out the CLI's cache if HOME is the mounted checkout", async () => {

@@ -17,13 +17,13 @@ import { expect, test } from "vitest";
 import { deferred, singleChunk } from "../../../src/base/index.js";
 import { readEntries } from "../../../src/cli/project-files/entries.js";
 import { sentBytesMax } from "../../../src/model/index.js";
-import { HostSentCopies, type SentFilesSource } from "../../../src/worker/host/index.js";
+import { HostSentCopies } from "../../../src/worker/host/index.js";
 import { archiveOf, newFolder, owner, packAll, treeOf, writeTree } from "../../support/project-files.js";
 
 const { signal } = new AbortController();
 
-const copiesIn = (folder: string, read: SentFilesSource["read"]) =>
-  new HostSentCopies(folder, { read, otherVersions: async () => [] });
+const copiesIn = (folder: string, read: (id: string) => AsyncIterable<Uint8Array>) =>
+  new HostSentCopies(folder, { open: async (id) => ({ archive: read(id) }), otherVersions: async () => [] });
 
 function nodeWith(archives: Readonly<Record<string, Uint8Array>>) {
   const outer = newFolder();
@@ -78,7 +78,7 @@ test("the place and the times of a checkout do not change its image, and a mode 
 test("the CLI refuses a path above the limit before it reads a file", () => {
   const project = writeTree(newFolder(), { big: "" });
   truncateSync(join(project, "big"), sentBytesMax + 1);
-  expect(() => readEntries(project)).toThrow("it has more than 100 MiB");
+  expect(() => readEntries(project)).toThrow("it has more than 2 GiB");
 });
 
 test("a node fetches files once, and keeps only those that its tasks name", async () => {

@@ -144,15 +144,16 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     expect([await node.syncFrom(second, versions(true)), node.texts()]).toEqual([[], { page: "2" }]);
   });
 
-  test("after an interrupted sync, a rollback replaces the new files and leaves no temporary file", async () => {
+  test("after an interrupted sync, a rollback restores the old files and leaves no temporary file", async () => {
     const node = newNode();
-    await node.sync({ a: "1", b: "1" });
+    const old = { a: "1", b: "1", removed: "1" };
+    await node.sync(old);
     const commit = vi.spyOn(Tree.prototype, "commit");
     onTestFinished(() => commit.mockRestore());
     commit.mockImplementationOnce(commitFile).mockRejectedValueOnce(new Error("the disk is full"));
     await expect(node.sync({ a: "2", b: "2", "sub/c": "2" })).rejects.toThrow(`files to ${node.path} failed: the disk`);
     expect(node.texts()).toMatchObject({ a: "2", b: "1" });
-    expect([await node.sync({ a: "1", b: "1" }), treeOf(node.path)]).toEqual([[], { a: "644 1", b: "644 1" }]);
+    expect([await node.sync(old), treeOf(node.path)]).toEqual([[], { a: "644 1", b: "644 1", removed: "644 1" }]);
   });
 
   test("a new mode alone neither restores a deleted file nor conflicts with an edit", async () => {

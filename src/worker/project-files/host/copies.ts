@@ -1,22 +1,27 @@
 // Keeps sent files in the data directory. A copy gets its name only when it is complete and flushed.
 
-import { chmod, lstat, readdir, rename, rm } from "node:fs/promises";
+import { chmod, lstat, readdir, rename } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { makeFolders } from "../../../base/host/index.js";
 import { getOrInsert, messageOf, SwarmError } from "../../../base/index.js";
 import { sentRootName } from "../../../model/index.js";
 import { Semaphore } from "../../tasks/semaphore.js";
 import type { Owner } from "../ownership.js";
-import type { SentCopies } from "../storage.js";
+import type { FetchOptions, SentCopies } from "../storage.js";
+import { assemble, type IndexedImage } from "./assemble.js";
 import { ignoring } from "./entries.js";
 import { flush } from "./flush.js";
+import { NewCopy } from "./new-copy.js";
+import { onThread } from "./thread.js";
 import { restoreModes, unpack } from "./unpack.js";
 
 /** The managers' images of sent files. */
 export interface SentFilesSource extends Pick<SentCopies, "otherVersions"> {
-  /** The image's archive. It ends with an error if its bytes are wrong. */
-  read(imageId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  open(imageId: string, signal: AbortSignal): Promise<SentImage>;
 }
+
+/** An archive ends with an error if its bytes are wrong. */
+export type SentImage = IndexedImage | { readonly archive: AsyncIterable<Uint8Array> };
 
 /**
  * More than one task can use, so that a large project does not block other stacks.
@@ -39,12 +44,16 @@ export class HostSentCopies implements SentCopies {
     this.#source = source;
   }
 
-  async provide(imageId: string, owner: Owner | undefined, signal: AbortSignal): Promise<string> {
-    const { uid = 0, gid = 0 } = owner ?? {};
-    const wanted = join(this.#directory, `${hashOf(imageId)}-${uid}-${gid}`);
+  async provide(
+    imageId: string,
+    owner: Owner | undefined,
+    signal: AbortSignal,
+    options: FetchOptions = {},
+  ): Promise<string> {
+    const wanted = join(this.#directory, hashOf(imageId) + suffixOf(owner));
     return this.#locked(hashOf(imageId), signal, async () => {
       const found = (await this.#intactCopies(imageId, signal)).find((copy) => !owner || copy === wanted);
-      if (found === undefined) await this.#fetch(imageId, wanted, owner, signal);
+      if (found === undefined) await this.#fetch(imageId, wanted, owner, signal, options).catch(failure(signal));
       return join(found ?? wanted, sentRootName);
     });
   }
@@ -82,35 +91,49 @@ export class HostSentCopies implements SentCopies {
       if (!(await lstat(join(copy, sentRootName)).catch(ignoring("ENOENT")))) continue;
       copies.push(copy);
       if (((await lstat(copy)).mode & 0o777) === intactMode) continue;
-      await this.#download(imageId, signal, (archive) => restoreModes(archive, copy));
+      await this.#downloads.run(0, () => this.#restoreModes(imageId, copy, signal), signal).catch(failure(signal));
       await chmod(copy, intactMode);
     }
     return copies;
   }
 
-  #fetch(imageId: string, copy: string, owner: Owner | undefined, signal: AbortSignal): Promise<void> {
-    const work = this.#workPathOf(hashOf(imageId));
-    return this.#download(imageId, signal, async (archive) => {
-      try {
-        for (const each of [work, copy]) await remove(each);
-        await makeFolders(work, 0o700);
-        await chmod(work, intactMode);
-        await unpack(archive, work, owner);
-        await rename(work, copy);
-        await flush(this.#directory);
-      } catch (error) {
-        await remove(work).catch(() => undefined);
-        throw error;
-      }
-    });
+  async #restoreModes(imageId: string, directory: string, signal: AbortSignal): Promise<void> {
+    const image = await this.#source.open(imageId, signal);
+    // 0.6 has had only archives.
+    if (!("archive" in image)) return;
+    const copy = new NewCopy(directory, undefined);
+    await restoreModes(image.archive, copy);
+    await copy.flush();
   }
 
-  async #download(imageId: string, signal: AbortSignal, use: (archive: AsyncIterable<Uint8Array>) => Promise<void>) {
+  async #fetch(imageId: string, path: string, owner: Owner | undefined, signal: AbortSignal, options: FetchOptions) {
+    const { turns = new Semaphore(() => 1), onProgress = () => {} } = options;
+    const work = this.#workPathOf(hashOf(imageId));
+    const copy = new NewCopy(work, owner);
+    const download = async (): Promise<readonly string[]> => {
+      const image = await this.#source.open(imageId, signal);
+      if ("archive" in image) return unpack(image.archive, copy).then(() => []);
+      const others = (await this.#names()).filter((name) => name.endsWith(suffixOf(owner)));
+      return assemble(
+        image,
+        copy,
+        others.map((name) => join(this.#directory, name)),
+        onProgress,
+      );
+    };
     try {
-      await this.#downloads.run(0, () => use(this.#source.read(imageId, signal)), signal);
+      for (const each of [work, path]) await remove(each);
+      await makeFolders(work, 0o700);
+      await chmod(work, intactMode);
+      const written = await turns.run(0, () => this.#downloads.run(0, download, signal), signal);
+      // The task's other downloads go first, so that one flush covers them.
+      await turns.run(1, () => Promise.resolve(), signal);
+      await copy.flush(written);
+      await onThread("rename", work, path);
+      await flush(`${this.#directory}/.`);
     } catch (error) {
-      signal.throwIfAborted();
-      throw new SwarmError("FailedPrecondition", `fetching the project files failed: ${messageOf(error)}`);
+      await remove(work).catch(() => undefined);
+      throw error;
     }
   }
 
@@ -141,5 +164,13 @@ export const remoteSentCopies: SentCopies = {
   keepOnly: () => Promise.resolve(),
 };
 
+function failure(signal: AbortSignal): (error: unknown) => never {
+  return (error) => {
+    signal.throwIfAborted();
+    throw new SwarmError("FailedPrecondition", `fetching the project files failed: ${messageOf(error)}`);
+  };
+}
+
+const suffixOf = (owner: Owner | undefined): string => `-${owner?.uid ?? 0}-${owner?.gid ?? 0}`;
 const hashOf = (imageId: string): string => imageId.slice(imageId.lastIndexOf(":") + 1);
-const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
+const remove = (path: string): Promise<void> => onThread("removeTree", path);

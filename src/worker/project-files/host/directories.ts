@@ -1,20 +1,21 @@
 // Syncs the directories of this host, starting from what its records know about them.
 
-import { lstat, opendir, realpath } from "node:fs/promises";
 import { join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../base/index.js";
 import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
 import { deepEqual, sentRootName, withParents } from "../../../model/index.js";
 import { type Claimant, isSameOwner, nextOwner, type User } from "../ownership.js";
 import type { SyncedDirectories, SyncRequest } from "../storage.js";
+import { entriesOf } from "./copy-entries.js";
 import { CreatedDirectories, createdMode } from "./created.js";
-import { directoryContent, type Entries, entriesOf, ignoring, isFileContent, stampOf } from "./entries.js";
-import { type History, recognize, superseded } from "./history.js";
+import { directoryContent, type Entries, isFileContent } from "./entries.js";
+import { distinct, type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
 import { settleNestedOwners } from "./nested-owners.js";
 import { birthOf, PathRecords, type SyncRecord } from "./records.js";
 import { recover, sync } from "./sync.js";
-import { Tree } from "./tree.js";
+import { onThread } from "./thread.js";
+import { Tree, visitByDirectory } from "./tree.js";
 
 /** Assumed where no record names an owner. */
 const root: User = { uid: 0, gid: 0, service: "", role: "root writer" };
@@ -32,7 +33,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
 
   async sync(request: SyncRequest): Promise<readonly string[]> {
     try {
-      const path = (await realpath(request.path).catch(ignoring("ENOENT"))) ?? request.path;
+      const path = (await onThread("realPath", request.path)) ?? request.path;
       const conflicts = await this.#sync({ ...request, path });
       return conflicts.map((name) => request.path + name.slice(sentRootName.length));
     } catch (error) {
@@ -60,7 +61,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     if (!record && (await this.#created.isOnlyParent(path, (child) => this.#isSynced(child))))
       return { isUnchanged: false };
     if (record === undefined || record.birth !== (await birthOf(path))) return undefined;
-    return { isUnchanged: await isAsSynced(path, sentRootName, new Map(record.base)).catch(() => false) };
+    return { isUnchanged: await isAsSynced(path, record).catch(() => false) };
   }
 
   /** Never rejects. */
@@ -71,7 +72,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
   }
 
   async #isSynced(path: string): Promise<boolean> {
-    return (await this.#records.read(path))?.birth === (await birthOf(path));
+    const record = await this.#records.read(path);
+    return record !== undefined && record.birth === (await birthOf(path));
   }
 
   /** Whether the path exists only because a task with another mount of its tree started first. */
@@ -83,7 +85,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
 
   async #sync(request: SyncRequest): Promise<readonly string[]> {
     const { path, source, user, onlyIf, hasOlderTasks } = request;
-    const isEmpty = await isMissingOrEmpty(path);
+    const isEmpty = await onThread("isMissingOrEmpty", path);
     if (onlyIf === "empty" && !isEmpty) return [];
     const record = await this.#records.read(path);
     const birth = await birthOf(path);
@@ -109,16 +111,16 @@ export class HostSyncedDirectories implements SyncedDirectories {
   /** Gives root's entries the owner, and created directories the mode, that a first sync would have given them. */
   async #claimEntries({ path, source, user }: SyncRequest): Promise<void> {
     await using tree = new Tree(path, user, () => createdMode);
-    for (const [name, { content, mode }] of await entriesOf(source)) {
+    await visitByDirectory(await entriesOf(source), async (name, { content, mode }) => {
       const found = await tree.find(name, false);
-      if (found === undefined) continue;
+      if (found === undefined) return;
       const created =
         content === directoryContent
           ? await this.#created.unclaimedRecordOf(path + name.slice(sentRootName.length))
           : undefined;
       if (created && found.mode === createdMode) await tree.setMode(name, mode);
       if (!isSameOwner(found, user)) await tree.takeFrom(created?.owner ?? root, name);
-    }
+    });
     await tree.flush();
   }
 
@@ -153,7 +155,9 @@ export class HostSyncedDirectories implements SyncedDirectories {
     };
     const previous = state === "empty" ? root : (record?.owner ?? root);
     if (!isSameOwner(previous, owner))
-      for (const name of new Set([sentRootName, ...base.keys()])) await tree.takeFrom(previous, name);
+      await visitByDirectory(new Set([sentRootName, ...base.keys()]).entries(), (name) =>
+        tree.takeFrom(previous, name),
+      );
     const before = base.get(sentRootName);
     const after = wanted.get(sentRootName);
     // The record identifies the directory by its birth, so it must exist.
@@ -177,8 +181,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   async #fetchHistory(request: SyncRequest): Promise<History | undefined> {
     let history: History = [];
     try {
-      for await (const copy of request.otherVersions())
-        history = superseded([...history, ...(await entriesOf(copy))], new Map());
+      for await (const copy of request.otherVersions()) history = distinct([...history, ...(await entriesOf(copy))]);
       return history;
     } catch (error) {
       this.#log.debug("fetching earlier project files failed", { path: request.path, error });
@@ -187,21 +190,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
   }
 }
 
-async function isMissingOrEmpty(path: string): Promise<boolean> {
-  const directory = await opendir(path).catch((error: NodeJS.ErrnoException) => error.code);
-  if (typeof directory !== "object") return directory === "ENOENT";
-  // Leaving the loop closes the directory.
-  for await (const _ of directory) return false;
-  return true;
-}
-
 /** Whether the path holds only project files, and nobody has written them since their sync. */
-async function isAsSynced(path: string, name: string, base: Entries): Promise<boolean> {
-  const entry = base.get(name);
-  const stats = await lstat(path, { bigint: true });
-  if (!stats.isDirectory()) return entry?.stamp === stampOf(stats);
-  if (entry?.content !== directoryContent) return false;
-  for await (const child of await opendir(path))
-    if (!(await isAsSynced(join(path, child.name), `${name}/${child.name}`, base))) return false;
-  return true;
+function isAsSynced(path: string, { base }: SyncRecord): Promise<boolean> {
+  const stamps = new Map(
+    base.map(([name, { content, stamp }]) => [name, content === directoryContent ? content : stamp]),
+  );
+  return onThread("hasStamps", path, sentRootName, stamps);
 }

@@ -2,23 +2,29 @@
 
 import { append } from "../../../base/index.js";
 import type { Entries, Entry } from "./entries.js";
-import type { Tree } from "./tree.js";
+import { type Tree, visitByDirectory } from "./tree.js";
 
 /** Versions of files that the project once had, the newest last. A name may repeat. */
 export type History = readonly (readonly [string, Entry])[];
 
-/** @limit Stacks: earlier file versions that a node remembers for each synced directory */
+/** @limit Stacks: earlier file versions that a node remembers for each synced directory, or one for each file if that is more */
 const historyMax = 30_000;
 
 /** The versions in `history` that `current` no longer has, each once. */
 export function superseded(history: History, current: Entries): History {
+  const earlier = history.filter(([name, { content }]) => current.get(name)?.content !== content);
+  return distinct(earlier).slice(-Math.max(historyMax, current.size));
+}
+
+/** Keeps the last occurrence of each version. */
+export function distinct(history: History): History {
   const versions = new Map<string, History[number]>();
   for (const [name, { content, mode }] of history) {
     const key = `${name}\0${content}`;
     versions.delete(key);
-    if (current.get(name)?.content !== content) versions.set(key, [name, { content, mode }]);
+    versions.set(key, [name, { content, mode }]);
   }
-  return [...versions.values()].slice(-historyMax);
+  return [...versions.values()];
 }
 
 /** Rebuilds the base of a sync: a file is the project's if any release had that content under that name. */
@@ -26,15 +32,15 @@ export async function recognize(tree: Tree, history: History): Promise<Entries> 
   const versions = new Map<string, Entry[]>();
   for (const [name, entry] of history) append(versions, name, entry);
   const base = new Map<string, Entry>();
-  for (const [name, entries] of versions) {
+  await visitByDirectory(versions, async (name, entries) => {
     const found = await tree.find(name);
     const [first] = entries;
-    if (found === undefined || first === undefined) continue;
+    if (found === undefined || first === undefined) return;
     const equal = entries.filter(({ content }) => content === found.content);
     const match = equal.find(({ mode }) => mode === found.mode) ?? equal.at(-1);
     if (match) base.set(name, { ...match, stamp: found.stamp });
     // A task has edited a file that the project never changed, which is not a conflict.
     else if (entries.every(({ content }) => content === first.content)) base.set(name, { ...first, stamp: undefined });
-  }
+  });
   return base;
 }

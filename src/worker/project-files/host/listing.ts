@@ -2,10 +2,10 @@
 
 import { opendir } from "node:fs/promises";
 import { join } from "node:path";
-import { sentEntriesMax } from "../../../model/index.js";
 
 /** Half of what a node may send in one response. */
 const namesBytesMax = 512 * 1024;
+const entriesMax = 10_000;
 
 /** The shallowest files come first, so a truncated list loses dependencies before it loses keys. */
 export async function listFiles(root: string): Promise<string[]> {
@@ -14,7 +14,7 @@ export async function listFiles(root: string): Promise<string[]> {
   let bytes = 0;
   for (const directory of directories)
     for await (const entry of await opendir(join(root, directory))) {
-      if (bytes > namesBytesMax || names.length + directories.length > sentEntriesMax) return names;
+      if (bytes > namesBytesMax || names.length + directories.length > entriesMax) return names;
       if (entry.name === ".git") continue;
       const name = join(directory, entry.name);
       bytes += Buffer.byteLength(name);

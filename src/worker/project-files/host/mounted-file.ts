@@ -6,7 +6,7 @@ import { link, readdir, rename, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { folderKey } from "../../../model/index.js";
 import { type Entry, ignoring, isFileContent } from "./entries.js";
-import { describe } from "./tree.js";
+import { onThread } from "./thread.js";
 
 /** Call it before the file is replaced. `synced`: what the last sync wrote. */
 export async function holdInode(path: string, synced: Entry): Promise<void> {
@@ -33,5 +33,6 @@ export async function releaseInodes(path: string): Promise<readonly string[]> {
   return edited;
 }
 
+const describe = (path: string) => onThread("describe", path);
 const prefixOf = (path: string): string => `.skep-previous-${folderKey(path)}-`;
 const heldPath = (path: string, content: string): string => join(dirname(path), prefixOf(path) + content.slice(-16));

@@ -1,6 +1,6 @@
 // Stores what this node has done to each directory. The records outlive its membership, as the directories do.
 
-import { lstat, open, readdir, readFile, rename, rm } from "node:fs/promises";
+import { lstat, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { makeFolders } from "../../../base/host/index.js";
 import { tryParseJson } from "../../../base/index.js";
@@ -9,13 +9,14 @@ import type { User } from "../ownership.js";
 import { type Entry, ignoring } from "./entries.js";
 import { flush } from "./flush.js";
 import type { History } from "./history.js";
+import { onThread } from "./thread.js";
 
 /** Format 6 has only the first three fields. */
 export interface SyncRecord {
   /** Tells the directory from a later one at its path, such as a restored one. */
   readonly birth: string;
   readonly base: readonly (readonly [string, Entry])[];
-  /** What an interrupted sync was about to write. */
+  /** What an interrupted sync was about to write or remove. */
   readonly pending: readonly (readonly [string, Entry])[];
   readonly path?: string;
   /** The copy that was synced last, if that left no conflict. */
@@ -40,12 +41,11 @@ export class PathRecords<T> {
 
   async write(path: string, record: T): Promise<void> {
     const unfinished = `${this.#fileOf(path)}.tmp`;
-    await makeFolders(this.#directory, 0o700);
-    await using file = await open(unfinished, "w", 0o600);
-    await file.writeFile(JSON.stringify({ ...record, path }));
-    await file.sync();
-    await rename(unfinished, this.#fileOf(path));
-    await flush(this.#directory);
+    const write = () => onThread("writeText", unfinished, JSON.stringify({ ...record, path }));
+    await write().catch(() => makeFolders(this.#directory, 0o700).then(write));
+    await flush(unfinished);
+    await onThread("rename", unfinished, this.#fileOf(path));
+    await flush(`${this.#directory}/.`);
   }
 
   /** Removes the old records of deleted directories. */
@@ -65,11 +65,7 @@ export class PathRecords<T> {
   }
 }
 
-/** A file has none, because programs replace a file to change it. */
-export async function birthOf(path: string): Promise<string> {
-  const stats = await lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
-  return stats?.isDirectory() ? String(stats.birthtimeNs || stats.ino) : "";
-}
+export const birthOf = (path: string): Promise<string> => onThread("birthOf", path);
 
 async function readRecord<T>(file: string): Promise<T | undefined> {
   return tryParseJson((await readFile(file, "utf8").catch(ignoring("ENOENT"))) ?? "") as T | undefined;

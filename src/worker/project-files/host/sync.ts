@@ -1,9 +1,9 @@
 // Merges a version of the project into a directory that tasks write, as `git pull` would. It replaces or removes a file
 // only if the file still has the content of the last sync.
 
-import { dirname, join } from "node:path";
-import { directoryContent, type Entries, type Entry, isFileContent } from "./entries.js";
-import type { Found, Tree } from "./tree.js";
+import { dirname } from "node:path";
+import { directoryContent, type Entries, type Entry, type Found, isFileContent } from "./entries.js";
+import { type Tree, visitByDirectory } from "./tree.js";
 
 export interface Sync {
   readonly tree: Tree;
@@ -18,7 +18,8 @@ export interface Sync {
 
 interface Staged {
   readonly entry: Entry;
-  readonly replaced: Found | undefined;
+  /** The stamp of the entry that it replaces. */
+  readonly replaced: string | undefined;
 }
 
 export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ base: Entries; conflicts: string[] }> {
@@ -26,11 +27,15 @@ export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ ba
   const changed = [...wanted].filter(
     ([name, { content, mode }]) => base.get(name)?.content !== content || base.get(name)?.mode !== mode,
   );
-  await job.begin(new Map(changed));
-  await removeObsolete(tree, base, wanted);
+  const obsolete = [...base].filter(([name, { content }]) => {
+    const next = wanted.get(name)?.content;
+    return next === undefined || (next === directoryContent) !== (content === directoryContent);
+  });
+  await job.begin(new Map([...obsolete, ...changed]));
+  await removeObsolete(tree, base, obsolete);
   const conflicts = new Set<string>();
   const staged = new Map<string, Staged>();
-  for (const [name, entry] of changed) {
+  await visitByDirectory(changed, async (name, entry) => {
     const known = base.get(name);
     const found = await tree.find(name);
     const isEqual = found?.content === entry.content;
@@ -44,44 +49,48 @@ export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ ba
       else conflicts.add(name);
     } else {
       const replaced = found?.content === directoryContent ? undefined : found;
-      const stamp = await tree.stage(name, join(dirname(source), name), entry, replaced && ownerOfFile(replaced));
+      const stamp = await tree.stage(name, `${dirname(source)}/${name}`, entry, replaced && ownerOfFile(replaced));
       if (stamp === undefined) conflicts.add(name);
-      else staged.set(name, { entry: { ...entry, stamp }, replaced });
+      else staged.set(name, { entry: { ...entry, stamp }, replaced: replaced?.stamp });
     }
-  }
+  });
   await tree.flush();
-  for (const [name, { entry, replaced }] of staged) {
+  await visitByDirectory(staged, async (name, { entry, replaced }) => {
     // A running task may have written the file since it was compared.
-    if ((await tree.find(name, false))?.stamp === replaced?.stamp) {
-      await tree.commit(name);
-      base.set(name, entry);
-    } else {
+    if (await tree.commit(name, replaced)) base.set(name, entry);
+    else {
       await tree.unstage(name);
       conflicts.add(name);
     }
-  }
+  });
   await tree.flush();
-  return { base, conflicts: [...conflicts].filter((name) => !conflicts.has(dirname(name))) };
+  return { base, conflicts: [...conflicts].filter((name) => !conflicts.has(dirname(name))).sort() };
 }
 
-/** Adds what an interrupted sync has written to its base, and removes its temporary files. */
+/** Applies what an interrupted sync has written and removed to its base, and removes its temporary files. */
 export async function recover(tree: Tree, base: Entries, pending: Entries): Promise<Entries> {
   const recovered = new Map(base);
-  for (const [name, { content }] of pending) {
+  await visitByDirectory(pending, async (name, { content, mode }) => {
     await tree.unstage(name);
     const found = await tree.find(name);
     if (found?.content === content) recovered.set(name, { content, mode: found.mode, stamp: found.stamp });
-  }
+    // Otherwise a rollback would take the removal for a task's, and leave the file out.
+    const isOnlyMode = base.get(name)?.content === content && base.get(name)?.mode !== mode;
+    if (found === undefined && !isOnlyMode) recovered.delete(name);
+  });
   return recovered;
 }
 
-async function removeObsolete(tree: Tree, base: Map<string, Entry>, wanted: Entries): Promise<void> {
-  for (const [name, { content }] of [...base].sort(([a], [b]) => (a < b ? 1 : -1))) {
-    const next = wanted.get(name)?.content;
-    if (next !== undefined && (next === directoryContent) === (content === directoryContent)) continue;
+async function removeObsolete(
+  tree: Tree,
+  base: Map<string, Entry>,
+  obsolete: Iterable<[string, Entry]>,
+): Promise<void> {
+  const remove = async (name: string, { content }: Entry): Promise<void> => {
     if ((await tree.find(name))?.content === content) await tree.remove(name);
     base.delete(name);
-  }
+  };
+  await visitByDirectory(obsolete, remove, "inner first");
 }
 
 /** An engine creates an empty directory in place of a missing file. */

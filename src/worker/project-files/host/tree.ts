@@ -1,28 +1,28 @@
 // Reads and writes single entries below a path, and follows no symlink there. Running tasks control the symlinks in that
-// directory, and may change them at any moment. So each step goes through the handle of an open directory.
+// directory, and may change them at any moment. So each step goes through the descriptor of an open directory.
 
 import { createHash } from "node:crypto";
-import { constants } from "node:fs";
-import * as fs from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { isWithin, sentBytesMax, sentRootName } from "../../../model/index.js";
+import { groupBy, mapAtMost } from "../../../base/index.js";
+import { sentRootName } from "../../../model/index.js";
 import { isSameOwner, type Owner } from "../ownership.js";
-import { directoryContent, type Entry, fileContent, ignoring, isFileContent, linkContent, stampOf } from "./entries.js";
+import { type Entry, type Found, isFileContent } from "./entries.js";
 import { flushAll } from "./flush.js";
+import { onThread } from "./thread.js";
 
-const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY, COPYFILE_EXCL } = constants;
-const readFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
 /** The name of the directory that contains the tree. */
 const parentName = ".";
-
-export interface Found extends Entry, Owner {}
+const siblingsAtOnce = 256;
 
 interface OpenDirectory extends Owner {
   readonly name: string;
-  readonly handle: fs.FileHandle;
+  readonly fd: number;
 }
 
-/** Names begin with `files`, which stands for the path itself. Its parent must exist. Calls must not overlap. */
+/**
+ * Names begin with `files`, which stands for the path itself. Its parent must exist. Calls may overlap only for entries
+ * of one directory, as `visitByDirectory` makes them.
+ */
 export class Tree {
   readonly #path: string;
   readonly #owner: Owner;
@@ -31,6 +31,7 @@ export class Tree {
   readonly #open: OpenDirectory[] = [];
   /** The files and directories that have changed since the last flush. */
   readonly #dirty = new Set<string>();
+  #entering: Promise<unknown> = Promise.resolve();
 
   constructor(path: string, owner: Owner, modeOf: (directory: string) => number) {
     this.#path = path;
@@ -40,36 +41,38 @@ export class Tree {
 
   async find(name: string, reads = true): Promise<Found | undefined> {
     const path = await this.#locate(name);
-    return path === undefined ? undefined : describe(path, reads);
+    return path === undefined ? undefined : onThread("describe", path, reads);
   }
 
   /** False: it is a directory with entries, or a mount point. */
   async remove(name: string): Promise<boolean> {
     const path = await this.#locate(name);
-    const stats = path && (await fs.lstat(path).catch(ignoring("ENOENT")));
-    if (!path || !stats) return true;
-    this.#dirty.add(dirname(name));
-    const removal = stats.isDirectory() ? fs.rmdir(path) : fs.unlink(path);
-    return (await removal.then(() => true, ignoring("ENOTEMPTY", "EEXIST", "EBUSY"))) ?? false;
+    const isRemoved = path === undefined ? undefined : await onThread("remove", path);
+    if (isRemoved) this.#dirty.add(dirname(name));
+    return isRemoved ?? true;
   }
 
   async setMode(name: string, mode: number): Promise<void> {
-    await this.#withOpen(name, (file) => file.chmod(mode));
+    const path = await this.#locate(name);
+    if (path) await onThread("chmod", path, mode);
     this.#dirty.add(name);
   }
 
   /** Gives the entry to the tree's owner, unless someone has changed its owner on the node. */
   async takeFrom(previous: Owner, name: string): Promise<void> {
     const path = await this.#locate(name);
-    const found = path && (await describe(path, false));
+    const found = path && (await onThread("describe", path, false));
     if (!path || !found || !isSameOwner(found, previous)) return;
-    await fs.lchown(path, this.#owner.uid, this.#owner.gid).catch(ignoring("EPERM", "ENOENT"));
+    await onThread("chown", path, this.#owner);
     this.#dirty.add(name);
   }
 
   /** False: a file or symlink is in its place, or in the place of a directory above it. */
   async makeDirectory(name: string): Promise<boolean> {
-    return (await this.#enter(name, true)) !== undefined;
+    const parent = await this.#enter(dirname(name), true);
+    const directory = parent && (await this.#openIn(parent, name, true));
+    if (directory) await this.#close([directory]);
+    return directory !== undefined;
   }
 
   /** Writes a file or symlink under a temporary name, and resolves with its stamp. Undefined: as `makeDirectory`. */
@@ -82,20 +85,20 @@ export class Tree {
     const directory = await this.#enter(dirname(name), true);
     if (directory === undefined) return undefined;
     const staged = this.#stagedName(name);
-    const path = this.#pathIn(directory, staged);
-    if (isFileContent(content)) await fs.copyFile(source, path, COPYFILE_EXCL);
-    else await fs.symlink(await fs.readlink(source), path);
-    const { uid, gid } = replaced ?? this.#ownerIn(directory);
-    await fs.lchown(path, uid, gid).catch(ignoring("EPERM"));
     this.#dirty.add(staged);
-    return stampOf(await fs.lstat(path, { bigint: true }));
+    const { uid, gid } = replaced ?? this.#ownerIn(directory);
+    return onThread("copy", this.#pathIn(directory, staged), source, isFileContent(content), uid, gid);
   }
 
-  /** Renames the staged entry. After a `flush`, readers see the old or the new content, even after a power failure. */
-  async commit(name: string): Promise<void> {
+  /**
+   * Renames the staged entry. After a `flush`, readers see the old or the new content, even after a power failure.
+   * False: the entry no longer has `stamp`, and stays.
+   */
+  async commit(name: string, stamp: string | undefined): Promise<boolean> {
     const directory = await this.#enter(dirname(name), false);
-    if (directory) await fs.rename(this.#pathIn(directory, this.#stagedName(name)), this.#pathIn(directory, name));
-    this.#dirty.add(dirname(name));
+    if (directory === undefined) return stamp === undefined;
+    this.#dirty.add(directory.name);
+    return onThread("replace", this.#pathIn(directory, name), this.#pathIn(directory, this.#stagedName(name)), stamp);
   }
 
   async unstage(name: string): Promise<void> {
@@ -104,56 +107,62 @@ export class Tree {
 
   async flush(): Promise<void> {
     await flushAll(this.#path, [...this.#dirty], async (name) => {
-      if (name === parentName) await (await this.#enter(name, false))?.handle.sync();
-      else await this.#withOpen(name, (file) => file.sync());
+      const path = await this.#locate(name);
+      if (path) await onThread("fsync", path);
     });
     this.#dirty.clear();
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const { handle } of this.#open.splice(0)) await handle.close();
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#close(this.#open.splice(0));
   }
 
-  /** A path to the entry through its open directory. It is valid until the next call. */
+  /** A path to the entry through its open directory. It is valid until a call for another directory. */
   async #locate(name: string): Promise<string | undefined> {
     const directory = await this.#enter(dirname(name), false);
     return directory && this.#pathIn(directory, name);
   }
 
-  async #enter(name: string, creates: boolean): Promise<OpenDirectory | undefined> {
-    const depth = this.#open.findLastIndex((each) => each.name === parentName || isWithin(name, each.name));
-    for (const { handle } of this.#open.splice(depth + 1)) await handle.close();
+  #enter(name: string, creates: boolean): Promise<OpenDirectory | undefined> | OpenDirectory {
+    const last = this.#open.at(-1);
+    if (last?.name === name) return last;
+    const entered = this.#entering.then(() => this.#walkTo(name, creates));
+    this.#entering = entered.catch(() => undefined);
+    return entered;
+  }
+
+  async #walkTo(name: string, creates: boolean): Promise<OpenDirectory | undefined> {
+    const depth = this.#open.findLastIndex(
+      (each) => each.name === parentName || `${name}/`.startsWith(`${each.name}/`),
+    );
+    if (depth + 1 < this.#open.length) await this.#close(this.#open.splice(depth + 1));
     if (this.#open.at(-1)?.name === name) return this.#open.at(-1);
-    if (name === parentName) return this.#push(name, dirname(this.#path), 0);
-    const parent = await this.#enter(dirname(name), creates);
-    if (parent === undefined) return undefined;
-    const path = this.#pathIn(parent, name);
-    if (creates && (await fs.mkdir(path, 0o700).then(() => true, ignoring("EEXIST")))) {
-      const { uid, gid } = this.#ownerIn(parent);
-      await using created = await fs.open(path, readFlags | O_DIRECTORY);
-      await created.chown(uid, gid).catch(ignoring("EPERM"));
-      await created.chmod(this.#modeOf(name));
-      this.#dirty.add(parent.name);
-    }
-    return this.#push(name, path, O_NOFOLLOW);
+    const parent = name === parentName ? undefined : await this.#walkTo(dirname(name), creates);
+    const opened =
+      name === parentName ? await this.#openParent() : parent && (await this.#openIn(parent, name, creates));
+    if (opened) this.#open.push(opened);
+    return opened;
   }
 
-  async #push(name: string, path: string, flags: number): Promise<OpenDirectory | undefined> {
-    const handle = await fs.open(path, flags | O_RDONLY | O_DIRECTORY).catch(ignoring("ENOENT", "ENOTDIR", "ELOOP"));
-    if (handle === undefined) return undefined;
-    const { uid, gid } = await handle.stat();
-    this.#open.push({ name, handle, uid, gid });
-    return this.#open.at(-1);
+  /** The path up to here may have symlinks. */
+  async #openParent(): Promise<OpenDirectory | undefined> {
+    const opened = await onThread("openDirectory", `${dirname(this.#path)}/.`);
+    return opened && { ...opened, name: parentName };
   }
 
-  async #withOpen(name: string, use: (file: fs.FileHandle) => Promise<void>): Promise<void> {
-    const path = await this.#locate(name);
-    await using file = path ? await fs.open(path, readFlags).catch(ignoring("ENOENT", "ELOOP", "ENXIO")) : undefined;
-    if (file) await use(file);
+  async #openIn(parent: OpenDirectory, name: string, creates: boolean): Promise<OpenDirectory | undefined> {
+    const created = creates ? { ...this.#ownerIn(parent), mode: this.#modeOf(name) } : undefined;
+    const opened = await onThread("openDirectory", this.#pathIn(parent, name), created);
+    if (opened?.isNew) this.#dirty.add(parent.name);
+    return opened && { ...opened, name };
   }
 
-  #pathIn({ handle }: OpenDirectory, name: string): string {
-    return `/proc/self/fd/${handle.fd}/${basename(name === sentRootName ? this.#path : name)}`;
+  async #close(directories: readonly OpenDirectory[]): Promise<void> {
+    await Promise.all(directories.map(({ fd }) => onThread("close", this.#path, fd)));
+  }
+
+  #pathIn({ fd }: OpenDirectory, name: string): string {
+    return `/proc/self/fd/${fd}/${basename(name === sentRootName ? this.#path : name)}`;
   }
 
   /** The same for each attempt, so that the next sync finds what a crash has left. */
@@ -168,19 +177,13 @@ export class Tree {
   }
 }
 
-/** Without `reads`, the content of a file is `other`. */
-export async function describe(path: string, reads = true): Promise<Found | undefined> {
-  const stats = await fs.lstat(path, { bigint: true }).catch(ignoring("ENOENT"));
-  if (stats === undefined) return undefined;
-  const found = {
-    mode: Number(stats.mode) & 0o777,
-    stamp: stampOf(stats),
-    uid: Number(stats.uid),
-    gid: Number(stats.gid),
-  };
-  if (stats.isDirectory()) return { ...found, content: directoryContent };
-  if (stats.isSymbolicLink()) return { ...found, content: linkContent(await fs.readlink(path)) };
-  if (!reads || !stats.isFile() || stats.size > sentBytesMax) return { ...found, content: "other" };
-  await using file = await fs.open(path, readFlags);
-  return { ...found, content: await fileContent(file.createReadStream({ end: sentBytesMax, autoClose: false })) };
+/** Visits the entries of one directory concurrently, and the directories one after the other. */
+export async function visitByDirectory<T>(
+  entries: Iterable<readonly [string, T]>,
+  visit: (name: string, value: T) => Promise<void>,
+  order: "outer first" | "inner first" = "outer first",
+): Promise<void> {
+  const groups = [...groupBy(entries, ([name]) => dirname(name))].sort(([a], [b]) => (a < b ? -1 : 1));
+  for (const [, siblings] of order === "outer first" ? groups : groups.reverse())
+    await mapAtMost(siblings, siblingsAtOnce, ([name, value]) => visit(name, value));
 }

@@ -1,95 +1,71 @@
-// Unpacks the archive of sent files. A deployer chooses its bytes, so nothing may land outside the new directory.
+// Unpacks the tar archive of sent files.
 
-import { chmod, lchown, lstat, mkdir, symlink, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { PassThrough, type Readable } from "node:stream";
-import { finished, pipeline } from "node:stream/promises";
+import { chmod, lstat } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import tar from "tar-stream";
-import { formatBytes, truncate } from "../../../base/index.js";
-import { sentBytesMax, sentEntriesMax, sentRootName } from "../../../model/index.js";
-import type { Owner } from "../ownership.js";
 import { ignoring } from "./entries.js";
-import { flush, flushAll } from "./flush.js";
+import { type NewCopy, safeModeOf } from "./new-copy.js";
+import type { Write } from "./operations.js";
 
 type Archive = AsyncIterable<Uint8Array>;
-type Visit = (path: string, entry: tar.Headers, content: Readable) => Promise<void>;
 
-/** `directory` is new, and only this process can reach it. */
-export function unpack(archive: Archive, directory: string, owner: Owner | undefined): Promise<void> {
-  return writeEach(archive, directory, async (path, entry, content) => {
-    if (entry.type === "file") await writeFile(path, content, { flag: "wx", mode: 0o600 });
-    else await (entry.type === "directory" ? mkdir(path) : symlink(entry.linkname ?? "", path));
-    // A daemon without root cannot give files away.
-    if (owner && process.getuid?.() === 0) await lchown(path, owner.uid, owner.gid);
-    if (entry.type !== "symlink") await chmod(path, modeOf(entry));
-  });
+export function unpack(archive: Archive, copy: NewCopy): Promise<void> {
+  return extract(archive, copy, (writes) => copy.write(writes));
 }
 
 /** Gives a copy of the archive its original modes. */
-export function restoreModes(archive: Archive, directory: string): Promise<void> {
-  return writeEach(archive, directory, async (path, entry, content) => {
-    await finished(content.resume());
-    if ((await lstat(path).catch(ignoring("ENOENT")))?.isSymbolicLink() === false) await chmod(path, modeOf(entry));
-  });
-}
-
-/** Drops setuid and setgid, so that no file of a deployer runs with the rights of its owner. */
-const modeOf = ({ mode = 0, type }: tar.Headers): number => (mode & 0o777) | (type === "directory" ? 0o700 : 0o400);
-
-/** Validates and visits each entry. Resolves when the writes survive a power failure. */
-async function writeEach(archive: Archive, directory: string, visit: Visit): Promise<void> {
-  const kinds = new Map<string, tar.Headers["type"]>();
-  let bytes = 0;
-  const take = async (entry: tar.Headers, content: Readable): Promise<void> => {
-    const name = entry.type === "directory" ? entry.name.replace(/\/$/, "") : entry.name;
-    bytes += entry.size ?? 0;
-    const fault = boundsFault(kinds.size + 1, bytes) ?? entryFault({ ...entry, name }, kinds);
-    if (fault) throw new Error(`the entry ${JSON.stringify(truncate(name, 200))} ${fault}`);
-    kinds.set(name, entry.type);
-    await visit(join(directory, name), entry, content);
-  };
-  const extract = tar.extract();
-  let taken = Promise.resolve();
-  let failure: { readonly error: unknown } | undefined;
-  let current: PassThrough | undefined;
-  const takeAndGoOn = async (entry: tar.Headers, content: Readable, goOn: () => void): Promise<void> => {
-    try {
-      await take(entry, content);
-      goOn();
-    } catch (error) {
-      failure ??= { error };
-      extract.destroy(error as Error);
+export function restoreModes(archive: Archive, copy: NewCopy): Promise<void> {
+  return extract(archive, copy, async (writes) => {
+    for (const { name, mode } of writes) {
+      const path = join(copy.directory, name);
+      if ((await lstat(path).catch(ignoring("ENOENT")))?.isSymbolicLink() === false) await chmod(path, mode);
     }
-  };
-  extract.on("entry", (entry, stream, goOn) => {
-    current = stream.on("error", () => {}).pipe(new PassThrough().on("error", () => {}));
-    taken = takeAndGoOn(entry, current, goOn);
   });
-  await pipeline(archive, extract).catch((error: unknown) => {
-    failure ??= { error };
-    current?.destroy(new Error("the archive is truncated"));
-  });
-  await taken;
-  if (failure) throw failure.error;
-  if (kinds.size === 0) throw new Error("the archive is empty");
-  const paths = [...kinds].flatMap(([name, kind]) => (kind === "symlink" ? [] : join(directory, name)));
-  await flushAll(directory, [...paths, directory], (path) => flush(path).catch(ignoring("ENOENT")));
 }
 
-function boundsFault(entries: number, bytes: number): string | undefined {
-  if (entries > sentEntriesMax) return `exceeds the limit of ${sentEntriesMax} entries`;
-  return bytes <= sentBytesMax ? undefined : `exceeds the limit of ${formatBytes(sentBytesMax, Math.round)}`;
-}
-
-/** Each entry is in a directory that an earlier entry has created, so no path goes through a symlink. */
-function entryFault({ name, type, size }: tar.Headers, kinds: ReadonlyMap<string, unknown>): string | undefined {
-  const isRoot = name === sentRootName;
-  // The engine would follow a link in the place of the mounted path.
-  if (type !== "file" && type !== "directory" && (isRoot || type !== "symlink")) return "is not a file or directory";
-  if (!Number.isSafeInteger(size) || (size ?? 0) < 0 || (type !== "file" && size !== 0)) return "has an invalid size";
-  if (kinds.has(name)) return "appears twice";
-  const isPlain = name.split("/").every((part) => !["", ".", ".."].includes(part));
-  return isRoot || (isPlain && kinds.get(dirname(name)) === "directory")
-    ? undefined
-    : "is outside the directories of the archive";
+/** Validates the entries, and applies them after each chunk of the archive. */
+async function extract(archive: Archive, copy: NewCopy, apply: (writes: Write[]) => Promise<void>): Promise<void> {
+  const writes: Write[] = [];
+  let missingBytes = 0;
+  const parser = tar.extract();
+  parser.on("entry", ({ type, size = 0, linkname, ...header }, content, next) => {
+    const name = type === "directory" ? header.name.replace(/\/$/, "") : header.name;
+    const entry = { name, mode: safeModeOf(type, header.mode ?? 0) };
+    const add = (bytes: Uint8Array): void => {
+      const isFirst = missingBytes === size;
+      missingBytes -= bytes.length;
+      writes.push({ ...entry, type: "file", bytes, isFirst, isLast: missingBytes === 0 });
+    };
+    content.on("error", () => {});
+    try {
+      copy.validate({ name, type, size });
+    } catch (error) {
+      parser.destroy(error as Error);
+      return;
+    }
+    missingBytes = size;
+    if (type === "directory" || type === "symlink") writes.push({ ...entry, type, target: linkname ?? "" } as Write);
+    else if (size === 0) add(new Uint8Array());
+    content.on("data", add).on("end", next);
+  });
+  let applied = Promise.resolve();
+  let hasEnded = false;
+  async function* paced(): Archive {
+    for await (const chunk of archive) {
+      if (hasEnded) return;
+      applied = apply(writes.splice(0));
+      await applied;
+      yield chunk;
+    }
+  }
+  try {
+    await pipeline(paced(), parser);
+  } finally {
+    // After a failure the caller removes the directory, so no write may still be running.
+    hasEnded = true;
+    await applied;
+  }
+  if (missingBytes > 0) throw new Error("the archive is truncated");
+  await apply(writes);
 }

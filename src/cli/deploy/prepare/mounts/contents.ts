@@ -1,7 +1,6 @@
 // Prepares the image for one path of the project. It changes nothing in the swarm.
 
 import { resolve } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import { escapeControls, listSome, messageOf, shellQuote, storedRepository } from "../../../../base/index.js";
 import type { StoredImage } from "../../../../docker/index.js";
 import { isDesktopMetadata } from "../../../../model/index.js";
@@ -10,13 +9,16 @@ import { CliError } from "../../../errors.js";
 import {
   type Archive,
   downloadContents,
+  fitsArchive,
   Git,
   IncompleteCheckout,
-  pack,
+  isSameEntries,
+  Packer,
   Selection,
   sortMissing,
   TooLarge,
 } from "../../../project-files/index.js";
+import { requireNewNodes, requireRequestIfBound } from "./large-paths.js";
 import { listOnNodes, localKindOf } from "./path-presence.js";
 import { mountsInside, type ProjectPath, presentImageOf } from "./project-paths.js";
 import type { MountPlan, PathState } from "./resolve.js";
@@ -40,33 +42,36 @@ const absentNote = "not in this checkout, so the mount keeps the files of the la
 
 export class ContentsReader {
   readonly #untrackedPaths: readonly string[];
+  readonly #isQuiet: boolean;
   readonly #context: CommandContext;
   readonly #git: Git;
 
   /** `untrackedPaths`: the absolute paths from `--send-untracked`. */
-  constructor(untrackedPaths: readonly string[], context: CommandContext) {
+  constructor(untrackedPaths: readonly string[], isQuiet: boolean, context: CommandContext) {
+    this.#isQuiet = isQuiet;
     this.#untrackedPaths = untrackedPaths;
     this.#context = context;
     this.#git = new Git(context.io);
   }
 
   async read(state: PathState, plan: MountPlan): Promise<PathContents> {
-    const { path, found } = state;
     try {
       return await this.#read(state, plan);
     } catch (error) {
       if (error instanceof CliError) throw error;
       const reason = `${messageOf(error)}${error instanceof TooLarge ? ". Put the files into the image, or into a volume" : ""}`;
-      const isOptional =
-        plan.kind === "copy" && !path.present && !state.isPreview && !(error instanceof IncompleteCheckout);
-      if (isOptional && found.some(({ Having, Unknown }) => Having + Unknown > 0)) return { failure: reason };
-      throw refusal(path, reason);
+      if (mayStayOnNodes(state, plan.kind) && !(error instanceof IncompleteCheckout)) return { failure: reason };
+      throw refusal(state.path, reason);
     }
   }
 
   async #read(state: PathState, { kind }: MountPlan): Promise<PathContents> {
     const { path, stack } = state;
     const selection = await this.#select(state, kind === "copy");
+    if (!fitsArchive(selection.entries) && mayStayOnNodes(state, kind)) requireRequestIfBound(state);
+    const requireIndexed = () => requireNewNodes(state, this.#context.client);
+    const packer = new Packer({ ...path, stack, isQuiet: this.#isQuiet, requireIndexed }, this.#context);
+    await packer.scan(selection.entries);
     const present = presentImageOf(path);
     if (present && localKindOf(path.path) === undefined) {
       selection.checkPlaceholders(undefined, undefined, path.shown);
@@ -76,13 +81,13 @@ export class ContentsReader {
     const leftBehind = shownNames(path, own.leftBehind);
     const placeholders = present ? [] : selection.checkPlaceholders([], undefined, path.shown);
     if (kind !== "copy" && !present && selection.entries.size === 0) return { leftBehind };
-    const upload = await pack(own);
     if (!present) {
+      const upload = await packer.pack(own);
       const losses = kind === "copy" ? await this.#compareWithNodes(state, selection) : [];
       return { upload, leftBehind, warnings: [...placeholders, ...losses] };
     }
-    if (await this.#isStoredAs(present, upload, state)) return { image: present, leftBehind };
-    const downloaded = await downloadContents(present, stack, this.#context);
+    if (await this.#isStoredAs(present, await packer.tagOf(own), state)) return { image: present, leftBehind };
+    const downloaded = await downloadContents({ name: present, stack }, this.#context);
     // Without a record, a writable mount has only tracked files.
     const previous =
       downloaded && path.present?.Files ? { ...downloaded, senders: downloaded.senders ?? new Map() } : downloaded;
@@ -96,7 +101,9 @@ export class ContentsReader {
     const note = (text: string, names: readonly string[]) =>
       names.length > 0 ? [`${text}: ${listSome(names, namesShownMax)}`] : [];
     return {
-      ...(isDeepStrictEqual(merged.entries, previous?.entries) ? { image: present } : { upload: await pack(merged) }),
+      ...(isSameEntries(merged.entries, previous?.entries)
+        ? { image: present }
+        : { upload: await packer.pack(merged, downloaded) }),
       leftBehind: shownNames(path, merged.leftBehind),
       outdated: merged.outdated,
       notes: [
@@ -142,7 +149,7 @@ export class ContentsReader {
     );
   }
 
-  async #isStoredAs(id: string, { tag }: Archive, { stack, path }: PathState): Promise<boolean> {
+  async #isStoredAs(id: string, tag: string, { stack, path }: PathState): Promise<boolean> {
     const query = { name: `${storedRepository(stack, path.name)}:${tag}` };
     const [stored] = await this.#context.client.get<StoredImage[]>("/skep/v1/images", { query });
     return stored?.ID === id && stored.Ready && stored.Copies.some(({ Complete }) => Complete);
@@ -174,6 +181,11 @@ export class ContentsReader {
       ? []
       : [`${shown} replaces ${boundCheckout}, so the tasks no longer see ${listSome(dropped, namesShownMax)}`];
   }
+}
+
+/** Whether the tasks can mount the nodes' own path, if the files cannot be sent. */
+function mayStayOnNodes({ path, found, isPreview }: PathState, kind: MountPlan["kind"]): boolean {
+  return kind === "copy" && !path.present && !isPreview && found.some(({ Having, Unknown }) => Having + Unknown > 0);
 }
 
 function cacheDirectoryOf({ env: { XDG_CACHE_HOME: caches, HOME: home } }: CommandContext["io"]): string | undefined {

@@ -149,7 +149,11 @@ export class ProjectFiles {
   async #send<S extends Stack>(stack: S, isDue: (plan: MountPlan, state: PathState) => boolean): Promise<S> {
     const due = this.#all.filter(({ plan, state, contents }) => contents === undefined && isDue(plan, state));
     if (due.length === 0) return stack;
-    this.#reader ??= new (await import("./contents.js")).ContentsReader(this.#untrackedPaths, this.#context);
+    this.#reader ??= new (await import("./contents.js")).ContentsReader(
+      this.#untrackedPaths,
+      this.#options.isQuiet,
+      this.#context,
+    );
     const reader = this.#reader;
     await mapAtMost(due, pathsAtOnce, async (each) => {
       each.contents = await reader.read(each.state, each.plan);

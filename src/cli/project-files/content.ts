@@ -1,0 +1,79 @@
+// The content of an entry. A large path keeps only hashes in memory, and reads its files again to send them.
+
+import { createHash } from "node:crypto";
+import { closeSync, openSync, readSync } from "node:fs";
+import { escapeControls } from "../../base/index.js";
+import type { IndexedFile } from "../../model/index.js";
+import { CliError } from "../errors.js";
+import { isLfsPointer } from "./placeholders.js";
+
+/** An `IndexedFile` is on the managers, in the image of the last deploy. */
+export type Content = Buffer | LocalFile | IndexedFile;
+
+const chunkBytes = 1024 * 1024;
+
+export class LocalFile {
+  readonly size: number;
+  isLfsPointer = false;
+  readonly #path: string;
+  #hash: string | undefined;
+
+  constructor(path: string, size: number) {
+    this.#path = path;
+    this.size = size;
+  }
+
+  get hash(): string {
+    if (this.#hash === undefined) for (const _ of this.chunks());
+    return this.#hash ?? "";
+  }
+
+  /** Yields the same bytes each time, or throws. What is appended to the file meanwhile, as to a log, is left out. */
+  *chunks(): Generator<Buffer> {
+    const hash = createHash("sha256");
+    const fd = openSync(this.#path, "r");
+    try {
+      for (let at = 0; at < this.size; ) {
+        const buffer = Buffer.allocUnsafe(Math.min(chunkBytes, this.size - at));
+        const chunk = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, at));
+        if (chunk.length === 0) throw this.#changed();
+        if (chunk.length === this.size) this.isLfsPointer = isLfsPointer(chunk);
+        at += chunk.length;
+        hash.update(chunk);
+        yield chunk;
+      }
+    } finally {
+      closeSync(fd);
+    }
+    const found = hash.digest("hex");
+    this.#hash ??= found;
+    if (this.#hash !== found) throw this.#changed();
+  }
+
+  #changed(): CliError {
+    return new CliError(`${escapeControls(this.#path)} changed while the deploy was reading it: deploy again`);
+  }
+}
+
+export const sizeOf = (content: Content): number => (Buffer.isBuffer(content) ? content.length : content.size);
+
+export const hashOf = (content: Content): string =>
+  Buffer.isBuffer(content) ? createHash("sha256").update(content).digest("hex") : content.hash;
+
+export const isStored = (content: Content): content is IndexedFile => "pack" in content;
+
+export const holdsLfsPointer = (content: Content): boolean =>
+  Buffer.isBuffer(content) ? isLfsPointer(content) : content.isLfsPointer === true;
+
+export function isSameContent(a: Content | undefined, b: Content): boolean {
+  if (a === undefined || sizeOf(a) !== sizeOf(b)) return false;
+  return Buffer.isBuffer(a) && Buffer.isBuffer(b) ? a.equals(b) : hashOf(a) === hashOf(b);
+}
+
+export function chunksOf(content: Content): Iterable<Buffer> {
+  if (isStored(content)) throw new Error(`the content of ${content.name} was not downloaded`);
+  return Buffer.isBuffer(content) ? [content] : content.chunks();
+}
+
+export const bytesOf = (content: Content): Buffer =>
+  Buffer.isBuffer(content) ? content : Buffer.concat([...chunksOf(content)]);

@@ -1,0 +1,114 @@
+// Decides the layers of an indexed image: which it shares with an earlier version, and what the new ones hold. Pure.
+
+import {
+  type IndexEntry,
+  type IndexedFile,
+  type IndexedLayers,
+  type IndexLine,
+  indexBytesMax,
+} from "../../model/index.js";
+import type { Contents } from "./archive.js";
+import { bytesOf, hashOf, holdsLfsPointer, sizeOf } from "./content.js";
+import { type Entry, TooLarge, totalBytesOf } from "./entries.js";
+
+/** An indexed image that the managers have. */
+export interface Base extends IndexedLayers {
+  readonly entries: ReadonlyMap<string, IndexEntry>;
+  readonly indexBytes: number;
+  readonly packBytes: readonly number[];
+}
+
+export interface Layout {
+  readonly kept: Omit<Base, "entries">;
+  /** The new index layer. */
+  readonly lines: readonly IndexLine[];
+  /** The new packs. */
+  readonly packs: readonly { readonly names: string[]; bytes: number }[];
+}
+
+/** A pack is closed at this size. */
+const fullPackBytes = 64 * 1024 * 1024;
+/** After this many changes, a deploy compacts the layers. */
+const changesMax = 50;
+
+const noBase: Base = { indexes: [], packs: [], entries: new Map(), indexBytes: 0, packBytes: [] };
+
+/**
+ * An image stays within twice the size of its files. That is at most 64 full packs, so with a small pack and an index
+ * layer for each change, it also stays within the 200 layers that a manager accepts. @throws TooLarge
+ */
+export function layoutOf(contents: Contents, base = noBase): Layout {
+  const added = extend(contents, base, base);
+  const stored = sum(base.packBytes) + sum(added.packs.map(({ bytes }) => bytes));
+  const isCompact = base.indexes.length <= changesMax && stored <= 2 * totalBytesOf(contents.entries);
+  if (isCompact && fitsIndex(added)) return added;
+  const compacted = extend(contents, base, { ...noBase, ...wellUsedPacks(contents, base) });
+  if (!fitsIndex(compacted)) throw new TooLarge("the names of its files are too long");
+  return compacted;
+}
+
+export const textOf = (line: IndexLine): string => `${JSON.stringify(line)}\n`;
+
+/** `kept`: the part of `base` that the new image has too. */
+function extend({ entries, senders }: Contents, base: Base, kept: Base): Layout {
+  const removed = [...kept.entries.keys()].filter((name) => !entries.has(name));
+  const lines = removed.map((name): IndexLine => ({ name, type: "removed" }));
+  const packs: Layout["packs"][number][] = [];
+  const positions = base.packs.map((digest, at) => (kept === base ? at : kept.packs.indexOf(digest)));
+  const place = (name: string, entry: Entry): Pick<IndexedFile, "pack" | "offset"> => {
+    const old = unchangedIn(base, name, entry);
+    const pack = (old && positions[old.pack]) ?? -1;
+    // Two equal packs may hold different files, which must not end up in one place.
+    if (old && pack >= 0 && (kept === base || positions.indexOf(pack) === old.pack))
+      return { pack, offset: old.offset };
+    const last = packs.at(-1);
+    const open = last && last.bytes < fullPackBytes ? last : { names: [], bytes: 0 };
+    if (open !== last) packs.push(open);
+    const offset = open.bytes;
+    open.names.push(name);
+    open.bytes += sizeOf(entry.content);
+    return { pack: kept.packs.length + packs.length - 1, offset };
+  };
+  const lineOf = (name: string, entry: Entry): IndexEntry => {
+    const { type, mode, content } = entry;
+    const sender = senders?.get(name);
+    if (type === "directory") return { name, type, mode, sender };
+    if (type === "symlink") return { name, type, mode, sender, target: bytesOf(content).toString() };
+    const { pack, offset } = place(name, entry);
+    const hash = hashOf(content);
+    const isLfsPointer = holdsLfsPointer(content) || undefined;
+    return { name, type, mode, sender, size: sizeOf(content), hash, pack, offset, isLfsPointer };
+  };
+  // A directory sorts before its entries.
+  for (const [name, entry] of [...entries].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const line = lineOf(name, entry);
+    const old = kept.entries.get(name);
+    if (old === undefined || textOf(old) !== textOf(line)) lines.push(line);
+  }
+  return { kept, lines, packs };
+}
+
+/** The full packs of which three quarters are still in use. */
+function wellUsedPacks({ entries }: Contents, base: Base): Pick<Base, "packs" | "packBytes"> {
+  const used = new Map<number, number>();
+  for (const [name, entry] of entries) {
+    const old = unchangedIn(base, name, entry);
+    if (old) used.set(old.pack, (used.get(old.pack) ?? 0) + old.size);
+  }
+  const isKept = (_: unknown, at: number): boolean => {
+    const bytes = base.packBytes[at] ?? 0;
+    const isFirst = base.packs.indexOf(base.packs[at] ?? "") === at;
+    return isFirst && bytes >= fullPackBytes && (used.get(at) ?? 0) >= 0.75 * bytes;
+  };
+  return { packs: base.packs.filter(isKept), packBytes: base.packBytes.filter(isKept) };
+}
+
+function unchangedIn(base: Base, name: string, { type, content }: Entry): IndexedFile | undefined {
+  const old = base.entries.get(name);
+  return type === "file" && old?.type === "file" && old.hash === hashOf(content) ? old : undefined;
+}
+
+const fitsIndex = ({ kept, lines }: Layout): boolean =>
+  lines.reduce((bytes, line) => bytes + Buffer.byteLength(textOf(line)), kept.indexBytes) <= indexBytesMax;
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);

@@ -1,0 +1,74 @@
+// Writes a copy of sent files. A deployer chooses the entries, so nothing may land outside the new directory.
+
+import { dirname, join } from "node:path";
+import { formatBytes, truncate } from "../../../base/index.js";
+import { sentBytesMax, sentEntriesMax, sentRootName } from "../../../model/index.js";
+import type { Owner } from "../ownership.js";
+import { flushAll } from "./flush.js";
+import type { Write } from "./operations.js";
+import { onThread } from "./thread.js";
+
+interface Header {
+  readonly name: string;
+  readonly type: string | null | undefined;
+  readonly size: number;
+}
+
+export const entriesPerBatch = 1_000;
+
+export class NewCopy {
+  readonly directory: string;
+  readonly #owner: Owner | undefined;
+  readonly #kinds = new Map<string, Header["type"]>();
+  #bytes = 0;
+
+  /** Only this process can write `directory`. */
+  constructor(directory: string, owner: Owner | undefined) {
+    this.directory = directory;
+    // A daemon without root cannot give files away.
+    this.#owner = process.getuid?.() === 0 ? owner : undefined;
+  }
+
+  /** Call it for each entry before it is written. */
+  validate(entry: Header): void {
+    this.#bytes += entry.size;
+    const error = boundsError(this.#kinds.size + 1, this.#bytes) ?? entryError(entry, this.#kinds);
+    if (error) throw new Error(`the entry ${JSON.stringify(truncate(entry.name, 200))} ${error}`);
+    this.#kinds.set(entry.name, entry.type);
+  }
+
+  async write(writes: readonly Write[]): Promise<void> {
+    for (let at = 0; at < writes.length; at += entriesPerBatch)
+      await onThread("writeAll", this.directory, writes.slice(at, at + entriesPerBatch), this.#owner);
+  }
+
+  /** Resolves when the entries, and these other names in the directory, survive a power failure. */
+  async flush(others: readonly string[] = []): Promise<void> {
+    if (this.#kinds.size === 0) throw new Error("the archive is empty");
+    const names = [...this.#kinds.keys(), ...others, ""];
+    await flushAll(this.directory, names, (name) => onThread("fsync", join(this.directory, name)));
+  }
+}
+
+/** Drops setuid and setgid, so that no file of a deployer runs with the rights of its owner. */
+export const safeModeOf = (type: Header["type"], mode: number): number =>
+  (mode & 0o777) | (type === "directory" ? 0o700 : 0o400);
+
+function boundsError(entries: number, bytes: number): string | undefined {
+  if (entries > sentEntriesMax) return `exceeds the limit of ${sentEntriesMax} entries`;
+  return bytes <= sentBytesMax ? undefined : `exceeds the limit of ${formatBytes(sentBytesMax, Math.round)}`;
+}
+
+/** Each entry is in a directory that an earlier entry has created, so no path goes through a symlink. */
+function entryError({ name, type, size }: Header, kinds: ReadonlyMap<string, unknown>): string | undefined {
+  const isRoot = name === sentRootName;
+  // The engine would follow a link in the place of the mounted path.
+  if (type !== "file" && type !== "directory" && (isRoot || type !== "symlink")) return "is not a file or directory";
+  if (!Number.isSafeInteger(size) || size < 0 || (type !== "file" && size !== 0)) return "has an invalid size";
+  if (kinds.has(name)) return "appears twice";
+  // Two names with lone surrogates would be one name on the disk.
+  const isPlain = !/(^|\/)\.{0,2}(\/|$)|\p{Surrogate}/u.test(name);
+  return isRoot || (isPlain && kinds.get(dirname(name)) === "directory")
+    ? undefined
+    : "is outside the directories of the archive";
+}

@@ -1,0 +1,206 @@
+// The blocking file operations that thread.ts runs. Their source text is the thread's program, so this file imports only
+// types, and the function refers to nothing outside itself.
+
+import type * as Crypto from "node:crypto";
+import type * as Fs from "node:fs";
+import type { Owner } from "../ownership.js";
+import type { Entry, Found } from "./entries.js";
+
+/** A directory, a symlink, or a chunk of a file. */
+export type Write = { readonly name: string; readonly mode: number } & (
+  | { readonly type: "directory" }
+  | { readonly type: "symlink"; readonly target: string }
+  | { readonly type: "file"; readonly bytes: Uint8Array; readonly isFirst: boolean; readonly isLast: boolean }
+);
+
+/** Each operation takes a path first. */
+export function fileOperations(fs: typeof Fs, { createHash }: typeof Crypto, hashedBytesMax: number) {
+  const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY, COPYFILE_EXCL } = fs.constants;
+  const readFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
+  const buffer = new Uint8Array(256 * 1024);
+
+  function ignoring<T>(codes: readonly string[], call: () => T): T | undefined {
+    try {
+      return call();
+    } catch (error) {
+      if (!codes.includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+      return undefined;
+    }
+  }
+
+  function succeeds(codes: readonly string[], call: () => unknown): boolean {
+    return ignoring(codes, () => [call()]) !== undefined;
+  }
+
+  function withOpen<T>(path: string, flags: number | string, use: (fd: number) => T): T {
+    const fd = fs.openSync(path, flags, 0o600);
+    try {
+      return use(fd);
+    } finally {
+      fs.closeSync(fd);
+    }
+  }
+
+  function withDirectory<T>(path: string, use: (directory: Fs.Dir) => T): T {
+    const directory = fs.opendirSync(path);
+    try {
+      return use(directory);
+    } finally {
+      directory.closeSync();
+    }
+  }
+
+  const lstat = (path: string) => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
+  const stampOf = (stats: Fs.BigIntStats | undefined) => stats && `${stats.size}:${stats.mtimeNs}`;
+
+  function hashOf(fd: number): string {
+    const hash = createHash("sha256");
+    for (let total = 0, read = 1; read > 0 && total <= hashedBytesMax; total += read) {
+      read = fs.readSync(fd, buffer, 0, buffer.length, null);
+      hash.update(buffer.subarray(0, read));
+    }
+    return hash.digest("hex");
+  }
+
+  function contentOf(path: string, stats: Fs.BigIntStats, reads: boolean): string {
+    if (stats.isDirectory()) return "folder";
+    if (stats.isSymbolicLink()) return `link:${fs.readlinkSync(path)}`;
+    if (!reads || !stats.isFile() || stats.size > hashedBytesMax) return "other";
+    return `file:${withOpen(path, readFlags, hashOf)}`;
+  }
+
+  /** Without `reads`, the content of a file is `other`. */
+  function describe(path: string, reads = true): Found | undefined {
+    const stats = lstat(path);
+    if (stats === undefined) return undefined;
+    const owner = { uid: Number(stats.uid), gid: Number(stats.gid) };
+    return {
+      content: contentOf(path, stats, reads),
+      mode: Number(stats.mode) & 0o777,
+      stamp: stampOf(stats),
+      ...owner,
+    };
+  }
+
+  function readTree(path: string, name: string, entries = new Map<string, Entry>()): Map<string, Entry> {
+    const stats = fs.lstatSync(path, { bigint: true });
+    entries.set(name, { content: contentOf(path, stats, true), mode: Number(stats.mode) & 0o777 });
+    for (const child of stats.isDirectory() ? fs.readdirSync(path).sort() : [])
+      readTree(`${path}/${child}`, `${name}/${child}`, entries);
+    return entries;
+  }
+
+  /** Whether each entry has its stamp in `stamps`, where a directory has `folder`. */
+  function hasStamps(path: string, name: string, stamps: ReadonlyMap<string, string | undefined>): boolean {
+    const stats = fs.lstatSync(path, { bigint: true });
+    if (!stats.isDirectory()) return stamps.get(name) === stampOf(stats);
+    if (stamps.get(name) !== "folder") return false;
+    return withDirectory(path, (directory) => {
+      for (let child = directory.readSync(); child; child = directory.readSync())
+        if (!hasStamps(`${path}/${child.name}`, `${name}/${child.name}`, stamps)) return false;
+      return true;
+    });
+  }
+
+  function write(path: string, entry: Write, owner: Owner | undefined): void {
+    if (entry.type === "file")
+      return withOpen(path, entry.isFirst ? "wx" : "a", (fd) => {
+        fs.writeFileSync(fd, entry.bytes);
+        if (entry.isLast && owner) fs.fchownSync(fd, owner.uid, owner.gid);
+        if (entry.isLast) fs.fchmodSync(fd, entry.mode);
+      });
+    if (entry.type === "symlink") fs.symlinkSync(entry.target, path);
+    else fs.mkdirSync(path);
+    if (owner) fs.lchownSync(path, owner.uid, owner.gid);
+    if (entry.type === "directory") fs.chmodSync(path, entry.mode);
+  }
+
+  const chown = (path: string, { uid, gid }: Owner) =>
+    ignoring(["EPERM", "ENOENT"], () => fs.lchownSync(path, uid, gid));
+  const withEntry = (path: string, use: (fd: number) => void) =>
+    ignoring(["ENOENT", "ELOOP", "ENXIO"], () => withOpen(path, readFlags, use));
+
+  return {
+    describe,
+    readTree,
+    hasStamps,
+    chown,
+    chmod: (path: string, mode: number) => withEntry(path, (fd) => fs.fchmodSync(fd, mode)),
+    fsync: (path: string) => withEntry(path, fs.fsyncSync),
+    close: (_path: string, fd: number) => fs.closeSync(fd),
+    rename: (path: string, to: string) => fs.renameSync(path, to),
+    writeText: (path: string, text: string) => fs.writeFileSync(path, text, { mode: 0o600 }),
+    removeTree: (path: string) => fs.rmSync(path, { recursive: true, force: true }),
+    realPath: (path: string) => ignoring(["ENOENT"], () => fs.realpathSync.native(path)),
+    deviceOf: (path: string) => fs.statSync(path, { throwIfNoEntry: false })?.dev,
+
+    /** A file has none, because programs replace a file to change it. */
+    birthOf(path: string): string {
+      const stats = lstat(path);
+      return stats?.isDirectory() ? String(stats.birthtimeNs || stats.ino) : "";
+    },
+
+    isMissingOrEmpty(path: string): boolean {
+      try {
+        return withDirectory(path, (directory) => directory.readSync() === null);
+      } catch (error) {
+        return (error as NodeJS.ErrnoException).code === "ENOENT";
+      }
+    },
+
+    /** False: it is a directory with entries, or a mount point. Undefined: it does not exist. */
+    remove(path: string): boolean | undefined {
+      const stats = lstat(path);
+      const remove = stats?.isDirectory() ? fs.rmdirSync : fs.unlinkSync;
+      return stats && succeeds(["ENOTEMPTY", "EEXIST", "EBUSY"], () => remove(path));
+    },
+
+    /** `created`: the attributes of the directory, if a missing one is to be created. */
+    openDirectory(path: string, created?: Owner & { readonly mode: number }) {
+      const flags = readFlags | O_DIRECTORY;
+      const isNew = created !== undefined && succeeds(["EEXIST"], () => fs.mkdirSync(path, 0o700));
+      if (isNew)
+        withOpen(path, flags, (fd) => {
+          ignoring(["EPERM"], () => fs.fchownSync(fd, created.uid, created.gid));
+          fs.fchmodSync(fd, created.mode);
+        });
+      const fd = ignoring(["ENOENT", "ENOTDIR", "ELOOP"], () => fs.openSync(path, flags));
+      if (fd === undefined) return undefined;
+      const { uid, gid } = fs.fstatSync(fd);
+      return { fd, uid, gid, isNew };
+    },
+
+    /** Returns the stamp of the new file or symlink. */
+    copy(path: string, source: string, isFile: boolean, uid: number, gid: number): string | undefined {
+      if (isFile) fs.copyFileSync(source, path, COPYFILE_EXCL);
+      else fs.symlinkSync(fs.readlinkSync(source), path);
+      chown(path, { uid, gid });
+      return stampOf(lstat(path));
+    },
+
+    /** Renames `staged` to `path`, unless that has another stamp by now. */
+    replace(path: string, staged: string, stamp: string | undefined): boolean {
+      if (stampOf(lstat(path)) !== stamp) return false;
+      fs.renameSync(staged, path);
+      return true;
+    },
+
+    writeAll(directory: string, writes: readonly Write[], owner: Owner | undefined): void {
+      for (const entry of writes) write(`${directory}/${entry.name}`, entry, owner);
+    },
+
+    /** Makes hard links to the files of `source` that are as they were at `writtenMs`. Tells for each if it did. */
+    linkAll(directory: string, source: string, files: readonly (readonly [string, number])[], writtenMs: number) {
+      return files.map(([name, mode]) => {
+        try {
+          const stats = fs.lstatSync(`${source}/${name}`);
+          if (!stats.isFile() || (stats.mode & 0o7777) !== mode || stats.mtimeMs > writtenMs) return false;
+          fs.linkSync(`${source}/${name}`, `${directory}/${name}`);
+          return true;
+        } catch {
+          return false;
+        }
+      });
+    },
+  };
+}

@@ -1,0 +1,188 @@
+// Versions of a large mount, from the CLI's layout to a node's copy.
+
+import { createHash } from "node:crypto";
+import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { pack } from "../../../src/cli/project-files/archive.js";
+import {
+  addEntry,
+  type Entries,
+  type Entry,
+  emptyDirectory,
+  readEntries,
+  totalBytesOf,
+} from "../../../src/cli/project-files/entries.js";
+import { packIndexed, unpackIndexed } from "../../../src/cli/project-files/indexed.js";
+import { type Base, layoutOf } from "../../../src/cli/project-files/layout.js";
+import { type IndexedLayers, indexedLayersOf } from "../../../src/model/index.js";
+import { HostSentCopies } from "../../../src/worker/host/index.js";
+import { entriesOf } from "../../../src/worker/project-files/host/copy-entries.js";
+import { onThread } from "../../../src/worker/project-files/host/thread.js";
+import { newFolder, owner, treeOf } from "../../support/project-files.js";
+
+const { signal } = new AbortController();
+const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
+const file = (text: string, mode = 0o644): Entry => ({ type: "file", mode, content: Buffer.from(text) });
+const symlink: Entry = { type: "symlink", mode: 0o777, content: Buffer.from("../a") };
+
+function project(leaves: Readonly<Record<string, Entry>>): Entries {
+  const entries = new Map([["", emptyDirectory]]);
+  for (const [name, entry] of Object.entries(leaves))
+    addEntry(entries, name, (each) => (each === name ? entry : undefined));
+  return entries;
+}
+
+function newSwarm() {
+  const blobs = new Map<string, Buffer>();
+  const images: IndexedLayers[] = [];
+  const moved = { uploaded: 0, downloaded: 0 };
+  async function* layer(digest: string) {
+    const bytes = blobs.get(digest) ?? expect.unreachable();
+    moved.downloaded += bytes.length;
+    for (let at = 0; at < bytes.length; at += 301) yield bytes.subarray(at, at + 301);
+  }
+  const directory = newFolder();
+  const copies = new HostSentCopies(directory, {
+    open: async (id) => ({ ...(images[Number(id)] ?? expect.unreachable()), layer }),
+    otherVersions: async () => [],
+  });
+  const provide = (layers: IndexedLayers) => copies.provide(String(images.push(layers) - 1), owner, signal);
+  let base: Base | undefined;
+  return {
+    directory,
+    copies,
+    moved,
+    async deploy(entries: Entries) {
+      const contents = { entries, senders: undefined };
+      const image = await packIndexed(contents, layoutOf(contents, base), async () => {});
+      const opened = await image.open(new Set());
+      moved.uploaded = 0;
+      for (const digest of opened.digests.filter((each) => !blobs.has(each))) {
+        const blob = (await opened.blob(digest)) ?? expect.unreachable();
+        blobs.set(digest, gunzipSync(await buffer(blob.gzip(() => {}))));
+        moved.uploaded += blob.length;
+      }
+      const config = JSON.parse(String(blobs.get(image.config))) as Record<string, unknown>;
+      const layers = indexedLayersOf(config) ?? expect.unreachable();
+      ({ base } = await unpackIndexed(config, layers, layer));
+      moved.downloaded = 0;
+      return provide(layers);
+    },
+    upload(lines: readonly object[], content: string) {
+      const index = lines.map((line) => `${JSON.stringify({ mode: 0o644, ...line })}\n`).join("");
+      for (const text of [index, content]) blobs.set(sha256(text), Buffer.from(text));
+      return provide({ indexes: [sha256(index)], packs: [sha256(content)] });
+    },
+  };
+}
+
+test("a small mount has the digest that 0.7 gave it", async () => {
+  const entries = project({ "d/ü": file("1"), "d.sh": file("2", 0o755), link: symlink });
+  const { config, tag } = await pack({ entries, senders: new Map([["d.sh", "ci"]]) });
+  expect(`${config} ${tag}`).toBe(
+    "sha256:5a7b4f38985ff9826770a6e44b31d4803b749d88dc5d59051a41af267d50cc86 d7a16a9831551611",
+  );
+});
+
+test("after any changes, each copy has exactly its version's files, and its index describes them", async () => {
+  const entry = fc.constantFrom(file(""), file("1"), file("1", 0o755), file("2".repeat(602)), symlink, emptyDirectory);
+  const leaves = fc.dictionary(fc.constantFrom("a", "d", "d-1", "d/a", "d/e/ü\n"), entry);
+  const property = fc.asyncProperty(
+    fc.array(fc.tuple(leaves, fc.nat(3)), { minLength: 4, maxLength: 6 }),
+    async (steps) => {
+      const swarm = newSwarm();
+      const made = new Map<string, Entries>();
+      for (const [changing, dice] of steps) {
+        if (dice === 0) {
+          await swarm.copies.keepOnly(() => []);
+          made.clear();
+        }
+        const entries = project({ ...changing, vendor: file("v".repeat(700)) });
+        const path = await swarm.deploy(entries);
+        expect(await entriesOf(path)).toEqual(await onThread("readTree", path, "files"));
+        for (const [copy, expected] of made.set(path, entries)) expect(readEntries(copy).entries).toEqual(expected);
+      }
+    },
+  );
+  await fc.assert(property, { seed: 1, numRuns: 8 });
+});
+
+test("a one-line change moves only that file, and an edit on the node does not reach the next copy", async () => {
+  const swarm = newSwarm();
+  const vendor = file("v".repeat(20_000));
+  const first = await swarm.deploy(project({ vendor, app: file("1") }));
+  const second = await swarm.deploy(project({ vendor, app: file("2") }));
+  expect(swarm.moved.uploaded + swarm.moved.downloaded).toBeLessThan(1_000);
+  expect(statSync(join(second, "vendor")).ino).toBe(statSync(join(first, "vendor")).ino);
+  writeFileSync(join(second, "app"), "3");
+  utimesSync(join(second, "app"), 0, Date.now() / 1_000 + 1);
+  expect(treeOf(await swarm.deploy(project({ vendor, app: file("2"), more: file("") })))["app"]).toBe("644 2");
+});
+
+test("an image of up to 2 GiB stays within 200 layers and twice its size, however it changes", () => {
+  const change = fc.record({ from: fc.nat(63), count: fc.constantFrom(1, 1, 1, 5), size: fc.nat(32 * 1024 ** 2) });
+  const property = fc.property(
+    fc.array(change, { minLength: 150, maxLength: 150 }),
+    fc.boolean(),
+    (changes, areTiny) => {
+      const entries = new Map([["", emptyDirectory]]);
+      const edits = areTiny ? changes.map(() => ({ from: 0, count: 1, size: 1 })) : changes;
+      let base: Base | undefined;
+      for (const [version, { from, count, size }] of [
+        { from: 0, count: 64, size: 32 * 1024 ** 2 },
+        ...edits,
+      ].entries()) {
+        const content = { type: "file", name: "", mode: 0, size, hash: String(version), pack: 0, offset: 0 } as const;
+        for (let at = from; at < from + count; at++) entries.set(String(at % 64), { ...file(""), content });
+        const { kept, lines, packs } = layoutOf({ entries, senders: undefined }, base);
+        base = {
+          indexes: [...kept.indexes, `${version}`],
+          packs: [...kept.packs, ...packs.map((_, at) => `${version}.${at}`)],
+          packBytes: [...kept.packBytes, ...packs.map(({ bytes }) => bytes)],
+          entries: new Map([
+            ...(base?.entries ?? []),
+            ...lines.flatMap((line) => (line.type === "removed" ? [] : [[line.name, line] as const])),
+          ]),
+          indexBytes: 0,
+        };
+        expect(base.indexes.length + base.packs.length).toBeLessThanOrEqual(200);
+        expect(base.packBytes.reduce((sum, bytes) => sum + bytes)).toBeLessThanOrEqual(2 * totalBytesOf(entries));
+        if (areTiny && version > 0) expect(packs).toHaveLength(1);
+      }
+    },
+  );
+  fc.assert(property, { seed: 1, numRuns: 4 });
+});
+
+const root = { name: "", type: "directory" };
+const listed = { name: "a", type: "file", size: 1, hash: sha256("x"), pack: 0, offset: 0 };
+
+test.each<[string, readonly object[], string]>([
+  ["a link as the mounted path", [{ name: "", type: "symlink", target: "." }], "is not a file or directory"],
+  [
+    "a file behind a link",
+    [root, { name: "d", type: "symlink", target: ".." }, { ...listed, name: "d/a" }],
+    "is outside",
+  ],
+  ["a path upwards", [root, { ...listed, name: "../../a" }], "is outside"],
+  ["a wrong hash", [root, { ...listed, hash: sha256("y") }], "does not match"],
+  ["an unknown pack", [root, { ...listed, pack: 1 }], "malformed"],
+  ["a file beyond its pack", [root, { ...listed, size: 2 }], "outside its pack"],
+  ["files that overlap", [root, listed, { ...listed, name: "b" }], "overlap"],
+  ["too many bytes", [root, { ...listed, size: 2 ** 31 + 1 }], "exceeds the limit"],
+  ["nothing", [], "is empty"],
+])("an index with %s is refused, and leaves nothing", async (_, lines, text) => {
+  const swarm = newSwarm();
+  await expect(swarm.upload(lines, "x")).rejects.toThrow(text);
+  expect(readdirSync(swarm.directory)).toEqual([]);
+});
+
+test("an image gets no file of another copy whose pack it lacks", async () => {
+  const swarm = newSwarm();
+  await swarm.upload([root, listed], "x");
+  await expect(swarm.upload([root, listed], "y")).rejects.toThrow("does not match");
+});
