@@ -30,6 +30,7 @@ export function roleOf(use: { isRoot: boolean; isJob: boolean; writes: boolean }
 export function nextOwner(owner: User, user: User): User {
   if (outranks(user, owner)) return user;
   if (user.service !== owner.service && !(user.role === owner.role && isSameOwner(owner, user))) return owner;
+  if (user.seniority === owner.seniority) return user;
   const { seniority: _, ...successor } = user;
   return owner.seniority === undefined ? successor : { ...successor, seniority: owner.seniority };
 }
