@@ -3,6 +3,9 @@
 
 import { getOrInsert } from "../../base/index.js";
 import type { AccessLogAnswer, AccessLogRequest } from "../../gen/skep/v1/sites.js";
+import { holdSeconds } from "../../model/index.js";
+import { isServiceIn } from "./rules/part.js";
+import { has } from "./syntax.js";
 
 /** @limit Sites: access log size per service per node; at the limit, the older half is discarded */
 const serviceBytesMax = 2 * 1024 * 1024;
@@ -14,20 +17,41 @@ const pathLengthMax = 500;
 export const ringName = "access";
 export const ringLines = ["format raw", "maxlen 2048", `size ${serviceBytesMax}`];
 
-/** What the client wrote travels in Base64. Some servers put a session's id after a semicolon. */
+export const logTarget = `log ring@${ringName} len 2048 format raw local0`;
+
+/**
+ * What the client wrote travels in Base64. Some servers put a session's id after a semicolon. HAProxy's own timestamp
+ * would be the end of the previous request on a keep-alive connection.
+ */
 const fields = [
-  "%[var(txn.service)] %[var(txn.site)] %Ts%ms %Ta %[var(txn.host)] %[var(txn.client)] %ST %B",
-  `%[var(txn.method)] %[var(txn.path),field(1,;#),bytes(0,${pathLengthMax}),base64] %[var(txn.agent)]`,
+  "%[var(txn.logged)] %[var(txn.site)] %[var(txn.received)] %[date(0,ms),sub(txn.received)]",
+  "%[var(txn.host)] %[var(txn.client)] %ST %B %[var(txn.method)] %[var(txn.target)] %[var(txn.agent)]",
 ];
 
-/** Lines of the frontend. model/sites/access-log.ts reads what they write. */
-export const logLines = [
-  `log ring@${ringName} len 2048 format raw local0`,
-  "option dontlognull",
-  `log-format '${fields.join(" ")}'`,
-  "http-request set-var(txn.method) method,bytes(0,20),base64",
-  "http-request set-var(txn.agent) req.fhdr(user-agent),bytes(0,200),base64",
+/** Lines of a frontend. model/sites/access-log.ts reads what they write. */
+export const logLines = ["log global", "option dontlognull", `log-format '${fields.join(" ")}'`];
+
+/** Rules for `http-request`, once the service is known. `txn.logged` has its id, unless it has no log. */
+export const logRules = [
+  `set-var(txn.logged) var(txn.service) if !${isServiceIn("unlogged.list")}`,
+  `set-log-level silent if !${has("logged")}`,
+  "set-var(txn.received) date(0,ms)",
+  "set-var(txn.method) method,bytes(0,20),base64",
+  `set-var(txn.target) 'path,field(1,;#),bytes(0,${pathLengthMax}),base64'`,
+  "set-var(txn.agent) req.fhdr(user-agent),bytes(0,200),base64",
 ];
+
+/** Writes the same line for a response of the filter, because HAProxy does not log a request that it expects again. */
+export const logScript = `local function log(txn, status, bytes)
+  if not txn:get_var("txn.logged") then return end
+  local function var(name) return (tostring(txn:get_var("txn." .. name) or ""):gsub("^$", "-")) end
+  local took = txn.f:date(0, "ms") - txn:get_var("txn.received")
+  -- A request that waits for a task ends early if its client leaves. It then has no status.
+  if status == 503 and took < ${holdSeconds * 1_000} then status, bytes = -1, 0 end
+  core.log(core.info, table.concat({ var("logged"), var("site"), var("received"), took, var("host"), var("client"),
+    status, bytes, var("method"), var("target"), var("agent") }, " "))
+  txn:unset_var("txn.logged")
+end`;
 
 interface Share {
   /** Each begins with its position and a space. */

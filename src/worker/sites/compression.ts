@@ -17,6 +17,7 @@ const dataTypes = "text/(plain|csv)|application/json(-patch[+]json)?";
 
 /** Lines of the frontend `sites`. */
 export const compressingLines = [
+  "filter compression",
   "compression algo gzip",
   `compression type ${typeMark}`,
   `http-request del-header ${offer}`,

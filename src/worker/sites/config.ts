@@ -4,21 +4,21 @@
 import type { ProxyRoute, ProxySite } from "../../gen/skep/v1/sites.js";
 import { holdSeconds } from "../../model/index.js";
 import { proxyUser } from "../network/uplink.js";
-import { ringLines, ringName } from "./access-log.js";
+import { logTarget, ringLines, ringName } from "./access-log.js";
 import { canaryBackend, stableBackend } from "./backends.js";
 import { compressingLines, offerRules } from "./compression.js";
-import { downloadLines, downloadScript, isWatched } from "./downloads.js";
-import { drawMax, routingLines, siteLines } from "./frontend.js";
+import { directMark, directSites } from "./direct.js";
+import { filterFile, filterLines, filterScript, hasFilter } from "./filter.js";
+import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
 import { sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
 import type { SiteSet } from "./proxy.js";
 import { guardLines, hasPasswords } from "./rules/checks.js";
 import { ruleParts } from "./rules/index.js";
-import { servicesWith } from "./rules/part.js";
+import { type RuledSites, servicesWith } from "./rules/part.js";
 import { checker } from "./rules/passwords.js";
 import { backendsOf, isGrpcStatus, once, type ServerFacts } from "./servers.js";
 import { rangeLines, routeFields, section } from "./syntax.js";
-import { filterFile, needsFilters, uploadLines, uploadScript } from "./uploads.js";
 
 /** Where the proxy listens, and where it sends requests. */
 export interface ProxyAddresses {
@@ -68,6 +68,13 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   const waiting = sites.filter(awaitsCertificate);
   const hasTls = pems.length + waiting.length > 0 || routes.some(({ isPlain }) => !isPlain);
   const compresses = set.rules?.some((each) => each.compresses) ?? false;
+  const direct = directSites({ sites: hasFilter(facts) ? sites : [], rules });
+  const directNames = new Set(direct.sites.map(({ name }) => name));
+  const routingOf = (ruled: RuledSites, { request, response } = ruleParts(ruled)): Routing => ({
+    sites: ruled.sites,
+    request: [...request, ...(compresses ? offerRules : [])],
+    response,
+  });
   const config = [
     ...headLines(facts, trusted.length > 0),
     ...section("frontend sites", [
@@ -79,26 +86,17 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       "tcp-request connection expect-proxy layer4 if { src -f balancers.list }",
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
       ...(compresses ? compressingLines : []),
-      ...(needsFilters(facts) ? ["use_backend uploads if !METH_GET", `use_backend downloads if ${isWatched}`] : []),
+      ...filterLines(facts, "sites"),
+      ...directLines(routingOf(direct), facts.version),
       "default_backend hop",
     ]),
     ...section("backend hop", hopLines(facts)),
-    ...(needsFilters(facts)
-      ? [
-          ...section("backend uploads", [...uploadLines, ...downloadLines, ...hopLines(facts)]),
-          ...section("backend downloads", [...downloadLines, ...hopLines(facts)]),
-        ]
-      : []),
     ...section(`backend ${checker}`, ["timeout server 62m", innerServer(facts, checkerFile)]),
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
       `${innerBind(facts, checkerFile)} ${onThreads(facts, String(facts.threads + 1))} name ${checker}`,
-      ...routingLines({
-        ...parts,
-        request: [...parts.request, ...(compresses ? offerRules : [])],
-        hasCanaries: routes.some(({ canary }) => canary),
-        hasPasswords: hasPasswords(set),
-      }),
+      ...filterLines(facts, "routes"),
+      ...afterHopLines(routingOf({ sites, rules }, parts), hasPasswords(set)),
     ]),
     ...parts.sections,
     ...[...new Map(routes.flatMap((route) => backendsOf(route, rules.get(route.serviceId), facts)))].flatMap(
@@ -113,7 +111,10 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       ...waiting.flatMap((site) => certificateLine(placeholderFile, site, facts)),
     ],
     "challenges.list": sites.flatMap(({ name, passesChallenges }) => (passesChallenges ? [] : name)),
-    "sites.map": sites.map(({ name, certificateId: id }) => `${name} ${name},${pemFiles.get(id) ?? "none"}`),
+    "sites.map": sites.map(
+      ({ name, certificateId: id }) =>
+        `${name} ${name},${pemFiles.get(id) ?? "none"}${directNames.has(name) ? directMark : ""}`,
+    ),
     "redirects.map": sites.flatMap(({ name, redirectTo, redirectServiceId = "" }) =>
       redirectTo === "" ? [] : `${name} ${redirectTo}|${redirectServiceId}`,
     ),
@@ -124,7 +125,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     "hsts.list": servicesWith({ sites, rules }, ({ headers }) => /strict-transport-security:/i.test(headers)),
     [guardsFile]: guardLines(set),
     [liveFile]: [],
-    ...(needsFilters(facts) && { [filterFile]: [uploadScript, downloadScript] }),
+    ...(hasFilter(facts) && { [filterFile]: [filterScript] }),
     ...parts.files,
   };
   return new Map([
@@ -136,7 +137,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
 
 /** A HAProxy that would hide a cut answer over HTTP/2 offers that protocol only to the sites that need it. */
 function protocolsOf(facts: ProxyFacts, routes: readonly ProxyRoute[] = []): string {
-  const showsCuts = facts.version >= 300 || needsFilters(facts);
+  const showsCuts = facts.version >= 300 || hasFilter(facts);
   return showsCuts || routes.some(({ isH2c }) => isH2c) ? "alpn h2,http/1.1" : "alpn http/1.1";
 }
 
@@ -170,7 +171,8 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
       "ssl-load-extra-files none",
       "ssl-default-bind-options ssl-min-ver TLSv1.2",
       ...sizeLines,
-      ...(needsFilters(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
+      logTarget,
+      ...(hasFilter(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
     ]),
     ...section(`ring ${ringName}`, ringLines),
     ...section("defaults", [
@@ -192,6 +194,7 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
 
 function hopLines(facts: ProxyFacts): readonly string[] {
   return [
+    ...handoverLines,
     // Otherwise a connection would stay with its client after a task has asked for NTLM.
     "option http-server-close",
     // The second frontend must give up first, because only its answer is safe.

@@ -1,14 +1,15 @@
 // HAProxy's rules for a request, in their order. They look everything up in the maps that config.ts writes.
 //
-// A request passes two frontends. When a task closes a connection without an answer, HAProxy tells the client to send
-// the request again. It answers 502 only for the first request of an HTTP/1 connection, and no option changes that. So
-// the frontend `sites` gives each request a connection of its own to the frontend `routes`, which talks to the tasks.
+// When a task closes a connection without a response, HAProxy tells the client to send the request again. It responds
+// with 502 only on a new connection, and no option changes that. So the frontend `sites` gives a request a connection of
+// its own, the hop, to the frontend `routes`, which talks to the tasks. Most GETs skip the hop, and rely on filter.ts.
 
 import { checkTokenPrefix } from "../../model/index.js";
-import { logLines } from "./access-log.js";
+import { logLines, logRules } from "./access-log.js";
+import { directCondition } from "./direct.js";
 import { healthRules } from "./live.js";
 import { clientRules } from "./rules/addresses.js";
-import { isServiceIn, type RulePart } from "./rules/part.js";
+import { isServiceIn, type RuledSites, type RulePart } from "./rules/part.js";
 import { trialRule } from "./rules/passwords.js";
 import { cookieLines, has, refuse, routeField } from "./syntax.js";
 
@@ -27,6 +28,12 @@ const siteFields = { name: 'field(1,",")', certificate: 'field(2,",")' };
 /** Carries `tls:NAME:CLIENT` or `plain:NAME:CLIENT` between the frontends. In an upgrade, the next release reads it. */
 const hopHeader = "skep-hop";
 
+/** Lines of the backend that leads to the frontend `routes`, which logs the request. */
+export const handoverLines = [
+  `http-request set-header ${hopHeader} %[ssl_fc,iif(tls,plain)]:%[var(txn.host)]:%[var(txn.client)]`,
+  "http-request set-log-level silent",
+];
+
 /** Writes the rules that need the client's connection. */
 export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly string[] {
   const rules = [
@@ -35,7 +42,6 @@ export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly str
     ...(thumbprint === undefined ? [] : challengeRules(thumbprint)),
     ...clientRules(hasTrusted),
     ...forwardingRules(hasTrusted),
-    `set-header ${hopHeader} %[ssl_fc,iif(tls,plain)]:%[var(txn.host)]:%[var(txn.client)]`,
   ];
   return [
     hasTrusted ? "acl trusted src -f trusted.list" : "acl trusted always_false",
@@ -43,19 +49,39 @@ export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly str
   ];
 }
 
-export interface RoutingOptions extends Required<Pick<RulePart, "request" | "response">> {
-  readonly hasCanaries: boolean;
-  readonly hasPasswords: boolean;
+export type Routing = Pick<RuledSites, "sites"> & Required<Pick<RulePart, "request" | "response">>;
+
+/** Writes the rest of the frontend `sites`, which only the requests that skip the hop reach. */
+export function directLines(routing: Routing, version: number): readonly string[] {
+  if (routing.sites.length === 0) return [];
+  const response = routing.response.map((rule) => `${rule} ${has("received")}`);
+  return [
+    // Otherwise a connection to a task would stay with its client after the task has asked for NTLM.
+    "max-session-srv-conns 0",
+    `http-request allow unless ${directCondition(version)}`,
+    ...routingLines({ ...routing, response }, "{ ssl_fc }"),
+  ];
 }
 
-/** Writes the rules that choose a backend. The newest process runs them, also for the clients of older processes. */
-export function routingLines({ hasCanaries, hasPasswords, request, response }: RoutingOptions): readonly string[] {
+/** Writes the frontend `routes`. The newest process runs it, also for the clients of older processes. */
+export function afterHopLines(routing: Routing, hasPasswords: boolean): readonly string[] {
   const rules = [
     `set-var(txn.host) req.fhdr(${hopHeader}),field(2,:)`,
     `set-var(txn.client) req.fhdr(${hopHeader}),field(3,:,0)`,
     ...(hasPasswords ? [trialRule] : []),
     ...siteOfHost,
-    ...routeRules,
+  ];
+  return [
+    ...rules.map((rule) => `http-request ${rule}`),
+    ...routingLines(routing, `{ req.fhdr(${hopHeader}) -m beg tls: }`),
+  ];
+}
+
+/** Writes the rules that choose a backend. */
+function routingLines({ sites, request, response }: Routing, isTls: string): readonly string[] {
+  const hasCanaries = sites.some(({ routes }) => routes.some(({ canary }) => canary));
+  const rules = [
+    ...routeRules(sites, isTls),
     ...request,
     ...(hasCanaries ? canaryRules : []),
     `del-header ${hopHeader}`,
@@ -65,7 +91,7 @@ export function routingLines({ hasCanaries, hasPasswords, request, response }: R
     ...rules.map((rule) => `http-request ${rule}`),
     ...(hasCanaries ? cookieLines(cookie, "new_draw") : []),
     ...response.map((rule) => `http-after-response ${rule}`),
-    "use_backend %[var(txn.backend)]",
+    `use_backend %[var(txn.backend)] if ${has("backend")}`,
   ];
 }
 
@@ -128,25 +154,35 @@ function forwardingRules(hasTrusted: boolean): readonly string[] {
 
 const slash = String.raw`/|\\|%2f|%5c`;
 
-/** Only a trusted proxy can have set the second header. */
-const toHttps = `redirect prefix https://%[var(txn.host)] code 308 if !{ req.fhdr(${hopHeader}) -m beg tls: } !{ req.hdr(x-forwarded-proto,1) -i https }`;
-
-const routeRules = [
-  "set-var(txn.redirect) var(txn.site),map_str(redirects.map)",
-  "set-var(txn.path) path",
-  "set-var(txn.route) var(txn.site),concat(,txn.path,/),map_beg(routes.map)",
-  "set-var(txn.service) var(txn.route),field(2,:)",
-  "set-var(txn.service) var(txn.redirect),field(2,|)",
-  `set-log-level silent if !${has("service")} || ${isServiceIn("unlogged.list")}`,
-  // A browser learns HSTS for a name only from that name, over HTTPS.
-  `${toHttps} { var(txn.redirect) -m beg https: } ${isServiceIn("hsts.list")}`,
-  `redirect prefix %[var(txn.redirect),field(1,|)] code 308 if ${has("redirect")}`,
-  `${refuse(404, "No service has this path.")} if !${has("route")}`,
+function routeRules(sites: Routing["sites"], isTls: string): readonly string[] {
+  // Only a trusted proxy can have set the header.
+  const toHttps = `redirect prefix https://%[var(txn.host)] code 308 if !${isTls} !{ req.hdr(x-forwarded-proto,1) -i https }`;
+  const hasRedirects = sites.some(({ redirectTo }) => redirectTo !== "");
+  const hasPaths = sites.some(({ routes }) => routes.some(({ path }) => path !== ""));
+  const redirectLookup = [
+    "set-var(txn.redirect) var(txn.site),map_str(redirects.map)",
+    "set-var(txn.service) var(txn.redirect),field(2,|)",
+  ];
+  const redirects = [
+    // A browser learns HSTS for a name only from that name, over HTTPS.
+    `${toHttps} { var(txn.redirect) -m beg https: } ${isServiceIn("hsts.list")}`,
+    `redirect prefix %[var(txn.redirect),field(1,|)] code 308 if ${has("redirect")}`,
+  ];
   // The service of /api may resolve /api/../admin, and would then serve a path that has no route to it.
-  `${refuse(400, "The path leaves its route.")} if !{ ${routeField("pathLength")} -m str 0 } { path_reg -i '(${slash})([.]|%2e){2}($|${slash}|[;#]|%3b)' }`,
-  `${toHttps} { ${routeField("scheme")} -m str tls }`,
-  `set-var(txn.backend) ${routeField("backend")}`,
-];
+  const traversal = `${refuse(400, "The path leaves its route.")} if !{ ${routeField("pathLength")} -m str 0 } { path_reg -i '(${slash})([.]|%2e){2}($|${slash}|[;#]|%3b)' }`;
+  return [
+    "set-var(txn.path) path",
+    "set-var(txn.route) var(txn.site),concat(,txn.path,/),map_beg(routes.map)",
+    "set-var(txn.service) var(txn.route),field(2,:)",
+    ...(hasRedirects ? redirectLookup : []),
+    ...logRules,
+    ...(hasRedirects ? redirects : []),
+    `${refuse(404, "No service has this path.")} if !${has("route")}`,
+    ...(hasPaths ? [traversal] : []),
+    `${toHttps} { ${routeField("scheme")} -m str tls }`,
+    `set-var(txn.backend) ${routeField("backend")}`,
+  ];
+}
 
 const canaryRules = [
   `set-var(txn.share) ${routeField("canaryShare")} if { var(txn.route) -m sub ,canary: }`,

@@ -21,6 +21,11 @@ export interface ServerFacts {
 const reuseRequestsPerSecond = 200;
 /** A connection takes requests for at most this long, so a task that left the balancer soon gets none. */
 const reuseMs = 250;
+/**
+ * HAProxy pools only as many connections as it expects to need, plus these. Expired connections count until they are
+ * purged, so without a margin they would fill the pool, and most requests would connect again.
+ */
+const spareConnections = 1_000;
 export const once = "pool-max-conn 0 max-reuse 0";
 
 export const isGrpcStatus =
@@ -48,7 +53,7 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
     ...(rules?.isStopped ? [heldPageLine] : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
     `use-server reused if { be_sess_rate gt ${facts.reuseRate ?? reuseRequestsPerSecond} }`,
-    server("reused", port, `weight 0 pool-purge-delay 100ms ${poolName}`),
+    server("reused", port, `weight 0 pool-purge-delay 100ms pool-low-conn ${spareConnections} ${poolName}`),
   ];
   // The port of a task or of the canaries closes when they leave. A second try goes to the only server with a weight.
   const stable: Backend = [stableBackend(route), [...common(route.port), server("once", route.port, once)]];

@@ -9,9 +9,9 @@ export interface RuledSites {
 }
 
 export interface RulePart {
-  /** Rules for `http-request` in the frontend `routes`. They may read `txn.service`, `txn.site` and `txn.client`. */
+  /** Rules for `http-request` in a frontend that routes. They may read `txn.service`, `txn.site` and `txn.client`. */
   readonly request?: readonly string[];
-  /** Rules for `http-after-response`, which also sees the proxy's own answers. */
+  /** Rules for `http-after-response`, which also sees the proxy's own responses. Each ends in an `if` without `||`. */
   readonly response?: readonly string[];
   readonly sections?: readonly string[];
   /** Lines by the name of their file. */

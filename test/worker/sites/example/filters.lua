@@ -1,36 +1,62 @@
-local Answer = { id = "answer", flags = filter.FLT_CFG_FL_HTX }
-function Answer:new() return self end
-function Answer:end_analyze(txn, channel)
-  if channel:is_resp() and not txn:get_var("txn.answered") and channel:input() == 0 then
-    txn:done({ status = 502, reason = "Bad Gateway" })
-  end
-end
-core.register_filter("answer", Answer, function(answer) return answer end)
-local Cut, armed, waiting = { id = "cut", flags = filter.FLT_CFG_FL_HTX }, {}, 0
-local ofStream = { __index = armed }
-function Cut:new() return setmetatable({}, ofStream) end
-function Cut:http_headers(txn, message)
+local Filter = { id = "failures", flags = filter.FLT_CFG_FL_HTX }
+local unsized = 0
+function Filter:http_headers(txn, message)
   if not txn:get_var("txn.unsized") then return filter.CONTINUE end
-  waiting = waiting - 1
-  if waiting == 0 then armed.http_headers = nil end
-  self.http_payload, self.http_end, self.end_analyze = Cut.http_payload, Cut.http_end, Cut.end_analyze
+  unsized = unsized - 1
+  self.http_payload, self.http_end, self.end_analyze = Filter.http_payload, Filter.http_end, Filter.end_analyze
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
 end
 -- Without this, HAProxy 2.6 miscounts the bytes, and never frees the stream.
-function Cut:http_payload(_, message) return message:input() end
-function Cut:http_end()
+function Filter:http_payload(_, message) return message:input() end
+function Filter:http_end()
   self.end_analyze = nil
   return filter.CONTINUE
 end
-function Cut:end_analyze(txn, channel)
+function Filter:end_analyze(txn, channel)
   if not channel:is_resp() then return filter.CONTINUE end
-  -- HAProxy calls this again after each answer.
+  -- HAProxy calls this again after each response.
   self.end_analyze = nil
   txn:done({ status = 502, body = "\n" })
 end
 core.register_converters("watch", function()
-  waiting, armed.http_headers = waiting + 1, Cut.http_headers
+  unsized = unsized + 1
   return true
 end)
-core.register_filter("cut", Cut, function(cut) return cut end)
+local function log(txn, status, bytes)
+  if not txn:get_var("txn.logged") then return end
+  local function var(name) return (tostring(txn:get_var("txn." .. name) or ""):gsub("^$", "-")) end
+  local took = txn.f:date(0, "ms") - txn:get_var("txn.received")
+  -- A request that waits for a task ends early if its client leaves. It then has no status.
+  if status == 503 and took < 90000 then status, bytes = -1, 0 end
+  core.log(core.info, table.concat({ var("logged"), var("site"), var("received"), took, var("host"), var("client"),
+    status, bytes, var("method"), var("target"), var("agent") }, " "))
+  txn:unset_var("txn.logged")
+end
+local pages = {
+  [502] = { "Bad Gateway", "The server returned an invalid or incomplete response." },
+  [503] = { "Service Unavailable", "No server is available to handle this request." },
+}
+local function respond(self, txn, channel)
+  if not channel:is_resp() or txn:get_var("txn.answered") then return filter.CONTINUE end
+  self.messages = 2
+  -- The timeout is set when a connection to a task is established.
+  local status = txn.f:cur_tunnel_timeout() == 0 and 503 or 502
+  local reason, text = table.unpack(pages[status])
+  local body = ("<html><body><h1>%d %s</h1>\n%s\n</body></html>\n"):format(status, reason, text)
+  log(txn, status, #body)
+  local headers = { ["content-type"] = { "text/html" }, ["cache-control"] = { "no-cache" } }
+  txn:done({ status = status, reason = reason, headers = headers, body = body })
+end
+local callbacks = {}
+function callbacks:__index(name)
+  if name == "http_headers" then
+    self.messages = self.messages + 1
+    if unsized > 0 then return Filter.http_headers end
+  elseif name == "end_analyze" and self.messages < 2 then
+    return respond
+  end
+end
+-- HAProxy sets __filter. Reserving the field avoids a rehash.
+function Filter:new() return setmetatable({ messages = 0, __filter = false }, callbacks) end
+core.register_filter("failures", Filter, function(class) return class end)

@@ -1,0 +1,63 @@
+// A Lua filter that responds where HAProxy would close the client's connection instead, which invites a retry. HAProxy
+// does so when a task closes a keep-alive connection without a response, and before version 3 also during an upload.
+// No option changes that.
+//
+// A callback costs about a seventh of a whole request, but HAProxy's lookup of one is cheap. So a stream counts the
+// lookups of `http_headers`. The second is for the response, and from then on the stream has no `end_analyze`.
+
+import { logScript } from "./access-log.js";
+import { truncationRule, truncationScript } from "./downloads.js";
+
+export const filterFile = "filters.lua";
+
+interface Build {
+  readonly version: number;
+  readonly hasLua: boolean;
+}
+
+/** Lua filters came with version 2.5. */
+export function hasFilter({ version, hasLua }: Build): boolean {
+  return hasLua && version >= 205;
+}
+
+export const filterScript = `local Filter = { id = "failures", flags = filter.FLT_CFG_FL_HTX }
+${truncationScript}
+${logScript}
+local pages = {
+  [502] = { "Bad Gateway", "The server returned an invalid or incomplete response." },
+  [503] = { "Service Unavailable", "No server is available to handle this request." },
+}
+local function respond(self, txn, channel)
+  if not channel:is_resp() or txn:get_var("txn.answered") then return filter.CONTINUE end
+  self.messages = 2
+  -- The timeout is set when a connection to a task is established.
+  local status = txn.f:cur_tunnel_timeout() == 0 and 503 or 502
+  local reason, text = table.unpack(pages[status])
+  local body = ("<html><body><h1>%d %s</h1>\\n%s\\n</body></html>\\n"):format(status, reason, text)
+  log(txn, status, #body)
+  local headers = { ["content-type"] = { "text/html" }, ["cache-control"] = { "no-cache" } }
+  txn:done({ status = status, reason = reason, headers = headers, body = body })
+end
+local callbacks = {}
+function callbacks:__index(name)
+  if name == "http_headers" then
+    self.messages = self.messages + 1
+    if unsized > 0 then return Filter.http_headers end
+  elseif name == "end_analyze" and self.messages < 2 then
+    return respond
+  end
+end
+-- HAProxy sets __filter. Reserving the field avoids a rehash.
+function Filter:new() return setmetatable({ messages = 0, __filter = false }, callbacks) end
+core.register_filter("failures", Filter, function(class) return class end)`;
+
+/**
+ * Returns the lines of a frontend. From version 3 on, `routes` also closes silently if it has reused the connection to
+ * the task. The client would get 502 from `sites`, but the failure would be neither counted nor logged.
+ */
+export function filterLines(build: Build, frontend: "sites" | "routes"): readonly string[] {
+  if (!hasFilter(build)) return [];
+  const lines = ["filter lua.failures", "http-after-response set-var(txn.answered) int(1)"];
+  if (build.version >= 300) return lines;
+  return frontend === "sites" ? [...lines, truncationRule] : [];
+}
