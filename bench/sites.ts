@@ -1,10 +1,12 @@
-// Measures sites beside Traefik and Caddy as services, a change among many sites, and a steady load.
-//   npm run bench -- sites [--only compare,change,steady] [--rounds 5] [--seconds 4] [--sites 1000] [--steady-seconds 300]
+// Measures sites beside Traefik, Caddy and a plain HAProxy as services, a change among many sites, and a steady load.
+//   npm run bench -- sites [--only compare,change,steady] [--rounds 5] [--seconds 2] [--sites 1000] [--steady-seconds 300]
+//   npm run bench -- sites --only compare --beside COMMIT
 // Needs root, and haproxy, traefik, caddy, nginx and wrk. Exits 1 when a target is missed. Meant for a quiet machine.
 
 import { parseArgs } from "node:util";
 import { realHosts, startHosts } from "../test/e2e/support/index.js";
 import { has } from "../test/support/programs.js";
+import { besideOption, versionsOf } from "./support/beside.js";
 import { figureRow, isMissed } from "./support/network/figure.js";
 import { align } from "./support/report.js";
 import { change, compare, steady } from "./support/sites/measures.js";
@@ -14,9 +16,10 @@ import { images, setUp } from "./support/sites/setting.js";
 const parts = { compare, steady, change };
 const { values: flags } = parseArgs({
   options: {
+    ...besideOption,
     only: { type: "string", default: "compare,change" },
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "4" },
+    seconds: { type: "string", default: "2" },
     sites: { type: "string", default: "1000" },
     "steady-seconds": { type: "string", default: "300" },
   },
@@ -34,9 +37,10 @@ if (!found.ok) fail(`no real hosts: ${found.why}`);
 const missing = ["haproxy", "traefik", "caddy", "nginx", "wrk", "openssl"].filter((program) => !has(program));
 if (missing.length > 0) fail(`${missing.join(", ")} not found. Run: npm run programs -- --bench`);
 
-const hosts = await startHosts(1, { images });
+const versions = versionsOf(flags.beside);
+const hosts = await startHosts(versions.length, { images });
 try {
-  const setting = await setUp(hosts);
+  const setting = await setUp(hosts, versions);
   for (const [, measure] of Object.entries(parts).filter(([name]) => chosen.includes(name))) {
     const figures = await measure(setting, sizes);
     console.log(`${align(figures.map(figureRow))}\n`);
@@ -46,7 +50,7 @@ try {
   await hosts.end();
 }
 
-function count(name: Exclude<keyof typeof flags, "only">): number {
+function count(name: Exclude<keyof typeof flags, "only" | "beside">): number {
   return /^[1-9]\d*$/.test(flags[name]) ? Number(flags[name]) : fail(`--${name} takes a whole number above 0`);
 }
 

@@ -2,10 +2,11 @@
 
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { getOrInsert } from "../../../src/base/index.js";
 import { eventually, type Host } from "../../../test/e2e/support/index.js";
 import { median } from "../cluster.js";
 import type { Figure } from "../network/figure.js";
-import { loggingPorts, ports, type Setting, siteName } from "./setting.js";
+import { ports, type Setting, type Side, siteName } from "./setting.js";
 
 export interface Sizes {
   readonly rounds: number;
@@ -16,6 +17,11 @@ export interface Sizes {
 
 /** Each proxy can take this load, so their delays can be compared. */
 const offeredRate = 1_000;
+/** The handshakes of a run get this time, which is not measured. */
+const waitMs = 500;
+/** Skep should exceed the rate of the faster peer by this factor. */
+const lead = 1.2;
+const unlimitedRate = 1e9;
 const steadyRate = 2_000;
 const caddySteadySeconds = 30;
 /** The client leaves out the requests that were due during a long stall. */
@@ -24,63 +30,70 @@ const rateShareMin = 0.99;
 /** The answer of paced.lua. */
 interface Delays {
   readonly answered: number;
+  readonly ms: number;
   readonly failed: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
 
 export async function compare(setting: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
-  const sides = Object.entries({ ...ports, ...loggingPorts }).map(([name, port]) => ({
-    name,
-    port,
-    rates: [] as number[],
-    delays: [] as Delays[],
-  }));
+  const rows = new Map<string, Map<string, number[]>>();
   for (let round = 0; round < rounds; round++) {
-    for (const { name, port, rates, delays } of sides) {
-      if (port === ports.Skep)
-        await setting.host.skep(["service", "update", "--label-add", `skep.http.log=${name !== "Skep"}`, "app"]);
-      rates.push(await highestRate(setting, port, seconds));
-      delays.push(await delaysOf(setting, port, seconds));
+    for (const side of setting.sides) {
+      for (const [row, value] of Object.entries(await measure(setting, side, seconds))) {
+        const bySide = getOrInsert(rows, row, () => new Map<string, number[]>());
+        getOrInsert(bySide, side.name, () => []).push(value);
+      }
     }
   }
-  const figures = (what: string, unit: string, of: (side: (typeof sides)[number]) => readonly number[]) =>
-    sides.map((side) => ({ what: `${side.name}: ${what}`, value: median(of(side)), unit }));
-  const load = `at ${offeredRate} requests/s`;
-  const rates = figures("64 clients", "requests/s", (side) => side.rates);
-  const p50s = figures(`median ${load}`, "ms", ({ delays }) => delays.map(({ p50Ms }) => p50Ms));
-  const p99s = figures(`99th percentile ${load}`, "ms", ({ delays }) => delays.map(({ p99Ms }) => p99Ms));
-  const competitors = (all: readonly Figure[], kind = "") =>
-    all
-      .filter(({ what }) => new RegExp(`^(Traefik|Caddy)${kind}:`).test(what))
-      .map(({ value }) => Number(value.toFixed(2)));
-  return [
-    ...rates.map((each) => {
-      const kind = /^Skep(.*):/.exec(each.what)?.[1];
-      return kind === undefined ? each : { ...each, atLeast: Math.max(...competitors(rates, kind)) };
-    }),
-    ...p50s,
-    ...p99s.map((each, at) => (at === 0 ? { ...each, atMost: Math.min(...competitors(p99s)) } : each)),
-  ];
+  return [...rows].flatMap(([row, bySide]) => {
+    const peers = ["Traefik", "Caddy"].map((name) => median(bySide.get(name) ?? []));
+    const isRate = row.startsWith("rate");
+    const target = {
+      atLeast: isRate ? Math.round(lead * Math.max(...peers)) : undefined,
+      atMost: row.startsWith("p99") ? Number(Math.min(...peers, seconds * 1_000).toFixed(2)) : undefined,
+    };
+    return [...bySide].map(([name, values]) => ({
+      what: `${name}: ${row}`,
+      value: median(values),
+      rounds: values,
+      unit: isRate ? "requests/s" : "ms",
+      ...(name === "Skep" && target),
+    }));
+  });
 }
 
-function wrk(port: number, seconds: number): readonly string[] {
-  return ["wrk", "-t1", "-c64", `-d${seconds}s`, `https://${siteName}:${port}/`];
+/** Measures one round of one side, and returns the values by row. */
+async function measure(setting: Setting, { name, logs, url }: Side, seconds: number): Promise<Record<string, number>> {
+  const { rate, p99Ms } = await send(setting, url, { method: "GET", rate: unlimitedRate, seconds });
+  const load = `64 clients${logs ? ", with access log" : ""}`;
+  const values = { [`rate, ${load}`]: rate, [`p99, ${load}`]: p99Ms };
+  if (logs || name === "no proxy") return values;
+  for (const method of ["GET", "POST"]) {
+    const paced = await send(setting, url, { method, rate: offeredRate, seconds });
+    // A proxy that fell behind has not carried this load, so the round counts as its worst.
+    const keptUp = paced.rate >= offeredRate * 0.9;
+    values[`median, ${offeredRate} ${method}/s`] = keptUp ? paced.p50Ms : Number.POSITIVE_INFINITY;
+    values[`p99, ${offeredRate} ${method}/s`] = keptUp ? paced.p99Ms : Number.POSITIVE_INFINITY;
+  }
+  return values;
 }
 
-async function highestRate({ visitor }: Setting, port: number, seconds: number): Promise<number> {
-  const { stdout } = await visitor.machine.run(wrk(port, seconds));
-  if (/Non-2xx|(connect|read|write) [1-9]/.test(stdout)) throw new Error(`port ${port}: ${stdout}`);
-  return Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]);
+interface Load {
+  readonly method: string;
+  readonly rate: number;
+  readonly seconds: number;
 }
 
 /** A client in Node cannot measure this: in its first seconds it is slower than any of the proxies. */
-async function delaysOf({ visitor }: Setting, port: number, seconds: number): Promise<Delays> {
-  const script = ["-s", resolve("bench/support/sites/paced.lua"), "--", String(offeredRate)];
-  const { stdout } = await visitor.machine.run([...wrk(port, seconds + 1), ...script]);
+async function send({ visitor }: Setting, url: string, { method, rate, seconds }: Load) {
+  const directory = resolve("bench/support/sites");
+  const wrk = ["env", `OPENSSL_CONF=${directory}/openssl.cnf`, "wrk", "-t1", "-c64", `-d${seconds}s`, url];
+  const script = ["-s", `${directory}/paced.lua`, "--", String(rate), method, String(waitMs)];
+  const { stdout } = await visitor.machine.run([...wrk, ...script]);
   const delays = JSON.parse(stdout.slice(stdout.indexOf("{"))) as Delays;
-  if (delays.failed > 0 || delays.answered < offeredRate * seconds * 0.9) throw new Error(`port ${port}: ${stdout}`);
-  return delays;
+  if (delays.failed > 0 || delays.answered === 0) throw new Error(`${url}: ${stdout}`);
+  return { ...delays, rate: (delays.answered * 1_000) / (delays.ms - waitMs) };
 }
 
 export async function steady({ host, visitor }: Setting, { steadySeconds }: Sizes): Promise<readonly Figure[]> {

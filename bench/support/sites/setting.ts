@@ -1,5 +1,5 @@
-// One host with one application behind three proxies, and without any. All end TLS with the same certificate. All but
-// Skep have host ports, which spares them the routing mesh.
+// One host with one application behind four proxies, and without any. All end TLS with the same certificate. All but
+// Skep have host ports, which spares them the routing mesh. An earlier commit has a host of its own.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,15 +7,23 @@ import { layBusybox, layProgram } from "../../../test/e2e/support/images.js";
 import type { Host, Hosts, Image } from "../../../test/e2e/support/index.js";
 import { Visitor } from "../../../test/e2e/support/site-traffic/index.js";
 import { nginxImage, traefikImage } from "../../../test/e2e/support/stand-ins.js";
-import { startSwarm } from "../../../test/e2e/support/swarm.js";
 import { programPath } from "../../../test/support/programs.js";
+import type { Version } from "../beside.js";
 
 export const siteName = "app.sites.test";
-export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443, "no proxy": 7443 };
-/** The same proxies with their access logs. Traefik and Caddy write to a file, which spares them the engine's log. */
-export const loggingPorts = { "Skep with its log": 443, "Traefik with its log": 8444, "Caddy with its log": 9444 };
+export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443, "plain HAProxy": 6443, "no proxy": 7443 };
+/** The same proxies with their access logs. They write to a file, which spares them the engine's log. */
+const loggingPorts = { Traefik: 8444, Caddy: 9444 };
+
+export interface Side {
+  readonly name: string;
+  readonly logs: boolean;
+  readonly host: Host;
+  readonly url: string;
+}
 
 export interface Setting {
+  readonly sides: readonly Side[];
   readonly host: Host;
   readonly visitor: Visitor;
   /** A chain and its key for `*.sites.test`. */
@@ -33,8 +41,19 @@ const caddyImage: Image = {
   },
 };
 
-export const images = [nginxImage("nginx:latest"), traefikImage("traefik:latest"), caddyImage];
+const haproxyImage: Image = {
+  name: "plain-haproxy:latest",
+  changes: ['CMD ["/bin/haproxy", "-f", "/haproxy.cfg"]'],
+  recipe: "plain-haproxy-1",
+  async fill(root) {
+    await layBusybox(root);
+    await layProgram(root, programPath("haproxy"), "bin/haproxy");
+  },
+};
 
+export const images = [nginxImage("nginx:latest"), traefikImage("traefik:latest"), caddyImage, haproxyImage];
+
+const nginxPath = "/etc/nginx/conf.d/app.conf";
 const pem = "/run/secrets/tls";
 
 /** The answer is what client.mjs expects. */
@@ -70,43 +89,77 @@ https://${siteName}:443 {
 }
 `;
 
-export async function setUp(hosts: Hosts): Promise<Setting> {
+/** The floor: it has no rules, keeps its connections for ever, and lets clients repeat requests. */
+const haproxyConfig = `global
+  maxconn 1000
+listen app
+  mode http
+  timeout connect 2s
+  timeout client 1m
+  timeout server 1m
+  http-reuse always
+  bind :443 ssl crt ${pem}
+  server app app:80
+`;
+
+export async function setUp(hosts: Hosts, versions: readonly Version[]): Promise<Setting> {
   const host = hosts.host(1);
   const visitor = await Visitor.start(hosts);
   const bundle = visitor.authority.bundle(["*.sites.test"]);
-  await startSwarm(hosts);
-  await host.skep(["swarm", "update", "--dispatcher-heartbeat", "20s"]);
-  await host.skep(["network", "create", "-d", "overlay", "web"]);
-  await host.skep(["secret", "create", "tls", "-"], { input: bundle });
-  const create = async (name: string, path: string, input: string, words: readonly string[]): Promise<void> => {
-    await host.skep(["config", "create", name, "-"], { input });
-    const common = ["--name", name, "--network", "web", "--config", `source=${name},target=${path}`];
-    await host.skep(["service", "create", "-d", ...common, ...words]);
-  };
-  const labels = ["--label", `skep.http=${siteName}:80`, "--label", "skep.http.certificate=tls"];
-  const door = (port: number) => ["--secret", "tls", "-p", `mode=host,published=${port},target=443`];
-  const traefikFlags = ["--entrypoints.tls.address=:443", "--providers.file.filename=/sites.yaml"];
-  await Promise.all([
-    create("app", "/etc/nginx/conf.d/app.conf", nginxConfig, ["--replicas=2", ...labels, "nginx"]),
-    create("traefik", "/sites.yaml", traefikConfig, [...door(ports.Traefik), "traefik", ...traefikFlags]),
-    create("caddy", "/Caddyfile", caddyConfig, [...door(ports.Caddy), "caddy"]),
-    create("traefik-log", "/sites.yaml", traefikConfig, [
-      ...door(loggingPorts["Traefik with its log"]),
-      "traefik",
-      ...traefikFlags,
-      "--accesslog.filepath=/access.log",
-    ]),
-    create("caddy-log", "/Caddyfile", caddyConfig.replace("  tls", "  log {\n output file /access.log\n }\n  tls"), [
-      ...door(loggingPorts["Caddy with its log"]),
-      "caddy",
-    ]),
-    create("direct", "/etc/nginx/conf.d/app.conf", directConfig, [...door(ports["no proxy"]), "nginx"]),
-  ]);
+  const ours = await Promise.all(versions.map((version, at) => startSkep(hosts.host(at + 1), version, bundle)));
+  const sides = [...ours.flat(), ...(await startPeers(host))];
   // wrk takes the name for TLS from its URL.
   const names = join(visitor.folder, "hosts");
-  writeFileSync(names, `${host.address} ${siteName}\n`);
+  writeFileSync(names, sides.map((side) => `${side.host.address} ${new URL(side.url).hostname}\n`).join(""));
   await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
-  for (const port of Object.values({ ...ports, ...loggingPorts }))
-    await visitor.untilServed(host, `https://${siteName}:${port}/`);
-  return { host, visitor, bundle };
+  for (const side of sides) await visitor.untilServed(side.host, side.url);
+  return { sides, host, visitor, bundle };
+}
+
+/** Makes the host a swarm that serves the application twice: without an access log, and with one. */
+async function startSkep(host: Host, { name, program }: Version, bundle: string): Promise<readonly Side[]> {
+  const isCheckout = host.number === 1;
+  host.daemon.program = program;
+  await host.startDaemon();
+  await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "20s"]);
+  await host.skep(["network", "create", "-d", "overlay", "web"]);
+  await host.skep(["secret", "create", "tls", "-"], { input: bundle });
+  const start = async (service: string, logs: boolean): Promise<Side> => {
+    const site = `${service}${isCheckout ? "" : "-earlier"}.sites.test`;
+    const labels = [`skep.http=${site}:80`, "skep.http.certificate=tls", `skep.http.log=${logs}`];
+    const flags = ["--replicas=2", ...labels.map((label) => `--label=${label}`)];
+    await create(host, service, { path: nginxPath, text: nginxConfig }, [...flags, "nginx"]);
+    return { name: isCheckout ? "Skep" : name, logs, host, url: `https://${site}/` };
+  };
+  return await Promise.all([start("app", false), start("logged", true)]);
+}
+
+function startPeers(host: Host): Promise<readonly Side[]> {
+  const start = async (name: keyof typeof ports, config: Config, words: readonly string[], port = ports[name]) => {
+    const flags = ["--secret", "tls", "-p", `mode=host,published=${port},target=443`];
+    await create(host, `peer-${port}`, config, [...flags, ...words]);
+    return { name, logs: port !== ports[name], host, url: `https://${siteName}:${port}/` };
+  };
+  const traefik = ["traefik", "--entrypoints.tls.address=:443", "--providers.file.filename=/sites.yaml"];
+  const traefikFile = { path: "/sites.yaml", text: traefikConfig };
+  const loggingCaddy = caddyConfig.replace("  tls", "  log {\n output file /access.log\n }\n  tls");
+  return Promise.all([
+    start("Traefik", traefikFile, traefik),
+    start("Traefik", traefikFile, [...traefik, "--accesslog.filepath=/access.log"], loggingPorts.Traefik),
+    start("Caddy", { path: "/Caddyfile", text: caddyConfig }, ["caddy"]),
+    start("Caddy", { path: "/Caddyfile", text: loggingCaddy }, ["caddy"], loggingPorts.Caddy),
+    start("plain HAProxy", { path: "/haproxy.cfg", text: haproxyConfig }, ["plain-haproxy"]),
+    start("no proxy", { path: nginxPath, text: directConfig }, ["nginx"]),
+  ]);
+}
+
+interface Config {
+  readonly path: string;
+  readonly text: string;
+}
+
+async function create(host: Host, name: string, { path, text }: Config, words: readonly string[]): Promise<void> {
+  await host.skep(["config", "create", name, "-"], { input: text });
+  const common = ["--name", name, "--network", "web", "--config", `source=${name},target=${path}`];
+  await host.skep(["service", "create", "-d", ...common, ...words]);
 }

@@ -111,15 +111,20 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
   });
 
   // Above 200 requests a second the proxy reuses its connections. Only wrk sends that many on a busy machine.
-  test("updates and reloads lose no POST while the proxy reuses its connections", { timeout: 600_000 }, async () => {
+  test("updates and reloads lose no request while the proxy reuses connections", { timeout: 600_000 }, async () => {
     const names = join(visitor.folder, "hosts");
-    const log = join(visitor.folder, "wrk.log");
     writeFileSync(names, `${door.address} shop.sites.test\n`);
     await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
-    const paced = ["-s", resolve("bench/support/sites/paced.lua"), "--", "600"];
-    const words = [programPath("wrk"), "-t1", "-c32", "-d600s", "--timeout", "60s", "https://shop.sites.test/"];
-    const client = await visitor.machine.start([...words, ...paced], log);
-    onTestFinished(async () => void (await client.end("SIGKILL")));
+    const paced = ["-s", resolve("bench/support/sites/paced.lua"), "--", "300"];
+    const words = [programPath("wrk"), "-t1", "-c16", "-d600s", "--timeout", "60s", "https://shop.sites.test/"];
+    const clients = await Promise.all(
+      ["GET", "POST"].map(async (method) => {
+        const log = join(visitor.folder, `wrk-${method}.log`);
+        const client = await visitor.machine.start([...words, ...paced, method, "1000"], log);
+        onTestFinished(async () => void (await client.end("SIGKILL")));
+        return { client, log };
+      }),
+    );
     const reuses = async (): Promise<number> => {
       const { stdout } = await door.exec([process.execPath, "-e", showStat]);
       const [head = [], ...rows] = stdout.split("\n").map((line) => line.split(","));
@@ -136,10 +141,12 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
       ]);
     }
     await untilReused();
-    await client.end("SIGINT");
-    const output = readFileSync(log, "utf8");
-    console.info(output);
-    expect(JSON.parse(output.slice(output.indexOf("{")))).toMatchObject({ failed: 0 });
+    for (const { client, log } of clients) {
+      await client.end("SIGINT");
+      const output = readFileSync(log, "utf8");
+      console.info(output);
+      expect(JSON.parse(output.slice(output.indexOf("{")))).toMatchObject({ failed: 0 });
+    }
   });
 
   test("a large upload streams through a small proxy", { timeout: 600_000 }, async () => {
