@@ -1,14 +1,16 @@
-// Finds the HTTP requests that a preview would take from a regular stack, in Skep's proxy or in Traefik.
+// Finds the HTTP requests that a preview would take from a regular stack, in Skep's proxy or in another.
 
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { reaches, routeKey, siteClaimsOf, stackOf } from "../../../model/index.js";
 import { previewOf, specOf, type View } from "../../../store/index.js";
+import { otherProxyClaimsOf } from "./other-proxies.js";
 
 /** Each text follows "the preview cannot". `spec` must have its sites. */
 export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): readonly string[] {
   const claims = siteClaimsOf(spec);
   const traefik = traefikClaimsOf(spec);
-  if (claims.length + traefik.length === 0) return [];
+  const others = otherProxyClaimsOf(spec);
+  if (claims.length + traefik.length + others.length === 0) return [];
   return [...view.table("service").all()].flatMap((service) => {
     const other = specOf(view, service);
     if (previewOf(view, stackOf(other))) return [];
@@ -19,11 +21,21 @@ export function takenRouteErrors(view: View, spec: ServiceSpec, stack: string): 
     );
     if (taken)
       return `serve ${routeKey(taken)}, which ${service.name} serves now: use a separate domain name, or put the preview's name in the path`;
+    const merged = otherProxyClaimsOf(other).find((each) => others.includes(each));
+    // Without a network in common, the setting may be left over from an earlier proxy.
+    if (merged && sharesNetwork(view, spec, other))
+      return `share the ${merged} with ${service.name}: use \${COMPOSE_PROJECT_NAME} in that domain name`;
     const shared = traefikClaimsOf(other).find((each) => traefik.includes(each));
     return shared
       ? `share the Traefik ${shared} with ${service.name}: use \${COMPOSE_PROJECT_NAME} in that label, or set traefik.enable=false`
       : [];
   });
+}
+
+/** `asked` may still refer to its networks by name. */
+function sharesNetwork(view: View, asked: ServiceSpec, stored: ServiceSpec): boolean {
+  const references = stored.task?.networks.flatMap(({ target }) => [target, view.table("network").get(target)?.name]);
+  return asked.task?.networks.some(({ target }) => references?.includes(target)) ?? false;
 }
 
 /**
