@@ -5,6 +5,7 @@ import { plan } from "../../src/manager/insight/plan/plan.js";
 import { zoneOf } from "../../src/model/index.js";
 import { SimCluster, type SimServiceOptions } from "../../src/sim/cluster/index.js";
 import { serviceSpec } from "../../src/sim/cluster/spec.js";
+import { commandLineOf } from "../cli/support/cluster.js";
 
 type Options = Partial<SimServiceOptions>;
 
@@ -68,6 +69,22 @@ test("scaling down keeps the task near the data", async () => {
   await run(user.scale("web", 2));
   await run(user.scale("web", 1));
   expect(cluster.spread("web")).toEqual({ w1: 1 });
+});
+
+test("scaling up names the zones that may get the replicas, and explain counts them", async () => {
+  const { cluster, routes } = await shop();
+  const skep = commandLineOf(cluster);
+  expect((await skep("service plan --replicas 4 web", { isMerged: true })).out).toContain("zone-2 (w2)");
+  expect(await skep("service scale web=4")).toMatchObject({ exit: 0, err: expect.stringContaining("zone-2 (w2)") });
+  expect([cluster.spread("web"), routes("w1")]).toEqual([{ w1: 2, w2: 2 }, ["w1", "w1"]]);
+  expect((await skep("service explain web")).out).toContain("2 in zone-2");
+  for (const line of [
+    "service scale web=3",
+    "service scale other=3",
+    "node update --label-add skep.zone=zone-1 w2",
+    "service scale web=5",
+  ])
+    expect(await skep(line), line).toMatchObject({ exit: 0, err: "" });
 });
 
 test("a job runs near the data, and a plan predicts that of an update", async () => {

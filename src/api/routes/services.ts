@@ -16,6 +16,7 @@ import {
   heldSpecOf,
   lockedStackWarning,
   openRouteWarnings,
+  previewHostWarnings,
   previousSpecOf,
   realNetworkWarnings,
   routeWarnings,
@@ -27,6 +28,7 @@ import {
   unpairedWarning,
   type View,
   withKeptVolumes,
+  zoneScalingWarnings,
 } from "../../manager/control/index.js";
 import {
   acceptFindings,
@@ -120,6 +122,7 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
     scheduled,
     lostDefaultsWarning(request, spec),
     ...(service ? routeWarnings(control.view, service, undefined) : []),
+    ...(service ? previewHostWarnings(control.view, service) : []),
     ...(service ? realNetworkWarnings(control.view, specOf(control.view, service)) : []),
   );
   return jsonText(JSON.stringify({ ID: id, Warnings }), 201);
@@ -216,6 +219,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     lostDefaultsWarning(request, spec, stored),
     ...(now ? routeWarnings(control.view, now, stored) : []),
     ...(now && repeats ? openRouteWarnings(control.view, now) : []),
+    ...(now ? [...previewHostWarnings(control.view, now), ...zoneScalingWarnings(control.view, now, stored)] : []),
     ...(now ? realNetworkWarnings(control.view, specOf(control.view, now), repeats ? undefined : stored) : []),
   );
   return jsonText(JSON.stringify({ Warnings }));

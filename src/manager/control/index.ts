@@ -59,6 +59,7 @@ export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
+export { previewHostWarnings } from "./previews/host-network.js";
 export { PreviewLoop } from "./previews/loop.js";
 export { countPath, stacksMounting, tooOldForIndexedFiles } from "./project-files.js";
 export { labelOf } from "./projects/label.js";
@@ -106,3 +107,4 @@ export {
 export { SharedFolderWatcher } from "./volumes/watcher.js";
 export type { CallWebhook, Webhooks } from "./webhooks.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./write.js";
+export { zoneNote, zoneScalingWarnings } from "./zone-notices.js";

@@ -5,6 +5,7 @@ import type { ExplainedNote } from "../../docker/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { labelWarnings, type Note, newerLabels } from "../../model/index.js";
 import { addressConflictWarnings, clusterLevel, revisionOf, type View } from "../../store/index.js";
+import { openRouteWarnings, zoneNote } from "../control/index.js";
 import { idleSocketLabelText } from "./access.js";
 import { backupNote } from "./backups/backups.js";
 import { forecastSchedule, lostTaskNotes } from "./jobs.js";
@@ -45,7 +46,7 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
   const tooNew = newerLabels(spec, clusterLevel(view.cluster)).filter((label) => label.of(spec) !== undefined);
   return [
     ...service.notes.map((note) => explained(note as Note, millis(note.at))),
-    ...[affinityNote, groupNote, splitGroupNote, backupNote, rebalanceBlockerNote]
+    ...[affinityNote, groupNote, splitGroupNote, backupNote, rebalanceBlockerNote, zoneNote]
       .flatMap((noteOf) => noteOf(view, service) ?? [])
       .map((note) => explained(note, millis(meta?.createdAt))),
     ...lostTaskNotes(view, service).map(({ note, atMs }) => explained(note, atMs)),
@@ -54,6 +55,9 @@ export function explainNotes(view: View, service: Service): readonly ExplainedNo
     ...oldPayloadNotes(view, spec).map((note) => explained(note, millis(service.meta?.updatedAt))),
     ...addressConflictWarnings(view, service.id, spec).map((message) =>
       explained({ feature: "networks", kind: "warning", reason: "address-in-use", message }, millis(meta?.createdAt)),
+    ),
+    ...openRouteWarnings(view, service).map((message) =>
+      explained({ feature: "sites", kind: "warning", reason: "public-route", message }, millis(meta?.createdAt)),
     ),
     ...labelWarnings(spec).map((warning) => aboutLabel("no-effect", warning)),
     ...(idleSocket === undefined ? [] : [aboutLabel("no-effect", idleSocket)]),

@@ -80,9 +80,10 @@ describe("a route below a protected route", () => {
   });
 
   test("gets its warning again in later deploys of Docker's CLI, which hides those of a create", async () => {
-    const { deployWithDocker, printedByDocker } = await start();
+    const { skep, deployWithDocker, printedByDocker } = await start();
     const file = { web: locked, api };
     await deployWithDocker(file);
+    expect((await skep("service explain shop_api")).out).toContain("a.test/api remains public");
     await deployWithDocker(file);
     expect(printedByDocker.splice(0)).toEqual([
       expect.stringContaining("a.test/api remains public, although a.test is"),

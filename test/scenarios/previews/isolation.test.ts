@@ -75,3 +75,31 @@ test("a preview takes no path of production's site, and none of its Traefik rout
   await deployed("--expires 1h shop-new-cart", file("skep.http=http://shop.test/branch/new-cart:80"));
   await deployed(preview, file(backend, "traefik.enable=false"));
 });
+
+const caddy = (address: string, path = "") => ({
+  labels: { caddy_0: address, "caddy_0.reverse_proxy": `${path} {{upstreams 80}}`.trim() },
+});
+const nginx = (VIRTUAL_HOST: string, VIRTUAL_PATH = "") => ({ environment: { VIRTUAL_HOST, VIRTUAL_PATH } });
+
+test.each([
+  ["caddy-docker-proxy", caddy],
+  ["nginx-proxy", nginx],
+])("a preview takes none of production's routes in %s", async (_, routed) => {
+  const { deploy, deployed, ok } = await startSwarm();
+  await ok("network create -d overlay edge");
+  const file = (keys: object, networks = ["edge"]) =>
+    JSON.stringify({ services: { web: { image: "web", networks, ...keys } }, networks: { edge: { external: true } } });
+  await deployed("shop", file(routed("a.test, b.test")));
+  expect(await deploy(preview, file(routed("pr.test,B.test")))).toMatchObject(refused("b.test"));
+  await deployed(preview, file(routed("pr.test")));
+  await deployed(preview, file(routed("a.test", "/pr-1")));
+  await deployed(preview, file(routed("a.test"), ["default"]));
+});
+
+test("a preview names the regular services with which it shares the host's network", async () => {
+  const { deployed } = await startSwarm();
+  const file = "services: {web: {image: web, network_mode: host}}";
+  expect((await deployed(`-d ${preview}`, file)).err).not.toContain("shares the host");
+  await deployed("-d shop", file);
+  expect((await deployed("-d --expires 1h shop-pr-2", file)).err).toContain("shop_web");
+});

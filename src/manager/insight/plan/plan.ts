@@ -13,6 +13,7 @@ import {
   realNetworkWarnings,
   type ServiceRequest,
   unnamedLosses,
+  zoneScalingWarnings,
 } from "../../control/index.js";
 import { dryRun } from "../../orchestrator/index.js";
 import { type MoveFacts, noFacts } from "../../volumes/mover/index.js";
@@ -118,6 +119,7 @@ export function* planChange(
         ...addressConflictWarnings(draft, service.id, spec),
         ...plannedRouteWarnings(draft, service, from),
         ...realNetworkWarnings(draft, spec, from),
+        ...zoneScalingWarnings(draft, service, from),
         ...anonymousPlanWarnings(before, draft, service),
         ...diskWaitWarnings(before, service, draft),
         ...diskPressureWarnings(before, service),
