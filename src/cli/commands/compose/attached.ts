@@ -134,9 +134,11 @@ export class AttachedUp {
     return new Set(containers.flatMap(({ service, task }) => (isRunning(task) ? service.ID : [])));
   }
 
+  /** A script may read a service's result from the last line that a plain `up` writes to stdout. */
   #report(): void {
+    const output = this.#call.io[this.#aborts ? "stdout" : "stderr"];
     for (const { service, number, code } of this.#unreported)
-      this.#call.io.stdout.write(`${logNameOf(service, number)} exited with code ${code}\n`);
+      output.write(`${logNameOf(service, number)} exited with code ${code}\n`);
     this.#unreported = [];
   }
 
