@@ -7,12 +7,15 @@ import {
   type Isolation,
   type Ulimit,
 } from "../../docker/index.js";
+import { ComposeError } from "../messages.js";
+import { hookShape } from "../schema/service.js";
+import { expand } from "../schema/shape.js";
 import { child, scalarText } from "../tree.js";
 import { convertHostAccess, hasNoNewPrivileges } from "./host-access.js";
 import { convertMounts } from "./mounts.js";
 import { convertFileReferences, usePayload } from "./payloads.js";
 import { type Scope, stackLabels } from "./scope.js";
-import { definedFieldsIfAny, sortedBy, type Value } from "./value.js";
+import { definedFieldsIfAny, sortedBy, Value } from "./value.js";
 
 /** Converts a service's container. */
 export async function convertContainer(key: string, service: Value, scope: Scope): Promise<ContainerSpec> {
@@ -64,8 +67,8 @@ export async function convertContainer(key: string, service: Value, scope: Scope
     Hooks:
       scope.defaults === "compose"
         ? definedFieldsIfAny({
-            PostStart: convertHooks(service.at("post_start")),
-            PreStop: convertHooks(service.at("pre_stop")),
+            PostStart: convertHooks(service.at("post_start"), scope),
+            PreStop: convertHooks(service.at("pre_stop"), scope),
           })
         : undefined,
     ShmSize: service.at("shm_size").bytes ?? 0,
@@ -80,10 +83,26 @@ function convertEnvironment(owner: Value): readonly string[] {
     .sort();
 }
 
-function convertHooks({ items }: Value) {
-  const hooks = items.filter((hook) => hook.at("command").texts?.length || hook.ignore("the hook has no command"));
+/** A malformed hook makes its key unsupported, which a project may have accepted. */
+function expandHooks(list: Value, { reading }: Scope): readonly Value[] {
+  try {
+    return list.items.map((hook) => {
+      hook.accept();
+      return new Value(hook.tree && expand(hookShape, hook.tree, reading), hook.place, reading.warnings);
+    });
+  } catch (error) {
+    if (!(error instanceof ComposeError)) throw error;
+    list.ignore(error.message);
+    return [];
+  }
+}
+
+function convertHooks(list: Value, scope: Scope) {
+  const hooks = expandHooks(list, scope).filter(
+    (hook) => hook.at("command").texts?.length || hook.ignore("the hook has no command"),
+  );
   if (hooks.length === 0) return undefined;
-  return hooks.map((hook) =>
+  const converted = hooks.map((hook) =>
     definedFields({
       Command: hook.at("command").texts,
       User: hook.at("user").text,
@@ -92,6 +111,8 @@ function convertHooks({ items }: Value) {
       Privileged: hook.at("privileged").flag,
     }),
   );
+  for (const hook of hooks) hook.warnOfUnread();
+  return converted;
 }
 
 export const convertSecrets = (service: Value, scope: Scope) =>

@@ -146,10 +146,15 @@ const restart = single("one of no, always, unless-stopped, on-failure, on-failur
 
 const cpuTuning = ignored("tasks share all CPUs of a node. Set cpus, or deploy.resources.reservations.cpus");
 const engineDefault = ignored("the default of each node's engine applies");
+export const hookShape = struct(
+  { command, environment: pairs, privileged: flag, user: text, working_dir: text },
+  { isOpen: true },
+);
+/** Only the conversion applies `hookShape`, so that an ignored hook cannot fail a deploy. */
 const hooks = sometimesIgnored(
   "hooks run only in a project of 'skep compose'",
   setOf(
-    struct({ command, environment: pairs, privileged: flag, user: text, working_dir: text }, { isOpen: true }),
+    { ...struct({}, { isOpen: true }), outline: hookShape.outline },
     ({ place }) => `${placeText(place)} ${place.key}`,
   ),
 );
