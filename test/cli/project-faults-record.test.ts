@@ -136,6 +136,21 @@ describe("a project that is named after its directory", () => {
     expect(paths()).toEqual([`${root}/wiki/docker/data`]);
   });
 
+  test.each([
+    ["down", 0],
+    ["up -d", 1],
+  ])("after %s and a rename that takes the node's data along, up exits with %i", async (verb, code) => {
+    const { skep, ok, paths, rename, root, data, host, write } = await afterDown("crm");
+    await ok(`compose -f crm/compose.yaml ${verb}`);
+    rename("crm", "customers");
+    const disk = host.files ?? expect.unreachable();
+    const look = disk.look.bind(disk);
+    Object.assign(disk, { look: async (path: string) => (path === data ? undefined : look(path)) });
+    await write(`${root}/customers/data/rows`);
+    const { exit } = await skep("compose -f customers/compose.yaml up -d");
+    expect([exit, paths()]).toEqual([code, [code === 0 ? `${root}/customers/data` : data]]);
+  });
+
   test("does not start empty without a question after its directory is renamed", async () => {
     const { skep, paths, rename } = await afterDown("crm");
     rename("crm", "customers");

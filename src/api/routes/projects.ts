@@ -12,6 +12,7 @@ import { decodeName } from "../decode/releases.js";
 import { encodeProject } from "../encode/projects.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
+import { withNodeFacts } from "../volumes/validation.js";
 
 const ownStack: DeployerRule = { check: (deployer, { id }) => deployer.requireOwnStack(decodeName("stack", id)) };
 
@@ -21,9 +22,13 @@ export const projectRoutes: readonly Route[] = [
 ];
 
 /** The record names paths on the machines of the stack's deployers, so other users get an empty one. */
-function read({ control: { view }, id, query, rights }: LeaderCall): ApiResponse {
+async function read(call: LeaderCall): Promise<ApiResponse> {
+  const { id, query, rights } = call;
+  const { view } = call.control;
   if (!managesStack(rights, id)) return jsonText(toJson(encodeProject(Project.fromPartial({}), new Map())));
-  const former = formerProjectsOf(view, id, query.get("directory")).find((each) => managesStack(rights, each.id));
+  const former = await withNodeFacts(call, (facts) =>
+    formerProjectsOf(view, id, query.get("directory"), facts).find((each) => managesStack(rights, each.id)),
+  );
   const FormerProject = former && { Name: former.id, Directory: former.declared?.source?.directory ?? "" };
   const record = encodeProject(projectOf(view, id), nextBuildsOf(view, id));
   return jsonText(

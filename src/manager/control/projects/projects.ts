@@ -17,6 +17,7 @@ import {
 import { projectConfigOf, projectOf, type Transaction, type View } from "../../../store/index.js";
 import { createPayload } from "../payloads/payloads.js";
 import { Stack } from "../releases/stack.js";
+import type { NodeFacts } from "../volumes/facts.js";
 import type { PartModules } from "../write.js";
 import {
   type Builds,
@@ -82,12 +83,17 @@ export function nextBuildsOf(view: View, name: string): Builds {
 }
 
 /** The other projects that were deployed from this directory, and have data under the path that it had then. */
-export function formerProjectsOf(view: View, name: string, directoryId: string): readonly Project[] {
-  const hasData = (directory: string): boolean =>
-    [...view.table("volume").all()].some(({ id, home }) => home !== "" && isWithin(id, directory));
+export function formerProjectsOf(view: View, name: string, directoryId: string, facts: NodeFacts): readonly Project[] {
+  // A rename on the node takes the data along, but a remaining service may still have it open.
+  const hasMoved = (project: string, path: string): boolean =>
+    new Stack(view, project).services.size === 0 && facts.contentOf(path) === "missing";
+  const hasData = (project: string, directory: string): boolean =>
+    [...view.table("volume").all()].some(
+      ({ id, home }) => home !== "" && isWithin(id, directory) && !hasMoved(project, id),
+    );
   return [...view.table("project").all()].filter(({ id, declared }) => {
     const source = declared?.source;
-    return id !== name && directoryId !== "" && source?.directoryId === directoryId && hasData(source.directory);
+    return id !== name && directoryId !== "" && source?.directoryId === directoryId && hasData(id, source.directory);
   });
 }
 
