@@ -6,9 +6,11 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { DataSwarm } from "../test/e2e/support/data-swarm.js";
-import { busybox } from "../test/e2e/support/index.js";
+import { busybox, eventually } from "../test/e2e/support/index.js";
+import { serviceContainers } from "../test/e2e/support/swarm.js";
 import { besideOption, type Version, versionsOf } from "./support/beside.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
 import { startSsh } from "./support/ssh.js";
@@ -90,7 +92,7 @@ async function measureRestart(side: Side, round: number): Promise<void> {
   const restart = () => skep(side, "service update --force other_app");
   note(restarts, "another stack's restart", "alone", await restart());
   await writeProject(side, `busy${round}`, Number(flags.mounts), "");
-  await deploy(side, `busy${round}`, "--detach");
+  await beginDeploy(side, `busy${round}`);
   note(restarts, "another stack's restart", "beside it", await restart());
   await side.swarm.hostOf(`busy${round}_app`);
 }
@@ -114,8 +116,18 @@ async function writeProject(side: Side, stack: string, mounts: number, options: 
   await timed(side, ["sh", "-ec", 'cd "$0"; git init -q; git add -AN; sync -f .', project]);
 }
 
-function deploy(side: Side, stack: string, flag = "--quiet"): Promise<number> {
-  return skep(side, `stack deploy ${flag} --resolve-image=never -c /srv/${stack}/compose.yaml ${stack}`);
+/** The time until the container runs. Waiting for convergence would add several idle seconds to each deploy. */
+async function deploy(side: Side, stack: string): Promise<number> {
+  const sentMs = await beginDeploy(side, stack);
+  const runs = async () => (await serviceContainers(side.swarm.hosts, `${stack}_app`)).length > 0;
+  const { tookMs } = await eventually(runs, { what: `${stack} runs`, withinMs: 600_000, everyMs: 50 });
+  // The work that follows a start must not slow the next measurement.
+  await sleep(500);
+  return sentMs + tookMs;
+}
+
+function beginDeploy(side: Side, stack: string): Promise<number> {
+  return skep(side, `stack deploy --detach --resolve-image=never -c /srv/${stack}/compose.yaml ${stack}`);
 }
 
 function skep(side: Side, line: string): Promise<number> {
