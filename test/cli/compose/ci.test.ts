@@ -70,13 +70,16 @@ test("up chooses the logs that it follows", async () => {
     ).toBe(shown);
 });
 
-test("a dependency that exits with an error fails the command, and its dependent does not start", async () => {
-  const { skep, services } = await startProject(
-    script("db", "sleep 1; exit 1"),
-    `web: {image: app, ${after("db", "healthy")}}`,
-  );
-  expect([(await skep("compose up -d")).exit, services()]).toEqual([1, ["db"]]);
-});
+test.each(["up -d", "up --wait"])(
+  "a dependency that exits fails %s, and its dependent does not start",
+  async (line) => {
+    const { skep, services } = await startProject(
+      script("db", "sleep 1; exit 1"),
+      `web: {image: app, ${after("db", "healthy")}}`,
+    );
+    expect([(await skep(`compose ${line}`)).exit, services()]).toEqual([1, ["db"]]);
+  },
+);
 
 test("a failed migration fails up -d, although its dependent runs already", async () => {
   const web = `web: {image: app, ${after("migrate", "completed_successfully")}}`;

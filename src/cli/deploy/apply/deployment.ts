@@ -28,7 +28,7 @@ export interface DeploymentOptions<Change> {
   readonly detaches: boolean;
   readonly isQuiet: boolean;
   readonly timeoutMs: number | undefined;
-  /** Follows Compose, which does not wait for a dependency to be restarted. */
+  /** As in Compose, a dependency that exits keeps its dependents from starting. It may recover only without `suffices`. */
   readonly failsWithDependency?: boolean;
   /** Ends the wait before convergence, once it holds for every service. The leader then evaluates the release. */
   readonly suffices?: ((convergence: Convergence) => boolean) | undefined;
@@ -106,7 +106,7 @@ export class Deployment<Change extends DeployedChange> {
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
       this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
       for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
-      const exited = this.#exitedDependency();
+      const exited = this.#options.suffices && this.#exitedDependency();
       if (exited) throw await this.#failure(`failed, because the dependency ${exited} exited with an error`);
       await this.#sendReady();
       const { suffices = isDeployed } = this.#options;
