@@ -27,3 +27,21 @@ test("config prints a hook with the types that the file has", async () => {
     { Command: ["echo", "up"], Env: ["A=1"], User: "33" },
   ]);
 });
+
+test.each(["env_file: absent.env", "volumes: ['absent:/c']", "secrets: [absent]", "configs: [absent]"])(
+  "a pre_start step with %s runs, with a warning",
+  async (key) => {
+    const { skep } = await startProject(`web: {image: a, pre_start: [{command: "true", ${key}}]}`);
+    expect(await skep("compose up -d")).toMatchObject({ exit: 0, err: expect.stringMatching(/^WARNING: .*absent/m) });
+  },
+);
+
+test("up --wait lets a dependency recover from a crash", async () => {
+  const { cluster, skep, services } = await startProject(
+    'db: {image: a, labels: {skep.sim: health=good@12s}, healthcheck: {test: "true", interval: 1s, retries: 60}}',
+    "web: {image: a, depends_on: {db: {condition: service_healthy}}}",
+  );
+  cluster.clock.after(6_000, () => cluster.killContainer("shop_db"));
+  expect([(await skep("compose up --wait")).exit, services()]).toEqual([0, ["db", "web"]]);
+  expect(cluster.tasks("shop_db")).toHaveLength(2);
+});
