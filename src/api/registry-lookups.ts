@@ -7,10 +7,10 @@ import { registryFaultOf } from "../model/index.js";
 import type { EngineText } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 
-/** @limit Images: tags whose last lookup a manager remembers */
+/** Tags whose last lookup a manager remembers. */
 const imagesMax = 1_000;
 const responseLengthMax = 16 * 1024;
-/** @limit Images: timeout for checking whether a tag has moved, before the engine looks it up */
+/** Timeout for checking whether a tag has moved, before the engine looks it up. */
 const headMs = 10_000;
 /** Only the engine may be able to reach a registry, through its own proxy, mirror or certificates. */
 const unreachableMs = 10 * 60_000;

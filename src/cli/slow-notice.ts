@@ -17,7 +17,7 @@ export async function withSlowNotice<T>(what: string, work: Promise<T>, io: Io):
   }
 }
 
-/** @limit Migration: time without output */
+/** Time without output. */
 export const silenceMaxMs = 10_000;
 
 /** For work that can take minutes, and that asks no question. The line repeats, with the time so far. */

@@ -6,8 +6,8 @@ import type { TableName } from "./schema.js";
 import type { RowChange } from "./watch.js";
 
 /**
+ * Time for backups, certificate orders and moves to stop when the leader steps down.
  * A job that hangs must not keep this manager from leading again, or from stopping.
- * @limit Nodes: time for backups, certificate orders and moves to stop when the leader steps down
  */
 const jobsEndMs = 5_000;
 

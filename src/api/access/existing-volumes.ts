@@ -23,8 +23,8 @@ export interface MountingSpecs {
 }
 
 /**
+ * Timeout for nodes to inspect the volumes of a deployer's service.
  * It includes the time in which nodes connect to a new leader.
- * @limit Access: timeout for nodes to inspect the volumes of a deployer's service
  */
 const askMs = 5_000;
 const retryMs = 250;

@@ -10,8 +10,8 @@ import { currentLeader } from "../leader-watch.js";
 import type { ApiModules, NotLeading, SwarmNode } from "../modules.js";
 
 /**
+ * Audit records that a manager buffers while it cannot reach a leader.
  * Refusals and failures may fill only half.
- * @limit Access: audit records that a manager buffers while it cannot reach a leader
  */
 const auditWaitingMax = 1_000;
 const batchRecordsMax = 100;

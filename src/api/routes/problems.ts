@@ -8,7 +8,7 @@ import { atLeader, type Route } from "../route.js";
 import { readFromLeader } from "../to-leader.js";
 
 const path = "/skep/v1/problems";
-/** @limit Requests: timeout for `system status` to fetch the leader's problems */
+/** Timeout for `system status` to fetch the leader's problems. */
 const leaderAnswerMs = 3_000;
 
 export const problemRoutes: readonly Route[] = [

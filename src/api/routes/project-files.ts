@@ -15,7 +15,7 @@ import { requireNodeVolumes } from "../volumes/nodes.js";
 
 /** @limit Stacks: paths of the project that one deploy looks for on the nodes */
 const pathsMax = 1_000;
-/** @limit Stacks: timeout for a node to look for the paths of a project */
+/** Timeout for a node to look for the paths of a project. */
 const lookTimeoutMs = 8_000;
 
 const ownStack: DeployerRule = {

@@ -43,7 +43,7 @@ const locksStack: DeployerRule = {
   },
 };
 
-/** @limit Stacks: timeout for a node to list its volumes for a new preview */
+/** Timeout for a node to list its volumes for a new preview. */
 const listMs = 5_000;
 
 /** The services get the volumes of the old release again. */

@@ -10,11 +10,11 @@ import { isReachable } from "./removable.js";
 import { buildSurvey } from "./survey.js";
 
 /**
+ * Timeout for a node to list its volumes.
  * A call may list first and then measure or remove, and must end within 25 s.
- * @limit Volumes: timeout for a node to list its volumes
  */
 const listTimeoutMs = 8_000;
-/** @limit Volumes: timeout for a node to list its volumes with sizes */
+/** Timeout for a node to list its volumes with sizes. */
 const measureTimeoutMs = 14_000;
 
 export function requireNodeVolumes({ shared }: LeaderCall): NodeVolumes {

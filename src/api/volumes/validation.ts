@@ -14,7 +14,7 @@ import {
 import { type CopiesQuery, effectiveUpdateConfig, httpRoutes } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 
-/** @limit Volumes: time that a request waits for the first task of another stack that mounts the same directory */
+/** Time that a request waits for the first task of another stack that mounts the same directory. */
 const firstStartWaitMs = 12_000;
 const pollMs = 250;
 

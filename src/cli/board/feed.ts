@@ -10,8 +10,8 @@ import { eventsBetween } from "./events.js";
 import { splitLines } from "./lines.js";
 
 /**
+ * Time without updates from the leader before a dashboard is marked stale.
  * The leader sends a batch every second. After this silence the board is stale, and the feed connects again.
- * @limit Logs and dashboards: time without updates from the leader before a dashboard is marked stale
  */
 const staleAfterMs = 3_000;
 /** The longest wait for an answer. A manager may first wait some seconds for a leader. */

@@ -8,7 +8,7 @@ import { readTextFile } from "../text-file.js";
 import { type Builder, buildxCommands } from "./builder.js";
 import type { Layer } from "./exported-image.js";
 
-/** @limit Images: built or pushed images of a stack that the CLI remembers */
+/** Built or pushed images of a stack that the CLI remembers. */
 const entriesMax = 200;
 
 export interface Memory {

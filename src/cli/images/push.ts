@@ -18,7 +18,7 @@ const copyWaitMs = 30 * 60_000;
 const faultWaitMs = 10_000;
 /** Outside a terminal, a long upload prints a line after each such time. */
 const progressLineMs = 10_000;
-/** @limit Images: layers that the CLI uploads at a time */
+/** Layers that the CLI uploads at a time. */
 const uploadsMax = 4;
 /** The leader answers for at most 2,000 digests. */
 const askedMax = 1_000;

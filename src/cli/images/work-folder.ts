@@ -13,7 +13,7 @@ const prefix = "skep-build-";
 const socketName = "owner";
 /** macOS has the lower limit. */
 const socketPathBytesMax = 103;
-/** @limit Images: age at which a build's directory is removed, if its owner is unknown */
+/** Age at which a build's directory is removed, if its owner is unknown. */
 const ownerlessMs = 24 * 3_600_000;
 const wholly = { recursive: true, force: true, maxRetries: 3 };
 

@@ -10,7 +10,7 @@ export interface PortState {
   readonly state: "open" | "blocked" | "taken";
 }
 
-/** @limit Requests: timeout for the test of ports 80 and 443 by `swarm init` */
+/** Timeout for the test of ports 80 and 443 by `swarm init`. */
 const connectMs = 5_000;
 
 /** `hasProxy`: the ports belong to Skep's proxy, so no listener may take them. */

@@ -7,7 +7,7 @@ import type { CommandContext } from "../command.js";
 import { briefOf } from "../commands/service/explain-text.js";
 import { CliError, ignoreCliError } from "../errors.js";
 
-/** @limit Stacks: failure causes printed after a failed deploy */
+/** Failure causes printed after a failed deploy. */
 const causeLinesMax = 4;
 const namesMax = 3;
 

@@ -22,8 +22,8 @@ import { leftoverWarnings, noSessionText, withoutManagers } from "./warnings.js"
 /** How long the engine may take to answer. */
 const engineTimeoutMs = 1_000;
 /**
+ * Extra wait for the engine under a long `--dispatcher-heartbeat`.
  * Clients take a daemon that is silent for much longer as frozen.
- * @limit Requests: extra wait for the engine under a long `--dispatcher-heartbeat`
  */
 const apiSlackMaxMs = 10_000;
 

@@ -9,11 +9,11 @@ import type { MembershipRecord } from "../storage/membership-record.js";
 import type { ManagerAddresses } from "../storage/state.js";
 import { hostOf, splitAddress } from "./address.js";
 
-/** @limit Nodes: timeout for one manager address, before a node tries the alternate addresses */
+/** Timeout for one manager address, before a node tries the alternate addresses. */
 const answerMs = 3_000;
 /** Time between two checks: on a node without a session, and on a manager. A worker with a session checks nothing. */
 const checkMs = { lost: 5_000, manager: 30_000 };
-/** @limit Nodes: known-good alternate addresses that a node remembers per manager */
+/** Known-good alternate addresses that a node remembers per manager. */
 const workedMax = 4;
 
 export interface AlternateAddressesModules {

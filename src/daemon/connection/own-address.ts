@@ -7,7 +7,7 @@ import type { MembershipRecord } from "../storage/membership-record.js";
 import type { SwarmMembership } from "../storage/state.js";
 import { hostOf } from "./address.js";
 
-/** @limit Nodes: time for a single-node swarm to detect that its address has changed */
+/** Time for a single-node swarm to detect that its address has changed. */
 const checkPeriodMs = 5_000;
 
 export type Interfaces = () => readonly NetworkInterface[];

@@ -5,7 +5,7 @@ import { timeoutSignal } from "../../base/host/index.js";
 import { type Credentials, managerAt } from "../../rpc/index.js";
 import type { SwarmMembership } from "../storage/state.js";
 
-/** @limit Nodes: time that a manager looks for itself at its previous addresses after a boot */
+/** Time that a manager looks for itself at its previous addresses after a boot. */
 const searchMs = 2_000;
 
 /** The address at which this node's certificate responds. Call it while this daemon's own port is closed. */

@@ -8,7 +8,7 @@ import { PortProtocol } from "../../gen/skep/v1/specs.js";
 import { canaryCount, deepEqual, firstHiddenPort, hiddenPortCount, routedPortsOf } from "../../model/index.js";
 import { ingressOf, specOf, type Transaction, type View } from "../../store/index.js";
 
-/** @limit Sites: time before a released hidden port is reused */
+/** Time before a released hidden port is reused. */
 export const hiddenPortRestMs = 3_600_000;
 
 /** Returns why a port is missing. `isResting`: whether a number was freed lately. */

@@ -14,7 +14,7 @@ export type QueryResult =
   | { readonly value: number; readonly failure?: undefined }
   | { readonly value?: undefined; readonly failure: string };
 
-/** @limit Services: open queries to one Prometheus */
+/** Open queries to one Prometheus. */
 const requestsPerServerMax = 8;
 const resultValidMs = 30_000;
 const failureLengthMax = 200;

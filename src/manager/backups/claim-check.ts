@@ -9,7 +9,7 @@ import { Displaced, Target } from "./target.js";
 
 /** @limit Backups: time that an only manager waits for the backup target before it starts tasks with data */
 export const claimWaitMs = 10_000;
-/** @limit Backups: timeout for a restored swarm to mark the original as replaced */
+/** Timeout for a restored swarm to mark the original as replaced. */
 const replaceMs = 60_000;
 const retry = { firstMs: 1_000, maxMs: 600_000 };
 

@@ -8,7 +8,7 @@ import type { BackupPlan } from "../../store/index.js";
 const runsMax = 4;
 /** @limit Backups: concurrent backups per node */
 const runsPerNodeMax = 2;
-/** @limit Backups: time that the state backup waits for the volume backups */
+/** Time that the state backup waits for the volume backups. */
 const stateWaitMsMax = 15 * 60_000;
 
 /** One run, or one check. The plans of a run share a pause. */

@@ -40,9 +40,9 @@ export function windowIn({ json, retryAfterMs }: Answer): RenewalWindow | undefi
   return startMs < endMs ? { startMs, endMs, retryAfterMs } : undefined;
 }
 
-/** @limit Sites: time spent retrying a request when the CA asks for short delays */
+/** Time spent retrying a request when the CA asks for short delays. */
 const askedWaitsMaxMs = 60_000;
-/** @limit Sites: time spent retrying a request while the CA fails or cannot find the order */
+/** Time spent retrying a request while the CA fails or cannot find the order. */
 const ownWaitsMaxMs = 15_000;
 const triesMax = 20;
 const backoff = { firstMs: 500, maxMs: 4_000 };

@@ -12,7 +12,7 @@ export interface CheckFacts {
   readonly nodeAddresses: ReadonlySet<string>;
 }
 
-/** @limit Sites: addresses per domain name that the leader checks before ordering a certificate */
+/** Addresses per domain name that the leader checks before ordering a certificate. */
 const checkedAddressesMax = 16;
 
 /** What port 80 of an address does with a challenge. */

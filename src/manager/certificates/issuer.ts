@@ -22,7 +22,7 @@ export interface IssuerModules extends LoopModules {
   readonly confirmations: (name: string) => Confirmations;
 }
 
-/** @limit Sites: concurrent domain name checks and certificate orders */
+/** Concurrent domain name checks and certificate orders. */
 const concurrentStepsMax = 16;
 /** The loop looks at least this often, because the wall clock may jump. */
 const lookEveryMs = 60_000;

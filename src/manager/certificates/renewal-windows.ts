@@ -7,9 +7,9 @@ import { timeInWindowMs } from "./decide.js";
 import { rowOf } from "./rows.js";
 import { authorityOf, type StepContext } from "./steps.js";
 
-/** @limit Sites: minimum polling interval for a certificate's renewal window */
+/** Minimum polling interval for a certificate's renewal window. */
 const askMinMs = 60_000;
-/** @limit Sites: maximum polling interval for a certificate's renewal window */
+/** Maximum polling interval for a certificate's renewal window. */
 const askMaxMs = 6 * 3_600_000;
 const afterFailureMs = 3_600_000;
 

@@ -3,7 +3,7 @@
 import type { WallTime } from "../../base/index.js";
 import type { NodeStatus } from "../../gen/skep/v1/objects.js";
 
-/** @limit Nodes: time that `node-duplicated` stays listed after the duplicate host is gone */
+/** Time that `node-duplicated` stays listed after the duplicate host is gone. */
 const forgetMs = 45_000;
 
 export class Duplicates {

@@ -21,7 +21,7 @@ export function neededImages(view: View, { number, keys }: ImageQuestion): Neede
   return { number, keys: keys.filter(imageMatcher(new Set([...images].map(imageKey)))) };
 }
 
-/** @limit Images: timeout for a node to report whether it has an image */
+/** Timeout for a node to report whether it has an image. */
 const withinMs = 8_000;
 
 /** Also finds an image that a user has loaded or built. A node that is down, or has no engine, starts no task and does not count. */

@@ -4,7 +4,7 @@ import { millis } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { mayWrite, type View } from "../../store/index.js";
 
-/** @limit Nodes: older nodes with the same hostname that a node is known to differ from */
+/** Older nodes with the same hostname that a node is known to differ from. */
 const namesakesMax = 32;
 
 /**

@@ -7,8 +7,8 @@ import { isUpdating, isWanted, loginAuthFor, needsPrePull, pullPolicyOf, sharesC
 import { specOf, successorToPullFor, taskSpecOf, type View } from "../../store/index.js";
 
 /**
+ * Images that a node pre-pulls for updates.
  * The most images that a node is asked for at a time. Tasks pull the others themselves.
- * @limit Images: images that a node pre-pulls for updates
  */
 const prePullsMax = 50;
 

@@ -14,10 +14,10 @@ import { chooseExecTarget } from "./target.js";
 const execsMax = 100;
 /** @limit Requests: concurrent connections of all `service port-forward` commands */
 const connectionsMax = 300;
-/** @limit Requests: time for which one audit record covers the new connections of a port-forward */
+/** Time for which one audit record covers the new connections of a port-forward. */
 const forwardMs = 60 * 60_000;
 const forwardsMax = 1_000;
-/** @limit Requests: commands and connections with a full flow-control window; later ones get an eighth */
+/** Commands and connections with a full flow-control window; later ones get an eighth. */
 const wideWindowsMax = 32;
 
 export interface ExecBrokerModules extends Omit<RelayModules, "ended"> {

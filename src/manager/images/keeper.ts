@@ -8,7 +8,7 @@ import type { AskManager, ManagerAddress } from "./blobs.js";
 import type { ImageReplica } from "./replica.js";
 import { type Managers, surplusFilesOf, withHoldings, withUse } from "./rows.js";
 
-/** @limit Images: time until the leader notices that a manager has lost an image */
+/** Time until the leader notices that a manager has lost an image. */
 const askAllMs = 30_000;
 /** A manager that lacks an image is asked often after a change, and less often later. */
 const askAgainMs = { min: 40, max: 5_000 } as const;

@@ -8,7 +8,7 @@ import { canRollBack, readinessOf, type View } from "../../store/index.js";
 import { isUpToDate } from "../control/index.js";
 import { slotName } from "./names.js";
 
-/** @limit Sites: time after which a deploy describes a task that has not opened its routed port */
+/** Time after which a deploy describes a task that has not opened its routed port. */
 const noticeAfterMs = 20_000;
 
 interface Start extends Starting {

@@ -6,7 +6,7 @@ import { isActive, isResponsive, nodeName, stateOf } from "../../model/index.js"
 import type { View } from "../../store/index.js";
 import { compareNatural } from "./names.js";
 
-/** @limit Stacks: unresponsive nodes that a deploy lists per service */
+/** Unresponsive nodes that a deploy lists per service. */
 const namedMax = 10;
 
 export function unconfirmedWarnings(view: View, service: Service): readonly string[] {

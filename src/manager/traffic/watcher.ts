@@ -11,7 +11,7 @@ import { evaluateTraffic, type TrafficAssessment } from "./evaluate.js";
 import { changed, isWatched, servingTasks, youngestCanary } from "./rows.js";
 import { type Tally, tallied } from "./tally.js";
 
-/** @limit Services: minimum interval between samples of a canary's traffic */
+/** Minimum interval between samples of a canary's traffic. */
 const periodMinMs = 2_000;
 /** The period grows with the tasks on a node and with the watched services, so the cost of counting stops growing. */
 const periodPerCountMs = 200;

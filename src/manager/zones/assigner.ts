@@ -9,7 +9,7 @@ import { chooseZone, isNear, referencesOf, zoneIndexOf } from "./decide.js";
 
 /** Changes are batched for this long, because each round reads every node. */
 const batchMs = 250;
-/** @limit Networks: nodes that measure their latency at once */
+/** Nodes that measure their latency at once. */
 const measuringMax = 32;
 const answerMs = 20_000;
 /** An inconclusive measurement is repeated with exponential backoff. */

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../base/index.js";
 import type { Transaction } from "../../store/index.js";
 
-/** @limit Migration: size of an entry in the migration journal */
+/** Size of an entry in the migration journal. */
 const entryBytesMax = 512 * 1024;
 /** @limit Migration: entries in the migration journal */
 const entriesMax = 20_000;

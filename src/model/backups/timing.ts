@@ -9,7 +9,7 @@ import type { CronPattern } from "../jobs/schedule/pattern.js";
 const hourMs = 3_600_000;
 /** The clocks of two leaders may differ by this much without a spare run. */
 const skewMs = 5 * 60_000;
-/** @limit Backups: initial backoff after a failure; it quadruples with each further failure */
+/** Initial backoff after a failure; it quadruples with each further failure. */
 const retryFirstMs = 30_000;
 /** @limit Backups: maximum backoff after a failure */
 const retryMaxMs = 6 * hourMs;

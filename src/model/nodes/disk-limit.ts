@@ -10,9 +10,9 @@ const defaultPercent = 80;
 const percentMin = 20;
 /** @limit Nodes: highest `--disk-limit`, in percent */
 const percentMax = 95;
-/** @limit Nodes: disks in the report of a node: Skep's, the engine's, and the fullest others with data */
+/** Disks in the report of a node: Skep's, the engine's, and the fullest others with data. */
 export const reportedDisksMax = 10;
-/** @limit Images: image names per request from a node to the leader */
+/** Image names per request from a node to the leader. */
 export const askedImageKeysMax = 500;
 
 /** Percent of a disk's space, or of its inodes. */

@@ -4,7 +4,7 @@ import type { ExecCommand, TerminalSize } from "../../gen/skep/v1/exec.js";
 
 /** The largest piece of input or output. */
 export const execPieceBytesMax = 256 * 1024;
-/** @limit Requests: unacknowledged bytes in each direction of a command or a forwarded connection */
+/** Unacknowledged bytes in each direction of a command or a forwarded connection. */
 export const execWindowBytes = 4 * 1024 * 1024;
 /** A tiny piece counts as this many bytes, which bounds the number of waiting pieces. */
 export const execPieceBytesMin = 1_024;

@@ -6,7 +6,7 @@ import { parseCopyName } from "./copies.js";
 const blockBytes = 512;
 /** The first header of Skep's archives has a comment that starts like this. JSON follows, in hex. */
 export const archiveCommentStart = "skep-volume-1:";
-/** @limit Volumes: bytes of an archive in which a restore looks for the first file */
+/** Bytes of an archive in which a restore looks for the first file. */
 export const archiveHeadBytesMax = 1024 * 1024;
 
 export interface ArchiveHead {

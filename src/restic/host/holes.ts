@@ -7,8 +7,8 @@ import { makeFolders } from "../../base/host/index.js";
 import { countOf, fieldOf } from "../tags.js";
 
 /**
+ * Sparse files per restore whose small holes are also preserved.
  * Each costs a call of restic.
- * @limit Backups: sparse files per restore whose small holes are also preserved
  */
 const filesMax = 1_000;
 /** A shorter file is not worth a call. */

@@ -8,9 +8,9 @@ import { join, resolve } from "node:path";
 import { makeFolders } from "../../base/host/index.js";
 import { getOrInsert } from "../../base/index.js";
 
-/** @limit Backups: space that restic's cache leaves free on the disk */
+/** Space that restic's cache leaves free on the disk. */
 const diskReserveBytes = 512 * 1024 * 1024;
-/** @limit Backups: memory that restic's cache leaves free when the disk has no space for it */
+/** Memory that restic's cache leaves free when the disk has no space for it. */
 const memoryReserveBytes = 128 * 1024 * 1024;
 const pollMs = 100;
 /** A place that ran short is passed over for this long, so the next try takes another. */

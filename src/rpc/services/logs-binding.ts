@@ -14,7 +14,7 @@ import { type ManagerCalls, requireLeader } from "./manager-calls.js";
 export const batchesInFlightMax = 2;
 /** A stream on a long link needs more. The leader allows them by answering in advance. */
 export const wideBatchesMax = 32;
-/** @limit Logs and dashboards: log streams from nodes with a 1 MiB window; further streams get 64 KiB */
+/** Log streams from nodes with a 1 MiB window; further streams get 64 KiB. */
 export const wideStreamsMax = 32;
 /** The maximum number of answers that may wait for a node that does not read them. It gets one per batch. */
 const answersMax = 100;

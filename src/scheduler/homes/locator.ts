@@ -222,7 +222,7 @@ export class Locator {
 }
 
 const reasonAfterMs = 900;
-/** @limit Volumes: time that a task waits for the nodes to inspect its bind mounts */
+/** Time that a task waits for the nodes to inspect its bind mounts. */
 const folderWaitMs = 3_000;
 const sharedFinding: DataLocation = { isShared: true, holders: [], silent: [], isFinal: true };
 

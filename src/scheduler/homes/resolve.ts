@@ -29,13 +29,13 @@ import { type Answers, surveyTickMs } from "./survey.js";
 import { homeName } from "./waits.js";
 
 /**
+ * Timeout for locating existing copies of a volume that has no home.
  * The first task of a volume waits this long for nodes that may have a copy. A node measures for up to 10 s.
- * @limit Volumes: timeout for locating existing copies of a volume that has no home
  */
 const firstLookupTimeoutMs = 15_000;
 /**
+ * Timeout for locating a volume that has no home, after a swarm restore.
  * After a restore the nodes must find the manager first.
- * @limit Volumes: timeout for locating a volume that has no home, after a swarm restore
  */
 const restoreLookupTimeoutMs = 60_000;
 /**

@@ -41,8 +41,8 @@ const retryMs = 1_000;
 /** An answer serves placements for this long. */
 const freshMs = 2_000;
 /**
+ * Time that a task waits for its home node to confirm the data.
  * The node checks again before it starts the task.
- * @limit Volumes: time that a task waits for its home node to confirm the data
  */
 const answerMs = 5_000;
 /** Without an answer by this time, the waiting tasks are decided again, so that they say why they wait. */

@@ -93,7 +93,7 @@ export function rowsWithAnonymousPaths(view: View, task: Task): readonly Volume[
   });
 }
 
-/** @limit Volumes: anonymous volumes that are remembered below one volume */
+/** Anonymous volumes that are remembered below one volume. */
 const rememberedMax = 32;
 
 /** The tasks that run know best. Without one, the ended tasks of the same image and the rows tell. */

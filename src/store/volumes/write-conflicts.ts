@@ -24,7 +24,7 @@ import {
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 
-/** @limit Volumes: directories of other stacks that a node compares with those of a task */
+/** Directories of other stacks that a node compares with those of a task. */
 const conflictingFoldersMax = 200;
 
 export interface WriteConflict {

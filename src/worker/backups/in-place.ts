@@ -15,7 +15,7 @@ import type { Step, StepResult, VolumeFiles } from "../volumes/transfer/files.js
 import type { Quiescer } from "../volumes/transfer/quiescer.js";
 import { onParents } from "./incremental.js";
 
-/** @limit Backups: passes over the live files of a volume whose disk has no space for a copy */
+/** Passes over the live files of a volume whose disk has no space for a copy. */
 const passesMax = 5;
 /** A container that starts or ends spoils a pause, and so does a slow target. */
 const pausesMax = 2;

@@ -10,7 +10,7 @@ export const scratchLabels = { "skep.staging.scratch": "true" } as const;
 
 const pollMs = 50;
 const idlePollMs = 5_000;
-/** @limit Backups: retention of an unused scratch copy after its node loses the leader */
+/** Retention of an unused scratch copy after its node loses the leader. */
 const orphanMsMax = 30_000;
 /** Longer than the leader waits for a slow target between two steps. */
 const idleMsMax = 30 * 60_000;

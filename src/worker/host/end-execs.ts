@@ -5,7 +5,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { EndExecs } from "../backups/steps.js";
 
-/** @limit Backups: time for a failed dump to exit after SIGTERM */
+/** Time for a failed dump to exit after SIGTERM. */
 const graceMs = 5_000;
 const roundMs = 100;
 

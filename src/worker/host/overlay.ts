@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { OverlayLayers } from "../volumes/copies.js";
 import { run } from "../volumes/transfer/host/programs.js";
 
-/** @limit Volumes: files of a retained volume that a `service run` checks for sockets and locks */
+/** Files of a retained volume that a `service run` checks for sockets and locks. */
 const entriesMax = 2_000;
 
 /** Resolves with the options of the mount. Undefined: the overlay would not work, or would hide a socket or a lock. */

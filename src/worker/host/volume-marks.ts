@@ -10,8 +10,8 @@ import type { DiskStamp, VolumeMarks } from "../volumes/marks.js";
 import { HostDiskStamp } from "./disk-stamp.js";
 
 /**
+ * Removals through Skep's socket that a node remembers.
  * The leader reads a note within a minute.
- * @limit Volumes: removals through Skep's socket that a node remembers
  */
 const removalsMax = 1_000;
 const markPattern = /^[a-z0-9]{1,64}$/;

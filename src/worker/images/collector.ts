@@ -8,7 +8,7 @@ import { askedImageKeysMax, type DiskBounds, diskBounds, imageKey, imageMatcher 
 import { ImageLedger, type LedgerFiles } from "./ledger.js";
 
 const checkEveryMs = 2_000;
-/** @limit Images: backoff after an image cleanup that left the disk above its limit, unless a pull follows */
+/** Backoff after an image cleanup that left the disk above its limit, unless a pull follows. */
 const restMs = 30_000;
 const answerMs = 10_000;
 /** An older answer of the leader does not count. */

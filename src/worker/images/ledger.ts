@@ -5,7 +5,7 @@ import type { StoredImage } from "../../engine/index.js";
 import { imageKey } from "../../model/index.js";
 
 const fileName = "pulled-images.json";
-/** @limit Images: pulled images that a node remembers */
+/** Pulled images that a node remembers. */
 const entriesMax = 10_000;
 const namesMax = 100;
 

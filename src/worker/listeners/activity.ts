@@ -7,11 +7,11 @@ import { idleAfterMs } from "../../model/index.js";
 
 const windowMs = 10_000;
 /**
+ * CPU time per 10 s at which a starting task counts as busy.
  * A program that only waits, retries or responds to health checks stays below both amounts.
- * @limit Sites: CPU time per 10 s at which a starting task counts as busy
  */
 const busyCpuMs = 100;
-/** @limit Sites: disk I/O per 10 s at which a starting task counts as busy */
+/** Disk I/O per 10 s at which a starting task counts as busy. */
 const busyBytes = 64 * 1024;
 /** Activity stays in the report for this long, which bridges the gap between two steps of a migration. */
 const recentMs = 20_000;

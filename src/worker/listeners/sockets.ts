@@ -3,7 +3,7 @@
 import type { ClosedPorts } from "../../gen/skep/v1/objects.js";
 import { type PortConfig, PortProtocol } from "../../gen/skep/v1/specs.js";
 
-/** @limit Networks: closed ports, and other sockets, that a task reports */
+/** Closed ports, and other sockets, that a task reports. */
 const listedMax = 8;
 
 /** The kernel's lists for IPv4 and IPv6, as /proc/PID/net shows them. */

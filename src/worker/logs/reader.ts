@@ -17,9 +17,9 @@ const windowMs = 50;
 /** The maximum number of bytes of lines that wait for their order. */
 const bufferedBytesMax = 1024 * 1024;
 /**
+ * Containers whose logs a node reads at once.
  * The maximum number of containers read at once, for all subscriptions. Other work needs connections to the engine,
  * too.
- * @limit Logs and dashboards: containers whose logs a node reads at once
  */
 const containersMax = 256;
 

@@ -14,8 +14,8 @@ const gatewayLabel = "skep.gateway";
 const option = "com.docker.network.bridge";
 
 /**
+ * Present and removed bridges whose network a node remembers, until its daemon restarts.
  * The maximum number of present and removed bridges that are remembered.
- * @limit Networks: present and removed bridges whose network a node remembers, until its daemon restarts
  */
 const seenMax = 5_000;
 

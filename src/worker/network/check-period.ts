@@ -3,7 +3,7 @@
 
 /** A check takes at most this share of the time. */
 const shareMax = 0.1;
-/** @limit Networks: interval between checks of the kernel on a slow node */
+/** Interval between checks of the kernel on a slow node. */
 const periodMaxMs = 120_000;
 
 export class CheckPeriod {

@@ -26,8 +26,8 @@ const needed = { toFail: 3, toFailNew: 5, toRecover: 2 };
 /** @limit Networks: failed probes, about 3 s each, before connections to an irreplaceable task on a Down node are reset */
 const giveUpProbes = 10;
 /**
+ * Paths to other nodes probed at once; more lost peers take longer than 30 s to show.
  * The maximum number of paths in one round.
- * @limit Networks: paths to other nodes probed at once; more lost peers take longer than 30 s to show
  */
 const pathsMax = 256;
 /** After this many rounds in which nothing could be sent, the results no longer count. */

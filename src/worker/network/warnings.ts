@@ -6,8 +6,8 @@ import type { OverlayWarnings, WarningCause } from "../../gen/skep/v1/objects.js
 import { deepEqual } from "../../model/index.js";
 
 /**
+ * Network warnings of one kind that a node shows.
  * The maximum number of warnings of one kind in the node's description.
- * @limit Networks: network warnings of one kind that a node shows
  */
 const shownMax = 10;
 /** The maximum length of a warning, which may quote the error of a program. */

@@ -3,7 +3,7 @@
 import type { ProbeRequest, RunProbe } from "./probe.js";
 
 const path = "/.well-known/skep-check";
-/** @limit Sites: timeout for the request that detects whether a new task expects TLS */
+/** Timeout for the request that detects whether a new task expects TLS. */
 const timeoutMs = 2_000;
 
 /** Sends one plain request. Only a server that refuses it gets a TLS greeting, which plain servers log as an error. */

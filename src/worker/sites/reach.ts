@@ -9,7 +9,7 @@ import type { Warnings } from "../network/warnings.js";
 import type { ConnectOutcome, SiteSet } from "./proxy.js";
 
 const tickMs = 250;
-/** @limit Sites: interval between a node's connectivity checks of a route, for up to 100 routes */
+/** Interval between a node's connectivity checks of a route, for up to 100 routes. */
 const recheckMs = 20_000;
 /** With more ports, the checks keep this distance on average. */
 const gapMs = 200;

@@ -10,8 +10,8 @@ import { endTask, startOf } from "../tasks/stop-once.js";
 import { type MakeTaskStep, type StepModules, type TaskStep } from "./task-step.js";
 
 /**
+ * Time that a starting task waits for its node to be assigned a sidecar.
  * The sidecar may have been removed, or may not fit the node. The next task gets a current list of sidecars.
- * @limit Services: time that a starting task waits for its node to be assigned a sidecar
  */
 const absentMaxMs = 60_000;
 

@@ -15,7 +15,7 @@ import type { MakeTaskStep, TaskStep } from "./task-step.js";
 const conflictsShownMax = 5;
 const progressMs = 2_000;
 const backoff = { firstMs: 1_000, maxMs: 30_000 };
-/** @limit Stacks: delay of a task's final status while the previous project files are restored */
+/** Delay of a task's final status while the previous project files are restored. */
 const restoreWaitMs = 10_000;
 
 export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles, clock }) => {

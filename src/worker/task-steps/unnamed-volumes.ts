@@ -28,8 +28,8 @@ import type { AnonymousKeeper } from "../volumes/anonymous/keeper.js";
 import { type MakeTaskStep, type StepModules, type TaskStep } from "./task-step.js";
 
 /**
+ * Minimum interval between scans for a task's first write to an anonymous volume.
  * The pause is also 100 times as long as the last search took, so a large volume costs little.
- * @limit Volumes: minimum interval between scans for a task's first write to an anonymous volume
  */
 const pauseMinMs = 1_000;
 /** The report of a task's end waits this long for the search in one volume. */

@@ -10,7 +10,7 @@ import { isRunning } from "../tasks/step.js";
 import { endTask } from "../tasks/stop-once.js";
 import type { MakeTaskStep } from "./task-step.js";
 
-/** @limit Services: time that a task waits for its node to be assigned a service of its `volumes_from` */
+/** Time that a task waits for its node to be assigned a service of its `volumes_from`. */
 const absentMaxMs = 60_000;
 
 export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock }) => {

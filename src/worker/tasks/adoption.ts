@@ -11,7 +11,7 @@ import type { LocalTask } from "./local-task.js";
 import { isRunning } from "./step.js";
 
 const pollMs = 200;
-/** @limit Services: time that a task waits for the previous task of its container to be told to stop */
+/** Time that a task waits for the previous task of its container to be told to stop. */
 const stopRequestWaitMs = 60_000;
 
 /** Chooses the container that the leader names, if it fits `config`. Its task may still run. False: create one. */

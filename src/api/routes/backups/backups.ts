@@ -39,7 +39,7 @@ export const scheduledBackupRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/backups/run", ["run-job", "backups", "deploy", backsUpVolumes], run),
 ];
 
-/** @limit Backups: timeout for a node to list its volumes for `backup ls` */
+/** Timeout for a node to list its volumes for `backup ls`. */
 const listTimeoutMs = 3_000;
 const stepRepeatMs = 500;
 

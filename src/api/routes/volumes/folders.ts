@@ -41,7 +41,7 @@ import { learnRecentWrites, withNodeFacts } from "../../volumes/validation.js";
 const namesMax = 1_000;
 /** @limit Volumes: mounts per stack that a deploy checks for data changes */
 const mountsMax = 2_000;
-/** @limit Volumes: timeout for a node to inspect a directory for `volume convert` */
+/** Timeout for a node to inspect a directory for `volume convert`. */
 const lookTimeoutMs = 8_000;
 
 /** A deployer learns only about the folders that it may mount. */

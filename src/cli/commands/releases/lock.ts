@@ -16,7 +16,7 @@ import { HeldError } from "./manual.js";
 import { stackPath } from "./path.js";
 import { daemonPrefix, whenUnlocked } from "./when-unlocked.js";
 
-/** @limit Stacks: timeout for an interrupted command to release its lock */
+/** Timeout for an interrupted command to release its lock. */
 const unlockWaitMs = 2_000;
 const renewEveryMs = lockLeaseMs / 6;
 

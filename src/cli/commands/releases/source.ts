@@ -6,7 +6,7 @@ import { releaseTextMax } from "../../../model/index.js";
 import { flag } from "../../flags/flag.js";
 import type { Io } from "../../io.js";
 
-/** @limit Stacks: timeout for git to identify a release's commit */
+/** Timeout for git to identify a release's commit. */
 const gitMaxMs = 5_000;
 const commitVariables = [
   "GITHUB_SHA",

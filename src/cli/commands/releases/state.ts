@@ -10,7 +10,7 @@ import { readStackHistory } from "./path.js";
 
 type Convergences = ReadonlyMap<string, Convergence>;
 
-/** @limit Stacks: service status lines printed after a failed deploy */
+/** Service status lines printed after a failed deploy. */
 const serviceLinesMax = 3;
 const siteLinesMax = 2;
 

@@ -13,7 +13,7 @@ const startWaitMaxMs = 30 * 60_000;
 const blockedMaxMs = 10_000;
 /** @limit Requests: timeout for `service run` to reconnect to its node */
 const reattachMaxMs = 2 * 60_000;
-/** @limit Requests: time that `service run` waits to learn whether writes were discarded */
+/** Time that `service run` waits to learn whether writes were discarded. */
 const endWaitMaxMs = 10_000;
 const noticeEveryMs = 5_000;
 const retryMs = 1_000;

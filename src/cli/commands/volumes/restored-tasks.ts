@@ -12,7 +12,7 @@ import { fetchVolumeRecords } from "../node/plan.js";
 
 /** @limit Backups: timeout for a service to start after a restore, unless a task is within its own startup timeout */
 const startMaxMs = 5 * 60_000;
-/** @limit Backups: timeout for a service that makes no progress after a restore */
+/** Timeout for a service that makes no progress after a restore. */
 const idleMaxMs = 20_000;
 
 /** Warns of each service that does not run. It never fails, because a script must not repeat a restore that is done. */

@@ -6,7 +6,7 @@ import { childController, onAbort } from "../../../base/index.js";
 import { type ChallengeAnswer, challengePath } from "../acme.js";
 import { isLocalAddress } from "../check.js";
 
-/** @limit Sites: timeout for the DNS and port 80 checks of a domain name */
+/** Timeout for the DNS and port 80 checks of a domain name. */
 const lookTimeoutMs = 8_000;
 const answerBytesMax = 1024;
 

@@ -7,7 +7,7 @@ import { type Answer, answerOf } from "../answers.js";
 
 /** @limit Sites: timeout for a request to the CA */
 const authorityTimeoutMs = 30_000;
-/** @limit Sites: size of a response from the CA */
+/** Size of a response from the CA. */
 const authorityAnswerBytesMax = 256 * 1024;
 /** Requests share connections, which then close by themselves. */
 const idleMs = 4_000;

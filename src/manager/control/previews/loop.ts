@@ -12,7 +12,7 @@ import { PreviewRemoval, type RemovalModules, type Wait } from "./removal.js";
 const settleMs = 10 * 60_000;
 const jumpMinMs = 60_000;
 const checkEveryMs = 10_000;
-/** @limit Stacks: previews that are removed at the same time */
+/** Previews that are removed at the same time. */
 const removalsMax = 8;
 /** @limit Stacks: time that a node or an object can block removal before `preview-not-removed` */
 const blockerWaitMs = 30_000;

@@ -16,7 +16,7 @@ import { taskSpecOf } from "../../../store/index.js";
 import { singleWriterData } from "../volumes/validation.js";
 import { isMinor, type Stack } from "./stack.js";
 
-/** @limit Stacks: time after which a new database task is assumed to have written data */
+/** Time after which a new database task is assumed to have written data. */
 const writesAfterMs = 5_000;
 
 /** The data of a service that counts as a database: it has one writer that has written, and no site has those files. */

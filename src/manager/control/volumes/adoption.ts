@@ -6,7 +6,7 @@ import { Volume } from "../../../gen/skep/v1/volume.js";
 import { isLive, isOnNode, type NodeVolumes } from "../../../model/index.js";
 import { dataUserOf, nodeNameById, type Transaction, treeMountsOf, type View } from "../../../store/index.js";
 
-/** @limit Volumes: timeout for a node to inspect the directories without a home before a move or a drain */
+/** Timeout for a node to inspect the directories without a home before a move or a drain. */
 const lookTimeoutMs = 5_000;
 
 /**

@@ -20,7 +20,7 @@ import { type RealPathOf, specOf, type View } from "../../../store/index.js";
 import { mountedSinceMs, servicesWriting } from "./mounted-folders.js";
 import { formerFolderOf } from "./mounts.js";
 
-/** @limit Volumes: timeout for a node to inspect the directories and volumes of a change */
+/** Timeout for a node to inspect the directories and volumes of a change. */
 const lookTimeoutMs = 8_000;
 /** @limit Volumes: timeout for a node to scan for changed files; a larger directory is assumed to be modified */
 const searchTimeoutMs = 14_000;

@@ -5,7 +5,7 @@ import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import type { NodeVolumes } from "../../../model/index.js";
 import { nameKey, startedTasksOf, unnamedVolumesOf, type View } from "../../../store/index.js";
 
-/** @limit Volumes: time that a change waits for the nodes to report recent writes to anonymous volumes */
+/** Time that a change waits for the nodes to report recent writes to anonymous volumes. */
 const waitMaxMs = 5_000;
 const pollMs = 20;
 

@@ -14,7 +14,7 @@ import { NodeFacts } from "./facts.js";
 import { recordFolders, recordLastChange } from "./mounted-folders.js";
 
 /**
- * @limit Volumes: interval between scans of a directory that two stacks share, or of settings that are not backed up
+ * Interval between scans of a directory that two stacks share, or of settings that are not backed up.
  */
 const periodMs = 60_000;
 

@@ -21,7 +21,7 @@ import { bySlot, hostname, slotName } from "../names.js";
 export const outputTasksMax = 3;
 /** @limit Logs and dashboards: lines of each log and health check in `service explain` */
 export const outputLinesMax = 40;
-/** @limit Logs and dashboards: log lines that `service explain` reads, before it shortens stack traces */
+/** Log lines that `service explain` reads, before it shortens stack traces. */
 const readLinesMax = 400;
 /** The frames of a stack trace that stay. A long trace would push its error out of the last lines. */
 const framesMax = 3;

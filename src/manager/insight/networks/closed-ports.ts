@@ -6,7 +6,7 @@ import { isActive, loopbackText, stateOf } from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
 import { bySlot, slotName } from "../names.js";
 
-/** @limit Logs and dashboards: hints about closed ports, and tasks listed per hint */
+/** Hints about closed ports, and tasks listed per hint. */
 const listedMax = 3;
 
 /** Names the closed ports in whole sentences. Tasks with the same sockets share a hint. */

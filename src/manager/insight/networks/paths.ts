@@ -18,7 +18,7 @@ import type { View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 
-/** @limit Networks: timeout for a node to list its paths */
+/** Timeout for a node to list its paths. */
 const withinMs = 3_000;
 const namesMax = 5;
 const guide = "docs/guides/networks.md#workers-behind-nat";

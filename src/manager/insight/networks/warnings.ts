@@ -9,8 +9,8 @@ import { networkIdsOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
 /**
+ * Nodes with network warnings in one explanation.
  * The maximum number of nodes in one explanation.
- * @limit Networks: nodes with network warnings in one explanation
  */
 const nodesMax = 10;
 

@@ -18,8 +18,8 @@ import { putPlacedTask } from "./placing.js";
 import { draftChange, inTurns, type PlanInputs, planChange, type Turn } from "./plan.js";
 
 /**
+ * Scheduling dry runs per stack plan.
  * After this many trials, the remaining services are placed in their order.
- * @limit Requests: scheduling dry runs per stack plan
  */
 const trialsMax = 5_000;
 

@@ -14,15 +14,15 @@ import { type Found, problemKinds, scan, scanService, scanSteps } from "./scan.j
 /** Time alone can begin or end a problem, so a scan of an unchanged store is repeated after this time. */
 const rescanMs = 1_000;
 /**
+ * Cache lifetime of the problem list, per 1,000 tasks and services.
  * A large swarm reuses its last scan, so that readers cannot keep the leader busy.
- * @limit Logs and dashboards: cache lifetime of the problem list, per 1,000 tasks and services
  */
 const reuseMs = 200;
-/** @limit Logs and dashboards: tasks and services above which problems are found only in the background */
+/** Tasks and services above which problems are found only in the background. */
 const backgroundRowsMin = 10_000;
 /** An object of a scan counts as this many steps of a turn, so that the turn reads the clock after each. */
 const stepsPerObject = 16;
-/** @limit Logs and dashboards: problems whose suggested fixes use a scheduling dry run */
+/** Problems whose suggested fixes use a scheduling dry run. */
 const hintedMax = 20;
 /** @limit Logs and dashboards: characters in the message of a problem */
 const messageMax = 1_000;

@@ -5,7 +5,7 @@ import type { Turns } from "../../../store/index.js";
 import { kindNames } from "./scan.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
-/** @limit Logs and dashboards: interval between scans for problems, while nobody reads the list */
+/** Interval between scans for problems, while nobody reads the list. */
 const observeEveryMs = 15_000;
 
 export interface ProblemWatchModules extends ProblemSource {

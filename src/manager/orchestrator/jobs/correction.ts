@@ -8,8 +8,8 @@ import { replaceAtOnce } from "../replacement/rules.js";
 import { isTaskDirty, isUnreachable, type ServiceContext } from "../service-context.js";
 
 /**
+ * Time for a run's task to start with its old spec after an update.
  * A task that its node prepares may start at any moment, so it gets this time to do so.
- * @limit Services: time for a run's task to start with its old spec after an update
  */
 const startWaitMs = 10_000;
 

@@ -11,13 +11,13 @@ import { isUnreachable, remainingMs, type ServiceContext } from "../service-cont
 import { beginDeferred } from "./rules.js";
 
 /**
+ * Time that deferred replacements pause after a node recovers.
  * Nodes return one after the other. So replacements pause for this long after each return.
- * @limit Nodes: time that deferred replacements pause after a node recovers
  */
 const returnPauseMs = 30_000;
 /**
+ * Time into an outage during which a recovering node pauses deferred replacements.
  * The pauses end at this age of the outage. Otherwise a node that often fails and returns would stop all replacements.
- * @limit Nodes: time into an outage during which a recovering node pauses deferred replacements
  */
 const pausedMaxMs = 10 * 60_000;
 

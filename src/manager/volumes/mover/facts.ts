@@ -19,7 +19,7 @@ import { nodeNameById, type View } from "../../../store/index.js";
 import { directoriesOf, outermost, sourceDirectoryBlocker, targetDirectoryBlocker } from "./directories.js";
 import type { Group } from "./group.js";
 
-/** @limit Volumes: timeout for a node to report whether it can take part in a move */
+/** Timeout for a node to report whether it can take part in a move. */
 const answerMs = 5_000;
 /** A node measures for up to 10 s. */
 const measureMs = 12_000;

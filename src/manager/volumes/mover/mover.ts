@@ -44,7 +44,7 @@ const askedGroupsMax = 8;
 /** How long the failure of a move that a user asked for stays visible. */
 const failureShownMs = 10 * 60_000;
 
-/** @limit Volumes: interval between attempts to set aside the old copy of a moved directory */
+/** Interval between attempts to set aside the old copy of a moved directory. */
 const renameRetryMs = 10_000;
 
 interface MoverModules extends MoveModules {

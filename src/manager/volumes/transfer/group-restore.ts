@@ -7,7 +7,7 @@ import type { Transaction } from "../../../store/index.js";
 import type { ProgressReporter } from "./events.js";
 import { type Installed, Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
 
-/** @limit Backups: concurrent downloads in the restore of a group */
+/** Concurrent downloads in the restore of a group. */
 const downloadsMax = 4;
 
 interface Member {

@@ -56,8 +56,8 @@ export interface Wait {
 /** Tasks must run this long before the other side gives them up. It is Docker's default monitor time. */
 export const stableMs = 5000;
 /**
+ * Time to wait for overlapping services before the exclusive services are stopped.
  * Overlapping services may need their database to become healthy. The migration waits only this long for them.
- * @limit Migration: time to wait for overlapping services before the exclusive services are stopped
  */
 export const headStartMs = 15_000;
 /** All nodes apply a change of ports within this time. Docker waits as long for its own load balancers. */

@@ -4,7 +4,7 @@
 const plainBytesMax = 512;
 /** The longest UDP payload. A client gets the size that it names, because HAProxy never repeats a query over TCP. */
 const udpBytesMax = 65_507;
-/** @limit Networks: size of a DNS response over TCP */
+/** Size of a DNS response over TCP. */
 const tcpBytesMax = 65_535;
 /** The size that answers name for queries. */
 const ownBytesMax = 1_232;

@@ -13,8 +13,8 @@ import { portName } from "../kernel.js";
  */
 const learnedMs = 200;
 /**
+ * Busy local or remote addresses of one network on a node's fast path; others use the bridge.
  * The kernel collects expired entries once a second, so a busy address takes six entries.
- * @limit Networks: busy local or remote addresses of one network on a node's fast path; others use the bridge
  */
 const busyMax = 1_000;
 const learned = `flags dynamic,timeout; timeout ${learnedMs}ms; size ${busyMax * 6};`;

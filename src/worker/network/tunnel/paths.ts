@@ -14,7 +14,7 @@ import { hostOfEndpoint, peersOf } from "./peers.js";
 import { afterRetries, initialState, type PathsState, type Step, step } from "./step.js";
 import type { PathPlan } from "./wanted.js";
 
-/** @limit Networks: unencrypted paths that one node reports */
+/** Unencrypted paths that one node reports. */
 const readableMax = 32;
 
 export interface PairFile {

@@ -16,9 +16,9 @@ const sealMs = 60_000;
 const pollMs = { eager: 500, busy: 2_000, idle: 10_000 };
 /** An unused tunnel that cannot be set up is tried again after this time. Under `always`, traffic waits for it. */
 const pauseMs = { usual: 300_000, strict: 30_000 };
-/** @limit Networks: known-good addresses that a node remembers per peer */
+/** Known-good addresses that a node remembers per peer. */
 const workedMax = 4;
-/** @limit Networks: absent peers that a node remembers as having had an encrypted path */
+/** Absent peers that a node remembers as having had an encrypted path. */
 const absentMax = 1_000;
 
 export interface PathsState {

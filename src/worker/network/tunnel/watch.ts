@@ -8,7 +8,7 @@ export const handshakeMs = 15_000;
 const turnMs = { first: 4_000, later: 6_000 };
 /** A working session has a handshake every two minutes. */
 const silenceMs = 150_000;
-/** @limit Networks: silence before the WireGuard session with a node that is up is reset */
+/** Silence before the WireGuard session with a node that is up is reset. */
 const resetMs = 30_000;
 
 /** What this process has seen of one peer. */

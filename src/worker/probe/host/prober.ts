@@ -10,7 +10,7 @@ import { PortOwners } from "./port-owner.js";
 
 /** @limit Services: bytes of a response in which a probe looks for the HTTP status */
 const headBytesMax = 8_192;
-/** @limit Services: bytes of a response that a probe reads before it closes the connection */
+/** Bytes of a response that a probe reads before it closes the connection. */
 const answerBytesMax = 65_536;
 
 /** The number of the system call setns, by Node's name of the architecture. */
@@ -25,8 +25,8 @@ export const setnsNumbers: Readonly<Record<string, number>> = {
   loong64: 268,
 };
 /**
+ * Seconds before a node restarts an unresponsive probe helper.
  * Only seconds in which the daemon runs are counted.
- * @limit Services: seconds before a node restarts an unresponsive probe helper
  */
 const patienceSeconds = 10;
 const restartMs = 1_000;

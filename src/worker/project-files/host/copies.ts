@@ -24,8 +24,8 @@ export interface SentFilesSource extends Pick<SentCopies, "otherVersions"> {
 export type SentImage = IndexedImage | { readonly archive: AsyncIterable<Uint8Array> };
 
 /**
+ * Downloads of project files per node at a time.
  * More than one task can use, so that a large project does not block other stacks.
- * @limit Stacks: downloads of project files per node at a time
  */
 const downloadsMax = 4;
 /** Each start of 0.6 made every copy private, including the directory around it. This mode shows that none has since. */

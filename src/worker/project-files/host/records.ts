@@ -25,7 +25,7 @@ export interface SyncRecord {
   readonly history?: History;
 }
 
-/** @limit Stacks: age at which a node forgets a synced directory that no longer exists */
+/** Age at which a node forgets a synced directory that no longer exists. */
 const forgetAfterMs = 30 * 24 * 3_600_000;
 
 export class PathRecords<T> {

@@ -34,7 +34,7 @@ import { type AnonymousCopy, surplusCopies } from "./surplus.js";
 const keptMs = anonymousKeptDays * 24 * 3_600_000;
 /** The first sweep also waits this long, so that a host that has just started can set its clock. */
 const sweepMs = 10 * 60_000;
-/** @limit Volumes: timeout for measuring an anonymous volume before removal; a larger one is assumed to be modified */
+/** Timeout for measuring an anonymous volume before removal; a larger one is assumed to be modified. */
 const measureMs = 20_000;
 /** Enough to find a first file. */
 const glanceMs = 500;

@@ -11,7 +11,7 @@ import { run } from "./programs.js";
 
 /** @limit Backups: random files that a restore test compares with the live volume, plus as many that start with zeros */
 const sampleFilesMax = 100;
-/** @limit Backups: mebibytes at the start of each sampled file that a restore test compares */
+/** Mebibytes at the start of each sampled file that a restore test compares. */
 const comparedMebibytes = 16;
 const zeros = Buffer.alloc(4_096);
 
