@@ -39,7 +39,8 @@ export class DiskStamps {
     return (tx) => {
       if (!mayWrite(tx, "volume.copy.diskStamp")) return;
       for (const row of [...tx.table("volume").by("home", nodeId)])
-        if (row.copy && row.copy.diskStamp !== diskStamp) tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });
+        if (row.copy && row.copy.diskStamp !== diskStamp)
+          tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });
     };
   }
 }
