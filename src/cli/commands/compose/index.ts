@@ -113,14 +113,14 @@ const verbs = [
     name: "start",
     about: "Start stopped and finished services",
     flags: flags.startFlags,
-    run: async (call) => (await load()).start(call),
+    run: async (call) => (await import("./state.js")).start(call),
   }),
   verb({
     ...forServices,
     name: "stop",
     about: "Stop services without removing them",
     flags: flags.stopFlags,
-    run: async (call) => (await load()).stop(call),
+    run: async (call) => (await import("./state.js")).stop(call),
   }),
   verb({
     ...forServices,
@@ -128,7 +128,7 @@ const verbs = [
     about: "Stop services at once, ignoring their dependency order",
     details: "Without --signal, each container gets its stop signal, and is killed after its stop_grace_period.",
     flags: flags.killFlags,
-    run: async (call) => (await load()).kill(call),
+    run: async (call) => (await import("./state.js")).kill(call),
   }),
   verb({
     ...forServices,
@@ -142,14 +142,14 @@ const verbs = [
     name: "unpause",
     about: "Resume all processes of the services",
     flags: {},
-    run: async (call) => (await load()).setPaused("unpause", call),
+    run: async (call) => (await import("./state.js")).setPaused("unpause", call),
   }),
   verb({
     ...forServices,
     name: "restart",
     about: "Restart services, without applying changes to the Compose file",
     flags: flags.restartFlags,
-    run: async (call) => (await load()).restart(call),
+    run: async (call) => (await import("./state.js")).restart(call),
   }),
   verb({
     ...forServices,

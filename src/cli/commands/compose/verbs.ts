@@ -4,6 +4,5 @@ export { down, rm } from "./down.js";
 export { build, pull, push } from "./images.js";
 export { pause } from "./pause.js";
 export { run } from "./run.js";
-export { kill, restart, setPaused, start, stop } from "./state.js";
 export { scale, up } from "./up.js";
 export { wait } from "./wait.js";
