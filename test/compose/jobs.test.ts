@@ -60,8 +60,10 @@ test("links on the engine's bridge resolve under Compose's defaults", async () =
   const project = await load(
     "services: { a: { image: a, network_mode: bridge }, b: { image: b, network_mode: bridge, links: ['a:c'] } }",
   );
-  const networksOf = async (defaults: "compose" | "swarm") =>
-    (await project.stack(defaults)).services[0]?.spec.TaskTemplate.Networks;
+  const networksOf = async (defaults: "compose" | "swarm") => {
+    const stack = await project.stack(defaults);
+    return (stack.offBridge ?? stack).services[0]?.spec.TaskTemplate.Networks;
+  };
   expect(await networksOf("compose")).toEqual([{ Target: "demo_default", Aliases: expect.arrayContaining(["c"]) }]);
   expect(await networksOf("swarm")).toEqual([{ Target: "bridge" }]);
 });
