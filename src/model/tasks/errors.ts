@@ -40,3 +40,8 @@ export const lacksResourcesText = "insufficient resources";
 export function fitsNoNode(reason = ""): boolean {
   return reason.startsWith(noSuitableNodeText) || reason.includes(lacksResourcesText);
 }
+
+const preStopPrefix = "pre_stop failed: ";
+
+export const preStopError = (reason: string): string => preStopPrefix + reason;
+export const isPreStopError = (err: string | undefined): boolean => err?.startsWith(preStopPrefix) ?? false;

@@ -3,7 +3,7 @@
 import { isKind, messageOf, SwarmError, within } from "../../base/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { LifecycleHook } from "../../gen/skep/v1/specs.js";
-import { hooksTimeoutMs } from "../../model/index.js";
+import { hooksTimeoutMs, preStopError } from "../../model/index.js";
 import type { ContainerMemo } from "../state.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import { isRunning, toFailure } from "../tasks/step.js";
@@ -71,6 +71,9 @@ export const hooksStep: MakeTaskStep = (task, { engine, clock, log }) => {
       await runAll(preStop, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         warn("pre_stop", error);
+        task.stopError = preStopError(messageOf(error));
+        // The final status of a removed service's task is deleted at once.
+        if (!task.isWanted) task.announce({ err: task.stopError });
       });
     },
   };

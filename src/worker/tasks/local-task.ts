@@ -46,6 +46,8 @@ export class LocalTask {
   stopSidecars: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
   /** Whether a user has paused the container through the swarm. */
   isPauseRequested = false;
+  /** What failed while the task was stopping. Its final status shows it. */
+  stopError: string | undefined;
   /** Whether the container of this sidecar is being started. */
   isJoining = false;
   readonly #modules: TaskModules;
@@ -232,7 +234,8 @@ export class LocalTask {
 
   statusAfter(report: Report): TaskStatus {
     const cause = this.wasUnhealthy && report.err?.endsWith(unhealthyError) ? this.probed?.reason : undefined;
-    const explained = cause ? { ...report, err: `${report.err}: ${cause}` } : report;
+    const err = cause ? `${report.err}: ${cause}` : report.state === TaskState.SHUTDOWN && this.stopError;
+    const explained = err ? { ...report, err } : report;
     return buildTaskStatus(explained, this.#status, this.container.observed, this.#modules.clock.now());
   }
 

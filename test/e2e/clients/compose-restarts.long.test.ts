@@ -193,6 +193,16 @@ onRealHosts("the containers of a Compose project", () => {
     expect(await idsOf("service=db", hosts.host(1))).toHaveLength(1);
   });
 
+  test("a failing pre_stop is reported, and the container stops", async () => {
+    await sh("docker exec -u root shop-db-1 sh -c 'rm /hooks; mkdir /hooks'");
+    const warnings = async (line: string) => (await sh(`skep compose ${line} 2>&1`)).match(/(?<=WARNING: ).*pre_stop/g);
+    expect(await warnings("stop db")).toEqual(["shop-db-1: pre_stop"]);
+    expect(await sh("skep service ps --format {{.Error}} shop_db")).toContain("pre_stop");
+    expect(await warnings("stop db")).toBeNull();
+    await sh("skep compose up --wait db");
+    expect(await warnings("down")).toEqual(["shop-db-1: pre_stop"]);
+  });
+
   test("a failing post_start fails the deploy", async () => {
     await expect(sh("HOOK=false skep compose up -d")).rejects.toThrow("post_start");
   });

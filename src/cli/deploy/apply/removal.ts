@@ -1,12 +1,13 @@
 // Removes the objects of a stack, and waits for its tasks to stop.
 
 import { plural } from "../../../base/index.js";
-import { type Node, stateProgress, type Task } from "../../../docker/index.js";
-import { hooksTimeoutMs } from "../../../model/index.js";
+import { containerNameOf, type Node, stateProgress, type Task } from "../../../docker/index.js";
+import { hooksTimeoutMs, isPreStopError } from "../../../model/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { pruneVolumes } from "../../commands/stack/prune-volumes.js";
 import { CliError, forEach, isNotFound } from "../../errors.js";
+import { type Io, warn } from "../../io.js";
 import { retryDuringOutage, shortPollMs } from "../../progress/wait.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
@@ -94,10 +95,12 @@ export async function untilStopped(
 ): Promise<void> {
   let fewest = Number.POSITIVE_INFINITY;
   let movedAtMs = 0;
+  const warnOfHooks = hookFailurePrinter(io);
   const poll = () => Promise.all([listStackObjects(stack, "tasks", client), client.get<readonly Node[]>("/nodes")]);
   for (const startMs = io.monotonic(); ; ) {
     const [all, nodes] = await retryDuringOutage(poll, io);
     const tasks = all.filter(isAwaited);
+    warnOfHooks(tasks, all);
     const down = new Set(nodes.filter(({ Status }) => Status.State === "down").map(({ ID }) => ID));
     const left = tasks.filter(({ NodeID = "" }) => !down.has(NodeID));
     if (left.length === 0) {
@@ -114,6 +117,20 @@ export async function untilStopped(
     }
     await io.sleep(shortPollMs(io.monotonic() - startMs));
   }
+}
+
+/** Warns once of each failed `pre_stop` hook of a task that was seen stopping. */
+function hookFailurePrinter(io: Io): (awaited: readonly Task[], all: readonly Task[]) => void {
+  const stopping = new Set<string>();
+  const printed = new Set<string>();
+  return (awaited, all) => {
+    for (const { ID } of awaited.filter(mayRun)) stopping.add(ID);
+    for (const { ID, Slot, Spec, Status } of all) {
+      if (!stopping.has(ID) || printed.has(ID) || !isPreStopError(Status.Err)) continue;
+      printed.add(ID);
+      warn([`${containerNameOf(Spec.ContainerSpec?.Labels, Slot ?? 1) ?? ID}: ${Status.Err}`], io);
+    }
+  };
 }
 
 function longestGraceMs(tasks: readonly Task[]): number {
