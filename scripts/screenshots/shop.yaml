@@ -3,21 +3,22 @@ x-service: &service
   image: web:1.4
   stop_signal: SIGKILL
 x-small: &small
-  reservations: { cpus: "0.15", memory: 1G }
+  reservations: { cpus: "0.05", memory: 1G }
 
 services:
-  proxy:
-    <<: *service
-    networks: [front]
-    ports: ["8080:80"]
-    deploy: { mode: global }
   web:
     <<: *service
-    command: [sh, -c, "httpd; while sleep 2; do wget -qO- api/bin/busybox | md5sum | xargs echo GET /catalog 200; done"]
+    command:
+      [
+        sh,
+        -c,
+        "echo shop > /www/index.html; httpd -h /www; while sleep 2; do wget -qO- api/bin/busybox | md5sum | xargs echo GET /catalog 200; done",
+      ]
     environment: { API_URL: "http://api", LOG_LEVEL: info }
     networks: [front]
     deploy:
       replicas: 8
+      labels: { skep.http: "shop.example.com:80" }
       resources: *small
       update_config: { parallelism: 3, delay: 2m }
   api:
@@ -31,12 +32,23 @@ services:
     deploy: { replicas: 4 }
   db:
     <<: *service
+    command: [sh, -c, "head -c 48000000 /dev/urandom > /data/rows; exec sleep 9999"]
+    volumes: [data:/data]
+    networks: [back]
+    deploy:
+      resources:
+        reservations: { cpus: "0.5", memory: 2G }
+  search:
+    <<: *service
     networks: [back]
     deploy:
       replicas: 3
       resources:
-        reservations: { cpus: "0.5", memory: 2G }
-      placement: { constraints: [node.labels.disk==ssd], max_replicas_per_node: 1 }
+        reservations: { cpus: "1.1", memory: 2G }
+      placement: { constraints: [node.labels.disk==ssd] }
+
+volumes:
+  data:
 
 networks:
   front:
