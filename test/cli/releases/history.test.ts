@@ -12,7 +12,7 @@ test("the history shows who deployed which commit, with the result and the chang
   expect((await ok("stack history shop")).out).toMatchInlineSnapshot(`
     "RELEASE   DEPLOYED         BY        COMMIT    RESULT      CHANGED       MESSAGE
     2 *       5 seconds ago    local     41d07e9   converged   web           red\\x1b[31m\\x0aline
-    1         11 seconds ago   local     41d07e9   converged   web, worker   Add the {{.cart}}
+    1         10 seconds ago   local     41d07e9   converged   web, worker   Add the {{.cart}}
     "
   `);
 });
