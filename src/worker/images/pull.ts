@@ -57,8 +57,6 @@ interface Pull {
 /** A task that needs its image. */
 export interface ImageUser {
   readonly wanted: PrePull;
-  /** The task takes over an existing container, so the engine most likely has the image. */
-  readonly hasContainer?: boolean;
   readonly order: number;
   readonly onProgress: (progress: PullProgress) => void;
   /** Ends the task's waits. A pull continues while other tasks wait. */
@@ -97,12 +95,11 @@ export class Images {
       if (await orAborted(this.#hasImage(image), user.signal)) return create();
       throw new SwarmError("NotFound", `No such image: ${image}: the service has pull_policy: never`);
     }
-    const skipsRefresh = this.#isUnresponsive(image) || isPulledOnce(user.wanted);
-    if (skipsRefresh && !user.hasContainer) {
+    if (this.#isUnresponsive(image) || isPulledOnce(user.wanted)) {
       await this.#pullIfMissing(image, user);
       return create();
     }
-    const failure = skipsRefresh ? undefined : await this.#refresh(image, user);
+    const failure = await this.#refresh(image, user);
     if (isKind(failure, "Unavailable")) throw failure;
     try {
       await create();

@@ -112,13 +112,12 @@ export class TaskActions {
       const status = this.#pullReports.next(task.status, plain.Image, progress, clock.monotonic());
       if (status) report(task.id, status);
     };
-    const hasContainer = Boolean(task.assignment.adoptedContainerId);
     await images.use(
-      { wanted: pullOf(task.assignment), hasContainer, order: task.order, onProgress, signal: task.waits },
+      { wanted: pullOf(task.assignment), order: task.order, onProgress, signal: task.waits },
       async () => {
         let config = plain;
         for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
-        if (hasContainer && (await planAdoption(task, config, this.#modules))) return;
+        if (task.assignment.adoptedContainerId && (await planAdoption(task, config, this.#modules))) return;
         await task.container.create(config, task.waits, task.calls);
       },
     );
