@@ -6,6 +6,7 @@ import { type AttachedContainer, EmbeddedEngine } from "../../../src/engine/inde
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { withNameserver } from "../../../src/worker/network/attach/adapt.js";
 import { Attachments } from "../../../src/worker/network/attach/attachments.js";
+import { AttachedContainers } from "../../../src/worker/network/attach/containers.js";
 
 const { signal } = new AbortController();
 
@@ -55,4 +56,26 @@ describe("the report of plain containers", () => {
     expect(await failure).toContain("no manager allocated an IP address within 20 s");
     expect(attachments.report).toEqual({ attachments: {} });
   });
+});
+
+test("a sweep cleans up a container that has left its last overlay network", async () => {
+  const environment = { clock: new VirtualClock(), random: new SeededRandom(1), log: silentLog };
+  const endpoints = [{ ip: "10.0.1.5" }];
+  const guest = { id: "guest", endpoints } as unknown as AttachedContainer;
+  const attached = async (id: string | undefined) => (id === guest.id || endpoints.length > 0 ? [guest] : []);
+  const adapted: number[] = [];
+  const containers = new AttachedContainers({
+    ...environment,
+    engine: Object.assign(new EmbeddedEngine({}, environment), { attached }),
+    hasNetworks: () => true,
+    adapt: async (container) => void adapted.push(container.endpoints.length),
+    reconnect: async () => {},
+    defaultGateway: undefined,
+    changed: () => {},
+  });
+  await containers.read(undefined, signal);
+  endpoints.pop();
+  await containers.read(undefined, signal);
+  await containers.read(guest.id, signal);
+  expect([adapted, containers.all]).toEqual([[1, 0], []]);
 });

@@ -58,8 +58,8 @@ export class AttachedContainers {
   }
 
   async #read(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
-    const { engine, adapt, reconnect, changed } = this.#modules;
-    const found = (await engine.attached?.(idOrName, signal)) ?? [];
+    const { adapt, reconnect, changed } = this.#modules;
+    const found = await this.#inspect(idOrName, signal);
     const ours = found.filter(({ id, endpoints }) => endpoints.length > 0 || this.#byId.has(id));
     for (const container of ours) {
       await Promise.all([adapt(container), reconnect(container, signal)]).catch((error: unknown) => {
@@ -79,6 +79,15 @@ export class AttachedContainers {
     this.#isKnown ||= idOrName === undefined;
     if (!this.#isEmpty) this.#hasAny.notify();
     changed();
+    return found;
+  }
+
+  /** The engine's list omits a container that has left its last network, but its name server must still be removed. */
+  async #inspect(idOrName: string | undefined, signal: AbortSignal): Promise<readonly AttachedContainer[]> {
+    const found = [...((await this.#modules.engine.attached?.(idOrName, signal)) ?? [])];
+    if (idOrName !== undefined) return found;
+    const listed = new Set(found.map(({ id }) => id));
+    for (const id of this.#byId.keys()) if (!listed.has(id)) found.push(...(await this.#inspect(id, signal)));
     return found;
   }
 
