@@ -136,6 +136,16 @@ describe("a project that is named after its directory", () => {
     expect(paths()).toEqual([`${root}/wiki/docker/data`]);
   });
 
+  test("needs its name only once if each release has a new directory", async () => {
+    const { save, ok, paths, data } = await afterDown("1/crm");
+    for (const [release, flags] of Object.entries({ 2: " -p crm", 3: "", 4: "" })) {
+      save({ [`${release}/crm/compose.yaml`]: file });
+      await ok(`compose -f ${release}/crm/compose.yaml${flags} up --wait`);
+      expect(paths()).toEqual([data]);
+      await ok(`compose -f ${release}/crm/compose.yaml down`);
+    }
+  });
+
   test.each([
     ["down", 0],
     ["up -d", 1],

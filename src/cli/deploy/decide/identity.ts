@@ -1,8 +1,10 @@
 // Keeps a project that is named after its directory from opening another project's data, and from starting empty after
 // that directory is renamed. A user who names the project has said which one it is. Pure.
 
+import { relative } from "node:path";
 import { escapeControls, listSome } from "../../../base/index.js";
 import type { StackSource } from "../../../docker/index.js";
+import type { KeptDirectory } from "../prepare/mounts/kept-directories.js";
 import type { ReadStack } from "../read/files.js";
 import { type Snapshot } from "./facts.js";
 
@@ -10,13 +12,14 @@ import { type Snapshot } from "./facts.js";
 export function identityRefusal(
   { name, source, isNamedAfterDirectory }: ReadStack,
   { record, members }: Snapshot,
-  inherited: readonly string[],
+  inherited: readonly KeptDirectory[],
 ): string | undefined {
   if (!isNamedAfterDirectory || source === undefined || record === undefined) return undefined;
   const isRunning = members.length > 0;
-  if (inherited.length > 0 && record.source && !isSameProject(record.source, source, isRunning))
+  const paths = inherited.map(({ From }) => From);
+  if (paths.length > 0 && record.source && !isSameProject(record.source, source, isRunning, inherited))
     return refusal(
-      `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(inherited, 3)}. This directory may hold another project with the same name.`,
+      `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(paths, 3)}. This directory may hold another project with the same name.`,
       `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name} once.`,
     );
   const { Name, Directory } = (!isRunning && !record.source && record.FormerProject) || {};
@@ -27,11 +30,23 @@ export function identityRefusal(
   );
 }
 
-/** Without Git's word, only a project that runs is taken for the same: the deploy updates its services in place. */
-function isSameProject(earlier: StackSource, source: StackSource, isRunning: boolean): boolean {
+/**
+ * Without Git, a project is the same if it runs, because the deploy updates its services in place. It is also the same if
+ * its previous deploy already inherited the data, as when each release is unpacked into a new directory.
+ */
+function isSameProject(
+  earlier: StackSource,
+  source: StackSource,
+  isRunning: boolean,
+  inherited: readonly KeptDirectory[],
+): boolean {
   if (earlier.Directory === source.Directory) return true;
   if (earlier.DirectoryID !== "" && earlier.DirectoryID === source.DirectoryID) return true;
-  if (earlier.RepositoryIDs.length === 0 || source.RepositoryIDs.length === 0) return isRunning;
+  if (earlier.RepositoryIDs.length === 0 || source.RepositoryIDs.length === 0)
+    return (
+      isRunning ||
+      inherited.some(({ From, To }) => relative(earlier.Directory, From) !== relative(source.Directory, To))
+    );
   return earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id));
 }
 

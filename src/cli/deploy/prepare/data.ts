@@ -12,7 +12,7 @@ import { ownerKeyOf } from "../decide/keys.js";
 import { type Selection } from "../decide/select.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, pruneFlagOf } from "../request.js";
-import { completeKept, unselectedSharers, withKeptDirectories } from "./mounts/kept-directories.js";
+import { completeKept, type KeptDirectory, unselectedSharers, withKeptDirectories } from "./mounts/kept-directories.js";
 
 type DataPlanFinding = DataPlan["Findings"][number];
 
@@ -23,7 +23,7 @@ export interface ValidatedStack<S> {
   /** By the text of each warning that is about a new folder: its path. */
   readonly newFolders?: ReadonlyMap<string, string | undefined>;
   /** The directories of an earlier checkout that its services mount in place of their own. */
-  readonly inherited?: readonly string[];
+  readonly inherited?: readonly KeptDirectory[];
   /** By the name of a new service: the node that it needs for its mounts. */
   readonly dataNodes?: ReadonlyMap<string, string>;
   /** The leader did not answer a deployer. The plan of each service comes first, because it names the line. */
@@ -75,8 +75,7 @@ export async function validateData<S extends Stack>(
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
   const newFolders = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
-  if (refusals.length === 0)
-    return { stack: validated, warnings, newFolders, dataNodes, inherited: kept.map(({ From }) => From) };
+  if (refusals.length === 0) return { stack: validated, warnings, newFolders, dataNodes, inherited: kept };
   warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }
