@@ -59,6 +59,9 @@ test("a name stops and starts only its own replica, with the caller's signal and
   expect([await post("web-1/stop", "t=120&signal=INT"), tasks("web")]).toEqual([204, []]);
   expect([await post(`${id}/start`), await post(`${id}/stop`), tasks("web")]).toEqual([204, 204, []]);
   expect(stops).toEqual(["t=120", "t=7", "TERM", "INT", "t=undefined"]);
+  const exitCodes = () => ok("ps -a pair --format {{.ExitCode}}");
+  expect([await post("pair-1/stop", "signal=KILL"), await exitCodes()]).toEqual([204, "137\n0\n"]);
+  expect([await post("pair-1/start"), await exitCodes()]).toEqual([204, "0\n0\n"]);
 });
 
 test("a copy of a Compose container is refused, or gets the service's next container", async () => {

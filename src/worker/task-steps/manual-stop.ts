@@ -10,10 +10,11 @@ import type { MakeTaskStep } from "./task-step.js";
 
 export const manualStopStep: MakeTaskStep = (task) => {
   if (!canHold(task)) return undefined;
+  let lastExitCode: number | undefined;
   const isHeld = (): boolean => task.memo.heldStart !== undefined;
-  const report = (err: string): void => {
+  const report = (err: string, exitCode = 0): void => {
     const { status } = task;
-    const container = status.container && { ...status.container, health: err ? "unhealthy" : undefined };
+    const container = status.container && { ...status.container, exitCode, health: err ? "unhealthy" : undefined };
     if (status.err !== err)
       task.report({ state: status.state, message: status.message }, { ...status, err, container });
   };
@@ -27,13 +28,14 @@ export const manualStopStep: MakeTaskStep = (task) => {
       releaseHold(task);
       if (task.status.err === manualStopError) report("");
     },
-    async restartsAfter() {
+    async restartsAfter(end) {
+      lastExitCode = end.container?.exitCode;
       if (isHeld()) task.markInterrupted();
       return isHeld();
     },
     guardStart(start, signal) {
       if (!isHeld()) return start();
-      report(manualStopError);
+      report(manualStopError, lastExitCode);
       return task.wake.wait(signal);
     },
     whyNotRunning: () => (isHeld() ? "stopped by docker stop" : undefined),
