@@ -73,6 +73,12 @@ async function restoreSwarmOn(worker: Host): Promise<void> {
   await skep(`system restore ${target} --advertise-addr ${worker.address}`);
 }
 
+async function restoreSwarmAfterLeave(host: Host): Promise<void> {
+  gallery.manager = host;
+  await skep("swarm leave --force");
+  await skep(`system restore ${target} --advertise-addr ${host.address} --replace`);
+}
+
 async function expectNewerCopiesOn(host: Host): Promise<void> {
   const hasDatabase = () => existsSync(joinPath(host.folder, "docker/volumes/gallery_db/_data/PG_VERSION"));
   await until("the old copies are reported", async () => (await objectsWith("volume-left-behind")).length === 3);
@@ -123,12 +129,15 @@ onRealHosts(...needs([...galleryPrograms, "restic", "rclone"], "a project that l
     await expectNewerCopiesOn(hosts.host(2));
   });
 
-  test("with the only manager returns on the worker, and the old manager serves nothing", async () => {
+  test.each([
+    ["the worker", restoreSwarmOn],
+    ["a host outside the swarm", restoreSwarmAfterLeave],
+  ])("with the only manager returns on %s, and the old manager serves nothing", async (_, restoreSwarm) => {
     const saved = await start({ count: 2, managers: 1, home: 1, survivor: 2 });
     const old = hosts.host(1);
     const worker = hosts.host(2);
     await old.shutDown("power cut");
-    await restoreSwarmOn(worker);
+    await restoreSwarm(worker);
     await restoreAll(saved);
 
     await gallery.boot(old);
