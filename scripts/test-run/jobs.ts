@@ -18,17 +18,24 @@ const hostVariants: readonly Variant[] = [
   ["services/main-job", { SKEP_ENGINE: "26" }],
   ["nodes/engine", { SKEP_ENGINE: "26" }],
   ["networks/networks", { SKEP_ENGINE: "26" }],
-  ["clients/docker-cli", { SKEP_DOCKER_CLIS: "all" }],
+  ...["clients/docker-cli", "clients/docker-stack", "images/registry", "shared-swarm/suites"].map(
+    (name): Variant => [name, { SKEP_DOCKER_CLIS: "all" }],
+  ),
   ["migration/install.long", { SKEP_ENGINE: "installed" }],
   ...["networks", "names", "ports", "mesh.long", "gateway.long", "fast-path.long", "options.long"].map(
     (name): Variant => [`networks/${name}`, { SKEP_BR_NETFILTER: "0" }],
   ),
 ];
 
-/** The comparison with the last release, for seeds that have no recording. */
-const moreScripts: Variant = ["upgrade/old-scripts", { SKEP_SCRIPT_SEEDS: "1..12", SKEP_OPERATION_SEEDS: "3,5" }];
+/** The files of CI that a release run repeats with more faults, scripts or releases. */
+const releaseSizes: readonly Variant[] = [
+  ["managers/chaos", { SKEP_CHAOS_MS: "30000" }],
+  ["managers/crash", { SKEP_CRASH_KILLS: "20" }],
+  ["upgrade/old-scripts", { SKEP_SCRIPT_SEEDS: "1..12", SKEP_OPERATION_SEEDS: "3,5" }],
+  ["upgrade/releases", { SKEP_RELEASES: "all" }],
+];
 
-/** The files in test/e2e whose size has its own variable. Without it, each runs at the size of a release run. */
+/** The files in test/e2e whose size has its own variable. */
 const soakSizes: readonly Variant[] = [
   ["clients/compose.long", { SKEP_COMPOSE_SEEDS: "1..200" }],
   ["managers/chaos", { SKEP_CHAOS_MS: "300000" }],
@@ -41,17 +48,18 @@ const vitest = ["node_modules/.bin/vitest", "run", "--reporter=verbose", "--bail
 
 const packagesScript = '.ci/packages "" "--node-$(dpkg --print-architecture)" "$(node scripts/skep-node.mjs)"';
 
-/** CI, the packages, random seeds for the simulators, every file that CI leaves out, and the host variants. */
+/** CI, other versions, the packages, random seeds, every file that CI leaves out, and the host variants. */
 export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
   return [
     { name: ".ci/run", command: [".ci/run"], isExclusive: true },
+    { name: ".ci/versions", command: [".ci/versions"], isExclusive: true },
     { name: ".ci/packages", command: ["sh", "-c", packagesScript], isExclusive: true },
     jobOf({ file: "test/seeds", projectName: "simulation" }, { SIM_SEEDS: "100" }),
     ...["cut-links", "clones"].map((name) =>
       jobOf({ file: `test/sim/${name}.test.ts`, projectName: "simulation" }, { SIM_SEEDS: "25" }),
     ),
     ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
-    ...variantJobs([...hostVariants, moreScripts], files),
+    ...variantJobs([...hostVariants, ...releaseSizes], files),
   ];
 }
 

@@ -1,11 +1,11 @@
 // The stock docker CLI does the main job on real hosts. CI runs the newest CLI, and the release run repeats it with all.
 
 import { expect, test } from "vitest";
-import { dockerClis, eventually, type Host, type Hosts, startHosts, web } from "../support/index.js";
+import { eventually, type Host, type Hosts, selectedDockerClis, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { allContainers, untilRunning } from "../support/swarm.js";
 
-const clis = (await dockerClis()).slice(process.env["SKEP_DOCKER_CLIS"] === "all" ? 0 : -1);
+const clis = await selectedDockerClis();
 const waitMs = 60_000;
 
 onRealHosts("the stock docker CLI", () => {

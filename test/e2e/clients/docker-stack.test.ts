@@ -2,11 +2,11 @@
 
 import { existsSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { asRoot, busybox, dockerClis, type Hosts, startHosts } from "../support/index.js";
+import { asRoot, busybox, type Hosts, selectedDockerClis, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { allContainers, setHeartbeat, startSwarm, untilRunning } from "../support/swarm.js";
 
-const clis = await dockerClis();
+const clis = await selectedDockerClis();
 const patient = { timeout: 60_000, interval: 200 };
 
 /** With these folders of the host, a task can run the stock CLI. */

@@ -3,11 +3,11 @@
 
 import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { dockerClis, eventually, type Hosts, startHosts, web } from "../support/index.js";
+import { eventually, type Hosts, selectedDockerClis, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { allContainers, startSwarm, untilRunning } from "../support/swarm.js";
 
-const clis = await dockerClis();
+const clis = await selectedDockerClis();
 const registry = "127.0.0.1:5000";
 const silentRegistry = "127.0.0.1:5001";
 const brief = ["--stop-grace-period", "1s"];

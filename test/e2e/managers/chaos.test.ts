@@ -3,7 +3,7 @@ import { runChaos } from "../support/chaos/chaos.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 /** The time with faults. Making the swarm, healing the last fault and checking take more time. */
-const FAULTS_MS = Number(process.env["SKEP_CHAOS_MS"] ?? 30_000);
+const FAULTS_MS = Number(process.env["SKEP_CHAOS_MS"] ?? 15_000);
 const seed = Number(process.env["SKEP_CHAOS_SEED"] ?? Date.now() % 2 ** 31);
 
 onRealHosts("five managers under faults and constant writes", () => {

@@ -11,7 +11,7 @@ import { SeededRandom } from "../../../src/sim/index.js";
 import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually } from "../support/index.js";
 
-const kills = Number(process.env["SKEP_CRASH_KILLS"] ?? 20);
+const kills = Number(process.env["SKEP_CRASH_KILLS"] ?? 8);
 const writers = 4;
 const names = Array.from({ length: 12 }, (_, at) => `svc-${at}`);
 

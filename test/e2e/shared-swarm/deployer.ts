@@ -3,12 +3,12 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { beforeAll, expect, test } from "vitest";
 import { type CredentialUser, createCredential } from "../support/credentials.js";
-import { busybox, dockerClis, type Hosts } from "../support/index.js";
+import { busybox, type Hosts, selectedDockerClis } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { untilRunning } from "../support/swarm.js";
 import { sharedSwarm } from "./swarm.js";
 
-const clis = await dockerClis();
+const clis = await selectedDockerClis();
 const patient = { timeout: 60_000, interval: 200 };
 const own = "--label com.docker.stack.namespace=shop";
 

@@ -231,6 +231,11 @@ export async function dockerClis(): Promise<readonly { readonly path: string; re
   return [...found].map(([version, path]) => ({ path, version }));
 }
 
+/** The CLIs with which a costly test is repeated: the newest, or all of them with SKEP_DOCKER_CLIS=all. */
+export async function selectedDockerClis(): ReturnType<typeof dockerClis> {
+  return (await dockerClis()).slice(process.env["SKEP_DOCKER_CLIS"] === "all" ? 0 : -1);
+}
+
 /** The daemon asks systemctl whether the host shuts down. This host has no systemd, so a script gives the answer. */
 const announceShutdown = String.raw`
 printf '#!/bin/sh\necho stopping\nexit 1\n' > /run/systemctl

@@ -5,7 +5,7 @@
  */
 export { realHosts } from "./detect.js";
 export { eventually } from "./eventually.js";
-export { type DockerOptions, dockerClis, type Host } from "./host.js";
+export { type DockerOptions, dockerClis, type Host, selectedDockerClis } from "./host.js";
 export { type Hosts, startHosts } from "./hosts.js";
 export { type Answer, DockerHttp } from "./http.js";
 export { asRoot, busybox, type Image, nodeWeb, web } from "./images.js";

@@ -6,6 +6,7 @@ import { describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
 import { realHosts } from "../support/detect.js";
 import { run } from "../support/process.js";
+import { seventhRelease, sixthRelease } from "../support/release.js";
 
 const folder = "test/e2e/upgrade/releases";
 const timeoutMs = 600_000;
@@ -16,12 +17,21 @@ const releasesWith = (script: string): readonly string[] =>
     .filter((path) => path.endsWith(`/${script}`) && !path.startsWith("lib/"))
     .map((path) => path.slice(0, -script.length - 1));
 
+/** The first part of a check reads everything that was stored. The other parts operate on it, which takes minutes. */
+const isOperated = (release: string): boolean =>
+  process.env["SKEP_RELEASES"] === "all" || [sixthRelease, seventhRelease].includes(release);
+const stored = releasesWith("check.mjs");
+
 // A script waits for half of its time. Without namespaces, all scripts would use the same loopback addresses.
 vi.setConfig({ maxConcurrency: realHosts().ok ? 2 : 1 });
 
 describe.concurrent(...needs(programs, "a release", { timeout: timeoutMs }), () => {
-  test.each(releasesWith("check.mjs"))("%s: its data opens whole, and the swarm goes on", async (release) => {
+  test.each(stored.filter(isOperated))("%s: its data opens whole, and the swarm goes on", async (release) => {
     expect(await runScript(`${release}/check.mjs`)).toContain("the fixture is readable");
+  });
+
+  test.each(stored.filter((release) => !isOperated(release)))("%s: its data opens whole", async (release) => {
+    expect(await runScript(`${release}/check.mjs`, { ONLY: "1" })).toMatch(/^ok +one manager alone reads all/m);
   });
 
   test.each(releasesWith("surface.mjs"))("%s: its commands, routes and metrics are still there", async (release) => {
@@ -38,8 +48,8 @@ describe.concurrent(...needs(programs, "a release", { timeout: timeoutMs }), () 
 });
 
 /** Prints each step that the script skipped or repeated. Where real hosts are required, it may skip none. */
-async function runScript(script: string): Promise<string> {
-  const { stdout } = await run([`${folder}/run.sh`, script, process.env["SKEP_CHECKOUT"] ?? "."], { timeoutMs });
+async function runScript(script: string, env = {}): Promise<string> {
+  const { stdout } = await run([`${folder}/run.sh`, script, process.env["SKEP_CHECKOUT"] ?? "."], { timeoutMs, env });
   for (const line of stdout.match(/^(skip|again) .*/gm) ?? []) console.log(line);
   if (process.env["SKEP_REAL_HOSTS"] === "required") expect(stdout).not.toMatch(/^skip /m);
   return stdout;

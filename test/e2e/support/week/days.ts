@@ -24,8 +24,9 @@ export async function liveWholeWeek(week: Week): Promise<void> {
   await live(week, "a bad release and a rollback", rollBackBadRelease);
   await live(week, "an orderly reboot while an update is paused", rebootDuringPausedUpdate);
   await live(week, "a new release", release);
-  await live(week, "a restart of the manager's daemon", () => restartDaemon(week, week.first));
-  await live(week, "a restart of the worker's daemon", () => restartDaemon(week, week.last));
+  await live(week, "a restart of each daemon", async () => {
+    for (const host of [week.first, week.last]) await restartDaemon(week, host);
+  });
   await live(week, "a restart of the database's engine", restartEngine);
   await live(week, "a power cut of both hosts", () => rebootAll(week, "power cut"));
   await live(week, "the loss of the database's host", loseDatabaseHost);

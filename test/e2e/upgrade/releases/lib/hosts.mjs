@@ -334,6 +334,7 @@ export async function until(what, withinMs, probe, stepMs = 50) {
   const from = performance.now();
   let last = "";
   for (;;) {
+    const probedAt = performance.now();
     try {
       const value = await probe();
       if (value) return performance.now() - from;
@@ -343,6 +344,8 @@ export async function until(what, withinMs, probe, stepMs = 50) {
       last = error.message;
     }
     if (performance.now() - from > withinMs) throw new Error(`not within ${withinMs} ms: ${what} (${last})`);
-    await pause(stepMs);
+    // A costly probe in a tight loop would take a core from the daemons.
+    const now = performance.now();
+    await pause(Math.max(stepMs, Math.min(4 * (now - probedAt), (now - from) / 4, 3_000)));
   }
 }
