@@ -38,12 +38,11 @@ const times = parseTimes(readFileSync(timesPath, "utf8"));
 
 /** An in-process file that takes longer is left out of `npm test`. */
 const fastSecondsMax = 1.5;
+const slow = [...times].filter(([, seconds]) => seconds > fastSecondsMax).map(([file]) => file);
 
-/** These tests simulate long stories or large clusters, which takes most of the processor time. */
-const simulation = [
-  "test/{sim,scenarios,seeds}/**/*.test.ts",
-  ...[...times].filter(([, seconds]) => seconds > fastSecondsMax).map(([file]) => file),
-];
+/** These tests use only virtual time. CI runs them at idle priority, where one may get no CPU time for minutes. */
+const simulation = ["test/{sim,scenarios,seeds}/**/*.test.ts"];
+const idleLimits = { testTimeout: 3_600_000, hookTimeout: 3_600_000 };
 
 /** Six daemons on the embedded engine do the main job. The test builds dist/ again, which no fast test reads. */
 const mainJob = ["test/e2e/manual/demo-embedded.test.ts"];
@@ -113,7 +112,7 @@ export default defineConfig({
           ...bare,
           name: "fast",
           include: ["test/**/*.test.ts"],
-          exclude: ["test/e2e/**", ...simulation, ...integration],
+          exclude: ["test/e2e/**", ...slow, ...simulation, ...integration],
         },
       },
       { test: { ...onHosts, ...bare, name: "main-job", include: mainJob, testTimeout: 2 * hangsMs } },
@@ -121,11 +120,12 @@ export default defineConfig({
         test: {
           ...inProcess,
           ...bare,
-          name: "simulation",
-          include: simulation,
-          exclude: ["test/e2e/**", ...integration],
+          name: "slow",
+          include: slow,
+          exclude: ["test/e2e/**", ...simulation, ...integration],
         },
       },
+      { test: { ...inProcess, ...bare, ...idleLimits, name: "simulation", include: simulation } },
       { test: { ...inProcess, ...mostlyWaiting, name: "integration", include: integration } },
       {
         test: {

@@ -2,6 +2,7 @@
 //   node scripts/ci-sum.mjs STEPS FOLDER
 // STEPS are those that failed. One without a failed test (lint, a build …) counts as a failure.
 // A report named `*.again` is of tests that ran a second time, with another program. It is not counted.
+// The tests in idle.json ran at idle priority, so their durations mean nothing.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -15,7 +16,10 @@ const reports = read(".json");
 const results = [...reports, ...read(".again")].flatMap(({ testResults = [] }) => testResults);
 const all = (field) => reports.reduce((sum, report) => sum + report[field], 0);
 
-const durations = results.map(({ name, startTime, endTime }) => ({ name, seconds: (endTime - startTime) / 1_000 }));
+const idle = new Set(read("idle.json").flatMap(({ testResults }) => testResults.map(({ name }) => name)));
+const durations = results
+  .filter(({ name }) => !idle.has(name))
+  .map(({ name, startTime, endTime }) => ({ name, seconds: (endTime - startTime) / 1_000 }));
 for (const { name, seconds } of durations.sort((a, b) => b.seconds - a.seconds).slice(0, 10))
   console.log(`${seconds.toFixed().padStart(5)} s  ${name}`);
 

@@ -2,6 +2,7 @@
 # Named steps with a time limit, for .ci/run. Every step runs; `red` counts those that failed, and `red_steps` names them.
 red=0
 red_steps=
+priority=()
 # Each step has its own process group, so a signal to the script does not reach it.
 trap 'jobs -p | xargs -r kill; wait' EXIT
 
@@ -16,11 +17,18 @@ await_step() {
   wait "$2" || red=$((red + 1)) red_steps+="FAILED: $1"$'\n'
 }
 
+# Like run_step, but the step gets only the CPU time that others leave. Linux first divides that time between sessions,
+# so the step needs a session of its own with a low weight.
+run_idle_step() {
+  local priority=(setsid chrt --idle 0 sh -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec "$@"' -)
+  run_step "$@"
+}
+
 run_step() {
   local name=$1 seconds=$2 from=$SECONDS status
   echo "== $name"
   trap 'kill $!; wait' TERM
-  timeout --kill-after=20 "$seconds" "${@:3}" &
+  "${priority[@]}" timeout --kill-after=20 "$seconds" "${@:3}" &
   wait $!
   status=$?
   echo "== $name: $([ $status -eq 0 ] && echo ok || echo "FAILED (exit $status)") in $((SECONDS - from)) s"

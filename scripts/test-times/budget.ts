@@ -19,7 +19,7 @@ export const budgets: readonly Budget[] = [
   // Lower this as the files get faster. At 2,100 s, CI takes 45 minutes with its installs, static checks and repeats.
   {
     command: ".ci/run",
-    lanes: { ...npmTest, simulation: 2, integration: 4, e2e: 2, "e2e-alone": 1 },
+    lanes: { ...npmTest, slow: 2, simulation: 2, integration: 4, e2e: 2, "e2e-alone": 1 },
     secondsMax: 3_250,
   },
 ];

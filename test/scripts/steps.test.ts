@@ -21,8 +21,15 @@ describe.runIf(process.platform === "linux")("the steps of CI", () => {
     expect([stdout.split("\n").at(-2), status]).toEqual(["FAILED: early", 1]);
   });
 
-  test("end with the script", async () => {
-    const shell = spawn("bash", withSteps("step long 999 sh -c 'echo $$ >&2; exec sleep 999'"));
+  test("run at idle priority only on request, and still count a failure", () => {
+    const script = `run_idle_step idle 99 sh -c 'chrt -p $$; false' & await_step idle $!
+      step usual 99 sh -c 'chrt -p $$'; exit $red`;
+    const { stdout, status } = spawnSync("bash", withSteps(script), { encoding: "utf8" });
+    expect([stdout.match(/SCHED_\w+/g), status]).toEqual([["SCHED_IDLE", "SCHED_OTHER"], 1]);
+  });
+
+  test.each(["run_step", "run_idle_step"])("end with the script: %s", async (run) => {
+    const shell = spawn("bash", withSteps(`${run} long 999 sh -c 'echo $$ >&2; exec sleep 999' & await_step long $!`));
     const pid = Number(String(await once(shell.stderr, "data")));
     shell.kill();
     await once(shell, "close");

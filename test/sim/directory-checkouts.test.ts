@@ -15,7 +15,7 @@ const scripts = fc.record({
   steps: fc.array(steps, { minLength: 3, maxLength: 4 }),
 });
 
-test("every container sees the project's data", { timeout: 600_000 }, async () => {
+test("every container sees the project's data", async () => {
   const property = fc.asyncProperty(scripts, async (script) => {
     const { compose, disk } = await startWithDirectories();
     const modeOf = (name: (typeof names)[number]) => (name === "db" || script.writers.includes(name) ? "rw" : "ro");
