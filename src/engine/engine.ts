@@ -341,6 +341,8 @@ export interface UserQuery {
   readonly user: string;
   /** For the temporary container through which the image's files are read. */
   readonly name: string;
+  /** A container outlives its image's tag. Without one, a missing image is NotFound. */
+  readonly hasContainer?: boolean;
 }
 
 export interface UserIds {

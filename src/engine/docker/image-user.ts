@@ -1,7 +1,7 @@
 // Resolves the user that a container would run as, from the image's USER, /etc/passwd and /etc/group.
 
 import { posix } from "node:path";
-import { engineNameOf } from "../../base/index.js";
+import { engineNameOf, SwarmError } from "../../base/index.js";
 import type { UserIds, UserQuery } from "../engine.js";
 import { object, text } from "./json.js";
 
@@ -29,6 +29,7 @@ export class ImageUsers {
 
   async resolve(query: UserQuery, signal: AbortSignal): Promise<UserIds | undefined> {
     const image = object(await this.#calls.inspectImage(query.image, signal));
+    if (!image["Id"] && !query.hasContainer) throw new SwarmError("NotFound", `No such image: ${query.image}`);
     const user = query.user || text(object(image["Config"])["User"]);
     if (!image["Id"] || /^(0?|\d+:\d+)$/.test(user)) return userIdsOf(user, "", "");
     const key = `${text(image["Id"])} ${user}`;

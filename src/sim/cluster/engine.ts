@@ -14,10 +14,12 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
       return fn();
     });
   const imageVolumes = engine.imageVolumes?.bind(engine);
+  const resolveUser = engine.resolveUser?.bind(engine);
   const attach = engine.attach?.bind(engine);
   return {
     ...(attach && { attach: (config, start, signal) => program.call(() => attach(config, start, signal)) }),
     ...(imageVolumes && { imageVolumes: (image, signal) => program.call(() => imageVolumes(image, signal)) }),
+    ...(resolveUser && { resolveUser: (query, signal) => program.call(() => resolveUser(query, signal)) }),
     get slackMs() {
       return engine.slackMs;
     },

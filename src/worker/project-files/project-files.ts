@@ -48,10 +48,11 @@ export class ProjectFiles {
     return this.#lease(() => [...imageIdsOf(task.assignment), ...task.assignment.files.map(({ version }) => version)]);
   }
 
-  /** The user that the task runs as. The engine must have its image. */
-  async ownerOf({ id, spec }: TaskAssignment, signal: AbortSignal): Promise<Owner> {
+  /** The user that the task runs as. NotFound: its image must be pulled first. */
+  async ownerOf({ id, spec }: TaskAssignment, signal: AbortSignal, hasContainer = false): Promise<Owner> {
     const { image = "", user = "" } = spec?.container ?? {};
-    const ids = await this.#modules.engine.resolveUser?.({ image, user, name: `skep-user-check.${id}` }, signal);
+    const query = { image, user, name: `skep-user-check.${id}`, hasContainer };
+    const ids = await this.#modules.engine.resolveUser?.(query, signal);
     return { uid: this.#root.uid + (ids?.uid ?? 0), gid: this.#root.gid + (ids?.gid ?? 0) };
   }
 

@@ -133,7 +133,8 @@ class SyncedFiles implements TaskStep {
     const task = this.#task;
     await this.#files.repairCopies(task.assignment, task.waits);
     const hasSynced = claimedVersionsOf(task.assignment, 0).size > 0;
-    const conflicts = hasSynced ? await this.#files.sync({ ...(await requestOf(task, this.#files)), onlyIf }) : [];
+    const request = hasSynced && (await requestOf(task, this.#files, { hasContainer: true }));
+    const conflicts = request ? await this.#files.sync({ ...request, onlyIf }) : [];
     const paths = conflicts.slice(0, conflictsShownMax).map((path) => truncate(path, 256));
     const keptFiles = conflicts.length === 0 ? undefined : { paths, count: conflicts.length };
     const { status } = task;
@@ -169,8 +170,8 @@ class SyncedFiles implements TaskStep {
 }
 
 /** The owner is stored, because the image's tag may later point to another image. */
-async function requestOf(task: LocalTask, files: ProjectFiles): Promise<TaskSync> {
-  const owner = task.memo.owner ?? (await files.ownerOf(task.assignment, task.waits));
+async function requestOf(task: LocalTask, files: ProjectFiles, { hasContainer = false } = {}): Promise<TaskSync> {
+  const owner = task.memo.owner ?? (await files.ownerOf(task.assignment, task.waits, hasContainer));
   if (task.memo.owner === undefined) task.note({ owner });
   return { task: task.assignment, owner, signal: task.waits };
 }

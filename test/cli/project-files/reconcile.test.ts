@@ -1,7 +1,8 @@
 // A synced directory follows the tasks that are alive, whatever interrupts the node.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { sleep } from "../../../src/base/index.js";
+import { ImageUsers } from "../../../src/engine/docker/image-user.js";
 import { newFolder, writeTree } from "../../support/project-files.js";
 import { startServer } from "../volumes/server.js";
 
@@ -62,6 +63,38 @@ test("a deploy delivers its files although a list of containers arrives just bef
     const { exit } = await deploy(project, ["web: {image: 'app:1', volumes: [./site:/www]}"]);
     expect([exit, sent.versionIn(`${project}/site`)]).toEqual([0, version]);
   }
+});
+
+test("files and new directories belong to the image's user, although the first pull has failed", async () => {
+  const { cluster, host, run } = await startServer();
+  const { sentCopies, syncedDirectories } = host.projectFiles ?? {};
+  const provide = vi.spyOn(sentCopies ?? expect.unreachable(), "provide");
+  const sync = vi.spyOn(syncedDirectories ?? expect.unreachable(), "sync");
+  const create = vi.spyOn(syncedDirectories ?? expect.unreachable(), "create");
+  const users = new ImageUsers({
+    inspectImage: async (image, signal) =>
+      (await host.engine.hasImage(image, signal)) ? { Id: "a", Config: { User: "33:33" } } : undefined,
+    create: expect.unreachable,
+    remove: expect.unreachable,
+    archive: expect.unreachable,
+  });
+  Object.assign(host.engine, { resolveUser: users.resolve.bind(users) });
+  host.killDaemon();
+  host.startDaemon();
+  await cluster.advance(5_000);
+  const project = writeTree(newFolder(), { ".git/HEAD": "", "site/index": "version 1", "conf/index": "version 1" });
+  host.engine.failPull("app:1", { message: "try again" });
+  await run("deploy --detach", project, ["web: {image: 'app:1', volumes: [./site:/www, './conf:/c:ro', ./data:/d]}"]);
+  await cluster.advance(3_000);
+  host.engine.failPull("app:1", undefined);
+  await cluster.advance(60_000);
+  expect(cluster.running("shop_web")).toHaveLength(1);
+  const owners = [
+    provide.mock.calls.flatMap(([, owner]) => owner?.uid ?? []),
+    sync.mock.calls.map(([{ user }]) => user.uid),
+    create.mock.calls.map(([, owner]) => owner.uid),
+  ];
+  expect(owners.map((uids) => [...new Set(uids)])).toEqual([[33], [33], [33]]);
 });
 
 test("a directory that two services share follows the last deploy, whichever of them it names", async () => {
