@@ -6,7 +6,7 @@ import type { HttpGet } from "./autoscaler/index.js";
 import type { SaveState } from "./backups/index.js";
 import type { Acme } from "./certificates/index.js";
 import type { CallWebhook } from "./control/index.js";
-import type { AskManager, Blobs } from "./images/index.js";
+import type { AsArchive, AskManager, Blobs } from "./images/index.js";
 
 export interface ManagerHost {
   readonly accessPki: AccessPki;
@@ -20,5 +20,5 @@ export interface ManagerHost {
 /** The modules that depend on the node's membership. */
 export interface ManagerFiles {
   readonly saveState: SaveState;
-  readonly imageFiles: { readonly blobs: Blobs; readonly askManager: AskManager };
+  readonly imageFiles: { readonly blobs: Blobs; readonly askManager: AskManager; readonly asArchive: AsArchive };
 }

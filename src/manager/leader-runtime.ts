@@ -149,8 +149,8 @@ export class LeaderRuntime {
     this.claimCheck = new ClaimCheck(featureOf("backups"));
     this.backups = new BackupLoop(featureOf("backups"));
     this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
-    const { imageReplica: replica } = modules;
-    this.imageIntake = replica && new Intake({ ...modules, replica, signal });
+    const { imageFiles, imageReplica: replica } = modules;
+    this.imageIntake = imageFiles && replica && new Intake({ ...modules, ...imageFiles, replica, signal });
     this.#parts = {
       orchestrator: new Orchestrator({}, featureOf("orchestrator")),
       allocator: new Allocator(featureOf("allocator")),

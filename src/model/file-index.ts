@@ -1,4 +1,4 @@
-// The format of project files that exceed the limits of a single archive. The image's first layers are its index, with a
+// The format of project files that are too large to send whole each time. The image's first layers are its index, with a
 // line of JSON for each entry. The others are packs, which are the contents of files joined together. A new version
 // keeps the layers of the last, and adds a pack and an index layer with its changes.
 
@@ -7,6 +7,8 @@ import { sentEntriesMax } from "./project-files.js";
 
 /** @limit Stacks: size of the file index of one mount */
 export const indexBytesMax = 96 * 1024 * 1024;
+/** For a mount within the limits of an archive. The leader reads such an index to serve the mount as an archive. */
+export const smallIndexBytesMax = 8 * 1024 * 1024;
 const lineLengthMax = 64 * 1024;
 
 /** The digests of an image's layers. */

@@ -23,13 +23,16 @@ export interface ImageIntake {
   finish(uploader: Uploader, upload: BlobUpload, length: number): Promise<boolean>;
   /** The row of an image with these configs. Throws unless the uploader has all of its blobs. */
   describe(uploader: Uploader, repository: string, configs: readonly string[]): Promise<NewImage>;
-  /** A blob, in gzip, of project files that the stack has sent. `digest` chooses a layer. NotFound: no manager has them. */
-  readSentFiles(
-    stack: string,
-    imageId: string,
-    part: "config" | "layer",
-    digest?: string,
-  ): Promise<AsyncIterable<Uint8Array>>;
+  /** A blob, in gzip, of project files that the stack has sent. NotFound: no manager has them. */
+  readSentFiles(stack: string, imageId: string, wanted: SentBlob): Promise<AsyncIterable<Uint8Array>>;
+}
+
+export interface SentBlob {
+  readonly part: "config" | "layer";
+  /** Chooses a layer of an indexed image; "" for none. */
+  readonly digest: string;
+  /** False: the client needs an indexed image as an archive. */
+  readonly readsIndex: boolean;
 }
 
 export type NewImage = Pick<Image, "id" | "stack" | "platforms" | "manifests" | "blobs">;

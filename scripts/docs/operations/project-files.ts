@@ -13,7 +13,9 @@ declare module "../operations.js" {
         name: string;
         /** `layer` is a tar archive, and `config` is JSON that lists the untracked files. */
         part: "config" | "layer";
-        /** One of the layers that the config lists. Required for a large mount, whose layers are not tar archives. */
+        /** Returns the parts of a large mount as they are stored, as an index and packs. Required above 10,000 files or 100 MiB. */
+        indexed?: boolean;
+        /** With `indexed`: one of the layers that the config lists. */
         digest?: string;
       };
       answer: Uint8Array;

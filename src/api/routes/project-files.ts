@@ -71,12 +71,8 @@ async function download(call: LeaderCall): Promise<ApiResponse> {
   const part = query.get("part");
   if (part !== "config" && part !== "layer")
     throw invalid(`invalid part ${JSON.stringify(printable(part))}: use config or layer`);
-  const stream = await leaderPart(call, "imageIntake").readSentFiles(
-    query.get("stack"),
-    query.get("name"),
-    part,
-    query.get("digest"),
-  );
+  const wanted = { part, digest: query.get("digest"), readsIndex: query.flag("indexed") } as const;
+  const stream = await leaderPart(call, "imageIntake").readSentFiles(query.get("stack"), query.get("name"), wanted);
   return { status: 200, headers: { "Content-Type": "application/gzip" }, body: { kind: "stream", stream } };
 }
 

@@ -2,11 +2,9 @@
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import tar from "tar-stream";
 import { isRecord, tryParseJson } from "../../base/index.js";
-import { sentPlatform, sentRootName } from "../../model/index.js";
+import { sentPlatform, sentRootName, tarEnd, tarHeaderOf, tarPaddingOf } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
 import { bytesOf } from "./content.js";
 import type { Entries, Entry } from "./entries.js";
@@ -28,8 +26,8 @@ export interface Archive extends ImageSource {
 /** The daemon takes a blob in pieces. */
 const pieceBytes = 1024 * 1024;
 
-export async function pack({ entries, senders, hasSetModes }: Contents): Promise<Archive> {
-  const layer = await tarOf(entries);
+export function pack({ entries, senders, hasSetModes }: Contents): Archive {
+  const layer = tarOf(entries);
   const layers = [digestOf(layer)];
   const image = {
     ...sentPlatform(entries.get("")?.type === "directory"),
@@ -50,6 +48,7 @@ export async function pack({ entries, senders, hasSetModes }: Contents): Promise
 /** The reverse of `pack`. It writes nothing to the disk. */
 export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
   const entries = new Map<string, Entry>();
+  const { default: tar } = await import("tar-stream");
   const extract = tar.extract().on("entry", ({ name, type, mode = 0, linkname }, stream, next) => {
     const chunks: Buffer[] = [Buffer.from(linkname ?? "")];
     stream
@@ -73,19 +72,17 @@ export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
   return { entries, senders, ...(isRecord(json) && json["hasSetModes"] === true && { hasSetModes: true }) };
 }
 
-async function tarOf(entries: Entries): Promise<Buffer> {
-  const archive = tar.pack();
+function tarOf(entries: Entries): Buffer {
   // A directory's entries come straight after it.
-  const sorted = [...entries].map(([name, entry]) => ({ ...entry, name, key: name.replaceAll("/", "\0") }));
-  for (const { name, type, mode, content } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
-    const header = { name: join(sentRootName, name), type, mode, mtime: new Date(0), uid: 0, gid: 0 };
-    if (type === "file") archive.entry(header, bytesOf(content));
-    else archive.entry({ ...header, linkname: bytesOf(content).toString() });
-  }
-  archive.finalize();
+  const sorted = [...entries].map(([name, entry]) => ({ entry, name, key: name.replaceAll("/", "\0") }));
   const chunks: Buffer[] = [];
-  for await (const chunk of archive) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks);
+  for (const { name, entry } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
+    const { type, mode } = entry;
+    const bytes = bytesOf(entry.content);
+    if (type !== "file") chunks.push(tarHeaderOf({ name, type, mode, target: bytes.toString() }));
+    else chunks.push(tarHeaderOf({ name, type, mode, size: bytes.length }), bytes, tarPaddingOf(bytes.length));
+  }
+  return Buffer.concat([...chunks, tarEnd()]);
 }
 
 function blobOf(bytes: Buffer): SourceBlob {

@@ -3,8 +3,8 @@
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { type IndexEntry, type IndexedLayers, readFileIndex, sentPlatform } from "../../model/index.js";
-import type { SourceBlob } from "../images/source.js";
-import type { Archive, Contents } from "./archive.js";
+import type { ImageSource, SourceBlob } from "../images/source.js";
+import type { Contents } from "./archive.js";
 import { chunksOf, hashOf } from "./content.js";
 import { type Entries, type Entry, emptyDirectory } from "./entries.js";
 import { type Base, type Layout, textOf } from "./layout.js";
@@ -24,7 +24,7 @@ export async function packIndexed(
   { entries, senders, hasSetModes }: Contents,
   { kept, lines, packs }: Layout,
   onRead: (bytes: number) => Promise<void>,
-): Promise<Archive> {
+): Promise<ImageSource> {
   const blobs = new Map<string, SourceBlob>();
   const add = async (chunks: () => Iterable<Buffer>): Promise<string> => {
     const hash = createHash("sha256");
@@ -61,7 +61,7 @@ export async function packIndexed(
     blob: (digest: string) => Promise.resolve(blobs.get(digest)),
     close: () => Promise.resolve(),
   };
-  return { config, layers, tag: indexedTagOf(entries), open: () => Promise.resolve(opened) };
+  return { config, layers, open: () => Promise.resolve(opened) };
 }
 
 /** The reverse of `packIndexed`. It reads only the index. */

@@ -6,10 +6,11 @@ import {
   type IndexedLayers,
   type IndexLine,
   indexBytesMax,
+  smallIndexBytesMax,
 } from "../../model/index.js";
 import type { Contents } from "./archive.js";
 import { bytesOf, hashOf, holdsLfsPointer, sizeOf } from "./content.js";
-import { type Entry, TooLarge, totalBytesOf } from "./entries.js";
+import { type Entry, fitsArchive, totalBytesOf } from "./entries.js";
 
 /** An indexed image that the managers have. */
 export interface Base extends IndexedLayers {
@@ -35,16 +36,18 @@ const noBase: Base = { indexes: [], packs: [], entries: new Map(), indexBytes: 0
 
 /**
  * An image stays within twice the size of its files. That is at most 64 full packs, so with a small pack and an index
- * layer for each change, it also stays within the 200 layers that a manager accepts. @throws TooLarge
+ * layer for each change, it also stays within the 200 layers that a manager accepts.
+ * Undefined: the index would be too large.
  */
-export function layoutOf(contents: Contents, base = noBase): Layout {
+export function layoutOf(contents: Contents, base = noBase): Layout | undefined {
+  const fitsIndex = (layout: Layout): boolean =>
+    indexBytesOf(layout) <= (fitsArchive(contents.entries) ? smallIndexBytesMax : indexBytesMax);
   const added = extend(contents, base, base);
   const stored = sum(base.packBytes) + sum(added.packs.map(({ bytes }) => bytes));
   const isCompact = base.indexes.length <= changesMax && stored <= 2 * totalBytesOf(contents.entries);
-  if (isCompact && fitsIndex(added)) return added;
+  if ((isCompact || added.lines.length === 0) && fitsIndex(added)) return added;
   const compacted = extend(contents, base, { ...noBase, ...wellUsedPacks(contents, base) });
-  if (!fitsIndex(compacted)) throw new TooLarge("the names of its files are too long");
-  return compacted;
+  return fitsIndex(compacted) ? compacted : undefined;
 }
 
 export const textOf = (line: IndexLine): string => `${JSON.stringify(line)}\n`;
@@ -108,7 +111,7 @@ function unchangedIn(base: Base, name: string, { type, content }: Entry): Indexe
   return type === "file" && old?.type === "file" && old.hash === hashOf(content) ? old : undefined;
 }
 
-const fitsIndex = ({ kept, lines }: Layout): boolean =>
-  lines.reduce((bytes, line) => bytes + Buffer.byteLength(textOf(line)), kept.indexBytes) <= indexBytesMax;
+const indexBytesOf = ({ kept, lines }: Layout): number =>
+  lines.reduce((bytes, line) => bytes + Buffer.byteLength(textOf(line)), kept.indexBytes);
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);

@@ -2,12 +2,12 @@
 
 import { escapeControls, storedRepository } from "../../base/index.js";
 import type { StoredImage } from "../../docker/index.js";
-import { sentPlatform } from "../../model/index.js";
+import { sentPlatform, tarBlockBytes } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { ProgressView } from "../progress/render.js";
 import { type Archive, type Contents, pack } from "./archive.js";
 import { LocalFile } from "./content.js";
-import { type Entries, fitsArchive, requireWithinLimits, totalBytesOf } from "./entries.js";
+import { type Entries, fitsArchive, requireWithinLimits, TooLarge, totalBytesOf } from "./entries.js";
 import { indexedTagOf, packIndexed } from "./indexed.js";
 import { layoutOf } from "./layout.js";
 import { type Downloaded, downloadContents, withStoredContent } from "./previous.js";
@@ -21,8 +21,12 @@ export interface PackerOptions {
   readonly isQuiet: boolean;
   /** Rejects if the path may not be sent as an indexed image. */
   readonly requireIndexed: () => Promise<void>;
+  /** Whether every node can read an indexed image. */
+  readonly allReadIndexed: () => Promise<boolean>;
 }
 
+/** @limit Stacks: size up to which a changed directory is sent whole */
+const wholeBytesMax = 1024 * 1024;
 /** Reading blocks the process, which must go on renewing the stack's lock. */
 const turnMs = 200;
 const progressMs = { terminal: 1_000, log: 10_000 };
@@ -44,36 +48,55 @@ export class Packer {
     });
   }
 
-  async tagOf(contents: Contents): Promise<string> {
-    return fitsArchive(contents.entries) ? (await pack(contents)).tag : indexedTagOf(contents.entries);
+  /** The same in both formats, so that an unchanged path keeps its image. */
+  tagOf(contents: Contents): string {
+    return fitsArchive(contents.entries) ? pack(contents).tag : indexedTagOf(contents.entries);
   }
 
   /** `previous`: the image that the tasks have now. @throws TooLarge */
   async pack(contents: Contents, previous?: Downloaded): Promise<Archive> {
     const { entries } = contents;
-    const withContentOf = async (names: readonly string[]): Promise<Contents> => ({
-      ...contents,
-      entries: await withStoredContent(entries, names, previous, this.#context),
-    });
-    if (fitsArchive(entries)) return pack(await withContentOf([...entries.keys()]));
-    requireWithinLimits(entries.size, totalBytesOf(entries));
-    await this.#options.requireIndexed();
-    const layout = layoutOf(contents, previous?.base ?? (await this.#newestStored())?.base);
-    const complete = await withContentOf(layout.packs.flatMap(({ names }) => names));
-    const total = layout.packs.reduce((sum, { bytes }) => sum + bytes, 0);
-    return this.#withProgress("packing", total, (onRead) => packIndexed(complete, layout, onRead));
+    if (!fitsArchive(entries)) {
+      requireWithinLimits(entries.size, totalBytesOf(entries));
+      await this.#options.requireIndexed();
+      const indexed = await this.#packChanges(contents, indexedTagOf(entries), previous);
+      if (indexed === undefined) throw new TooLarge("the names of its files are too long");
+      return indexed;
+    }
+    const complete = await this.#withContentOf(contents, [...entries.keys()], previous);
+    const archive = pack(complete);
+    const isSmall = entries.size === 1 || totalBytesOf(entries) + entries.size * tarBlockBytes <= wholeBytesMax;
+    if (isSmall || !(await this.#options.allReadIndexed())) return archive;
+    return (await this.#packChanges(complete, archive.tag, previous)) ?? archive;
   }
 
-  /** After `compose down` no task has the files, but the managers still do. */
-  async #newestStored(): Promise<Downloaded | undefined> {
-    const { stack, name } = this.#options;
-    const isVersion = ({ ID, Ready, Platforms }: StoredImage): boolean =>
-      Ready &&
-      ID.startsWith(`${storedRepository(stack, name)}@`) &&
-      Platforms[0]?.Architecture === sentPlatform(true, true).architecture;
-    const images = await this.#context.client.get<StoredImage[]>("/skep/v1/images");
-    const [newest] = images.filter(isVersion).sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
-    return newest && downloadContents({ name: newest.ID, stack }, this.#context);
+  /** Undefined: the managers have these files as an archive, or their index would be too large. */
+  async #packChanges(contents: Contents, tag: string, previous?: Downloaded): Promise<Archive | undefined> {
+    const versions = await this.#storedVersions();
+    // Another service may have these very files, and other layers would replace its tasks.
+    const same = versions.find(({ Tags }) => Tags.includes(tag));
+    if (same && !isIndexed(same)) return undefined;
+    // After `compose down` no task has the files, but the managers still do.
+    const closest = same ?? (previous?.base ? undefined : versions.find(isIndexed));
+    const stored = closest && (await downloadContents({ name: closest.ID, stack: this.#options.stack }, this.#context));
+    const layout = layoutOf(contents, (stored ?? previous)?.base);
+    if (layout === undefined) return undefined;
+    const changed = layout.packs.flatMap(({ names }) => names);
+    const complete = await this.#withContentOf(contents, changed, previous);
+    const total = layout.packs.reduce((sum, { bytes }) => sum + bytes, 0);
+    return { ...(await this.#withProgress("packing", total, (onRead) => packIndexed(complete, layout, onRead))), tag };
+  }
+
+  async #withContentOf(contents: Contents, names: readonly string[], previous?: Downloaded): Promise<Contents> {
+    return { ...contents, entries: await withStoredContent(contents.entries, names, previous, this.#context) };
+  }
+
+  /** The newest first. */
+  async #storedVersions(): Promise<readonly StoredImage[]> {
+    const prefix = `${storedRepository(this.#options.stack, this.#options.name)}@`;
+    return (await this.#context.client.get<StoredImage[]>("/skep/v1/images"))
+      .filter(({ ID, Ready }) => Ready && ID.startsWith(prefix))
+      .sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
   }
 
   async #withProgress<T>(step: string, total: number, work: (onRead: (bytes: number) => Promise<void>) => Promise<T>) {
@@ -99,3 +122,6 @@ export class Packer {
     return work(onRead).finally(() => view.erase());
   }
 }
+
+const isIndexed = ({ Platforms }: StoredImage): boolean =>
+  Platforms[0]?.Architecture === sentPlatform(true, true).architecture;

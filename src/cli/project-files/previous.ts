@@ -86,5 +86,5 @@ export async function withStoredContent(
 }
 
 async function open(image: SentImage, blob: { part: string; digest: string | undefined }, { client }: CommandContext) {
-  return (await client.stream("/skep/v1/images/files", { query: { ...image, ...blob } })).body;
+  return (await client.stream("/skep/v1/images/files", { query: { ...image, ...blob, indexed: true } })).body;
 }

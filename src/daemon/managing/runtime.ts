@@ -6,7 +6,7 @@ import { timeoutSignal } from "../../base/host/index.js";
 import { isIpv6, messageOf, Scope, SwarmError, sleep } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { RemovedNodes } from "../../manager/ca/index.js";
-import { BlobFolder } from "../../manager/images/host/index.js";
+import { asArchive, BlobFolder } from "../../manager/images/host/index.js";
 import { Manager, type ManagerFiles, type ManagerModules, type NewSwarm } from "../../manager/index.js";
 import { atOnce, nextTurn } from "../../raft/host/index.js";
 import {
@@ -220,6 +220,7 @@ export class ManagerRuntime {
           ),
         imageFiles: {
           blobs: new BlobFolder(join(state.dataDir, folders.images), this.#modules),
+          asArchive,
           askManager: (addr, request, signal) =>
             askForImage({ addr, credentials: identity.current }, request, { clock, signal }),
         },

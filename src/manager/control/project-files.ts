@@ -43,7 +43,8 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
 /** The names of the nodes to upgrade, before a large mount can be sent to the eligible ones. @compat 0.7 */
 export function tooOldForIndexedFiles(view: View, eligible: readonly Node[]): readonly string[] {
   const nodes = new Set([...[...view.table("node").all()].filter(isOrBecomesManager), ...eligible]);
-  return [...nodes].filter((node) => node.description?.engine && !agentCan(node, "indexedFiles")).map(nodeName);
+  const old = [...nodes].filter((node) => node.description?.engine && !agentCan(node, "indexedFiles")).map(nodeName);
+  return old.length === 0 && (view.cluster?.level ?? 0) < 8 ? ["the managers"] : old;
 }
 
 export interface PathCounts {

@@ -14,7 +14,7 @@
  * Start at intake.ts for uploads, replica.ts for each manager's files, and keeper.ts for the leader's loop.
  */
 
-export type { AskManager, Blobs } from "./blobs.js";
+export type { AsArchive, AskManager, Blobs } from "./blobs.js";
 export { Intake } from "./intake.js";
 export { ImageKeeper } from "./keeper.js";
 export { ImageReplica } from "./replica.js";

@@ -7,6 +7,7 @@ import {
   type Environment,
   SwarmError,
   type Timer,
+  tryParseJson,
   Upload,
   type UploadPiece,
 } from "../../base/index.js";
@@ -17,10 +18,11 @@ import {
   holdsSentFiles,
   type ImageIntake,
   type NewImage,
+  type SentBlob,
   type Uploader,
 } from "../../model/index.js";
 import type { View } from "../../store/index.js";
-import type { Bytes } from "./blobs.js";
+import type { AsArchive, Bytes } from "./blobs.js";
 import { describeImage, parseConfig } from "./manifests.js";
 import type { ImageReplica } from "./replica.js";
 
@@ -38,6 +40,7 @@ const proofsMax = 50_000;
 export interface IntakeModules extends Pick<Environment, "clock"> {
   readonly store: View;
   readonly replica: ImageReplica;
+  readonly asArchive: AsArchive;
   /** Aborts when this leadership ends. */
   readonly signal: AbortSignal;
 }
@@ -101,22 +104,22 @@ export class Intake implements ImageIntake {
     return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
   }
 
-  async readSentFiles(stack: string, imageId: string, part: "config" | "layer", digest = ""): Promise<Bytes> {
-    const { store, replica } = this.#modules;
+  async readSentFiles(stack: string, imageId: string, { part, digest, readsIndex }: SentBlob): Promise<Bytes> {
+    const { store, replica, asArchive } = this.#modules;
     const image = store.table("image").get(imageId);
     const blob =
       part === "config" ? image?.blobs[0] : image?.blobs.slice(1).find((each) => [each.digest, ""].includes(digest));
     if (!blob || image?.stack !== stack || !holdsSentFiles(image) || image.holders.length === 0)
       throw new SwarmError("NotFound", "the managers have no such project files for this stack");
-    // After a 404, a CLI of 0.7 would go on, and drop the untracked files.
-    if (part === "layer" && digest === "" && holdsIndexedFiles(image))
-      throw new SwarmError(
-        "InvalidArgument",
-        "the stack's project files are too large for this CLI: upgrade it to 0.8",
-      );
-    if (!(await replica.blobs.verify(blob.digest)))
-      throw new SwarmError("Unavailable", "the leader has not yet copied the project files from the other managers");
-    return replica.blobs.read(blob.digest);
+    const converts = holdsIndexedFiles(image) && !readsIndex;
+    if (holdsIndexedFiles(image) && readsIndex && part === "layer" && digest === "")
+      throw new SwarmError("InvalidArgument", "invalid digest: name a layer of the indexed image");
+    for (const each of converts ? image.blobs : [blob])
+      if (!(await replica.blobs.verify(each.digest)))
+        throw new SwarmError("Unavailable", "the leader has not yet copied the project files from the other managers");
+    if (!converts) return replica.blobs.read(blob.digest);
+    const config = await replica.blobs.readText(image.blobs[0]?.digest ?? "", configBytesMax);
+    return asArchive(image, tryParseJson(config), part, replica.blobs);
   }
 
   /** The lengths of those blobs that this manager has and the uploader may use (IM4). */

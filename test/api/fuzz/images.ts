@@ -1,11 +1,12 @@
 // A leader's intake of images. Its disk has one config, and drops every upload.
 
 import { buffer } from "node:stream/consumers";
+import { asArchive } from "../../../src/manager/images/host/index.js";
 import { Intake } from "../../../src/manager/images/index.js";
 import { digestOf } from "../../support/saved-images.js";
 import { configDigest } from "./examples.js";
 
-export function fuzzedIntake(modules: Omit<ConstructorParameters<typeof Intake>[0], "replica">): Intake {
+export function fuzzedIntake(modules: Omit<ConstructorParameters<typeof Intake>[0], "replica" | "asArchive">): Intake {
   const config = JSON.stringify({ architecture: "amd64", os: "linux", rootfs: { diff_ids: [] } });
   const blobs = {
     list: async () => new Map([[configDigest, { bytes: config.length, writtenAtMs: 0 }]]),
@@ -14,5 +15,5 @@ export function fuzzedIntake(modules: Omit<ConstructorParameters<typeof Intake>[
     put: async (_: string, bytes: AsyncIterable<Uint8Array>) => void (await buffer(bytes)),
     digestOf,
   };
-  return new Intake({ ...modules, replica: { blobs, lease: () => {} } as never });
+  return new Intake({ ...modules, asArchive, replica: { blobs, lease: () => {} } as never });
 }

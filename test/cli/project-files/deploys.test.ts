@@ -2,17 +2,20 @@
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { requireCompleteCheckout } from "../../../src/cli/images/checkout.js";
 import type { Io } from "../../../src/cli/index.js";
 import { unpack } from "../../../src/cli/project-files/archive.js";
 import { bytesOf } from "../../../src/cli/project-files/content.js";
+import { isSameEntries, readEntries } from "../../../src/cli/project-files/entries.js";
 import type { StackBuild } from "../../../src/compose/index.js";
 import { sentFilesOf } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
 import { needs } from "../../support/programs.js";
 import { newFolder, writeTree } from "../../support/project-files.js";
-import { commandLineOf } from "../support/cluster.js";
+import { commandLineOf, transportOf } from "../support/cluster.js";
 import { answer, fakeIo } from "../support/io.js";
 import { startServer } from "../volumes/server.js";
 
@@ -52,8 +55,28 @@ async function start(volumes: string) {
     [...store.table("service").by("name", `${stack}_web`)]
       .flatMap((service) => specOf(store, service).task?.container?.mounts ?? [])
       .find((mount) => mount.target === target) ?? expect.unreachable();
+  /** With the requests of a CLI of 0.7. */
+  const download = async (target: string, stack = "shop") => {
+    const name = sentFilesOf(mountAt(target, stack));
+    if (name === undefined) return undefined;
+    const get = async (part: string) => {
+      const path = `/skep/v1/images/files?stack=${stack}&name=${name}&part=${part}`;
+      const request = { method: "GET", path, headers: {} };
+      const { status, body } = await transportOf(server.cluster, false)({ kind: "unix", path: "" }, request);
+      if (status !== 200) throw new Error(`status ${status}`);
+      return gunzipSync(await buffer(body));
+    };
+    return unpack(await get("config"), await get("layer"));
+  };
   return {
     ...server,
+    download,
+    restartAs: async (level: number) => {
+      server.host.killDaemon();
+      server.host.level = level;
+      server.host.startDaemon();
+      await server.cluster.advance(5_000);
+    },
     attempt,
     remount: (next: string) => (lines[0] = lines[0]?.replace(volumes, next) ?? ""),
     mountAt,
@@ -64,10 +87,9 @@ async function start(volumes: string) {
     },
     /** The files of the mount in the current release, as `name:content`, or all entries as `name:mode`. */
     sentAt: async (target: string, { stack = "shop", modes = false } = {}) => {
-      const image = store.table("image").get(sentFilesOf(mountAt(target, stack)) ?? "");
-      const [config, layer] = image?.blobs.map(({ digest }) => server.sent.blob(digest)) ?? [];
-      if (!config || !layer) return undefined;
-      const entries = [...(await unpack(config, layer)).entries].filter(([, { type }]) => modes || type === "file");
+      const contents = await download(target, stack);
+      if (contents === undefined) return undefined;
+      const entries = [...contents.entries].filter(([, { type }]) => modes || type === "file");
       return entries
         .map(([name, { mode, content }]) => `${name}:${modes ? mode.toString(8) : String(bytesOf(content))}`)
         .join(" ");
@@ -436,6 +458,48 @@ describe(...needs(["git"], "a deploy"), () => {
     expect(await up("-d", "y")).toMatchObject({ asks: true, sent: "a:1 own/b:2" });
   });
 
+  describe("of more than 1 MiB", () => {
+    const withVendor = { ...withKey, "conf/lib/vendor": "v".repeat(1_100_000) };
+
+    test("is an archive beside a node of 0.7, keeps it after the upgrade, and then sends only changes", async () => {
+      const { ok, cluster, restartAs } = await start("./conf:/conf:ro");
+      const laptop = repository(withVendor);
+      const change = (text: string) => ok(writeTree(laptop, { "conf/app": text }));
+      await restartAs(7);
+      expect(await ok(laptop)).toContain("sent 2 parts");
+      const tasks = cluster.running("shop_web");
+      await restartAs(8);
+      for (const checkout of [laptop, cloneOf(laptop)]) await ok(checkout);
+      expect(cluster.running("shop_web")).toEqual(tasks);
+      await change("2");
+      expect(await change("3")).toMatch(/sent 3 parts, \d+ ?B/);
+      await restartAs(7);
+      expect(await change("4")).toContain("sent 2 parts");
+    });
+
+    test("gives a CLI of 0.7 the files and their senders as an archive", async () => {
+      const { ok, download } = await start("./conf:/conf:ro");
+      const laptop = repository({ ...withVendor, "conf/gone": "1", "conf/empty": "" });
+      await ok(laptop);
+      sh(laptop, `echo 2 > conf/app; rm conf/gone; ln -s app conf/ü; ${commit}`);
+      expect(await ok(laptop)).toMatch(/sent 3 parts, \d+ ?B/);
+      const { entries, senders } = (await download("/conf")) ?? expect.unreachable();
+      expect(isSameEntries(entries, readEntries(join(laptop, "conf")).entries)).toBe(true);
+      expect([...(senders?.keys() ?? [])]).toEqual(["a.key"]);
+    });
+
+    test.each([7, 8])("returns to the image that the same files had at level %i", async (level) => {
+      const { ok, mountAt, restartAs } = await start("./conf:/conf:ro");
+      const laptop = repository(withVendor);
+      await restartAs(level);
+      await ok(laptop);
+      const first = mountAt("/conf");
+      await restartAs(8);
+      for (const text of ["2", "1"]) await ok(writeTree(laptop, { "conf/app": text }));
+      expect(mountAt("/conf")).toEqual(first);
+    });
+  });
+
   describe("of more than 100 MiB", () => {
     const grow = "truncate -s 101M conf/model";
 
@@ -445,6 +509,7 @@ describe(...needs(["git"], "a deploy"), () => {
       sh(laptop, grow);
       await ok(laptop);
       expect(await ok(laptop)).toContain("is up to date");
+      await expect(sentAt("/conf")).rejects.toThrow("status 400");
       await skep("stack rm --detach=false shop");
       expect(await ok(writeTree(laptop, { "conf/app": "2" }))).toMatch(/sent 3 parts, \d+ ?B/);
       await ok(writeTree(cloneOf(laptop), { "conf/model": "small" }));
@@ -452,13 +517,7 @@ describe(...needs(["git"], "a deploy"), () => {
     });
 
     test("never reaches a node of 0.7", async () => {
-      const { ok, attempt, skep, cluster, host } = await start("./conf:/conf:ro");
-      const restartAs = async (level: number) => {
-        host.killDaemon();
-        host.level = level;
-        host.startDaemon();
-        await cluster.advance(5_000);
-      };
+      const { ok, attempt, skep, cluster, restartAs } = await start("./conf:/conf:ro");
       const laptop = repository(withKey);
       sh(laptop, grow);
       await ok(laptop);

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { readAll, singleChunk } from "../../../src/base/index.js";
 import type { Io } from "../../../src/cli/index.js";
+import { asArchive } from "../../../src/manager/images/host/index.js";
 import type { ManagerFiles } from "../../../src/manager/index.js";
 import { holdsOneFile, isWithin } from "../../../src/model/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
@@ -34,6 +35,7 @@ export class SentFiles {
 
   readonly imageFiles: ManagerFiles["imageFiles"] = {
     askManager: unused,
+    asArchive,
     blobs: {
       list: async () =>
         new Map([...this.#blobs].map(([digest, { length }]) => [digest, { bytes: length, writtenAtMs: Infinity }])),
@@ -91,10 +93,6 @@ export class SentFiles {
   /** The version of the project that a container finds in this folder or file. */
   versionIn(path: string): string | undefined {
     return /^\/sent\/(\d+)/.exec(path)?.[1] ?? this.#synced.get(path) ?? this.#synced.get(`${path}/index`);
-  }
-
-  blob(digest: string): Buffer {
-    return this.#blobs.get(digest) ?? unused();
   }
 
   /** Git tracks every file that is not named `local`. */

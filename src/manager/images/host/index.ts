@@ -1,1 +1,2 @@
+export { asArchive } from "./as-archive.js";
 export { BlobFolder } from "./blob-folder.js";

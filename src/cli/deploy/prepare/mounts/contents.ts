@@ -18,7 +18,7 @@ import {
   sortMissing,
   TooLarge,
 } from "../../../project-files/index.js";
-import { requireNewNodes, requireRequestIfBound } from "./large-paths.js";
+import { areAllNodesNew, requireNewNodes, requireRequestIfBound } from "./large-paths.js";
 import { listOnNodes, localKindOf } from "./path-presence.js";
 import { mountsInside, type ProjectPath, presentImageOf } from "./project-paths.js";
 import type { MountPlan, PathState } from "./resolve.js";
@@ -70,7 +70,11 @@ export class ContentsReader {
     const selection = await this.#select(state, kind === "copy");
     if (!fitsArchive(selection.entries) && mayStayOnNodes(state, kind)) requireRequestIfBound(state);
     const requireIndexed = () => requireNewNodes(state, this.#context.client);
-    const packer = new Packer({ ...path, stack, isQuiet: this.#isQuiet, requireIndexed }, this.#context);
+    const allReadIndexed = () => areAllNodesNew(stack, this.#context.client);
+    const packer = new Packer(
+      { ...path, stack, isQuiet: this.#isQuiet, requireIndexed, allReadIndexed },
+      this.#context,
+    );
     await packer.scan(selection.entries);
     const present = presentImageOf(path);
     if (present && localKindOf(path.path) === undefined) {
@@ -86,7 +90,7 @@ export class ContentsReader {
       const losses = kind === "copy" ? await this.#compareWithNodes(state, selection) : [];
       return { upload, leftBehind, warnings: [...placeholders, ...losses] };
     }
-    if (await this.#isStoredAs(present, await packer.tagOf(own), state)) return { image: present, leftBehind };
+    if (await this.#isStoredAs(present, packer.tagOf(own), state)) return { image: present, leftBehind };
     const downloaded = await downloadContents({ name: present, stack }, this.#context);
     // Without a record, a writable mount has only tracked files.
     const previous =
