@@ -33,6 +33,8 @@ export class VolumeRequests implements NodeVolumes {
     asksRoom = false,
     listsFiles,
     searchesWrites,
+    isBrief,
+    resolvedOnly = [],
     withinMs = volumesTimeoutMs,
   }: CopiesQuery): Promise<readonly NodeCopies[]> {
     const table = this.#modules.store.table("node");
@@ -45,6 +47,8 @@ export class VolumeRequests implements NodeVolumes {
       asksRoom,
       listsFiles,
       searchesWrites,
+      isBrief,
+      resolvedOnly,
     };
     return Promise.all(
       nodes.map(async (node): Promise<NodeCopies> => {

@@ -30,6 +30,10 @@ export interface CopiesQuery {
   readonly listsFiles?: boolean;
   /** Also has the tasks search their anonymous volumes among `names` for a first write. */
   readonly searchesWrites?: boolean;
+  /** The answers may leave out `laid`, which needs a walk of all synced files. */
+  readonly isBrief?: boolean;
+  /** The directories among `names` whose copies need only `realPath`. */
+  readonly resolvedOnly?: readonly string[];
   /** How long a node may take. Absent: 20 s. */
   readonly withinMs?: number;
 }

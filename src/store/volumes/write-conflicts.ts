@@ -16,6 +16,7 @@ import {
   isJob,
   isWithin,
   lastNameOf,
+  pathsOverlap,
   placementConstraints,
   satisfiesAll,
   stackOf,
@@ -92,12 +93,14 @@ export function foldersToResolve(view: View, spec: ServiceSpec, before?: Service
 /** Pairs the separate folders that would give the spec a conflicting writer if a link made them the same. */
 export function conflictingFoldersOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
   if (![...writtenBy(spec).keys()].some(isBindFolder)) return [];
-  return writeConflictsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))
-    .filter((conflict) => conflict.isSameService && !bringsSettings(conflict.target) && isContested(view, conflict))
-    .flatMap(({ service, ids: [own, other] }) =>
-      isWithin(own, other) || isWithin(other, own) ? [] : { own, other, service },
-    )
-    .slice(0, conflictingFoldersMax);
+  const rivals: RivalFolder[] = [];
+  for (const conflict of writeConflictsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))) {
+    if (rivals.length === conflictingFoldersMax) break;
+    const [own, other] = conflict.ids;
+    const isRival = conflict.isSameService && !bringsSettings(conflict.target) && isContested(view, conflict);
+    if (isRival && !pathsOverlap(own, other)) rivals.push({ own, other, service: conflict.service });
+  }
+  return rivals;
 }
 
 /** Lists each service that writes the same data, or into data with a home, and the same service on nested folders. */
@@ -106,27 +109,31 @@ export function writeConflictsOf(
   spec: ServiceSpec,
   realPathOf: RealPathOf = (id) => id,
 ): readonly WriteConflict[] {
-  const own = [...writtenBy(spec)];
+  const resolved = (each: ServiceSpec) =>
+    Array.from(writtenBy(each), ([id, target]) => ({ id, target, real: realPathOf(id) }));
+  const own = resolved(spec);
   const isHomed = (id: string): boolean => Boolean(view.table("volume").get(id)?.home);
   return (own.length === 0 ? [] : [...view.table("service").all()]).flatMap((service) => {
     const other = specOf(view, service);
     if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) return [];
-    return [...writtenBy(other)].flatMap(([theirs, theirTarget]) =>
-      own.flatMap(([mine, target]): WriteConflict | readonly [] => {
-        const ids = [mine, theirs] as const;
-        const outer = ids.filter((id) => ids.every((each) => isWithin(realPathOf(each), realPathOf(id))));
-        const id = outer.at(-1);
-        if (id === undefined || !mayMeet(view, spec, other)) return [];
-        const hasHome = ids.some(isHomed);
-        // Services with different keys name one volume only on purpose.
-        const isSame =
-          (isBindFolder(id) || keyOf(other) === keyOf(spec)) &&
-          isSameService(spec, other, hasHome && target === theirTarget);
-        return isSame || outer.length === 2 || outer.some(isHomed)
-          ? { service: service.name, id, ids, target, hasHome, isSameService: isSame }
-          : [];
-      }),
+    const pairs = resolved(other).flatMap((theirs) =>
+      own.filter(({ real }) => pathsOverlap(real, theirs.real)).map((mine) => [mine, theirs] as const),
     );
+    if (pairs.length === 0 || !mayMeet(view, spec, other)) return [];
+    const hasSameKey = keyOf(other) === keyOf(spec);
+    const isSameIf = { sameUse: isSameService(spec, other, true), otherUse: isSameService(spec, other, false) };
+    return pairs.flatMap(([mine, theirs]): WriteConflict | readonly [] => {
+      const ids = [mine.id, theirs.id] as const;
+      const { id } = isWithin(mine.real, theirs.real) ? theirs : mine;
+      const { target } = mine;
+      const hasHome = ids.some(isHomed);
+      // Services with different keys name one volume only on purpose.
+      const isSame =
+        (isBindFolder(id) || hasSameKey) && isSameIf[hasHome && target === theirs.target ? "sameUse" : "otherUse"];
+      return isSame || (id === theirs.id && isWithin(theirs.real, mine.real)) || isHomed(id)
+        ? { service: service.name, id, ids, target, hasHome, isSameService: isSame }
+        : [];
+    });
   });
 }
 

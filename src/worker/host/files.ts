@@ -1,6 +1,6 @@
 // Looks at a folder on this host, and reads its size and its last write.
 
-import type { Stats } from "node:fs";
+import { readFileSync, type Stats } from "node:fs";
 import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { SwarmError, wallTime } from "../../base/index.js";
@@ -26,6 +26,7 @@ export class RealFiles implements HostFiles {
 
   /** A folder on a file system that hangs takes one thread, however often the leader asks. */
   readonly #checks = new Map<string, Promise<FolderFacts | undefined>>();
+  readonly #realPaths = new Map<string, Promise<string | undefined>>();
   readonly #syncChecks = new Map<string, Promise<FolderFacts["laid"]>>();
 
   readonly #synced: Pick<HostSyncedDirectories, "describe"> | undefined;
@@ -35,11 +36,20 @@ export class RealFiles implements HostFiles {
   }
 
   async look(path: string, isBrief = false): Promise<FolderFacts | undefined> {
-    const facts = await this.#once(this.#checks, path, () => factsOf(path).catch(goneIsUndefined));
+    const links = await this.resolve(path);
+    const facts =
+      links && (await this.#once(this.#checks, path, () => factsOf(path, links.realPath).catch(goneIsUndefined)));
     if (facts === undefined || isBrief) return facts;
     const describe = async () => this.#synced?.describe(facts.realPath ?? path).catch(() => undefined);
     const laid = await this.#once(this.#syncChecks, path, describe);
     return laid ? { ...facts, laid } : facts;
+  }
+
+  async resolve(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined> {
+    // A check that hangs has a thread already.
+    await this.#checks.get(path);
+    const real = await this.#once(this.#realPaths, path, () => realpath(path).catch(goneIsUndefined));
+    return real === undefined ? undefined : { ...(real !== path && { realPath: real }) };
   }
 
   #once<T>(checks: Map<string, Promise<T>>, path: string, check: () => Promise<T>): Promise<T> {
@@ -87,15 +97,23 @@ export const remoteFiles: HostFiles = {
   measure: () => Promise.resolve(undefined),
 };
 
-async function factsOf(path: string): Promise<FolderFacts> {
-  const real = await realpath(path);
-  const isShared = isOnSharedFileSystem(await readFile("/proc/self/mountinfo", "utf8").catch(() => ""), real);
+async function factsOf(path: string, real = path): Promise<FolderFacts> {
+  const isShared = isOnSharedFileSystem(mountInfo(), real);
   const found = await stat(real, { bigint: true });
   const facts = { isShared, ...(real !== path && { realPath: real }) };
   // A file, and a folder that the daemon may not read, count as content.
   if (!found.isDirectory()) return { ...facts, isEmpty: false, isFile: true };
   const mark = directoryMark(found);
   return { ...facts, mark, ...(await contentOf(real).catch(() => ({ isEmpty: false }))) };
+}
+
+/** The kernel has this text in memory. An asynchronous read would take a trip through the thread pool for each page. */
+function mountInfo(): string {
+  try {
+    return readFileSync("/proc/self/mountinfo", "utf8");
+  } catch {
+    return "";
+  }
 }
 
 async function contentOf(folder: string): Promise<Pick<FolderFacts, "isEmpty" | "hasOnlyPlaceholders">> {

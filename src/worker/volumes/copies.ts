@@ -32,6 +32,8 @@ const anonymousVolumeName = /^[0-9a-f]{64}$/;
 export interface HostFiles {
   /** Undefined: the path does not exist. `isBrief` leaves out `laid`, which needs a walk of all synced files. */
   look(path: string, isBrief?: boolean): Promise<FolderFacts | undefined>;
+  /** A quicker `look`, for the path without links alone. */
+  resolve?(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined>;
   /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
   /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */
@@ -100,6 +102,8 @@ async function findVolumes(
   { engine, files, marks, anonymous }: Modules,
   signal: AbortSignal,
 ): Promise<VolumeCopy[]> {
+  // A host whose engine has not started may not have mounted its disks either, so it still gives no answer.
+  if (names.length > 0 && names.every(isBindFolder)) return engine.ping(signal).then(() => []);
   const written = searchesWrites ? await anonymous?.searchWrites(names) : undefined;
   const wanted = new Set(names);
   const isWanted = ({ name }: EngineVolume): boolean =>
@@ -134,13 +138,16 @@ export function toCopyUser({ name, state, labels }: EngineVolume["containers"][n
 }
 
 async function findBindFolders(
-  { names, listsFiles, asksRoom }: CopiesRequest,
+  { names, listsFiles, asksRoom, isBrief, resolvedOnly }: CopiesRequest,
   { files }: Modules,
 ): Promise<VolumeCopy[]> {
   const mounts = asksRoom && names.some(isBindFolder) ? await files?.submounts?.("/") : undefined;
+  const resolved = new Set(resolvedOnly);
   const found: VolumeCopy[] = [];
   for (const name of new Set(names.filter(isBindFolder))) {
-    const facts = await files?.look(name);
+    const facts: Partial<FolderFacts> | undefined = await (resolved.has(name)
+      ? resolveLinks(name, files)
+      : files?.look(name, isBrief));
     if (facts === undefined) continue;
     const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
     const submount = mounts?.find(({ point }) => isWithin(point, facts.realPath ?? name))?.point;
@@ -149,6 +156,12 @@ async function findBindFolders(
     );
   }
   return found;
+}
+
+/** Undefined: the path does not exist. */
+export async function resolveLinks(path: string, files: HostFiles | undefined) {
+  const facts = await (files?.resolve ? files.resolve(path) : files?.look(path, true));
+  return facts && { realPath: facts.realPath };
 }
 
 async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal: AbortSignal): Promise<VolumeCopy[]> {

@@ -1,17 +1,19 @@
 // Refuses a task whose folder is a link to the data of the same service in another stack. A deploy refuses that too,
 // but a link can change at any time.
 
-import { SwarmError } from "../../base/index.js";
+import { getOrInsert, SwarmError } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { dataWriters, isWithin, withParents } from "../../model/index.js";
-import type { HostFiles } from "./copies.js";
+import { type HostFiles, resolveLinks } from "./copies.js";
 
 /** The service that names the folder without a link may start. @throws SwarmError FailedPrecondition */
 export async function requireOwnFolders({ data }: TaskAssignment, files: HostFiles | undefined): Promise<void> {
+  const known = new Map<string, Promise<string>>();
+  const realPathOf = (path: string): Promise<string> => getOrInsert(known, path, () => withoutLinks(path, files));
   for (const { own, other, service } of data?.rivalFolders ?? []) {
-    const mine = await realPathOf(own, files);
+    const mine = await realPathOf(own);
     if (mine === own) continue;
-    const theirs = await realPathOf(other, files);
+    const theirs = await realPathOf(other);
     if (!isWithin(mine, theirs) && !isWithin(theirs, mine)) continue;
     const text = `the directory ${own} resolves to ${mine}, which ${service} writes: change the symlink, or set the label ${dataWriters.name}=many`;
     throw new SwarmError("FailedPrecondition", text);
@@ -19,9 +21,9 @@ export async function requireOwnFolders({ data }: TaskAssignment, files: HostFil
 }
 
 /** Gives the path without links. A node that cannot see its folders gives the path as it is. */
-async function realPathOf(path: string, files: HostFiles | undefined): Promise<string> {
+async function withoutLinks(path: string, files: HostFiles | undefined): Promise<string> {
   for (const folder of withParents(path)) {
-    const facts = await files?.look(folder, true).catch(() => undefined);
+    const facts = await resolveLinks(folder, files).catch(() => undefined);
     if (facts) return (facts.realPath ?? folder) + path.slice(folder.length);
   }
   return path;

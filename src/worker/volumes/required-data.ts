@@ -4,7 +4,7 @@ import { SwarmError } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { dataName, isBindFolder } from "../../model/index.js";
-import type { HostFiles } from "./copies.js";
+import { type HostFiles, resolveLinks } from "./copies.js";
 import type { VolumeMarks } from "./marks.js";
 
 export interface RequiredDataModules {
@@ -29,7 +29,7 @@ const gone = "is missing on this node, and the task must not start without it";
 
 /** The error for a missing folder. A node that cannot see the folder leaves it to the engine. */
 async function folderFault(path: string, { files }: RequiredDataModules): Promise<string | undefined> {
-  const exists = await files?.look(path, true).then(Boolean, () => true);
+  const exists = files && (await resolveLinks(path, files).then(Boolean, () => true));
   return exists === false ? gone : undefined;
 }
 

@@ -28,7 +28,15 @@ export interface CopiesRequest {
     | boolean
     | undefined;
   /** Also search the anonymous volumes among `names` for a task's first write, without waiting for the next scan. */
-  readonly searchesWrites?: boolean | undefined;
+  readonly searchesWrites?:
+    | boolean
+    | undefined;
+  /** The answer may leave out `laid`, which needs a walk of all synced files. */
+  readonly isBrief?:
+    | boolean
+    | undefined;
+  /** The directories among `names` of which the leader reads only `real_path`. */
+  readonly resolvedOnly: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -184,6 +192,8 @@ function createBaseCopiesRequest(): CopiesRequest {
     asksRoom: false,
     listsFiles: undefined,
     searchesWrites: undefined,
+    isBrief: undefined,
+    resolvedOnly: [],
   };
 }
 
@@ -212,6 +222,12 @@ export const CopiesRequest = {
     }
     if (message.searchesWrites !== undefined) {
       writer.uint32(880).bool(message.searchesWrites);
+    }
+    if (message.isBrief !== undefined) {
+      writer.uint32(888).bool(message.isBrief);
+    }
+    for (const v of message.resolvedOnly) {
+      writer.uint32(898).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -280,6 +296,20 @@ export const CopiesRequest = {
 
           message.searchesWrites = reader.bool();
           continue;
+        case 111:
+          if (tag !== 888) {
+            break;
+          }
+
+          message.isBrief = reader.bool();
+          continue;
+        case 112:
+          if (tag !== 898) {
+            break;
+          }
+
+          message.resolvedOnly.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -303,6 +333,8 @@ export const CopiesRequest = {
     message.asksRoom = object.asksRoom ?? false;
     message.listsFiles = object.listsFiles ?? undefined;
     message.searchesWrites = object.searchesWrites ?? undefined;
+    message.isBrief = object.isBrief ?? undefined;
+    message.resolvedOnly = object.resolvedOnly?.map((e) => e) || [];
     return message;
   },
 };

@@ -30,10 +30,12 @@ export class NodeFacts implements DataFacts {
   readonly undecided = new Map<Service, string>();
   readonly #view: View;
   readonly #answers = new Map<string, readonly NodeCopies[]>();
+  /** Also has the directories whose copies tell only their real path. */
+  readonly #linkAnswers = new Map<string, readonly NodeCopies[]>();
   /** Undefined: a node that may have the files did not answer. */
   readonly #written = new Map<string, boolean | undefined>();
   readonly #changedMs = new Map<string, number>();
-  readonly #open = { looks: new Set<string>(), searches: new Set<string>() };
+  readonly #open = { links: new Set<string>(), looks: new Set<string>(), searches: new Set<string>() };
 
   constructor(view: View) {
     this.#view = view;
@@ -44,12 +46,16 @@ export class NodeFacts implements DataFacts {
     for (;;) {
       this.undecided.clear();
       const result = validate();
-      const names = [...this.#open.looks];
+      const looks = [...this.#open.looks];
+      const resolvedOnly = [...this.#open.links].filter((name) => !this.#open.looks.has(name));
+      const names = [...looks, ...resolvedOnly];
       const searched = [...this.#open.searches];
       if (names.length + searched.length === 0) return result;
       for (const open of Object.values(this.#open)) open.clear();
-      const answers = names.length === 0 ? [] : await volumes.list({ names, withinMs: lookTimeoutMs });
-      for (const name of names) this.#answers.set(name, answers);
+      const query = { names, resolvedOnly, isBrief: true, withinMs: lookTimeoutMs };
+      const answers = names.length === 0 ? [] : await volumes.list(query);
+      for (const name of looks) this.#answers.set(name, answers);
+      for (const name of names) if (!this.#linkAnswers.has(name)) this.#linkAnswers.set(name, answers);
       if (searched.length > 0) await this.#search(searched, volumes, clock);
     }
   }
@@ -74,7 +80,9 @@ export class NodeFacts implements DataFacts {
 
   /** How each node with a link on the way sees these paths. */
   linksOn(paths: readonly string[]): readonly RealPathOf[] {
-    const answers = [...new Set(paths.flatMap(withParents).flatMap((path) => this.#answersOn(path) ?? []))];
+    const all = [...new Set(paths.flatMap(withParents))].filter(isFolderPath);
+    for (const path of all) if (!this.#linkAnswers.has(path)) this.#open.links.add(path);
+    const answers = [...new Set(all.flatMap((path) => this.#linkAnswers.get(path) ?? []))];
     return answers.flatMap(({ copies = [] }) => (copies.some(({ realPath }) => realPath) ? realPathsIn(copies) : []));
   }
 
