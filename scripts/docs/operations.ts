@@ -375,7 +375,15 @@ export interface Operations {
     answer: { Presence: "present" | "absent" | "unknown" };
   };
   /** Uploads the next chunk of a gzip-compressed config or layer. The caller chooses the upload ID. */
-  "POST /uploads/{id}/input": { query: OfBlob & Early; body: Bytes; answer: { Offset: number } };
+  "POST /uploads/{id}/input": {
+    query: OfBlob &
+      Early & {
+        /** Also completes the upload. Unless `Stored` is true, close it as usual. */
+        last?: boolean;
+      };
+    body: Bytes;
+    answer: { Offset: number; Stored?: boolean };
+  };
   /** Completes an upload. Repeat the request until `Stored` is true. */
   "POST /uploads/{id}/close": { query: OfBlob; answer: { Stored: boolean } };
   /** Creates an image from uploaded configs and layers. Services can use it once it is listed as ready. */

@@ -16,6 +16,8 @@ export interface UploadTarget {
   readonly path: string;
   readonly query?: Query;
   readonly signal?: AbortSignal;
+  /** Present: a file of one piece asks the leader to complete the upload too. It is called if the leader has done so. */
+  readonly onStored?: () => void;
 }
 
 /** The uploads of one command. */
@@ -36,11 +38,12 @@ export class Uploader {
     let offset = 0;
     let isQuick = false;
     const mayOverlap = (): boolean => isQuick && Math.max(this.#travelling, sending.length) < travellingMax;
-    for await (const piece of toPieces(chunks)) {
+    for await (const { piece, isLast } of toPieces(chunks)) {
       while (sending.length > 0 && !mayOverlap()) await sending.shift();
       const startMs = this.#io.monotonic();
       this.#travelling += 1;
-      const sent = this.#sendPiece(piece, offset, sending.at(-1), target).finally(() => {
+      const query = { ...target.query, ...(isLast && offset === 0 && target.onStored && { last: true }) };
+      const sent = this.#sendPiece(piece, offset, sending.at(-1), { ...target, query }).finally(() => {
         this.#travelling -= 1;
         isQuick = this.#io.monotonic() - startMs < overlapMs;
       });
@@ -55,13 +58,14 @@ export class Uploader {
   /** The leader takes a piece only when it has room. `previous`: the piece before, if that may be on its way. */
   async #sendPiece(piece: Uint8Array, offset: number, previous: Promise<void> | undefined, target: UploadTarget) {
     const offer = async (early?: true): Promise<boolean> => {
-      const { Offset } = await this.#client.post<{ readonly Offset: number }>(target.path, {
+      const { Offset, Stored } = await this.#client.post<{ Offset: number; Stored?: boolean }>(target.path, {
         query: { ...target.query, offset, early },
         // A body of unknown length would count as the largest body against the caller's bound.
         headers: { "Content-Length": String(piece.length) },
         upload: singleChunk(piece),
         ...(target.signal && { signal: target.signal }),
       });
+      if (Stored) target.onStored?.();
       return Offset >= offset + piece.length;
     };
     if (previous && (await offer(true))) return;
@@ -71,13 +75,13 @@ export class Uploader {
 }
 
 /** Yields at least one piece. */
-async function* toPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* toPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<{ piece: Uint8Array; isLast: boolean }> {
   let parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {
     for (let rest = chunk; rest.length > 0; ) {
       if (bytes === pieceBytes) {
-        yield Buffer.concat(parts);
+        yield { piece: Buffer.concat(parts), isLast: false };
         [parts, bytes] = [[], 0];
       }
       const part = rest.subarray(0, pieceBytes - bytes);
@@ -86,5 +90,5 @@ async function* toPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
       rest = rest.subarray(part.length);
     }
   }
-  yield Buffer.concat(parts);
+  yield { piece: Buffer.concat(parts), isLast: true };
 }

@@ -1,6 +1,6 @@
 // Finds stored images, and the services that name them.
 
-import { append, isStoredImage, parseImage, storedImageDomain, storedImageId } from "../base/index.js";
+import { append, getOrInsert, isStoredImage, parseImage, storedImageDomain, storedImageId } from "../base/index.js";
 import type { Image } from "../gen/skep/v1/images.js";
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
@@ -25,9 +25,15 @@ export function imageIdOf(spec: ServiceSpec | undefined): string | undefined {
 
 /** The ids of all stored images that a spec needs: the image that it runs, and its sent files. */
 export function imageIdsOf(spec: ServiceSpec | undefined): readonly string[] {
-  const ids = [imageIdOf(spec), ...(spec?.task?.container?.mounts.map(sentFilesOf) ?? [])];
-  return [...new Set(ids.filter((id) => id !== undefined))];
+  if (spec === undefined) return [];
+  return getOrInsert(imageIdsBySpec, spec, () => {
+    const ids = [imageIdOf(spec), ...(spec.task?.container?.mounts.map(sentFilesOf) ?? [])];
+    return [...new Set(ids.filter((id) => id !== undefined))];
+  });
 }
+
+/** Each download looks at all specs of its node. */
+const imageIdsBySpec = new WeakMap<ServiceSpec, readonly string[]>();
 
 /** By the image's id. A revision stays while a task, the history or a rollback needs it. */
 export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revision[]> {

@@ -82,9 +82,11 @@ async function presence(call: LeaderCall): Promise<ApiResponse> {
 async function input(call: LeaderCall): Promise<ApiResponse> {
   const { query, request } = call;
   const upload = uploadOf(call);
-  return json({
-    Offset: await intakeOf(call).write(uploaderOf(call), upload, decodePiece(query, request.body), request.closed()),
-  });
+  const piece = decodePiece(query, request.body);
+  const isLast = query.flag("last");
+  const Offset = await intakeOf(call).write(uploaderOf(call), upload, piece, request.closed());
+  if (!isLast || Offset !== piece.offset + piece.bytes.length) return json({ Offset });
+  return json({ Offset, Stored: await intakeOf(call).finish(uploaderOf(call), upload, Offset) });
 }
 
 async function close(call: LeaderCall): Promise<ApiResponse> {

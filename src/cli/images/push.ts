@@ -5,6 +5,7 @@ import { append, escapeControls, formatBytes, mapAtMost, plural } from "../../ba
 import type { StoredImage } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, DaemonError } from "../errors.js";
+import { requestsAtOnce } from "../parallel.js";
 import { bar, ProgressView } from "../progress/render.js";
 import { isTemporary, retryDuringOutage } from "../progress/wait.js";
 import { Uploader } from "../upload.js";
@@ -63,8 +64,8 @@ export class Push {
       try {
         await this.#upload(await this.#openMissing());
         // The managers copy all images while the CLI waits for the first.
-        const created = await mapAtMost(this.#request.images, uploadsMax, (image) => this.#create(image));
-        return await mapAtMost(created, uploadsMax, ({ id, image }) => this.#finish(id, image));
+        const created = await mapAtMost(this.#request.images, requestsAtOnce, (image) => this.#create(image));
+        return await mapAtMost(created, requestsAtOnce, ({ id, image }) => this.#finish(id, image));
       } catch (error) {
         if (tries >= triesMax || !mayPassLater(error)) throw error;
       } finally {
@@ -111,9 +112,13 @@ export class Push {
         [done, read] = [done + bytes - read, bytes];
         this.#showUpload(done, total);
       });
-      const offset = await uploader.send(packed, { path: `${path}/input`, query });
+      let isStored = false;
+      const onStored = (): void => {
+        isStored = true;
+      };
+      const offset = await uploader.send(packed, { path: `${path}/input`, query, onStored });
       const close = () => client.post<{ Stored: boolean }>(`${path}/close`, { query: { ...query, offset } });
-      while (!(await close()).Stored) continue;
+      while (!isStored) isStored = (await close()).Stored;
       append(this.#sent, image, offset);
     });
   }

@@ -7,8 +7,8 @@ export type Bytes = AsyncIterable<Uint8Array>;
 
 /** Blobs are named by the digest of their unpacked bytes, and are stored and sent in gzip. */
 export interface Blobs extends BlobFolders {
-  /** Reads the folder. */
-  list(): Promise<ReadonlyMap<string, StoredBlob>>;
+  /** Reads the folder. With `digests`, the result may lack the other blobs. */
+  list(digests?: readonly string[]): Promise<ReadonlyMap<string, StoredBlob>>;
   /**
    * Resolves when the blob survives a power cut (IM1). Refuses other bytes than those of the digest, more than `bytesMax`
    * unpacked bytes, and a nearly full disk (IM5).

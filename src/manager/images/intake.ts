@@ -125,7 +125,7 @@ export class Intake implements ImageIntake {
   /** The lengths of those blobs that this manager has and the uploader may use (IM4). */
   async #usableBlobs({ stack, manages }: Uploader, digests: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const { store, replica } = this.#modules;
-    const files = await replica.blobs.list();
+    const files = await replica.blobs.list(digests);
     const asked = new Set(digests);
     const own = new Set(digests.filter((digest) => manages("") || this.#proofs.has(`${stack} ${digest}`)));
     for (const image of own.size < asked.size ? store.table("image").all() : [])

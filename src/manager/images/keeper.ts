@@ -33,10 +33,13 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
   readonly #askedAllAtMs = new Map<string, number>();
   #changedAtMs = this.modules.clock.monotonic();
   #askAtMs = 0;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
   #reapedAtMs = Number.NEGATIVE_INFINITY;
 
   override onChanges(): void {
-    this.#changedAtMs = this.#askAtMs = this.modules.clock.monotonic();
+    this.#changedAtMs = this.modules.clock.monotonic();
+    // The images of one deploy share their questions and writes.
+    this.#askAtMs = Math.max(this.#changedAtMs, this.#askedAtMs + askAgainMs.min);
     this.wakeup.notify();
   }
 
@@ -45,6 +48,7 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
     const nowMs = clock.monotonic();
     if (store.table("image").size === 0) return;
     if (nowMs >= this.#askAtMs) {
+      this.#askedAtMs = nowMs;
       this.#askAtMs = nowMs + Math.min(askAgainMs.max, askAgainMs.min + (nowMs - this.#changedAtMs) / 8);
       for (const manager of managers()) this.#asking.start(manager.nodeId, (signal) => this.#ask(manager, signal));
     }

@@ -24,6 +24,8 @@ import { canUnpack, isManager, mayReadImage, otherVersionsOf } from "./access.js
 import type { AskManager, Blobs, Bytes, ManagerAddress, StoredBlob } from "./blobs.js";
 
 const checkEveryMs = 30_000;
+/** A pass reads the whole folder, so the images of one deploy share their passes. */
+const pauseMs = 50;
 const retryMs = 3_000;
 /** @limit Images: retention of an uploaded layer that no image references */
 const strayMs = 24 * 3_600_000;
@@ -85,8 +87,8 @@ export class ImageReplica {
   }
 
   async holdings(imageIds: readonly string[]): Promise<ImageHoldings> {
-    const files = await this.blobs.list();
     const images = imageIds.flatMap((id) => this.#modules.store.table("image").get(id) ?? []);
+    const files = await this.blobs.list(images.flatMap(({ blobs }) => blobs.map(({ digest }) => digest)));
     const lacking = new Set(images.filter((image) => missingOf(image, files).length > 0));
     return {
       imageIds: images.flatMap((image) => (lacking.has(image) ? [] : image.id)),
@@ -149,6 +151,7 @@ export class ImageReplica {
       signal.throwIfAborted();
       if (failure === undefined) this.#problemLog.recovered();
       else this.#problemLog.failed({ error: failure });
+      await sleep(this.#modules.clock, pauseMs, signal);
       await this.#wake.waitAtMost(this.#modules.clock, failure === undefined ? checkEveryMs : retryMs, signal);
     }
   }

@@ -35,14 +35,21 @@ test("a blob is there after a restart, in one file however often it was sent", a
   expect(readdirSync(folder)).toHaveLength(1);
 });
 
+test("concurrent uploads of a blob leave one file, and a listing notices its removal", async () => {
+  await Promise.all([1, 0, 1, 0, 1, 0, 1].map((level) => put(gzipSync(layer, { level }))));
+  expect([await blobs.verify(digest, true), readdirSync(folder).length]).toEqual([true, 1]);
+  rmSync(join(folder, readdirSync(folder).join()));
+  expect((await blobs.list([digest])).size).toBe(0);
+});
+
 test.each([
   ["other bytes", gzipSync("other"), /does not match its digest/],
   ["a cut stream", gzipSync(layer).subarray(0, 50_000), /corrupt, or not gzip-compressed/],
   ["bytes that are not packed", Buffer.from("plain text"), /corrupt, or not gzip-compressed/],
-  ["a layer that unpacks beyond its bound", gzipSync(Buffer.alloc(50_000_000)), /unpacks to more than 100000 bytes/],
+  ["a layer that unpacks beyond its bound", gzipSync(Buffer.alloc(50_000_000)), /unpacks to more than [13]00000 bytes/],
   ["padding", Buffer.concat([gzipSync(layer), Buffer.alloc(1_000_000)]), /larger than its uncompressed size/],
 ])("an upload of %s is refused, and leaves no file", async (_, bytes, fault) => {
-  await expect(put(bytes)).rejects.toThrow(fault);
+  for (const bytesMax of [100_000, 300_000]) await expect(put(bytes, bytesMax)).rejects.toThrow(fault);
   expect(readdirSync(folder)).toEqual([]);
 });
 

@@ -2,11 +2,11 @@
 // so a check unpacks nothing.
 
 import { createHash, randomUUID } from "node:crypto";
-import { createReadStream } from "node:fs";
+import type { Stats } from "node:fs";
 import { type FileHandle, link, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { createGunzip } from "node:zlib";
+import { createGunzip, gunzipSync } from "node:zlib";
 import { makeFolders } from "../../../base/host/index.js";
 import {
   type Clock,
@@ -25,12 +25,22 @@ const spaceCheckBytes = 8 * 1024 ** 2;
 /** @limit Images: interval between checks of a stored layer */
 const verifiedMs = 24 * 3_600_000;
 const chunkBytes = 256 * 1024;
+/** For up to this many blobs, a look at each file is quicker than a listing. */
+const singleLooksMax = 16;
 const fileName = /^([0-9a-f]{64})\.(\d{1,15})\.([0-9a-f]{64})$/;
 const partialSuffix = ".partial";
 
 interface BlobFile extends StoredBlob {
   readonly name: string;
   readonly checksum: string;
+}
+
+/** A flushed file that waits for its name. */
+interface NewFile {
+  readonly partial: string;
+  readonly digest: string;
+  readonly file: BlobFile;
+  readonly stamp: string;
 }
 
 export class BlobFolder implements Blobs {
@@ -50,6 +60,8 @@ export class BlobFolder implements Blobs {
   #turn: Promise<unknown> = Promise.resolve();
   /** The listing that waits for its turn. Its callers share it. */
   #listing: Promise<ReadonlyMap<string, StoredBlob>> | undefined;
+  /** The files that wait for a turn. They share one flush of the folder. */
+  #installing: { readonly files: NewFile[]; readonly done: Promise<void> } | undefined;
 
   constructor(folder: string, { clock, log, metrics }: { clock: Clock; log: Log; metrics: Metrics }) {
     this.#folder = folder;
@@ -58,7 +70,18 @@ export class BlobFolder implements Blobs {
     this.#damaged = metrics.counter("skep_image_blobs_damaged_total", "Damaged layers that this manager has removed.");
   }
 
-  list(): Promise<ReadonlyMap<string, StoredBlob>> {
+  async list(digests?: readonly string[]): Promise<ReadonlyMap<string, StoredBlob>> {
+    if (digests === undefined || digests.length > singleLooksMax) return this.#listAll();
+    const found = new Map<string, StoredBlob>();
+    for (const digest of digests) {
+      const file = this.#files.get(digest);
+      if (file === undefined || !(await this.#stampOf(file.name))) return this.#listAll();
+      found.set(digest, file);
+    }
+    return found;
+  }
+
+  #listAll(): Promise<ReadonlyMap<string, StoredBlob>> {
     this.#listing ??= this.#inTurn(async () => {
       this.#listing = undefined;
       const names = new Set(await readdir(this.#folder).catch(ifMissing([])));
@@ -71,8 +94,10 @@ export class BlobFolder implements Blobs {
 
   async put(digest: string, gzip: Bytes, bytesMax: number): Promise<void> {
     await this.#withPartial(async (partial) => {
-      const name = await this.#write(partial, digest, gzip, bytesMax);
-      await this.#inTurn(() => this.#install(partial, name, digest));
+      const written = await this.#write(partial, digest, gzip, bytesMax);
+      this.#installing ??= { files: [], done: this.#inTurn(() => this.#installAll()) };
+      this.#installing.files.push(written);
+      await this.#installing.done;
       this.#partial.delete(partial);
     });
   }
@@ -122,8 +147,9 @@ export class BlobFolder implements Blobs {
 
   async readText(digest: string, bytesMax: number): Promise<string> {
     const tooLong = (): SwarmError => invalid(`the config ${digest} has more than ${bytesMax} bytes`);
-    const bytes = await pipeline(this.read(digest), createGunzip(), (unpacked) => readAll(unpacked, bytesMax, tooLong));
-    return bytes.toString();
+    const { name, bytes } = await this.#soundFile(digest);
+    if (bytes > bytesMax) throw tooLong();
+    return gunzipSync(await readAll(chunksOf(this.#path(name)), packedBytesMax(bytesMax), tooLong)).toString();
   }
 
   remove(digest: string): Promise<void> {
@@ -161,8 +187,7 @@ export class BlobFolder implements Blobs {
     });
   }
 
-  /** Resolves with the name that the file gets. */
-  async #write(partial: string, digest: string, gzip: Bytes, bytesMax: number): Promise<string> {
+  async #write(partial: string, digest: string, gzip: Bytes, bytesMax: number): Promise<NewFile> {
     const packed = createHash("sha256");
     const unpacked = createHash("sha256");
     let bytes = 0;
@@ -170,26 +195,24 @@ export class BlobFolder implements Blobs {
     const file = await create().catch(() => makeFolders(this.#folder, 0o700).then(create));
     try {
       const stored = this.#copied(gzip, file, (chunk) => packed.update(chunk), bytesMax);
-      await pipeline(
-        stored,
-        createGunzip({ chunkSize: Math.min(chunkBytes, bytesMax + 64) }),
-        async (chunks: AsyncIterable<Buffer>) => {
-          for await (const chunk of chunks) {
-            bytes += chunk.length;
-            if (bytes > bytesMax) throw tooLarge(digest, bytesMax);
-            unpacked.update(chunk);
-          }
-        },
-      ).catch((error: NodeJS.ErrnoException) => {
+      await gunzip(stored, bytesMax, (chunk) => {
+        bytes += chunk.length;
+        if (bytes > bytesMax) throw tooLarge(digest, bytesMax);
+        unpacked.update(chunk);
+      }).catch((error: NodeJS.ErrnoException) => {
+        if (error.code === "ERR_BUFFER_TOO_LARGE") throw tooLarge(digest, bytesMax);
         throw error.code?.startsWith("Z_") ? invalid(`the layer ${digest} is corrupt, or not gzip-compressed`) : error;
       });
       if (`sha256:${unpacked.digest("hex")}` !== digest)
         throw invalid(`the content of the layer ${digest} does not match its digest`);
       await file.sync();
+      const stats = await file.stat();
+      const checksum = packed.digest("hex");
+      const name = `${digest.slice("sha256:".length)}.${bytes}.${checksum}`;
+      return { partial, digest, file: { name, checksum, bytes, writtenAtMs: stats.mtimeMs }, stamp: stampOf(stats) };
     } finally {
       await file.close();
     }
-    return `${digest.slice("sha256:".length)}.${bytes}.${packed.digest("hex")}`;
   }
 
   /** Passes the chunks on when they are in the file. */
@@ -198,8 +221,7 @@ export class BlobFolder implements Blobs {
     let checkedUpTo = 0;
     for await (const chunk of chunks) {
       written += chunk.length;
-      // gzip makes random bytes only slightly longer. Far more can only be padding.
-      if (written > bytesMax * 1.2 + chunkBytes)
+      if (written > packedBytesMax(bytesMax))
         throw invalid("a compressed layer is larger than its uncompressed size allows");
       if (written > checkedUpTo) {
         await this.#requireSpace();
@@ -221,18 +243,25 @@ export class BlobFolder implements Blobs {
     );
   }
 
-  async #install(partial: string, name: string, digest: string): Promise<void> {
-    await rename(this.#path(partial), this.#path(name));
+  async #installAll(): Promise<void> {
+    const files = this.#installing?.files ?? [];
+    this.#installing = undefined;
+    for (const { partial, file } of files) await rename(this.#path(partial), this.#path(file.name));
     const folder = await open(this.#folder, "r");
     try {
       await folder.sync();
     } finally {
       await folder.close();
     }
-    if (this.#files.get(digest)?.name !== name) await this.#unlink(digest);
-    await this.#note(name);
-    const stamp = (await this.#stampOf(name)) ?? "";
-    this.#checks.set(name, { stamp, atMs: this.#clock.monotonic(), isGood: Promise.resolve(true) });
+    // A blob may come several times, with different compression. Its last file stays.
+    const replaced = new Set<string>();
+    for (const { digest, file, stamp } of files) {
+      replaced.add(this.#files.get(digest)?.name ?? file.name).delete(file.name);
+      this.#forget(digest);
+      this.#files.set(digest, file);
+      this.#checks.set(file.name, { stamp, atMs: this.#clock.monotonic(), isGood: Promise.resolve(true) });
+    }
+    for (const name of replaced) await rm(this.#path(name), { force: true });
   }
 
   /** Also removes what a crash has left: a partial file, or a second file of a blob. */
@@ -278,7 +307,7 @@ export class BlobFolder implements Blobs {
 
   async #stampOf(name: string): Promise<string | undefined> {
     const facts = await stat(this.#path(name)).catch(ifMissing(undefined));
-    return facts && `${facts.ino} ${facts.size} ${facts.mtimeMs}`;
+    return facts && stampOf(facts);
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -293,8 +322,34 @@ export class BlobFolder implements Blobs {
 }
 
 async function* chunksOf(path: string): Bytes {
-  yield* createReadStream(path, { highWaterMark: chunkBytes });
+  const file = await open(path, "r");
+  try {
+    for (let left = (await file.stat()).size; left > 0; ) {
+      const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(Math.min(left, chunkBytes)) });
+      if (bytesRead === 0) return;
+      left -= bytesRead;
+      yield buffer.subarray(0, bytesRead);
+    }
+  } finally {
+    await file.close();
+  }
 }
+
+/** For a small blob, a stream would cost more than the unpacking. */
+async function gunzip(packed: Bytes, bytesMax: number, onChunk: (chunk: Buffer) => void): Promise<void> {
+  if (bytesMax > chunkBytes)
+    return pipeline(packed, createGunzip({ chunkSize: chunkBytes }), async (chunks: AsyncIterable<Buffer>) => {
+      for await (const chunk of chunks) onChunk(chunk);
+    });
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of packed) chunks.push(chunk);
+  onChunk(gunzipSync(Buffer.concat(chunks), { chunkSize: bytesMax + 64, maxOutputLength: bytesMax + 1 }));
+}
+
+/** gzip makes random bytes only slightly longer. Far more can only be padding. */
+const packedBytesMax = (bytesMax: number): number => bytesMax * 1.2 + chunkBytes;
+
+const stampOf = ({ ino, size, mtimeMs }: Stats): string => `${ino} ${size} ${mtimeMs}`;
 
 function ifMissing<T>(value: T): (error: NodeJS.ErrnoException) => T {
   return (error) => {
