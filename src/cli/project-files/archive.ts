@@ -1,10 +1,9 @@
 // Packs the files of one path as a single archive. Equal names, contents and modes give equal bytes on every machine.
 
 import { createHash } from "node:crypto";
-import { once } from "node:events";
 import { gzipSync } from "node:zlib";
-import { isRecord, tryParseJson } from "../../base/index.js";
-import { sentPlatform, sentRootName, tarEnd, tarHeaderOf, tarPaddingOf } from "../../model/index.js";
+import { asBuffer, isRecord, singleChunk, tryParseJson } from "../../base/index.js";
+import { entriesInArchive, sentPlatform, sentRootName, tarEnd, tarHeaderOf, tarPaddingOf } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
 import { bytesOf } from "./content.js";
 import type { Entries, Entry } from "./entries.js";
@@ -48,24 +47,13 @@ export function pack({ entries, senders, hasSetModes }: Contents): Archive {
 /** The reverse of `pack`. It writes nothing to the disk. */
 export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
   const entries = new Map<string, Entry>();
-  const { default: tar } = await import("tar-stream");
-  const extract = tar.extract().on("entry", ({ name, type, mode = 0, linkname }, stream, next) => {
-    const chunks: Buffer[] = [Buffer.from(linkname ?? "")];
-    stream
-      .on("data", (chunk: Buffer) => chunks.push(chunk))
-      .on("end", () => {
-        if (type === "file" || type === "directory" || type === "symlink")
-          entries.set(name.slice(sentRootName.length + 1).replace(/\/$/, ""), {
-            type,
-            mode,
-            content: Buffer.concat(chunks),
-          });
-        next();
-      });
-  });
-  const finished = once(extract, "finish");
-  extract.end(layer);
-  await finished;
+  for await (const parts of entriesInArchive(singleChunk(layer)))
+    for (const { file, bytes } of parts) {
+      const { name, type, mode, target } = file;
+      const content = type === "file" ? asBuffer(bytes) : Buffer.from(target);
+      if (type === "file" || type === "directory" || type === "symlink")
+        entries.set(name.slice(sentRootName.length + 1).replace(/\/$/, ""), { type, mode, content });
+    }
   const json = tryParseJson(config.toString());
   const untracked = isRecord(json) && isRecord(json["untracked"]) ? Object.entries(json["untracked"]) : undefined;
   const senders = untracked && new Map(untracked.map(([name, sender]) => [name, String(sender)]));

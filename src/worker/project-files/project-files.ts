@@ -156,8 +156,7 @@ export class ProjectFiles {
     this.#leases.add(ids);
     return async () => {
       this.#leases.delete(ids);
-      const remaining = new Set(leased());
-      if (ids().every((id) => remaining.has(id))) return;
+      if (ids().every((id) => [...this.#leases].some((other) => other().includes(id)))) return;
       await copies
         .keepOnly(leased)
         // @log The files stay in the data directory until the next task with project files is removed.

@@ -1,6 +1,6 @@
 // Gives the container its project files, and keeps its synced directories at the desired version while it lives.
 
-import { backoffMs, isKind, messageOf, millis, settledWithin, sleep, truncate } from "../../base/index.js";
+import { backoffMs, getOrInsert, isKind, messageOf, millis, settledWithin, sleep, truncate } from "../../base/index.js";
 import type { CreateContainer } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { DeployedFiles } from "../../gen/skep/v1/projects.js";
@@ -110,9 +110,11 @@ class SyncedFiles implements TaskStep {
     const order = assignment.spec?.isOneOff ? 0 : (known ?? claims.nextOrder(this.#modules.clock.now()));
     if (order !== memo.filesOrder) this.#task.note({ filesOrder: order });
     this.#claimed = assignment.files;
+    const versions = new WeakMap<readonly DeployedFiles[], ReturnType<Claim["versions"]>>();
     // Only a start fills an empty path, because only a start has checked that no data is lost.
     this.#claim = {
-      versions: () => claimedVersionsOf({ ...assignment, files: this.#claimed }, order),
+      versions: () =>
+        getOrInsert(versions, this.#claimed, () => claimedVersionsOf({ ...assignment, files: this.#claimed }, order)),
       refresh: () => this.#syncOrRetry("filled"),
     };
     claims.add(this.#claim);

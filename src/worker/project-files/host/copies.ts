@@ -2,6 +2,7 @@
 
 import { chmod, lstat, readdir, rename } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { makeFolders } from "../../../base/host/index.js";
 import { getOrInsert, messageOf, SwarmError } from "../../../base/index.js";
 import { sentRootName } from "../../../model/index.js";
@@ -38,6 +39,7 @@ export class HostSentCopies implements SentCopies {
   readonly #downloads = new Semaphore(() => downloadsMax);
   /** By the image's hash. */
   readonly #locks = new Map<string, { readonly turns: Semaphore; users: number }>();
+  #listing: Promise<readonly string[]> | undefined;
 
   constructor(directory: string, source: SentFilesSource) {
     this.#directory = resolve(directory);
@@ -85,7 +87,8 @@ export class HostSentCopies implements SentCopies {
 
   /** Repairs copies in place, because running containers have mounted them. */
   async #intactCopies(imageId: string, signal: AbortSignal): Promise<readonly string[]> {
-    const names = (await this.#names()).filter((name) => name.startsWith(`${hashOf(imageId)}-`));
+    const prefix = `${hashOf(imageId)}-`;
+    const names = (await this.#names()).filter((name) => name.startsWith(prefix));
     const copies: string[] = [];
     for (const copy of names.map((name) => join(this.#directory, name))) {
       if (!(await lstat(join(copy, sentRootName)).catch(ignoring("ENOENT")))) continue;
@@ -146,8 +149,13 @@ export class HostSentCopies implements SentCopies {
     });
   }
 
-  async #names(): Promise<readonly string[]> {
-    return (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? [];
+  /** The mounts of a task ask at the same time, and share a listing that has not begun yet. */
+  #names(): Promise<readonly string[]> {
+    this.#listing ??= setImmediate().then(async () => {
+      this.#listing = undefined;
+      return (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? [];
+    });
+    return this.#listing;
   }
 
   #workPathOf(hash: string): string {

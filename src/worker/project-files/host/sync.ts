@@ -37,7 +37,8 @@ export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ ba
   const staged = new Map<string, Staged>();
   await visitByDirectory(changed, async (name, entry) => {
     const known = base.get(name);
-    const found = await tree.find(name);
+    // If a task writes into a new directory meanwhile, the commit notices it.
+    const found = tree.isNew(dirname(name)) ? undefined : await tree.find(name);
     const isEqual = found?.content === entry.content;
     if (isEqual || known?.content === entry.content) {
       if (known && known.mode !== entry.mode && (isEqual || found?.mode === known.mode))

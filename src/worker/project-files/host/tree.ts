@@ -1,7 +1,7 @@
 // Reads and writes single entries below a path, and follows no symlink there. Running tasks control the symlinks in that
 // directory, and may change them at any moment. So each step goes through the descriptor of an open directory.
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { basename, dirname } from "node:path";
 import { groupBy, mapAtMost } from "../../../base/index.js";
 import { sentRootName } from "../../../model/index.js";
@@ -31,6 +31,7 @@ export class Tree {
   readonly #open: OpenDirectory[] = [];
   /** The files and directories that have changed since the last flush. */
   readonly #dirty = new Set<string>();
+  readonly #created = new Set<string>();
   #entering: Promise<unknown> = Promise.resolve();
 
   constructor(path: string, owner: Owner, modeOf: (directory: string) => number) {
@@ -42,6 +43,11 @@ export class Tree {
   async find(name: string, reads = true): Promise<Found | undefined> {
     const path = await this.#locate(name);
     return path === undefined ? undefined : onThread("describe", path, reads);
+  }
+
+  /** Whether this tree has created the directory. */
+  isNew(name: string): boolean {
+    return this.#created.has(name);
   }
 
   /** False: it is a directory with entries, or a mount point. */
@@ -153,7 +159,10 @@ export class Tree {
   async #openIn(parent: OpenDirectory, name: string, creates: boolean): Promise<OpenDirectory | undefined> {
     const created = creates ? { ...this.#ownerIn(parent), mode: this.#modeOf(name) } : undefined;
     const opened = await onThread("openDirectory", this.#pathIn(parent, name), created);
-    if (opened?.isNew) this.#dirty.add(parent.name);
+    if (opened?.isNew) {
+      this.#dirty.add(parent.name);
+      this.#created.add(name);
+    }
     return opened && { ...opened, name };
   }
 
@@ -167,8 +176,7 @@ export class Tree {
 
   /** The same for each attempt, so that the next sync finds what a crash has left. */
   #stagedName(name: string): string {
-    const hash = createHash("sha256").update(`${this.#path}/${name}`).digest("hex");
-    return `${dirname(name)}/.skep-unfinished-${hash.slice(0, 16)}`;
+    return `${dirname(name)}/.skep-unfinished-${hash("sha256", `${this.#path}/${name}`).slice(0, 16)}`;
   }
 
   /** A new entry follows its directory, which a user or an entrypoint may have given to the program's user. */
