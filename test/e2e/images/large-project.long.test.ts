@@ -21,6 +21,9 @@ const program = [
   ...skepProgram.slice(-2),
 ];
 
+const printPeak =
+  'process.on("exit", () => console.log("peak memory of the CLI:", process.resourceUsage().maxRSS, "kB"))';
+
 let hosts: Hosts;
 let manager: Host;
 let worker: Host;
@@ -28,6 +31,14 @@ let worker: Host;
 const projectOn = (host: Host) => join(host.folder, "srv/shop");
 const sh = async (host: Host, script: string) =>
   (await host.exec(["sh", "-ec", `cd /srv/shop; ${script}`], { timeoutMs })).stdout;
+
+/** The kilobytes of a directory in the daemon's data. */
+async function storedKb(host: Host, name: string): Promise<number> {
+  return Number.parseInt(
+    (await host.exec(["du", "-sk", join(host.daemon.dataFolder, name)], { timeoutMs })).stdout,
+    10,
+  );
+}
 
 /** The start of a command that runs within the limits. */
 function capped(name: string): readonly string[] {
@@ -49,7 +60,7 @@ async function deploy(stack: "synced" | "copied", ...flags: readonly string[]): 
   const line = `stack deploy --resolve-image=never --send-untracked . -c /srv/shop/${stack}.yaml ${stack}`;
   const command = [
     ...capped("cli"),
-    ...program,
+    ...program.toSpliced(1, 0, "--import", `data:text/javascript,${printPeak}`),
     "-H",
     `unix://${manager.daemon.socketPath}`,
     ...line.split(" "),
@@ -110,9 +121,11 @@ onRealHosts("a project with its dependencies", { timeout: timeoutMs }, () => {
     await expectSameFiles("copied");
   });
 
-  test("sends a one-line change in less than a kilobyte", async () => {
+  test("sends a one-line change in less than a kilobyte, and the manager stores only that", async () => {
+    const beforeKb = await storedKb(manager, "images");
     await sh(manager, "echo 2 >> main.js");
     expect(await deploy("copied")).toMatch(/sent 3 parts, \d+ ?B/);
+    expect((await storedKb(manager, "images")) - beforeKb).toBeLessThan(32);
     await expectSameFiles("copied");
   });
 
