@@ -14,12 +14,12 @@ import {
   holdsData,
   isBindFolder,
   isJob,
-  isWithin,
   lastNameOf,
   pathsOverlap,
   placementConstraints,
   satisfiesAll,
   stackOf,
+  withPlainSlashes,
   writtenDataOf,
 } from "../../model/index.js";
 import { specOf } from "../joins.js";
@@ -109,28 +109,31 @@ export function writeConflictsOf(
   spec: ServiceSpec,
   realPathOf: RealPathOf = (id) => id,
 ): readonly WriteConflict[] {
+  // With a final slash, a path is a prefix of exactly the paths within it.
   const resolved = (each: ServiceSpec) =>
-    Array.from(writtenBy(each), ([id, target]) => ({ id, target, real: realPathOf(id) }));
+    Array.from(writtenBy(each), ([id, target]) => ({ id, target, real: `${withPlainSlashes(realPathOf(id))}/` }));
   const own = resolved(spec);
   const isHomed = (id: string): boolean => Boolean(view.table("volume").get(id)?.home);
   return (own.length === 0 ? [] : [...view.table("service").all()]).flatMap((service) => {
     const other = specOf(view, service);
     if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) return [];
     const pairs = resolved(other).flatMap((theirs) =>
-      own.filter(({ real }) => pathsOverlap(real, theirs.real)).map((mine) => [mine, theirs] as const),
+      own
+        .filter(({ real }) => real.startsWith(theirs.real) || theirs.real.startsWith(real))
+        .map((mine) => [mine, theirs] as const),
     );
     if (pairs.length === 0 || !mayMeet(view, spec, other)) return [];
     const hasSameKey = keyOf(other) === keyOf(spec);
     const isSameIf = { sameUse: isSameService(spec, other, true), otherUse: isSameService(spec, other, false) };
     return pairs.flatMap(([mine, theirs]): WriteConflict | readonly [] => {
       const ids = [mine.id, theirs.id] as const;
-      const { id } = isWithin(mine.real, theirs.real) ? theirs : mine;
+      const { id } = mine.real.startsWith(theirs.real) ? theirs : mine;
       const { target } = mine;
       const hasHome = ids.some(isHomed);
       // Services with different keys name one volume only on purpose.
       const isSame =
         (isBindFolder(id) || hasSameKey) && isSameIf[hasHome && target === theirs.target ? "sameUse" : "otherUse"];
-      return isSame || (id === theirs.id && isWithin(theirs.real, mine.real)) || isHomed(id)
+      return isSame || mine.real === theirs.real || isHomed(id)
         ? { service: service.name, id, ids, target, hasHome, isSameService: isSame }
         : [];
     });

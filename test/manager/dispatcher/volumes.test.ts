@@ -86,7 +86,7 @@ test("a node measures the folder that holds the data, and no network file system
   const names = ["plain", "bound", "nfs", "disk", "/srv/here", "/srv/gone"];
   const modules = { engine, clock: cluster.clock, files };
   const { copies } = await listCopies(
-    { number: 1, names, measure: true, isHome: false, marks: [], asksRoom: false },
+    { number: 1, names, measure: true, isHome: false, marks: [], asksRoom: false, resolvedOnly: [] },
     modules,
     new AbortController().signal,
   );

@@ -1,7 +1,7 @@
 // Remembers since when tasks could write a folder, and which folders a removed service had. Many folders have no home,
 // so no other row would tell.
 
-import { millis, wallTime } from "../../../base/index.js";
+import { getOrInsert, millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
@@ -44,8 +44,11 @@ export function servicesWriting(view: View, id: string): readonly Service[] {
   return [...view.table("service").all()].filter((service) => !service.oneOffOf && writes(specOf(view, service), id));
 }
 
+const writtenIds = new WeakMap<ServiceSpec, ReadonlySet<string>>();
+
 function writes(spec: ServiceSpec, id: string): boolean {
-  return writtenDataOf(spec).some((use) => withPlainSlashes(use.id) === withPlainSlashes(id));
+  const find = () => new Set(writtenDataOf(spec).map((use) => withPlainSlashes(use.id)));
+  return getOrInsert(writtenIds, spec, find).has(withPlainSlashes(id));
 }
 
 export interface FolderChange {
