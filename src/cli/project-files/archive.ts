@@ -1,7 +1,7 @@
 // Packs the files of one path as a single archive. Equal names, contents and modes give equal bytes on every machine.
 
 import { createHash } from "node:crypto";
-import { gzipSync } from "node:zlib";
+import { gzip, gzipSync } from "node:zlib";
 import { asBuffer, isRecord, singleChunk, tryParseJson } from "../../base/index.js";
 import { entriesInArchive, sentPlatform, sentRootName, tarEnd, tarHeaderOf, tarPaddingOf } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
@@ -25,8 +25,15 @@ export interface Archive extends ImageSource {
 /** The daemon takes a blob in pieces. */
 const pieceBytes = 1024 * 1024;
 
-export function pack({ entries, senders, hasSetModes }: Contents): Archive {
+/** `compressesAhead`: another core compresses the layer, while this one reads the next path. */
+export function pack({ entries, senders, hasSetModes }: Contents, { compressesAhead = false } = {}): Archive {
   const layer = tarOf(entries);
+  let packed: Buffer | undefined;
+  // With room for all of its output, zlib needs no turn of the event loop.
+  if (compressesAhead)
+    gzip(layer, { level: 1, chunkSize: layer.length }, (_, bytes) => {
+      packed = bytes;
+    });
   const layers = [digestOf(layer)];
   const image = {
     ...sentPlatform(entries.get("")?.type === "directory"),
@@ -37,7 +44,7 @@ export function pack({ entries, senders, hasSetModes }: Contents): Archive {
   const config = digestOf(json);
   const opened = {
     digests: [config, ...layers],
-    blob: (digest: string) => Promise.resolve(blobOf(digest === config ? json : layer)),
+    blob: (digest: string) => Promise.resolve(digest === config ? blobOf(json) : blobOf(layer, () => packed)),
     close: () => Promise.resolve(),
   };
   const tag = digestOf(`skep files\n${digestOf(JSON.stringify(image))}`).slice(-16);
@@ -73,12 +80,12 @@ function tarOf(entries: Entries): Buffer {
   return Buffer.concat([...chunks, tarEnd()]);
 }
 
-function blobOf(bytes: Buffer): SourceBlob {
+function blobOf(bytes: Buffer, packedAhead?: () => Buffer | undefined): SourceBlob {
   return {
     length: bytes.length,
     unpackedBytes: bytes.length,
     async *gzip(onRead) {
-      const packed = gzipSync(bytes, { level: 1 });
+      const packed = packedAhead?.() ?? gzipSync(bytes, { level: 1 });
       for (let at = 0; at < packed.length; at += pieceBytes) {
         yield packed.subarray(at, at + pieceBytes);
         onRead(bytes.length * Math.min(1, (at + pieceBytes) / packed.length));

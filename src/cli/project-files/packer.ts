@@ -64,9 +64,9 @@ export class Packer {
       return indexed;
     }
     const complete = await this.#withContentOf(contents, [...entries.keys()], previous);
-    const archive = pack(complete);
-    const isSmall = entries.size === 1 || totalBytesOf(entries) + entries.size * tarBlockBytes <= wholeBytesMax;
-    if (isSmall || !(await this.#options.allReadIndexed())) return archive;
+    const isSmall = totalBytesOf(entries) + entries.size * tarBlockBytes <= wholeBytesMax;
+    const archive = pack(complete, { compressesAhead: isSmall });
+    if (isSmall || entries.size === 1 || !(await this.#options.allReadIndexed())) return archive;
     return (await this.#packChanges(complete, archive.tag, previous)) ?? archive;
   }
 

@@ -11,7 +11,7 @@ import type { Owner } from "../ownership.js";
 import type { FetchOptions, SentCopies } from "../storage.js";
 import { assemble, type IndexedImage } from "./assemble.js";
 import { ignoring } from "./entries.js";
-import { flush } from "./flush.js";
+import { flushDirectory } from "./flush.js";
 import { NewCopy } from "./new-copy.js";
 import { onThread } from "./thread.js";
 import { restoreModes, unpack } from "./unpack.js";
@@ -133,7 +133,7 @@ export class HostSentCopies implements SentCopies {
       await turns.run(1, () => Promise.resolve(), signal);
       await copy.flush(written);
       await onThread("rename", work, path);
-      await flush(`${this.#directory}/.`);
+      await flushDirectory(this.#directory);
     } catch (error) {
       await remove(work).catch(() => undefined);
       throw error;

@@ -14,7 +14,7 @@ export type Write = { readonly name: string; readonly mode: number } & (
 );
 
 /** Each operation takes a path first. */
-export function fileOperations(fs: typeof Fs, { createHash }: typeof Crypto, hashedBytesMax: number) {
+export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: typeof Crypto, hashedBytesMax: number) {
   const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY, COPYFILE_EXCL } = fs.constants;
   const readFlags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
   const buffer = new Uint8Array(256 * 1024);
@@ -82,12 +82,26 @@ export function fileOperations(fs: typeof Fs, { createHash }: typeof Crypto, has
     };
   }
 
+  /** For a copy, which nobody writes meanwhile. */
   function readTree(path: string, name: string, entries = new Map<string, Entry>()): Map<string, Entry> {
     const stats = fs.lstatSync(path, { bigint: true });
     entries.set(name, { content: contentOf(path, stats, true), mode: Number(stats.mode) & 0o777 });
-    for (const child of stats.isDirectory() ? fs.readdirSync(path).sort() : [])
-      readTree(`${path}/${child}`, `${name}/${child}`, entries);
+    const children = stats.isDirectory() ? fs.readdirSync(path, { withFileTypes: true }) : [];
+    for (const child of children.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      if (child.isFile())
+        entries.set(`${name}/${child.name}`, withOpen(`${path}/${child.name}`, readFlags, fileEntryOf));
+      else readTree(`${path}/${child.name}`, `${name}/${child.name}`, entries);
+    }
     return entries;
+  }
+
+  function fileEntryOf(fd: number): Entry {
+    const { mode, size } = fs.fstatSync(fd);
+    const isWhole = size <= buffer.length && fs.readSync(fd, buffer, 0, size, 0) === size;
+    return {
+      content: `file:${isWhole ? hashOnce("sha256", buffer.subarray(0, size)) : hashOf(fd)}`,
+      mode: mode & 0o777,
+    };
   }
 
   /** Whether each entry has its stamp in `stamps`, where a directory has `folder`. */
@@ -174,8 +188,9 @@ export function fileOperations(fs: typeof Fs, { createHash }: typeof Crypto, has
     copy(path: string, source: string, isFile: boolean, uid: number, gid: number): string | undefined {
       if (isFile) fs.copyFileSync(source, path, COPYFILE_EXCL);
       else fs.symlinkSync(fs.readlinkSync(source), path);
-      chown(path, { uid, gid });
-      return stampOf(lstat(path));
+      const stats = lstat(path);
+      if (Number(stats?.uid) !== uid || Number(stats?.gid) !== gid) chown(path, { uid, gid });
+      return stampOf(stats);
     },
 
     /** Renames `staged` to `path`, unless that has another stamp by now. */

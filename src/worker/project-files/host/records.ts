@@ -7,7 +7,7 @@ import { tryParseJson } from "../../../base/index.js";
 import { folderKey } from "../../../model/index.js";
 import type { User } from "../ownership.js";
 import { type Entry, ignoring } from "./entries.js";
-import { flush } from "./flush.js";
+import { flush, flushDirectory } from "./flush.js";
 import type { History } from "./history.js";
 import { onThread } from "./thread.js";
 
@@ -45,7 +45,7 @@ export class PathRecords<T> {
     await write().catch(() => makeFolders(this.#directory, 0o700).then(write));
     await flush(unfinished);
     await onThread("rename", unfinished, this.#fileOf(path));
-    await flush(`${this.#directory}/.`);
+    await flushDirectory(this.#directory);
   }
 
   /** Removes the old records of deleted directories. */
