@@ -21,8 +21,8 @@ const program = [
   ...skepProgram.slice(-2),
 ];
 
-const printPeak =
-  'process.on("exit", () => console.log("peak memory of the CLI:", process.resourceUsage().maxRSS, "kB"))';
+const printUsage =
+  'process.on("exit", () => console.log("CLI:", process.resourceUsage().maxRSS, "kB", process.cpuUsage()))';
 
 let hosts: Hosts;
 let manager: Host;
@@ -38,6 +38,11 @@ async function storedKb(host: Host, name: string): Promise<number> {
     (await host.exec(["du", "-sk", join(host.daemon.dataFolder, name)], { timeoutMs })).stdout,
     10,
   );
+}
+
+function cpuMsOf({ daemon }: Host): number {
+  const [user, system] = readFileSync(`/proc/${daemon.pid}/stat`, "utf8").split(" ").slice(13);
+  return 10 * (Number(user) + Number(system));
 }
 
 /** The start of a command that runs within the limits. */
@@ -60,18 +65,20 @@ async function deploy(stack: "synced" | "copied", ...flags: readonly string[]): 
   const line = `stack deploy --resolve-image=never --send-untracked . -c /srv/shop/${stack}.yaml ${stack}`;
   const command = [
     ...capped("cli"),
-    ...program.toSpliced(1, 0, "--import", `data:text/javascript,${printPeak}`),
+    ...program.toSpliced(1, 0, "--import", `data:text/javascript,${printUsage}`),
     "-H",
     `unix://${manager.daemon.socketPath}`,
     ...line.split(" "),
     ...flags,
   ];
+  const cpuBefore = hosts.all.map(cpuMsOf);
   const startMs = performance.now();
   const { stdout, stderr } = await manager.exec(command, { timeoutMs });
   const peaks = hosts.all.map(
     ({ daemon }) => /VmHWM:\s*(.*)/.exec(readFileSync(`/proc/${daemon.pid}/status`, "utf8"))?.[1],
   );
   console.log(`${stderr}${stdout}${Math.round(performance.now() - startMs)} ms; peak memory: ${peaks.join(", ")}`);
+  console.log(`CPU: ${hosts.all.map((host, at) => cpuMsOf(host) - (cpuBefore[at] ?? 0)).join(", ")} ms`);
   return stderr + stdout;
 }
 
