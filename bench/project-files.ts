@@ -48,7 +48,7 @@ try {
 } finally {
   for (const { swarm } of running) await swarm.hosts.end();
 }
-console.log(`${table(copies, sides, bars, ["rsync and sync", "engine's mounts", "skep, whole deploy"])}\n`);
+console.log(`${table(copies, sides, bars, ["rsync and sync", "skep, whole deploy"])}\n`);
 console.log(
   flags.beside
     ? table(copies, ["rsync", flags.beside], {}, [`${flags.beside}, whole deploy`])
@@ -77,8 +77,6 @@ async function measureDeploys(side: Side, round: number, ssh: readonly string[] 
       const rsyncMs = await timed(side, [...rsync, `/srv/${stack}/`, `${ssh.at(-1)}:/srv/rsync-${stack}`]);
       note(copies, kind, "rsync", rsyncMs);
       note(copies, kind, "rsync and sync", rsyncMs + (await timed(side, ["sync", "-f", "/srv"])));
-      const binds = mountNames(Number(flags.mounts)).map((name) => `/srv/rsync-${stack}/${name}:/${name}${options}`);
-      note(copies, kind, "engine's mounts", (await startPlain(side, binds)) - (await startPlain(side, [])));
     }
     const deployMs = await deploy(side, stack);
     note(copies, kind, side.name, deployMs - bareMs);
@@ -88,22 +86,6 @@ async function measureDeploys(side: Side, round: number, ssh: readonly string[] 
     );
     console.error(`round ${round + 1}, ${kind}, in ms: ${times.join("; ")}`);
   }
-}
-
-/** The time that the worker's engine takes to create and start a container. Skep's time includes its bind mounts. */
-async function startPlain({ swarm }: Side, Binds: readonly string[]): Promise<number> {
-  const { http } = swarm.h(2).engine;
-  const startMs = performance.now();
-  const config = { Image: busybox.name, Cmd: ["sleep", "1d"], HostConfig: { NetworkMode: "none", Binds } };
-  const { Id } = (await http.ok("POST", "/containers/create", { body: config })).json as { Id: string };
-  await http.ok("POST", `/containers/${Id}/start`);
-  const tookMs = performance.now() - startMs;
-  await http.ok("DELETE", `/containers/${Id}?force=1`);
-  return tookMs;
-}
-
-function mountNames(count: number): readonly string[] {
-  return Array.from({ length: count }, (_, at) => `m${at}`);
 }
 
 async function measureRestart(side: Side, round: number): Promise<void> {
@@ -117,7 +99,7 @@ async function measureRestart(side: Side, round: number): Promise<void> {
 
 async function writeProject(side: Side, stack: string, mounts: number, options: string): Promise<void> {
   const project = join(side.swarm.h(1).folder, "srv", stack);
-  const names = mountNames(mounts);
+  const names = Array.from({ length: mounts }, (_, at) => `m${at}`);
   for (const name of ["", ...names]) mkdirSync(join(project, name));
   for (const name of names)
     for (let at = 0; at < Number(flags.files) / Number(flags.mounts); at++)
