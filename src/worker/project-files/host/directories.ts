@@ -154,7 +154,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
       });
     };
     const previous = state === "empty" ? root : (record?.owner ?? root);
-    if (!isSameOwner(previous, owner))
+    if (!isSameOwner(previous, owner) && (state !== "empty" || (await birthOf(path)) !== ""))
       await visitByDirectory(new Set([sentRootName, ...base.keys()]).entries(), (name) =>
         tree.takeFrom(previous, name),
       );
