@@ -24,6 +24,16 @@ export interface DataUse {
 
 /** Describes each named volume and each bind folder of one slot. The slot of a global service is 0. */
 export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
+  const mounts = allMountsOf(spec);
+  if (mounts.length === 0) return [];
+  const find = () => findUses(spec, serviceId, slot);
+  return mounts.some(({ source }) => source.includes("{{")) ? find() : getOrInsert(plainUses, spec, find);
+}
+
+/** Without templates, all slots have the same uses. */
+const plainUses = new WeakMap<ServiceSpec, readonly DataUse[]>();
+
+function findUses(spec: ServiceSpec, serviceId: string, slot: number): readonly DataUse[] {
   return allMountsOf(spec)
     .filter(isNamed)
     .flatMap((mount): DataUse | readonly [] => {

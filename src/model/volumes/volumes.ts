@@ -30,7 +30,7 @@ export interface CopiesQuery {
   readonly listsFiles?: boolean;
   /** Also has the tasks search their anonymous volumes among `names` for a first write. */
   readonly searchesWrites?: boolean;
-  /** The answers may leave out `laid`, which needs a walk of all synced files. */
+  /** The answers may leave out a directory's `laid`, which needs a walk of all synced files. */
   readonly isBrief?: boolean;
   /** The directories among `names` whose copies need only `realPath`. */
   readonly resolvedOnly?: readonly string[];

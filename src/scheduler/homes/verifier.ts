@@ -254,7 +254,7 @@ export class Verifier {
   async #send(questions: readonly Question[]): Promise<void> {
     const [{ row, nodeId }] = questions as [Question];
     for (const each of questions) this.#open.add(`${nodeId} ${each.row.id}`);
-    const query = { names: questions.map((each) => each.row.id), nodeIds: [nodeId] };
+    const query = { names: questions.map((each) => each.row.id), nodeIds: [nodeId], isBrief: true };
     const marks = questions.flatMap((each) => each.row.copy?.mark || []);
     const slow = this.#modules.clock.after(slowMs, () => {
       if (!this.#isStopped) for (const each of questions) this.#modules.onUpdate(each.row.id);

@@ -1,6 +1,6 @@
 // Concludes from a node's answer whether a home still has its data, and what the older copies hold. Pure.
 
-import { listSome, millis, wallTime } from "../../base/index.js";
+import { getOrInsert, listSome, millis, wallTime } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
@@ -77,6 +77,7 @@ function isAboutToCreate(view: View, row: Volume): boolean {
 /** Tells whether a service names a row's data, also for a slot that it has no task in. It reads the services once. */
 export function namedIn(view: View): (row: Volume) => boolean {
   const bySlot = new Map<number, ReadonlySet<string>>();
+  const byService = new Map<string, readonly string[]>();
   const idsOf = (services: Iterable<Parameters<typeof specOf>[1]>, slot: number): readonly string[] =>
     [...services].flatMap((service) => {
       const spec = specOf(view, service);
@@ -84,7 +85,8 @@ export function namedIn(view: View): (row: Volume) => boolean {
     });
   return (row) => {
     const slot = Math.max(1, row.slot);
-    if (idsOf(view.table("service").by("name", nameKey(row.service)), slot).includes(row.id)) return true;
+    const ownIds = () => idsOf(view.table("service").by("name", nameKey(row.service)), slot);
+    if (getOrInsert(byService, `${slot} ${row.service}`, ownIds).includes(row.id)) return true;
     const ids = bySlot.get(slot) ?? new Set(idsOf(view.table("service").all(), slot));
     bySlot.set(slot, ids);
     return ids.has(row.id);

@@ -39,7 +39,7 @@ export class RealFiles implements HostFiles {
     const links = await this.resolve(path);
     const facts =
       links && (await this.#once(this.#checks, path, () => factsOf(path, links.realPath).catch(goneIsUndefined)));
-    if (facts === undefined || isBrief) return facts;
+    if (facts === undefined || (isBrief && !facts.isFile)) return facts;
     const describe = async () => this.#synced?.describe(facts.realPath ?? path).catch(() => undefined);
     const laid = await this.#once(this.#syncChecks, path, describe);
     return laid ? { ...facts, laid } : facts;

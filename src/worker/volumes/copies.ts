@@ -30,7 +30,7 @@ const anonymousVolumeName = /^[0-9a-f]{64}$/;
 
 /** The file system of the engine's host. */
 export interface HostFiles {
-  /** Undefined: the path does not exist. `isBrief` leaves out `laid`, which needs a walk of all synced files. */
+  /** Undefined: the path does not exist. `isBrief` leaves out a directory's `laid`, which needs a walk of its files. */
   look(path: string, isBrief?: boolean): Promise<FolderFacts | undefined>;
   /** A quicker `look`, for the path without links alone. */
   resolve?(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined>;

@@ -89,3 +89,16 @@ test("marks the result as partial when the time runs out", async () => {
   limit.abort();
   expect(await measuring).toMatchObject({ isPartial: true });
 });
+
+test("resolves links alone, and a brief look leaves out only the walk of a synced directory", async () => {
+  const root = aFolder();
+  const link = join(root, "link");
+  const laid = { isUnchanged: true };
+  const synced = new RealFiles({ describe: async () => laid });
+  write(join(root, "file"), 1, 1_000);
+  symlinkSync("file", link);
+  const resolved = await Promise.all([root, link, join(link, "missing")].map((path) => synced.resolve(path)));
+  expect(resolved).toEqual([{}, { realPath: join(root, "file") }, undefined]);
+  const looks = await Promise.all([synced.look(root), synced.look(root, true), synced.look(link, true)]);
+  expect(looks.map((facts) => facts?.laid)).toEqual([laid, undefined, laid]);
+});

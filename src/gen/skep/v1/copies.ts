@@ -31,7 +31,7 @@ export interface CopiesRequest {
   readonly searchesWrites?:
     | boolean
     | undefined;
-  /** The answer may leave out `laid`, which needs a walk of all synced files. */
+  /** The answer may leave out a directory's `laid`, which needs a walk of all synced files. */
   readonly isBrief?:
     | boolean
     | undefined;
