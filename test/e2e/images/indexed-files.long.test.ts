@@ -46,8 +46,8 @@ async function deploy(version: number, { script = ":", program = skepProgram } =
   return text;
 }
 
-async function inTask(script: string) {
-  const [container = expect.unreachable(), ...others] = await serviceContainers(hosts, "shop_app");
+async function inTask(script: string, service = "shop_app") {
+  const [container = expect.unreachable(), ...others] = await serviceContainers(hosts, service);
   expect(others).toEqual([]);
   const host = hosts.host(Number(container.host.slice(1)));
   const { stdout } = await host.docker(["exec", container.id, "sh", "-ec", script], { to: "engine" });
@@ -109,6 +109,43 @@ onRealHosts("indexed project files", { timeout: 3 * timeoutMs }, () => {
       await serving(3);
       expect(smallUploadsIn(await deploy(4))).toBe(2);
       await serving(4);
+    });
+
+    test("follow the changes that users of other products have reported", async () => {
+      const laptop = new Laptop(manager, "reports");
+      await laptop.add({
+        "compose.yaml": JSON.stringify({ services: { app } }),
+        "conf/vendor": vendor,
+        "conf/a/b/old": "1",
+      });
+      const deployAfter = (...steps: readonly string[]) => {
+        // github.com/docker/compose/issues/11849
+        const throughLink = "ln -s a /srv/link; cd /srv/link";
+        const script = `(cd conf; ${steps.join("; ")}); cp -a conf site; git add -A; ${throughLink}`;
+        return laptop.stack("deploy", { script });
+      };
+      const long = `${"d".repeat(255)}/${"f".repeat(255)}`;
+      expect(await deployAfter("ln -s a lib", "echo 1 > locked; chmod 444 locked")).toMatchObject({ code: 0 });
+      const changed = await deployAfter(
+        // github.com/docker/compose/issues/12113
+        "mv a/b/old a/b/new",
+        // github.com/docker/compose/issues/13795 and 10862
+        "mkdir -p lib/x; echo 2 > lib/x/y",
+        // github.com/GoogleContainerTools/skaffold/issues/9590
+        "echo 3 > locked; chmod 444 locked",
+        // github.com/owncloud/client/issues/1990
+        `mkdir $(dirname ${long}); echo 4 > ${long}`,
+      );
+      expect([changed.code, smallUploadsIn(changed.text)], changed.text).toEqual([0, 2]);
+      // github.com/arunoda/meteor-up-legacy/issues/1006
+      expect(await deployAfter("touch $(printf 'latin\\351')")).toEqual({
+        code: 1,
+        text: expect.stringContaining("conf/latin"),
+      });
+      for (const mount of ["/conf", "/site"]) {
+        const { stdout } = await inTask(`cd ${mount}; grep -r '^.$' * | sort | xargs`, "reports_app");
+        expect(stdout).toBe(`a/b/new:1 ${long}:4 lib/x/y:2 locked:3\n`);
+      }
     });
 
     test.runIf(hasRelease(seventhRelease))("can be deployed by a CLI of 0.7, and then again by this one", async () => {
