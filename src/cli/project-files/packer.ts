@@ -2,7 +2,7 @@
 
 import { escapeControls, storedRepository } from "../../base/index.js";
 import type { StoredImage } from "../../docker/index.js";
-import { sentPlatform, tarBlockBytes } from "../../model/index.js";
+import { sentPlatform } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { ProgressView } from "../progress/render.js";
 import { type Archive, type Contents, pack } from "./archive.js";
@@ -27,6 +27,7 @@ export interface PackerOptions {
 
 /** @limit Stacks: size up to which a changed directory is sent whole */
 const wholeBytesMax = 1024 * 1024;
+const tarHeaderBytes = 512;
 /** Reading blocks the process, which must go on renewing the stack's lock. */
 const turnMs = 200;
 const progressMs = { terminal: 1_000, log: 10_000 };
@@ -49,8 +50,8 @@ export class Packer {
   }
 
   /** The same in both formats, so that an unchanged path keeps its image. */
-  tagOf(contents: Contents): string {
-    return fitsArchive(contents.entries) ? pack(contents).tag : indexedTagOf(contents.entries);
+  async tagOf(contents: Contents): Promise<string> {
+    return fitsArchive(contents.entries) ? (await pack(contents)).tag : indexedTagOf(contents.entries);
   }
 
   /** `previous`: the image that the tasks have now. @throws TooLarge */
@@ -64,8 +65,8 @@ export class Packer {
       return indexed;
     }
     const complete = await this.#withContentOf(contents, [...entries.keys()], previous);
-    const isSmall = totalBytesOf(entries) + entries.size * tarBlockBytes <= wholeBytesMax;
-    const archive = pack(complete, { compressesAhead: isSmall });
+    const isSmall = totalBytesOf(entries) + entries.size * tarHeaderBytes <= wholeBytesMax;
+    const archive = await pack(complete);
     if (isSmall || entries.size === 1 || !(await this.#options.allReadIndexed())) return archive;
     return (await this.#packChanges(complete, archive.tag, previous)) ?? archive;
   }

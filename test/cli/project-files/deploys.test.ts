@@ -480,6 +480,7 @@ describe(...needs(["git"], "a deploy"), () => {
     test("gives a CLI of 0.7 the files and their senders as an archive", async () => {
       const { ok, download } = await start("./conf:/conf:ro");
       const laptop = repository({ ...withVendor, "conf/gone": "1", "conf/empty": "" });
+      sh(laptop, `for size in 1 511 16384 70000 262144 0; do truncate -s $size conf/m$size; done; ${commit}`);
       await ok(laptop);
       sh(laptop, `echo 2 > conf/app; rm conf/gone; ln -s app conf/ü; ${commit}`);
       expect(await ok(laptop)).toMatch(/sent 3 parts, \d+ ?B/);

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
-import tar from "tar-stream";
 import { expect, test } from "vitest";
 import { pack } from "../../../src/cli/project-files/archive.js";
 import {
@@ -19,14 +18,7 @@ import {
 } from "../../../src/cli/project-files/entries.js";
 import { packIndexed, unpackIndexed } from "../../../src/cli/project-files/indexed.js";
 import { type Base, layoutOf } from "../../../src/cli/project-files/layout.js";
-import {
-  entriesInArchive,
-  type IndexedLayers,
-  indexedLayersOf,
-  tarEnd,
-  tarHeaderOf,
-  tarPaddingOf,
-} from "../../../src/model/index.js";
+import { type IndexedLayers, indexedLayersOf } from "../../../src/model/index.js";
 import { HostSentCopies } from "../../../src/worker/host/index.js";
 import { entriesOf } from "../../../src/worker/project-files/host/copy-entries.js";
 import { onThread } from "../../../src/worker/project-files/host/thread.js";
@@ -88,47 +80,12 @@ function newSwarm() {
   };
 }
 
-test("a small mount has the digest that 0.7 gave it", () => {
+test("a small mount has the digest that 0.7 gave it", async () => {
   const entries = project({ "d/ü": file("1"), "d.sh": file("2", 0o755), link: symlink });
-  const { config, tag } = pack({ entries, senders: new Map([["d.sh", "ci"]]) });
+  const { config, tag } = await pack({ entries, senders: new Map([["d.sh", "ci"]]) });
   expect(`${config} ${tag}`).toBe(
     "sha256:5a7b4f38985ff9826770a6e44b31d4803b749d88dc5d59051a41af267d50cc86 d7a16a9831551611",
   );
-});
-
-test("an entry has the bytes that tar-stream gave it in 0.7, and is read back from chunks of any size", async () => {
-  const length = fc.oneof(fc.integer({ min: 1, max: 255 }), fc.constantFrom(83, 84, 85, 94, 95, 100, 101, 149, 150));
-  const part = fc.tuple(fc.constantFrom("a", "a", "a", "ü"), length).map(([first, count]) => first.padEnd(count, "b"));
-  const path = fc.array(part, { minLength: 1, maxLength: 6 }).map((parts) => parts.join("/"));
-  const types = fc.constantFrom("file", "directory", "symlink");
-  const property = fc.asyncProperty(
-    path,
-    types,
-    fc.nat(0o777),
-    path,
-    fc.integer({ min: 100, max: 2_000 }),
-    async (name, type, mode, text, step) => {
-      const content = Buffer.from(type === "file" ? text : "");
-      const target = type === "symlink" ? text : "";
-      const archive = tar.pack();
-      archive.entry({ name: `files/${name}`, type, mode, linkname: target, mtime: new Date(0) }, content);
-      archive.finalize();
-      const header = tarHeaderOf({ name, type, mode, target, size: content.length });
-      const bytes = Buffer.concat([header, content, tarPaddingOf(content.length), tarEnd()]);
-      expect(String(bytes)).toBe(String(await buffer(archive)));
-      async function* chunks() {
-        for (let at = 0; at < bytes.length; at += step) yield bytes.subarray(at, at + step);
-      }
-      const parts = [];
-      for await (const read of entriesInArchive(chunks())) parts.push(...read);
-      expect(parts[0]?.file).toMatchObject({ name: `files/${name}`, type, target, ...(mode > 0 && { mode }) });
-      expect(parts.map(({ isFirst, isLast }) => [isFirst, isLast])).toEqual(
-        parts.map((_, at) => [at === 0, at === parts.length - 1]),
-      );
-      expect(String(Buffer.concat(parts.map((each) => each.bytes)))).toBe(String(content));
-    },
-  );
-  await fc.assert(property, { seed: 1, numRuns: 400 });
 });
 
 test("after any changes, each copy has exactly its version's files, and its index describes them", async () => {
