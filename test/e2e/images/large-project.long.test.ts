@@ -28,7 +28,7 @@ let hosts: Hosts;
 let manager: Host;
 let worker: Host;
 
-const projectOn = (host: Host) => join(host.folder, "srv/shop");
+const projectOn = (host: Host, project = "shop") => join(host.folder, "srv", project);
 const sh = async (host: Host, script: string) =>
   (await host.exec(["sh", "-ec", `cd /srv/shop; ${script}`], { timeoutMs })).stdout;
 
@@ -61,8 +61,8 @@ async function startDaemon(host: Host): Promise<void> {
   await host.startDaemon({ before: capped(`daemon-${host.name}`) });
 }
 
-async function deploy(stack: "synced" | "copied", ...flags: readonly string[]): Promise<string> {
-  const line = `stack deploy --resolve-image=never --send-untracked . -c /srv/shop/${stack}.yaml ${stack}`;
+async function deploy(kind: "synced" | "copied", { project = "shop", flags = [] as string[] } = {}): Promise<string> {
+  const line = `stack deploy --resolve-image=never --send-untracked . -c /srv/${project}/${kind}.yaml ${project}-${kind}`;
   const command = [
     ...capped("cli"),
     ...program.toSpliced(1, 0, "--import", `data:text/javascript,${printUsage}`),
@@ -83,20 +83,21 @@ async function deploy(stack: "synced" | "copied", ...flags: readonly string[]): 
 }
 
 /** Compares the checkout with what the stack's container has mounted. */
-async function expectSameFiles(stack: string): Promise<void> {
-  const running = async () => (await serviceContainers(hosts, `${stack}_app`))[0]?.id;
+async function expectSameFiles(kind: string, project = "shop"): Promise<void> {
+  const running = async () => (await serviceContainers(hosts, `${project}-${kind}_app`))[0]?.id;
   const { value: id } = await eventually(running, { what: "the task runs", withinMs: timeoutMs, everyMs: 1_000 });
   const { stdout } = await worker.docker(["inspect", "-f", "{{(index .Mounts 0).Source}}", id], { to: "engine" });
-  await worker.exec(["diff", "-rq", "--no-dereference", projectOn(manager), stdout.trim()], { timeoutMs });
+  await worker.exec(["diff", "-rq", "--no-dereference", projectOn(manager, project), stdout.trim()], { timeoutMs });
   await worker.docker(["exec", id, "cat", "/app/main.js"], { to: "engine" });
 }
 
-function writeProject(project: string): void {
-  for (let at = 0; at < fileCount; at++) {
+function writeProject(project: string, count = fileCount): void {
+  for (let at = 0; at < count; at++) {
     const directory = join(project, `node_modules/package-${Math.floor(at / filesPerPackage)}`);
     if (at % filesPerPackage === 0) mkdirSync(directory, { recursive: true });
     writeFileSync(join(directory, `module-${at}.js`), randomBytes(100).toString("hex").repeat(10));
   }
+  writeFileSync(join(project, "main.js"), "1\n");
   for (const [stack, mode] of Object.entries({ synced: "rw", copied: "ro" })) {
     const app = {
       image: busybox.name,
@@ -119,9 +120,17 @@ onRealHosts("a project with its dependencies", { timeout: timeoutMs }, () => {
     await manager.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
     await joinSwarm(worker, manager, "worker");
     writeProject(projectOn(manager));
-    await sh(manager, "echo 1 > main.js; ln -s node_modules lib; mkdir build; echo 1 > build/out");
+    await sh(manager, "ln -s node_modules lib; mkdir build; echo 1 > build/out");
   }, timeoutMs);
   afterAll(() => hosts?.end(), timeoutMs);
+
+  test("arrives at a fifth of its size, which gives the time and memory to compare with", async () => {
+    writeProject(projectOn(manager, "fifth"), fileCount / 5);
+    for (const kind of ["copied", "synced"] as const) {
+      await deploy(kind, { project: "fifth" });
+      await expectSameFiles(kind, "fifth");
+    }
+  });
 
   test("arrives as a read-only copy", async () => {
     await deploy("copied");
@@ -144,7 +153,7 @@ onRealHosts("a project with its dependencies", { timeout: timeoutMs }, () => {
   test("gets another branch whole, although the power fails during the sync", async () => {
     await sh(manager, "for file in node_modules/package-1*/*[012].js; do echo >> $file; done");
     await sh(manager, "rm -r lib build; mkdir -p lib/new empty; echo 1 > lib/new/a; ln -s lib build");
-    await deploy("synced", "--detach");
+    await deploy("synced", { flags: ["--detach"] });
     const isSyncing = () => readdirSync(join(projectOn(worker), "node_modules/package-1")).length > filesPerPackage;
     await eventually(isSyncing, { what: "the sync has begun", withinMs: timeoutMs, everyMs: 20 });
     await worker.killDaemon();
