@@ -1,7 +1,8 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 4] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--only create,scale,job,loss,lists] [--json FILE] [--beside COMMIT]
+//     [--only create,scale,job,loss,lists] [--json FILE] [--beside COMMIT] [--network]
 // Each round also starts and removes the same containers with plain engine calls, which is the floor.
+// With `--network`, the services join an overlay network that no node has yet. That has no floor.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
 
 import { writeFileSync } from "node:fs";
@@ -22,6 +23,7 @@ const { values: flags } = parseArgs({
     replicas: { type: "string", default: "1,10,50,100" },
     only: { type: "string" },
     json: { type: "string" },
+    network: { type: "boolean" },
     ...besideOption,
   },
 });
@@ -94,14 +96,13 @@ await using hosts = await startHosts(managers + Number(flags.workers));
 for (let round = 1; round <= Number(flags.rounds); round += 1) {
   // The sides take turns in going first, because a machine gets slower after many containers.
   for (const side of round % 2 === 0 ? sides : sides.toReversed()) await measure(side, hosts, round);
-  await measureFloor(hosts, teller("floor", round));
+  if (!flags.network) await measureFloor(hosts, teller("floor", round));
 }
 const names = flags.sides.split(",");
 console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n`);
 const withFloor = new Map([...measured].filter(([, values]) => values.has("floor")));
-console.log(
-  `${tablesBeside(measured, names, bars, flags.beside)}\n\n${table(withFloor, ["floor", skep.name], floorBars)}`,
-);
+console.log(tablesBeside(measured, names, bars, flags.beside));
+if (withFloor.size > 0) console.log(`\n${table(withFloor, ["floor", skep.name], floorBars)}`);
 if (flags.json !== undefined) {
   writeFileSync(
     flags.json,
@@ -125,6 +126,7 @@ async function measure(side: Side, { all }: Hosts, round: number): Promise<void>
     tell("join", joinMs);
     const warm = await cluster.create("bench-warm", 2 * all.length);
     await cluster.remove(warm.id, 2 * all.length);
+    if (flags.network) await cluster.addNetwork("bench");
     for (const part of chosen) await part(cluster, tell);
   } finally {
     await cluster.clear();

@@ -18,6 +18,8 @@ export interface Formation {
 export class BenchCluster {
   readonly #side: Side;
   readonly #hosts: readonly Host[];
+  readonly #networks: { Target: string }[] = [];
+  #managers = 1;
 
   constructor(side: Side, hosts: readonly Host[]) {
     this.#side = side;
@@ -26,6 +28,7 @@ export class BenchCluster {
 
   /** Makes one init and then the joins in turn, and waits until all nodes are ready. */
   async form(managers: number): Promise<Formation> {
+    this.#managers = managers;
     await Promise.all(this.#hosts.map((host) => this.#side.prepare(host)));
     const [first, ...others] = this.#hosts;
     if (first === undefined) throw new Error("a cluster needs a host");
@@ -47,7 +50,14 @@ export class BenchCluster {
 
   async clear(): Promise<void> {
     // Workers leave first. If a manager left first, they would search for it.
-    for (const host of this.#hosts.toReversed()) await this.#side.clear(host);
+    await Promise.all(this.#hosts.slice(this.#managers).map((host) => this.#side.clear(host)));
+    for (const host of this.#hosts.slice(0, this.#managers).toReversed()) await this.#side.clear(host);
+  }
+
+  /** Creates an overlay network, which the services of later `create` calls join. */
+  async addNetwork(name: string): Promise<void> {
+    await this.#ok("POST", "/networks/create", { Name: name, Driver: "overlay" });
+    this.#networks.push({ Target: name });
   }
 
   /** Measures from the request until the cluster shows all replicas running. */
@@ -57,7 +67,8 @@ export class BenchCluster {
     everyMs = pollMs(replicas),
   ): Promise<{ readonly id: string; readonly tookMs: number }> {
     const from = performance.now();
-    const { ID: id } = (await this.#ok("POST", "/services/create", serviceSpec(name, replicas))) as { ID: string };
+    const spec = serviceSpec(name, replicas, this.#networks);
+    const { ID: id } = (await this.#ok("POST", "/services/create", spec)) as { ID: string };
     return { id, tookMs: await this.#untilRunning(id, replicas, from, everyMs) };
   }
 
