@@ -41,7 +41,7 @@ import type { StartBlocker } from "./volumes/write-gate.js";
 export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions {
   /** The boot in which the node last had a session, if that is known. */
   readonly sessionBootId?: string | undefined;
-  /** The maximum number of creates and starts at once. Absent: as many as the engine has processors, but at least 2. */
+  /** The maximum number of creates and starts at once. Absent: it depends on the engine's processors. */
   readonly startsMax?: number;
 }
 

@@ -82,3 +82,16 @@ test("while starts wait, a new task is left out of one round of usage at most", 
   await bench.until(RUNNING, ...ids);
   expect(bench.tasks.running).toHaveLength(10);
 });
+
+test.each([
+  [1, 8],
+  [2, 16],
+  [32, 64],
+])("an engine with %i CPUs gets %i starts at once", async (cpus, starts) => {
+  const bench = await Bench.start({ embedded: { startMs: 1_000, cpus } });
+  await bench.assign(...Array.from({ length: starts + 1 }, (_, at) => anAssignment({ id: `t${at}` })));
+  await bench.clock.advance(1_500);
+  expect(bench.containers("running")).toHaveLength(starts);
+  // Their usage is not sampled until the last start has ended.
+  expect(bench.tasks.running).toHaveLength(0);
+});

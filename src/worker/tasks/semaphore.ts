@@ -20,6 +20,10 @@ export class Semaphore {
     return this.#waiting.length > 0;
   }
 
+  get isBusy(): boolean {
+    return this.#active > 0;
+  }
+
   /** Runs `fn` when there is room; the lowest `order` goes first. `signal` ends only the wait, not a running call. */
   async run<T>(order: number, fn: () => Promise<T>, signal: AbortSignal): Promise<T> {
     await this.#acquire(order, signal);

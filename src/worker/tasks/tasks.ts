@@ -32,12 +32,13 @@ import { StatusWriter } from "./status-writer.js";
 import { summarizeTasks, type TaskSummary } from "./summary.js";
 
 /**
- * The fewest creates and starts at once; otherwise there are as many as the engine has processors. The engine does the
- * work of a start, so more at a time only make each one slower. Measured with five engines on two cores: 10 tasks take
- * 1.17 s with two, and 1.30 s with four.
- * @limit Images: concurrent container starts per node, or one per CPU if that is more
+ * dockerd and containerd use less CPU for containers that start together, and containerd writes to disk less often. The
+ * bound keeps the engine responsive.
+ * @limit Images: concurrent container starts per CPU of a node
  */
-const startsMin = 2;
+const startsPerCpu = 8;
+/** @limit Images: concurrent container starts per node */
+const startsMax = 64;
 /** The maximum number of stops at once. They mostly wait for a grace period to pass. */
 const stopsMax = 64;
 /** After a reboot, tasks wait this long for a leader. Then they are started again from the local state. */
@@ -172,9 +173,9 @@ export class Tasks {
     return known;
   }
 
-  /** The tasks whose usage is sampled. New tasks are left out while starts wait for the engine. */
+  /** The tasks whose usage is sampled. New tasks are left out while the engine starts others. */
   get running(): readonly RunningTask[] {
-    const ageMinMs = this.#taskModules.starts.hasQueue ? usagePeriodMs : 0;
+    const ageMinMs = this.#taskModules.starts.isBusy ? usagePeriodMs : 0;
     return [...this.#runs.values()].flatMap(
       ({ task: { assignment, sinceStartMs }, runningContainerId: containerId }) =>
         containerId && sinceStartMs >= ageMinMs ? [{ assignment, containerId }] : [],
@@ -458,7 +459,7 @@ export class Tasks {
 }
 
 function startConcurrency(engine: EngineInfo | undefined): number {
-  return Math.max(startsMin, Math.floor((engine?.nanoCpus ?? 0) / 1e9));
+  return Math.min(startsMax, startsPerCpu * Math.max(1, Math.floor((engine?.nanoCpus ?? 0) / 1e9)));
 }
 
 const noStatus: TaskStatus = TaskStatus.fromPartial({ state: TaskState.ASSIGNED });
