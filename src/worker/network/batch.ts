@@ -12,7 +12,7 @@ export interface Batch {
   readonly unless?: Batch;
   /** Set for listings. A failure means "nothing to list" only if this other call fails, too. */
   readonly exists?: Batch;
-  /** Set for listings. Without this file there is nothing to list, and no program is started. */
+  /** Without this file the call is skipped, and a listing is empty. */
   readonly needsFile?: string;
 }
 

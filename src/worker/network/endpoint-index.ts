@@ -10,6 +10,7 @@ import { isSameSet } from "./collections.js";
 export class EndpointIndex {
   readonly #byHost = new Groups();
   readonly #byService = new Groups();
+  readonly #idle = new Groups();
   /** The tasks that are presumed to serve, by service. */
   readonly #presumed = new Groups();
   /** The tasks that are not healthy, but serve if no other does, by service. */
@@ -34,6 +35,7 @@ export class EndpointIndex {
       this.#byHost.delete(before.host, before);
       this.#byService.delete(before.serviceId, before);
       this.#serving.delete(before.serviceId);
+      this.#idle.delete(before.serviceId, before);
       this.#lost.delete(before);
       this.#fallbacks.delete(before.serviceId, before);
       this.#presumed.delete(before.serviceId, before);
@@ -43,6 +45,7 @@ export class EndpointIndex {
     if (after) {
       this.#byHost.add(after.host, after);
       if (after.state === EndpointState.SERVING) this.#byService.add(after.serviceId, after);
+      if (after.state === EndpointState.IDLE) this.#idle.add(after.serviceId, after);
       this.#serving.delete(after.serviceId);
       if (after.isFallback && (after.presumedState ?? after.state) === EndpointState.IDLE)
         this.#fallbacks.add(after.serviceId, after);
@@ -63,8 +66,7 @@ export class EndpointIndex {
     if (presumedState === undefined || this.#longUnreachable.has(host) || this.#hasRejoined(host)) return true;
     if (serviceId === "" || !this.#unreachable.has(host)) return false;
     // Clients that another task can serve need not wait as long.
-    for (const other of this.#byService.get(serviceId) ?? []) if (!this.#unreachable.has(other.host)) return true;
-    return false;
+    return this.isReachable(serviceId);
   }
 
   /** The balancers of the Down nodes that may still run. */
@@ -118,6 +120,16 @@ export class EndpointIndex {
       if (ips.length > 0) this.#serving.set(serviceId, ips.sort());
     }
     return this.#serving.get(serviceId);
+  }
+
+  idleCount(serviceId: string): number {
+    return this.#idle.get(serviceId)?.size ?? 0;
+  }
+
+  /** Whether a task of the service serves on a reachable host, as opposed to a last resort. */
+  isReachable(serviceId: string): boolean {
+    for (const { host } of this.#byService.get(serviceId) ?? []) if (!this.#unreachable.has(host)) return true;
+    return false;
   }
 
   /** The endpoints behind `serving`, in no order. */

@@ -123,6 +123,12 @@ export class KernelTables {
     this.#applied = undefined;
   }
 
+  /** Whether the kernel is known to have the wanted tables. */
+  matches(wanted: (have: Tables) => Tables): boolean {
+    const known = this.#isCurrent && this.#applied;
+    return known ? changesBetween(known, wanted(known)).length === 0 : false;
+  }
+
   /** After a failure it reads the tables again, and makes the missing changes. Calls must not overlap. */
   async reconcile(kernel: Kernel, wanted: (have: Tables) => Tables): Promise<void> {
     const before = this.#error;

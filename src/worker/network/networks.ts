@@ -28,6 +28,7 @@ import { NetworkSet } from "./network-set.js";
 import { PathProbe, type SendProbes } from "./path-probe.js";
 import { Reconciler, type ReconcilerModules } from "./reconciler.js";
 import type { NetworkRows } from "./rows.js";
+import { isPartOfScaleUp } from "./scale-up.js";
 import { TunnelGate } from "./tunnel/gate.js";
 import { Paths, type PathsModules } from "./tunnel/paths.js";
 
@@ -207,11 +208,14 @@ export class Networks {
   apply(change: NetworkChange, onApplied: () => void): void {
     // Only a leader that has accepted this host sends changes.
     this.#tunnelGate.open();
+    // A host route needs a task on this node, so the other backends are no substitute.
+    const canWait = this.#hostRoutes.length === 0 && isPartOfScaleUp(change, this.rows);
     const unequal = this.#set.apply(change.parts);
     this.#paths.rowsChanged();
     this.#modules.rowsChanged?.();
     this.#names.changed();
-    this.#reconciler.schedule(change.wantsAnswer);
+    if (canWait) this.#reconciler.defer();
+    else this.#reconciler.schedule(change.wantsAnswer);
     if (unequal.length > 0) {
       throw new SwarmError(
         "Aborted",

@@ -1,6 +1,15 @@
 // Makes the engine's bridges and the kernel's tables match the rows, round after round. `#round` has the steps.
 
-import { backoffMs, deferred, type Environment, messageOf, ProblemLog, sleep, Wake } from "../../base/index.js";
+import {
+  backoffMs,
+  deferred,
+  type Environment,
+  messageOf,
+  ProblemLog,
+  sleep,
+  type Timer,
+  Wake,
+} from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import { Bridges } from "./bridges.js";
 import { FastPath } from "./fast-path/fast-path.js";
@@ -21,6 +30,8 @@ import { watchFirewall, watchNetworks } from "./watchers.js";
 
 /** Changes that come within this time are programmed together. */
 const gatherMs = 20;
+/** The longest time for which a deferred change waits for another round. */
+const deferMs = 1_000;
 /** Time between two tries after a failure, such as a silent engine, or a bridge that still has a container. */
 const retry = { firstMs: 500, maxMs: 10_000 };
 /** While the engine takes longer than this to answer, the kernel gets its changes without the engine. */
@@ -64,6 +75,7 @@ export class Reconciler {
   #gathering = new Wake();
   /** Whether a manager or a task waits for the next round. */
   #isUrgent = false;
+  #deferTimer: Timer | undefined;
   /** Whether a leader has sent all networks. Only then are unknown bridges and entries removed. */
   #isConfirmed = false;
   #lastRound: Promise<unknown> = Promise.resolve();
@@ -89,9 +101,16 @@ export class Reconciler {
 
   /** The wanted state changed. An urgent round does not wait for more changes. */
   schedule(isUrgent = false): void {
+    this.#deferTimer?.cancel();
+    this.#deferTimer = undefined;
     this.progress.nextGeneration();
     if (isUrgent) this.#hurry();
     this.#wake.notify();
+  }
+
+  /** Leaves a change that nothing waits for to the next round. */
+  defer(): void {
+    this.#deferTimer ??= this.#modules.clock.after(deferMs, () => this.schedule());
   }
 
   /** Resolves when a round has tried all changes so far. That round does not wait for more changes. */
@@ -168,7 +187,7 @@ export class Reconciler {
       this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
       this.uplinkReady.then(() => monitor?.run(signal)),
       this.#fastPath?.run(signal),
-    ]);
+    ]).finally(() => this.#deferTimer?.cancel());
   }
 
   /** Removes the bridges and entries of all networks that have no rows. */
@@ -288,15 +307,16 @@ export class Reconciler {
       if (isOver) return await work;
       if (generation === this.progress.generation) continue;
       generation = this.progress.generation;
-      if (this.bridges.isChanging) this.#tables.forget();
       // The end of the round tries again, and reports the failure.
-      await this.#program(kernel).catch(() => undefined);
+      await this.#program(kernel, this.bridges.isChanging).catch(() => undefined);
     }
   }
 
-  async #program(kernel: Kernel): Promise<void> {
+  async #program(kernel: Kernel, areBridgesChanging = false): Promise<void> {
     const { generation } = this.progress;
     await this.#modules.ports?.current();
+    // A read starts about 15 programs, and the round ends with one anyway.
+    if (areBridgesChanging && !this.#tables.matches((have) => this.#wanted(have))) this.#tables.forget();
     await this.#tables.reconcile(kernel, (have) => {
       if (have.hasUplink) this.#uplinkReady.resolve();
       return this.#wanted(have);

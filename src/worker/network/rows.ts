@@ -73,6 +73,10 @@ export class NetworkRows {
     return this.#addresses.get(taskId) ?? 0;
   }
 
+  endpointAt(ip: string): NetworkEndpoint | undefined {
+    return endpointOf(this.#rows.get(ip));
+  }
+
   services(): Iterable<NetworkService> {
     return this.#services.values();
   }

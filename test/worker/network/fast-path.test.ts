@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { silentLog, silentMetrics } from "../../../src/base/index.js";
+import { EndpointState } from "../../../src/gen/skep/v1/dispatcher.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { FastPath } from "../../../src/worker/network/fast-path/fast-path.js";
 import { protectSavedRulesets } from "../../../src/worker/network/fast-path/saved-ruleset.js";
@@ -68,4 +69,16 @@ test("a kernel that refuses the rules gives one warning, and is asked again", as
   node.refusals = 0;
   await node.clock.advance(21_000);
   expect(node.written).not.toEqual([]);
+});
+
+test("replicas that start one after the other share one change", async () => {
+  const node = await start();
+  const ips = ["10.0.1.11", "10.0.1.12", "10.0.1.13"];
+  await node.put(...ips.map((ip) => aRow(ip, own, EndpointState.IDLE)));
+  const changes: number[] = [];
+  for (const ip of ips) {
+    await node.put(aRow(ip, own));
+    changes.push(node.written.length);
+  }
+  expect(changes).toEqual([0, 0, 1]);
 });

@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import { parseOutput } from "../../../src/base/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
-import { output } from "../../../src/worker/network/host/programs.js";
+import { isSkipped, output } from "../../../src/worker/network/host/programs.js";
+import { joinZone, leaveZone } from "../../../src/worker/network/host-firewall/firewalld.js";
 import { lacksAlias, parseVxlanSettings } from "../../../src/worker/network/vxlan-settings.js";
 
 const devices = [{ ifname: 'a "fan-map" b', mtu: 1450, flags: ["UP"], up: true, master: null, rate: -1.5e30 }];
@@ -51,4 +52,12 @@ test("a listing starts no program while its namespace does not exist", async () 
   const command = ["echo", "listed"] as const;
   expect(await output({ command, needsFile: "/proc/self/ns/missing" })).toBe("");
   expect(await output({ command, needsFile: process.execPath })).toBe("listed\n");
+});
+
+test("no program is started to find out whether firewalld runs", async () => {
+  for (const batch of [...joinZone.flat(), ...leaveZone]) {
+    expect([batch.needsFile, batch.unless]).toEqual(["/run/firewalld", undefined]);
+    expect(await isSkipped({ ...batch, needsFile: "/proc/self/ns/missing" })).toBe(true);
+    expect(await isSkipped({ ...batch, needsFile: process.execPath })).toBe(false);
+  }
 });

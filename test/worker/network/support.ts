@@ -30,8 +30,8 @@ export function aHead(change: Partial<NetworkHead> = {}): NetworkHead {
   };
 }
 
-export function aRow(ip: string, host: string): Buffer {
-  const value = { ip, host, state: EndpointState.SERVING, taskId: `task ${ip}`, serviceId: "s1", names: [] };
+export function aRow(ip: string, host: string, state: EndpointState = EndpointState.SERVING): Buffer {
+  const value = { ip, host, state, taskId: `task ${ip}`, serviceId: "s1", names: [] };
   return Buffer.from(NetworkRow.encode({ row: { $case: "endpoint", value } }).finish());
 }
 

@@ -2,6 +2,7 @@
 // frames that the fast path does not take.
 
 import { type Environment, type Gauge, messageOf, ProblemLog, sleep, Wake } from "../../../base/index.js";
+import { EndpointState, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.js";
 import { type Batch, nft } from "../batch.js";
 import { CheckPeriod } from "../check-period.js";
 import { isSameSet } from "../collections.js";
@@ -55,10 +56,14 @@ export class FastPath {
   /** Takes the tables that the reconciler is about to program. A change that concerns only the tasks of other nodes causes no work. */
   want(networks: readonly KnownNetwork[], tables: Tables, local: string, pathMtu?: number): void {
     const wanted = fastNetworks(networks, tables, local, pathMtu);
-    const states = new Set(
-      networks.flatMap(({ index }) => [...index.on(local)].map(({ ip, state }) => `${ip} ${state}`)),
-    );
-    const isKnown = this.#wanted && isSame(this.#wanted, wanted) && isSameSet(this.#states, states);
+    const own = networks.flatMap(({ index }) => [...index.on(local)]);
+    const keyOf = ({ ip, state }: NetworkEndpoint): string => `${ip} ${state}`;
+    const states = new Set(own.map(keyOf));
+    const starting = new Set(own.flatMap(({ state, serviceId }) => (state === EndpointState.IDLE ? serviceId : [])));
+    // Replicas that start together get their chains when the last one runs, or at the next sweep.
+    const canWait = (each: NetworkEndpoint): boolean =>
+      this.#states.has(keyOf(each)) || (each.state === EndpointState.SERVING && starting.has(each.serviceId));
+    const isKnown = this.#wanted && isSame(this.#wanted, wanted) && own.every(canWait);
     [this.#wanted, this.#states] = [wanted, states];
     if (!isKnown) this.#wake.notify();
   }

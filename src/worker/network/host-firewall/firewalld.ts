@@ -13,10 +13,8 @@ import { uplinkName } from "../uplink.js";
 const devices = [uplinkName, "skn+", tunnelName];
 
 /** firewall-cmd starts slowly, so it runs only where firewalld has made its folder. */
-const isAbsent: Batch = { command: ["test", "!", "-d", "/run/firewalld"] };
-
 function firewallCmd(...words: readonly string[]): Batch {
-  return { command: ["firewall-cmd", ...words], unless: isAbsent, mayFail: true };
+  return { command: ["firewall-cmd", ...words], needsFile: "/run/firewalld", mayFail: true };
 }
 
 /**

@@ -17,7 +17,7 @@ import type { BootRules } from "./boot-rules.js";
 import { claimNetworks } from "./claim.js";
 import { watchFirewall } from "./firewall-watch.js";
 import { endLeftoverFlows, endStaleFlows } from "./flows.js";
-import { execute, firstLine, output } from "./programs.js";
+import { execute, firstLine, isSkipped, output } from "./programs.js";
 import { removeTrialDevice, runTrials } from "./trials.js";
 import type { TunnelFiles } from "./tunnel-files.js";
 import { WireGuard } from "./wireguard.js";
@@ -105,7 +105,7 @@ export class HostKernel implements Kernel {
   }
 
   async call(batch: Batch): Promise<string | undefined> {
-    if (batch.unless && (await execute(batch.unless)).code === 0) return undefined;
+    if (await isSkipped(batch)) return undefined;
     if (!batch.mayFail) return await output(batch);
     const { code, stdout } = await execute(batch);
     return code === 0 ? stdout : undefined;
@@ -148,7 +148,7 @@ async function carryOut(plan: Plan): Promise<readonly string[]> {
 }
 
 async function failuresOf(batch: Batch): Promise<readonly string[]> {
-  if (batch.unless && (await execute(batch.unless)).code === 0) return [];
+  if (await isSkipped(batch)) return [];
   const { code, stderr } = await execute(batch);
   return code === 0 || batch.mayFail ? [] : [`${batch.command[0]}: ${firstLine(stderr)}`];
 }

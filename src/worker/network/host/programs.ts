@@ -17,13 +17,21 @@ const commandMs = 30_000;
  * unknown.
  */
 export async function output(batch: Batch): Promise<string> {
-  if (batch.needsFile !== undefined && !existsSync(batch.needsFile)) return "";
+  if (lacksFile(batch)) return "";
   const { code, stdout, stderr } = await execute(batch);
   if (code === 0) return stdout;
   if (code > 0 && batch.mayFail) return "";
   // A program that crashes or is missing has another code than 1.
   if (code > 0 && batch.exists && (await execute(batch.exists)).code === 1) return "";
   throw new SwarmError("Unknown", `${batch.command.join(" ")}: ${firstLine(stderr)}`);
+}
+
+export async function isSkipped(batch: Batch): Promise<boolean> {
+  return lacksFile(batch) || (batch.unless !== undefined && (await execute(batch.unless)).code === 0);
+}
+
+function lacksFile({ needsFile }: Batch): boolean {
+  return needsFile !== undefined && !existsSync(needsFile);
 }
 
 /**

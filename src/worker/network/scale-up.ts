@@ -1,0 +1,49 @@
+// Recognises the changes in the middle of a scale-up, so that they can be batched. Otherwise every node of a network
+// would run nft for every task that starts.
+
+import { groupBy } from "../../base/index.js";
+import {
+  EndpointState,
+  type NetworkChange,
+  type NetworkEndpoint,
+  type NetworkPart,
+  NetworkRow,
+} from "../../gen/skep/v1/dispatcher.js";
+import { deepEqual } from "../../model/index.js";
+import type { NetworkRows } from "./rows.js";
+
+/**
+ * Whether the change only adds backends to services that already have one, and that expect more. `networks` are the
+ * rows before the change.
+ */
+export function isPartOfScaleUp(
+  { parts, wantsAnswer }: NetworkChange,
+  networks: ReadonlyMap<string, NetworkRows>,
+): boolean {
+  return !wantsAnswer && parts.every((part) => onlyAddsBackends(part, networks.get(part.networkId)));
+}
+
+function onlyAddsBackends(part: NetworkPart, network: NetworkRows | undefined): boolean {
+  if (!network || part.gone || part.whole || part.head || part.removed.length > 0) return false;
+  const started: NetworkEndpoint[] = [];
+  for (const bytes of part.rows) {
+    const { row } = NetworkRow.decode(bytes);
+    if (row?.$case !== "endpoint" || !hasStarted(network.endpointAt(row.value.ip), row.value)) return false;
+    started.push(row.value);
+  }
+  const { index } = network;
+  return [...groupBy(started, ({ serviceId }) => serviceId)].every(
+    ([id, { length }]) => id !== "" && index.isReachable(id) && index.idleCount(id) > length && !hasSite(network, id),
+  );
+}
+
+/** The names may differ, because they include the container's ID. Only the name server uses them. */
+function hasStarted(before: NetworkEndpoint | undefined, after: NetworkEndpoint): boolean {
+  if (before?.state !== EndpointState.IDLE) return false;
+  return deepEqual({ ...before, state: EndpointState.SERVING, names: after.names }, after);
+}
+
+/** The proxy follows the rows by itself, and expects the balancer to know each task. */
+function hasSite(network: NetworkRows, serviceId: string): boolean {
+  return [...network.services()].some(({ id, hidden, guardedHidden }) => id === serviceId && (hidden ?? guardedHidden));
+}
