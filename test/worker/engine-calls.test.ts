@@ -1,10 +1,11 @@
 // Counts the calls that tasks make to the engine. Each call takes processor time away from the starts.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { SwarmError } from "../../src/base/index.js";
 import type { Engine } from "../../src/engine/index.js";
 import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { usagePeriodMs } from "../../src/model/index.js";
+import { Reporter } from "../../src/worker/agent/reporter.js";
 import { Bench } from "./bench.js";
 import { anAssignment } from "./support.js";
 
@@ -94,4 +95,17 @@ test.each([
   expect(bench.containers("running")).toHaveLength(starts);
   // Their usage is not sampled until the last start has ended.
   expect(bench.tasks.running).toHaveLength(0);
+});
+
+test.each([
+  ["one service", () => "s1", ["t9"]],
+  ["different services", (id: string) => id, ids],
+])("of ten tasks of %s, only the last replica is reported at once", async (_, serviceOf, expected) => {
+  using report = vi.spyOn(Reporter.prototype, "report");
+  const bench = await Bench.start({ embedded: { cpus: 2 } });
+  const specOf = (at: number) => ({ container: { image: "busybox", labels: { "skep.sim": `start=${at + 1}0ms` } } });
+  await bench.assign(...ids.map((id, at) => anAssignment({ id, serviceId: serviceOf(id), spec: specOf(at) })));
+  await bench.until(RUNNING, ...ids);
+  const urgent = report.mock.calls.filter(([, { state }, isMoreToCome]) => state === RUNNING && !isMoreToCome);
+  expect(urgent.map(([id]) => id)).toEqual(expected);
 });

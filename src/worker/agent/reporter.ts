@@ -1,8 +1,8 @@
 // Reports statuses to the leader: the newest of each task, one report at a time, until it is acknowledged.
 //
 // A task's goal is RUNNING, or READY while its start is delayed. States before the goal wait up to 500 ms to share a
-// report. So does the goal, while other starts are queued on the node. A one-off task that is ready for its client
-// is reported at once.
+// report. So does the goal, while other starts are queued on the node, or other replicas are being started. A one-off
+// task that is ready for its client is reported at once.
 
 import type { Clock, Timer } from "../../base/index.js";
 import type { StatusReport, TaskStatusReport } from "../../gen/skep/v1/dispatcher.js";
@@ -55,7 +55,7 @@ export class Reporter {
     this.#send = undefined;
   }
 
-  /** `isMoreToCome`: other tasks are waiting to start. Then the goal also waits, to share a report with them. */
+  /** `isMoreToCome`: other tasks are about to run. Then the goal also waits, to share a report with them. */
   report(taskId: string, status: TaskStatus, isMoreToCome = false, desiredState?: TaskState): void {
     this.#statuses.set(taskId, status);
     this.#pending.add(taskId);

@@ -130,7 +130,7 @@ export class Tasks {
       journal: this.journal,
       abortFanOut: this.#abortFanOut,
       report: ({ id, assignment }, status) =>
-        modules.reporter.report(id, status, this.#taskModules.starts.hasQueue, assignment.desiredState),
+        modules.reporter.report(id, status, this.#isMoreToCome(assignment, status), assignment.desiredState),
     });
     const stops = new Semaphore(() => stopsMax);
     this.others = new OtherContainers(options, {
@@ -337,6 +337,14 @@ export class Tasks {
   #report(taskId: string, status: TaskStatus): void {
     const run = this.#runs.get(taskId);
     if (run) this.#statuses.write(run.task, status);
+  }
+
+  /** Whether other tasks are about to run, so that this status can share their report. */
+  #isMoreToCome({ serviceId }: TaskAssignment, { state }: TaskStatus): boolean {
+    const { starts, neighbours } = this.#taskModules;
+    if (starts.hasQueue) return true;
+    if (state !== TaskState.RUNNING || !starts.isBusy) return false;
+    return neighbours.ofService(serviceId).some(({ status }) => status.state === TaskState.STARTING);
   }
 
   #restoreTask(task: LocalTask, isRebooted: boolean): void {
