@@ -59,6 +59,8 @@ test("an old version stays while a task runs with it, and the next leader remove
   const cluster = await SimCluster.start({ hosts: 1 });
   await cluster.do(cluster.user.create({ name: "web", replicas: 6, secret: "a", updateDelayMs: 5_000 }));
   await until(cluster, "a a a a a a");
+  // The leader must hear that a has run, or it is no target for a rollback.
+  await cluster.advance(10);
   for (const content of ["b", "c"]) await cluster.do(cluster.user.rotateSecret("web", content));
   await cluster.advance(7_000);
   expect(stored(cluster)).toBe("a b c");
