@@ -6,9 +6,10 @@ import { holdSeconds } from "../../model/index.js";
 import { proxyUser } from "../network/uplink.js";
 import { logTarget, ringLines, ringName } from "./access-log.js";
 import { canaryBackend, stableBackend } from "./backends.js";
+import { type Build, hasFilter, resetsTruncatedStreams } from "./build.js";
 import { compressingLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
-import { filterFile, filterLines, filterScript, hasFilter } from "./filter.js";
+import { filterFile, filterLines, filterScript } from "./filter.js";
 import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
 import { sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
@@ -31,8 +32,7 @@ export interface ProxyAddresses {
   readonly source: string;
 }
 
-export interface ProxyFacts extends ProxyAddresses, ServerFacts {
-  readonly hasLua: boolean;
+export interface ProxyFacts extends ProxyAddresses, ServerFacts, Build {
   /** Those that serve requests. One more checks passwords. */
   readonly threads: number;
   readonly connectionsMax: number;
@@ -87,7 +87,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
       ...(compresses ? compressingLines : []),
       ...filterLines(facts, "sites"),
-      ...directLines(routingOf(direct), facts.version),
+      ...directLines(routingOf(direct), facts),
       "default_backend hop",
     ]),
     ...section("backend hop", hopLines(facts)),
@@ -137,7 +137,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
 
 /** A HAProxy that would hide a cut answer over HTTP/2 offers that protocol only to the sites that need it. */
 function protocolsOf(facts: ProxyFacts, routes: readonly ProxyRoute[] = []): string {
-  const showsCuts = facts.version >= 300 || hasFilter(facts);
+  const showsCuts = resetsTruncatedStreams(facts) || hasFilter(facts);
   return showsCuts || routes.some(({ isH2c }) => isH2c) ? "alpn h2,http/1.1" : "alpn http/1.1";
 }
 

@@ -3,6 +3,7 @@
 
 import type { ProxyRoute } from "../../gen/skep/v1/sites.js";
 import { isGuarded } from "../../model/index.js";
+import { type Build, resetsTruncatedStreams } from "./build.js";
 import type { RuledSites } from "./rules/part.js";
 
 /**
@@ -21,7 +22,7 @@ export function directSites({ sites, rules }: RuledSites): RuledSites {
 export const directMark = ",direct";
 
 /** Returns the condition under which a request skips the hop. */
-export function directCondition(version: number): string {
+export function directCondition(build: Build): string {
   return [
     // This includes HEAD.
     "METH_GET",
@@ -32,6 +33,6 @@ export function directCondition(version: number): string {
     // The HTTP/1 parser behind the hop validates other URLs.
     "{ url_reg '^[!-~]+$' }",
     // downloads.ts also fails a stream that its client has cancelled, which would count as an error of the service.
-    ...(version < 300 ? ["{ fc_http_major eq 1 }"] : []),
+    ...(resetsTruncatedStreams(build) ? [] : ["{ fc_http_major eq 1 }"]),
   ].join(" ");
 }

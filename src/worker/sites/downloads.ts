@@ -1,9 +1,11 @@
-// Lets an HTTP/2 client notice that a task has died during a response of unknown length. Before version 3, HAProxy ends
-// such a stream as if it were complete, and no rule or script can reset it. So the filter sends a second response on the
-// same stream, which a client must treat as an error (RFC 9113, section 8.1).
+// Lets an HTTP/2 client notice that a task has died during a response of unknown length. An older HAProxy ends such a
+// stream as if it were complete, and has no action that resets it. So the filter appends a second response with an
+// invalid status, which HAProxy cannot encode and turns into a reset.
 //
 // A stream has none of these callbacks until a rule has seen such a response. A missing callback leaves a value on Lua's
 // stack, so a later callback that returned nothing would wait forever.
+
+import { reservedBytes } from "./limits.js";
 
 /** Part of the script in filter.ts. `unsized` counts the responses that the rule has seen and the filter has not. */
 export const truncationScript = `local unsized = 0
@@ -14,17 +16,27 @@ function Filter:http_headers(txn, message)
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
 end
--- Without this, HAProxy 2.6 miscounts the bytes, and never frees the stream.
-function Filter:http_payload(_, message) return message:input() end
+local function fail(self, txn)
+  -- HAProxy calls end_analyze again after each response.
+  self.end_analyze = nil
+  txn:done({ status = 99 })
+end
+-- Unless this returns a count, HAProxy 2.6 never frees the stream.
+function Filter:http_payload(txn, message)
+  -- From version 2.8 on, end_analyze may come too late. may_recv is false after a close, but also for a full buffer.
+  local isStuck = not message:eom() and not message:may_recv()
+  if isStuck and (self.closed or txn.f:internal_htx_free_data() > ${reservedBytes}) then fail(self, txn) end
+  return message:input()
+end
 function Filter:http_end()
   self.end_analyze = nil
   return filter.CONTINUE
 end
 function Filter:end_analyze(txn, channel)
-  if not channel:is_resp() then return filter.CONTINUE end
-  -- HAProxy calls this again after each response.
-  self.end_analyze = nil
-  txn:done({ status = 502, body = "\\n" })
+  if channel:is_resp() then fail(self, txn) end
+  -- A request ends before its response only if the connection has closed.
+  self.closed = true
+  return filter.CONTINUE
 end
 core.register_converters("watch", function()
   unsized = unsized + 1
@@ -32,5 +44,8 @@ core.register_converters("watch", function()
 end)`;
 
 /** A gRPC client notices the missing trailers by itself. */
-export const truncationRule =
-  "http-response set-var(txn.unsized) str(),lua.watch if { fc_http_major eq 2 } { res.hdr(transfer-encoding) -m found } !{ res.hdr(content-type) -m beg application/grpc }";
+const needsWatch = "{ fc_http_major eq 2 } !{ res.hdr(content-type) -m beg application/grpc }";
+const isChunked = "{ res.hdr(transfer-encoding) -m found }";
+const losesLength = "{ res.comp } { res.hdr(content-length) -m found }";
+
+export const truncationRule = `http-response set-var(txn.unsized) str(),lua.watch if ${needsWatch} ${isChunked} || ${needsWatch} ${losesLength}`;

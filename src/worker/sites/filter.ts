@@ -6,19 +6,10 @@
 // lookups of `http_headers`. The second is for the response, and from then on the stream has no `end_analyze`.
 
 import { logScript } from "./access-log.js";
+import { type Build, hasFilter, resetsTruncatedStreams } from "./build.js";
 import { truncationRule, truncationScript } from "./downloads.js";
 
 export const filterFile = "filters.lua";
-
-interface Build {
-  readonly version: number;
-  readonly hasLua: boolean;
-}
-
-/** Lua filters came with version 2.5. */
-export function hasFilter({ version, hasLua }: Build): boolean {
-  return hasLua && version >= 205;
-}
 
 export const filterScript = `local Filter = { id = "failures", flags = filter.FLT_CFG_FL_HTX }
 ${truncationScript}
@@ -58,6 +49,6 @@ core.register_filter("failures", Filter, function(class) return class end)`;
 export function filterLines(build: Build, frontend: "sites" | "routes"): readonly string[] {
   if (!hasFilter(build)) return [];
   const lines = ["filter lua.failures", "http-after-response set-var(txn.answered) int(1)"];
-  if (build.version >= 300) return lines;
-  return frontend === "sites" ? [...lines, truncationRule] : [];
+  if (frontend === "routes") return build.version >= 300 ? lines : [];
+  return resetsTruncatedStreams(build) ? lines : [...lines, truncationRule];
 }

@@ -6,6 +6,7 @@
 
 import { checkTokenPrefix } from "../../model/index.js";
 import { logLines, logRules } from "./access-log.js";
+import type { Build } from "./build.js";
 import { directCondition } from "./direct.js";
 import { healthRules } from "./live.js";
 import { clientRules } from "./rules/addresses.js";
@@ -52,13 +53,13 @@ export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly str
 export type Routing = Pick<RuledSites, "sites"> & Required<Pick<RulePart, "request" | "response">>;
 
 /** Writes the rest of the frontend `sites`, which only the requests that skip the hop reach. */
-export function directLines(routing: Routing, version: number): readonly string[] {
+export function directLines(routing: Routing, build: Build): readonly string[] {
   if (routing.sites.length === 0) return [];
   const response = routing.response.map((rule) => `${rule} ${has("received")}`);
   return [
     // Otherwise a connection to a task would stay with its client after the task has asked for NTLM.
     "max-session-srv-conns 0",
-    `http-request allow unless ${directCondition(version)}`,
+    `http-request allow unless ${directCondition(build)}`,
     ...routingLines({ ...routing, response }, "{ ssl_fc }"),
   ];
 }

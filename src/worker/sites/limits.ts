@@ -24,11 +24,13 @@ const tunnelSilenceMs = 24 * 3_600_000;
 const idleBehindProxyMs = 16 * 60_000;
 /** @limit Sites: keep-alive timeout */
 const idleMs = 75_000;
+/** HAProxy keeps this much of a buffer free for rewrites. */
+export const reservedBytes = 2048 + addedHeaderBytesMax;
 
 /** Lines of the section `global`. HAProxy needs room for its index of the headers, and for the headers that it adds. */
 export const sizeLines = [
   `tune.bufsize ${headBytesMax + 16 * 1024 + addedHeaderBytesMax}`,
-  `tune.maxrewrite ${2048 + addedHeaderBytesMax}`,
+  `tune.maxrewrite ${reservedBytes}`,
   `tune.http.maxhdr ${headersMax + 48}`,
   `tune.h2.max-concurrent-streams ${streamsMax}`,
 ];

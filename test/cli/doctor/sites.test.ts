@@ -33,24 +33,6 @@ test("a host that joins a swarm with sites needs haproxy, and gets one command f
 });
 
 test.for([
-  ["2.8.0-fdd8154 2023/05/31", true],
-  ["2.8.5-1ubuntu3 2024/04/01", true],
-  ["2.9.0 2023/12/05", true],
-  ["3.1.3 2025/01/29", true],
-  ["2.8.5-1+patched1 2025/04/09", false],
-  ["3.0.11-1 2025/06/03", false],
-  ["2.6.12-1+deb12u1 2023/12/16", false],
-  ["2.8.5", false],
-] as const)("HAProxy %s gets a warning on a node with sites: %s", ([build, warns]) => {
-  const programs = new Set([...goodHost(1).programs, "haproxy"]);
-  const host = { programs, haproxyVersion: `HAProxy version ${build} - https://haproxy.org/` };
-  expect(faultsOf([goodHost(1, host)])).toEqual([]);
-  expect(faultsOf([goodHost(1, { ...host, nft: withSites })])).toEqual(
-    warns ? [expect.stringContaining("warning haproxy-old: HAProxy")] : [],
-  );
-});
-
-test.for([
   ["-i lo -j ACCEPT", true],
   ["-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT", true],
   ["-p udp -m udp --dport 443 -j ACCEPT", true],

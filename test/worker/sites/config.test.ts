@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { parseBuild } from "../../../src/worker/sites/build.js";
 import { configFile, proxyFiles } from "../../../src/worker/sites/config.js";
 import { checkedSites } from "../../../src/worker/sites/site-checks.js";
 import { route, site } from "./support.js";
 
 const addresses = { listen: ["0.0.0.0"], httpPort: 80, httpsPort: 443, balancer: "192.0.2.2", source: "192.0.2.1" };
-const facts = { ...addresses, version: 206, hasLua: true, threads: 1, connectionsMax: 100, placeholder: "" };
+const facts = { ...addresses, version: 206, patch: 12, hasLua: true, threads: 1, connectionsMax: 100, placeholder: "" };
 
 // After a change, `npx vitest run -u test/worker/sites/config.test.ts` writes the folder again.
 test("the folder example has the files of a shop with an API, canaries, a redirect and a wildcard", async () => {
@@ -21,6 +22,22 @@ test("the folder example has the files of a shop with an API, canaries, a redire
   for (const [name, text] of proxyFiles(set, { ...facts, chroot: "/run/skep-proxy/jail" })) {
     if (!name.endsWith(".pem")) await expect(text).toMatchFileSnapshot(`example/${name}`);
   }
+});
+
+test.each([
+  ["2.8.5-1ubuntu3.3 2025/04/09", true],
+  ["3.0-dev13 2024/05/24", true],
+  ["3.0.8 2025/01/29", true],
+  ["3.0.9 2025/03/20", false],
+  ["3.1.3 2025/01/29", true],
+  ["3.2.0 2025/05/28", false],
+])("HAProxy %s needs the filter to offer HTTP/2: %s", (version, needsFilter) => {
+  const set = { sites: [site("a.test", [route(61_000, { isPlain: false })])], certificates: [] };
+  const configWith = (feature: string) =>
+    proxyFiles(set, { ...facts, ...parseBuild(`HAProxy version ${version}\n${feature}`) }).get(configFile);
+  expect(configWith("+LUA")).toContain("alpn h2");
+  expect(configWith("+LUA")?.includes("lua.watch")).toBe(needsFilter);
+  expect(configWith("-LUA")?.includes("alpn h2")).toBe(!needsFilter);
 });
 
 test("no text of a site reaches the configuration, or adds a line or a field to a map", () => {

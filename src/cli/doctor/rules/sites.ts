@@ -25,28 +25,12 @@ export function sites(host: Host, { joinsSites }: Context): readonly CheckResult
 }
 
 function program(host: Host): readonly CheckResult[] {
-  if (host.programs.has("haproxy")) return outdatedBuild(host);
+  if (host.programs.has("haproxy")) return [];
   return [
     failure(
       "program-missing",
       "The reverse proxy for sites requires haproxy, which is not installed",
       installAllText(host, "haproxy"),
-    ),
-  ];
-}
-
-/**
- * HAProxy's commit b70921f2c of February 2025 fixes truncated responses in 2.8 to 3.1. Distributions backport fixes
- * without changing the version number, so only a build's date shows that it lacks the fix.
- */
-function outdatedBuild({ haproxyVersion = "" }: Host): readonly CheckResult[] {
-  const [, version, date] = /version ((?:2\.[89]|3\.[01])\.\S+) (\d{4}\/\d\d\/\d\d)/.exec(haproxyVersion) ?? [];
-  if (date === undefined || date >= "2025/02/01") return [];
-  return [
-    warning(
-      "haproxy-old",
-      `HAProxy ${version} of ${date} may pass a truncated response to an HTTP/2 client as if it were complete`,
-      "Upgrade the package haproxy to a build from March 2025 or later",
     ),
   ];
 }

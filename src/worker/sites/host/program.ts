@@ -4,6 +4,7 @@ import { readdir, readFile, readlink, stat } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import { deletedCodeOf, findPrograms, pathFolders, runProgram, withUsualPriority } from "../../../base/host/index.js";
+import { type Build, parseBuild } from "../build.js";
 import { configFile, folderVariable, type ProxyFacts } from "../config.js";
 
 /** The longest start. A thousand certificates take seconds. */
@@ -18,7 +19,7 @@ const spareFiles = 200;
 const keepsBuffers = { MALLOC_TRIM_THRESHOLD_: String(32 * 1024 * 1024) };
 const installText = "install it with 'apt-get install haproxy' or 'dnf install haproxy'";
 
-export interface Program extends Pick<ProxyFacts, "version" | "hasLua" | "threads" | "connectionsMax"> {
+export interface Program extends Build, Pick<ProxyFacts, "threads" | "connectionsMax"> {
   readonly path: string;
   /** Changes when a package replaces the program. */
   readonly stamp: string | undefined;
@@ -40,18 +41,17 @@ export async function findProgram(folders: readonly string[], signal: AbortSigna
   if (path === undefined) throw new Error(`haproxy is not installed: ${installText}`);
   const stamp = await stampOf(path);
   const { output } = await run([path, "-vv"], "/", signal);
-  const [, major, minor] = /version (\d+)\.(\d+)/.exec(output) ?? [];
-  if (major === undefined) throw new Error(`${path} failed to run: ${output.trim() || "it gave no reason"}`);
-  const version = Number(major) * 100 + Number(minor);
+  const build = parseBuild(output);
+  if (build === undefined) throw new Error(`${path} failed to run: ${output.trim() || "it gave no reason"}`);
+  const { version } = build;
   if (version < 204) {
-    throw new Error(`haproxy ${major}.${minor} is too old: install version 2.4 or newer`);
+    throw new Error(`haproxy ${Math.floor(version / 100)}.${version % 100} is too old: install version 2.4 or newer`);
   }
   const filesMax = Number(/^Max open files +\S+ +(\d+)/m.exec(await readFile("/proc/self/limits", "utf8"))?.[1]);
   return {
     path,
     stamp,
-    version,
-    hasLua: output.includes("+LUA"),
+    ...build,
     threads: Math.min(threadsMax, availableParallelism()),
     // A request has four sockets, and may also have pipes.
     connectionsMax: Math.min(connectionsMax, Math.floor((filesMax - spareFiles) / 6) || connectionsMax),

@@ -7,17 +7,27 @@ function Filter:http_headers(txn, message)
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
 end
--- Without this, HAProxy 2.6 miscounts the bytes, and never frees the stream.
-function Filter:http_payload(_, message) return message:input() end
+local function fail(self, txn)
+  -- HAProxy calls end_analyze again after each response.
+  self.end_analyze = nil
+  txn:done({ status = 99 })
+end
+-- Unless this returns a count, HAProxy 2.6 never frees the stream.
+function Filter:http_payload(txn, message)
+  -- From version 2.8 on, end_analyze may come too late. may_recv is false after a close, but also for a full buffer.
+  local isStuck = not message:eom() and not message:may_recv()
+  if isStuck and (self.closed or txn.f:internal_htx_free_data() > 6144) then fail(self, txn) end
+  return message:input()
+end
 function Filter:http_end()
   self.end_analyze = nil
   return filter.CONTINUE
 end
 function Filter:end_analyze(txn, channel)
-  if not channel:is_resp() then return filter.CONTINUE end
-  -- HAProxy calls this again after each response.
-  self.end_analyze = nil
-  txn:done({ status = 502, body = "\n" })
+  if channel:is_resp() then fail(self, txn) end
+  -- A request ends before its response only if the connection has closed.
+  self.closed = true
+  return filter.CONTINUE
 end
 core.register_converters("watch", function()
   unsized = unsized + 1

@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { ProxyRules, SiteRequests } from "../../../../src/gen/skep/v1/sites.js";
 import { parseAccessLine } from "../../../../src/model/index.js";
-import { hasFilter } from "../../../../src/worker/sites/filter.js";
+import { hasFilter } from "../../../../src/worker/sites/build.js";
 import { findProgram, programFolders } from "../../../../src/worker/sites/host/program.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
