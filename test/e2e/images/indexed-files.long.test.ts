@@ -120,9 +120,9 @@ onRealHosts("indexed project files", { timeout: 3 * timeoutMs }, () => {
       });
       const deployAfter = (...steps: readonly string[]) => {
         // github.com/docker/compose/issues/11849
-        const throughLink = "ln -s a /srv/link; cd /srv/link";
+        const throughLink = "ln -s reports /srv/link; cd /srv/link";
         const script = `(cd conf; ${steps.join("; ")}); cp -a conf site; git add -A; ${throughLink}`;
-        return laptop.stack("deploy", { script });
+        return laptop.stack("deploy", { script, checkout: "reports" });
       };
       const long = `${"d".repeat(255)}/${"f".repeat(255)}`;
       expect(await deployAfter("ln -s a lib", "echo 1 > locked; chmod 444 locked")).toMatchObject({ code: 0 });
@@ -136,7 +136,8 @@ onRealHosts("indexed project files", { timeout: 3 * timeoutMs }, () => {
         // github.com/owncloud/client/issues/1990
         `mkdir $(dirname ${long}); echo 4 > ${long}`,
       );
-      expect([changed.code, smallUploadsIn(changed.text)], changed.text).toEqual([0, 2]);
+      // Both mounts have the same layers.
+      expect([changed.code, smallUploadsIn(changed.text)], changed.text).toEqual([0, 1]);
       // github.com/arunoda/meteor-up-legacy/issues/1006
       expect(await deployAfter("touch $(printf 'latin\\351')")).toEqual({
         code: 1,
