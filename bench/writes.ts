@@ -86,7 +86,8 @@ async function measure(count: number, door: string): Promise<void> {
     parties.push({ side, clients });
   }
   for (let round = 1; round <= rounds; round += 1) {
-    for (const { side, clients } of parties) {
+    // A swarm may still be busy when the next one's turn begins, so the order alternates.
+    for (const { side, clients } of round % 2 ? parties : parties.toReversed()) {
       const rate = await cyclesPerSecond(clients, seconds * 1_000);
       note(measured, name, side, rate);
       console.log(`round ${round}  ${side.padEnd(8)} ${name.padEnd(26)} ${rate.toFixed(0)}`);
