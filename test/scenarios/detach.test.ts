@@ -27,13 +27,14 @@ const busy = (cluster: SimCluster): void => {
   cluster.host("w1").connections = 3;
 };
 
-// R-1122†: A task stops only after all live nodes have dropped it from balancers and DNS, or after 2 s.
+// R-1122†: A task stops only after all live nodes have dropped it from balancers and DNS, or after a timeout.
 // R-1123†: Its stop signal then waits up to 2 s for open connections. A `dnsrr` task first waits for cached DNS answers
 // to expire.
 describe("a task that should stop (R-1122, R-1123)", () => {
   test.each<readonly [string, number, Partial<SimServiceOptions>, (cluster: SimCluster) => void]>([
     ["all nodes answer", 0, {}, calm],
-    ["a node is silent", 2_000, {}, (cluster) => cluster.host("w2").pauseDaemon()],
+    ["a connected node is too slow", 10_000, {}, (cluster) => cluster.host("w2").kernel.slowDown(600_000)],
+    ["a node is silent until it is down", 4_000, {}, (cluster) => cluster.host("w2").pauseDaemon()],
     ["a node has no session", 2_000, {}, (cluster) => cluster.host("w2").killDaemon()],
     ["connections stay open", 2_000, {}, busy],
     ["its label asks for more time", 7_000, { containerLabels: { "skep.drain": "7s" } }, busy],

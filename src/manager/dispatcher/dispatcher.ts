@@ -100,6 +100,7 @@ export class Dispatcher {
     this.#detach = new Detach({
       ...modules,
       feeds: this.#feeds,
+      hasSession: (nodeId) => this.#sessions.of(nodeId) !== undefined,
       ask: (nodeId, round) => this.#sessions.of(nodeId)?.askNetworks(round),
       release: ({ id, nodeId }) => this.#sessions.of(nodeId)?.touch(id),
     });

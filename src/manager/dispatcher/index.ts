@@ -14,7 +14,7 @@
  * DP6 A node receives a task's overlay networks and addresses before the task. Both sides compute a digest of each
  *     network's rows, and a mismatch triggers a resend.
  * DP7 A running task is told to stop only after all nodes in its networks have removed it from load balancing and DNS,
- *     or after a 2 s timeout.
+ *     or after a timeout: 10 s for a node with a session, and 2 s for one without.
  *
  * Start at dispatcher.ts. The pure parts are presence.ts and liveness.ts (node liveness), task-set.ts (the delta) and
  * accept-status.ts (what is stored). networks/ distributes networks; sessions.ts and session.ts own the streams.

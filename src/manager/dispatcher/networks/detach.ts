@@ -7,14 +7,20 @@ import { isWanted, nodeName, overlayUnsupportedReason, stateOf } from "../../../
 import { networkOwnerOf, type RowChange, type View } from "../../../store/index.js";
 import type { NetworkFeeds } from "./feeds.js";
 
-/** The longest wait for the answers of the nodes. */
+/** How long to wait for a node that has no session. */
 const detachMs = 2_000;
+/**
+ * A node that is connected but busy still sends requests to the task.
+ * @limit Networks: wait for a connected node to take a stopping task out of its load balancer
+ */
+const detachMsMax = 10_000;
 /** The maximum number of silent nodes that one line of the log names. */
 const namedMax = 5;
 
 export interface DetachModules extends Omit<Environment, "random"> {
   readonly store: View;
   readonly feeds: NetworkFeeds;
+  readonly hasSession: (nodeId: string) => boolean;
   /** Asks a node to answer once its kernel has all rows that the feeds have now. */
   readonly ask: (nodeId: string, round: number) => void;
   /** The task's node may now be told to stop the task. */
@@ -26,7 +32,7 @@ interface Round {
   readonly tasks: readonly Task[];
   /** The nodes that have not answered yet. */
   readonly unacknowledged: Set<string>;
-  readonly timer: Timer;
+  timer: Timer;
 }
 
 export class Detach {
@@ -132,8 +138,12 @@ export class Detach {
     return nodeIds;
   }
 
-  #onTimeout(number: number, round: Round): void {
-    const { log, store } = this.#modules;
+  #onTimeout(number: number, round: Round, waitedMs = detachMs): void {
+    const { clock, hasSession, log, store } = this.#modules;
+    if (waitedMs < detachMsMax && [...round.unacknowledged].some(hasSession)) {
+      round.timer = clock.after(detachMs, () => this.#onTimeout(number, round, waitedMs + detachMs));
+      return;
+    }
     const named = [...round.unacknowledged].slice(0, namedMax).flatMap((id) => store.table("node").get(id) ?? []);
     const fields = {
       tasks: round.tasks.length,
