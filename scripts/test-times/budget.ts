@@ -16,11 +16,11 @@ const npmTest = { fast: 2, "main-job": 2 };
 export const budgets: readonly Budget[] = [
   // Of 3 minutes, `npm ci` and the imports take the rest.
   { command: "npm test", lanes: npmTest, secondsMax: 85 },
-  // Lower this as the files get faster. At 2,100 s, CI takes 45 minutes with its installs, static checks and repeats.
+  // Lower this as the files get faster. At 2,600 s, CI takes about 45 minutes.
   {
     command: ".ci/run",
     lanes: { ...npmTest, slow: 2, simulation: 2, integration: 4, e2e: 2, "e2e-alone": 1 },
-    secondsMax: 3_250,
+    secondsMax: 2_950,
   },
 ];
 
