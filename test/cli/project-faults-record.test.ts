@@ -136,14 +136,19 @@ describe("a project that is named after its directory", () => {
     expect(paths()).toEqual([`${root}/wiki/docker/data`]);
   });
 
-  test("needs its name only once if each release has a new directory", async () => {
-    const { save, ok, paths, data } = await afterDown("1/crm");
-    for (const [release, flags] of Object.entries({ 2: " -p crm", 3: "", 4: "" })) {
-      save({ [`${release}/crm/compose.yaml`]: file });
-      await ok(`compose -f ${release}/crm/compose.yaml${flags} up --wait`);
+  test("keeps its data through release directories, but not for another project", async () => {
+    const { save, skep, ok, paths, data } = await afterDown("crm-1/docker");
+    const compose = (parent: string) => {
+      save({ [`${parent}/docker/compose.yaml`]: file });
+      return `compose -f ${parent}/docker/compose.yaml`;
+    };
+    for (const release of ["v2.0.1", "20270101T1200Z", "fe449d23", "tmp.XqZrT"]) {
+      await ok(`${compose(`crm-${release}`)} up --wait`);
       expect(paths()).toEqual([data]);
-      await ok(`compose -f ${release}/crm/compose.yaml down`);
+      await ok(`${compose(`crm-${release}`)} down`);
     }
+    for (const other of ["wiki-1", "crm2-1", "crm-1-staging"])
+      expect([(await skep(`${compose(other)} up -d`)).exit, paths()]).toEqual([1, []]);
   });
 
   test.each([

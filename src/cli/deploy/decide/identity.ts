@@ -1,7 +1,6 @@
 // Keeps a project that is named after its directory from opening another project's data, and from starting empty after
 // that directory is renamed. A user who names the project has said which one it is. Pure.
 
-import { relative } from "node:path";
 import { escapeControls, listSome } from "../../../base/index.js";
 import type { StackSource } from "../../../docker/index.js";
 import type { KeptDirectory } from "../prepare/mounts/kept-directories.js";
@@ -17,10 +16,10 @@ export function identityRefusal(
   if (!isNamedAfterDirectory || source === undefined || record === undefined) return undefined;
   const isRunning = members.length > 0;
   const paths = inherited.map(({ From }) => From);
-  if (paths.length > 0 && record.source && !isSameProject(record.source, source, isRunning, inherited))
+  if (paths.length > 0 && record.source && !isSameProject(record.source, source, isRunning))
     return refusal(
       `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(paths, 3)}. This directory may hold another project with the same name.`,
-      `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name} once.`,
+      `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name}.`,
     );
   const { Name, Directory } = (!isRunning && !record.source && record.FormerProject) || {};
   if (Name === undefined || Directory === source.Directory) return undefined;
@@ -31,23 +30,20 @@ export function identityRefusal(
 }
 
 /**
- * Without Git, a project is the same if it runs, because the deploy updates its services in place. It is also the same if
- * its previous deploy already inherited the data, as when each release is unpacked into a new directory.
+ * Without Git, a project is the same if it runs, because the deploy updates its services in place, or if both
+ * directories look like its releases. That guess only spares a refusal, and the deploy still names the data it keeps.
  */
-function isSameProject(
-  earlier: StackSource,
-  source: StackSource,
-  isRunning: boolean,
-  inherited: readonly KeptDirectory[],
-): boolean {
+function isSameProject(earlier: StackSource, source: StackSource, isRunning: boolean): boolean {
   if (earlier.Directory === source.Directory) return true;
   if (earlier.DirectoryID !== "" && earlier.DirectoryID === source.DirectoryID) return true;
   if (earlier.RepositoryIDs.length === 0 || source.RepositoryIDs.length === 0)
-    return (
-      isRunning ||
-      inherited.some(({ From, To }) => relative(earlier.Directory, From) !== relative(source.Directory, To))
-    );
+    return isRunning || withoutRelease(earlier.Directory) === withoutRelease(source.Directory);
   return earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id));
+}
+
+/** Masks versions, dates, commit hashes and the names that `mktemp` makes. */
+function withoutRelease(path: string): string {
+  return path.replace(/(?<![a-z\d])(?:[\da-f]{7,}|v?\d[a-z\d.]*|tmp\.[a-z\d]+)(?![a-z\d])/gi, "*");
 }
 
 const refusal = (problem: string, fix: string): string => `${escapeControls(problem)} Nothing was changed.\n${fix}`;
