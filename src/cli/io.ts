@@ -15,8 +15,8 @@ export interface Input {
   readonly isTerminal: boolean;
   /** All bytes up to the end. The signal stops the reading, so that the process can end. */
   bytes(signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Reads one line; "" at the end. */
-  readLine(): Promise<string>;
+  /** Reads one line; "" at the end, or once `timeoutMs` has passed. */
+  readLine(timeoutMs?: number): Promise<string>;
   /** Reads one line without showing it. */
   readSecret(prompt: string): Promise<string>;
 }

@@ -74,8 +74,15 @@ function onInterrupt(callback: () => void, signals: readonly string[] = ["SIGINT
   };
 }
 
-function readLine(): Promise<string> {
-  return oneLine(createInterface({ input: process.stdin }));
+async function readLine(timeoutMs?: number): Promise<string> {
+  const lines = createInterface({ input: process.stdin });
+  const giveUp = (): void => {
+    // Nobody has pressed Enter to end the prompt's line.
+    process.stderr.write("\n");
+    lines.close();
+  };
+  const timer = timeoutMs === undefined ? undefined : setTimeout(giveUp, timeoutMs);
+  return oneLine(lines).finally(() => clearTimeout(timer));
 }
 
 /** Asks for a secret. A line editor without output reads the characters; Ctrl-C cancels. */

@@ -16,7 +16,7 @@ import { specOf } from "../../../src/store/index.js";
 import { needs } from "../../support/programs.js";
 import { newFolder, writeTree } from "../../support/project-files.js";
 import { commandLineOf, transportOf } from "../support/cluster.js";
-import { answer, fakeIo } from "../support/io.js";
+import { answer, fakeIo, noAnswer } from "../support/io.js";
 import { startServer } from "../volumes/server.js";
 
 const settings = "-c user.name=test -c user.email=test@example.test -c protocol.file.allow=always";
@@ -454,7 +454,7 @@ describe(...needs(["git"], "a deploy"), () => {
     writeTree(checkout, { "conf/own/b": "2", "conf/own/new": "1" });
     expect(await up("-d")).toEqual({ asks: false, warns: true, sent });
     expect(await up("-d --yes", "y")).toEqual({ asks: false, warns: true, sent });
-    expect(await up("-d", "n")).toEqual({ asks: true, warns: true, sent });
+    for (const answer of ["n", noAnswer]) expect(await up("-d", answer)).toEqual({ asks: true, warns: true, sent });
     expect(await up("-d", "y")).toMatchObject({ asks: true, sent: "a:1 own/b:2" });
   });
 

@@ -30,6 +30,9 @@ export interface FakeIo extends Io {
   readonly elapsedMs: () => number;
 }
 
+/** As `stdin`: it stays open, and nobody types. */
+export const noAnswer = "(no answer)";
+
 const hour = 3_600_000;
 
 function bytesOf(text: string | Uint8Array): Uint8Array {
@@ -54,7 +57,11 @@ export function fakeIo(options: FakeIoOptions): FakeIo {
     stdin: {
       isTerminal: options.hasKeyboard ?? false,
       bytes: () => chunks([bytesOf(options.stdin ?? "")]),
-      readLine: async () => String(options.stdin ?? "").split("\\n")[0] ?? "",
+      readLine: async (timeoutMs) => {
+        if (options.stdin !== noAnswer) return String(options.stdin ?? "").split("\\n")[0] ?? "";
+        if (timeoutMs === undefined) throw new Error("the prompt would wait forever");
+        return "";
+      },
       readSecret: async () => String(options.stdin ?? ""),
     },
     stdout: output("out"),

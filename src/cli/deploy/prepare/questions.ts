@@ -19,6 +19,12 @@ import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import type { Prepared } from "./prepare.js";
 
+/**
+ * A script under `ssh -t` has a terminal, but nobody who answers.
+ * @limit Stacks: wait for an answer when `compose up` offers to send a changed untracked file
+ */
+const offerTimeoutMs = 20_000;
+
 export interface Answers {
   /** The absolute paths whose untracked files the user has agreed to send. */
   readonly sent: readonly string[];
@@ -107,7 +113,8 @@ export class Questions {
   async #confirmChanged({ leftBehind }: Prepared): Promise<readonly string[]> {
     const names = leftBehind.flatMap(({ shown, outdated }) => outdated.map((name) => `${shown}/${name}`));
     const question = `Send the changes in ${escapeControls(listSome(names, 10))} to the swarm?`;
-    if (names.length === 0 || !(await this.#ask(question))) return [];
+    const io = { ...this.#io, stdout: this.#io.stderr };
+    if (names.length === 0 || !(await confirm(question, io, offerTimeoutMs))) return [];
     return leftBehind.flatMap(({ path, outdated }) => outdated.map((name) => join(path, name)));
   }
 
