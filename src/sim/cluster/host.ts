@@ -1,9 +1,8 @@
 // A worker host. Its engine, network line and memory outlive the daemon, and the real Worker is the daemon. If the node
 // is a manager, `onDaemon` tells the rest of it what happens to the daemon.
 
-import { type Clock, type Log, silentMetrics } from "../../base/index.js";
-import { EmbeddedEngine, type EmbeddedOptions } from "../../engine/embedded/index.js";
-import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
+import { silentMetrics } from "../../base/index.js";
+import { EmbeddedEngine } from "../../engine/embedded/index.js";
 import { newestLevel } from "../../store/index.js";
 import {
   type HostFiles,
@@ -14,7 +13,6 @@ import {
   memoryVolumeFiles,
   type ProbeRequest,
   type ProbeResult,
-  type SendProbes,
   timerPauseGuard,
   type VolumeFiles,
   type VolumeMarks,
@@ -24,70 +22,19 @@ import {
 import type { SimDisk } from "../disk.js";
 import { OwnClock } from "../own-clock.js";
 import { SimProgram } from "../program.js";
-import type { SeededRandom } from "../random.js";
-import type { SimBackupTarget } from "./backup-target.js";
-import { type LocalManager, SimConnector } from "./connector.js";
+import { SimConnector } from "./connector.js";
 import type { VolumeDisk } from "./data/disk.js";
 import { simVolumeFiles } from "./data/files.js";
 import { simDisks } from "./disks.js";
-import { engineSeenBy, type OnEngineCall } from "./engine.js";
+import { engineSeenBy } from "./engine.js";
+import type { SimHostModules, SimHostOptions } from "./host-options.js";
 import { SimKernel } from "./kernel.js";
-import { type Accept, type Direction, Link, type LinkEvents } from "./link.js";
+import { Link } from "./link.js";
 import { simLog } from "./log.js";
 import { SimRequests } from "./requests.js";
 
 /** The longest grace of the swarm, for a daemon that announced a restart, and some more. */
 const recoveryMs = 45_000;
-
-export interface SimHostOptions {
-  /** The hostname. The cluster gives the node an id when it joins. */
-  readonly name: string;
-  readonly address: string;
-  readonly nodeId: string;
-  readonly clusterId: string;
-  readonly linkDelayMs: number;
-  readonly engine: EmbeddedOptions;
-}
-
-/** The managers from the view of a host. */
-export interface ManagerEndpoints {
-  /** The host:port of the managers known at the join. */
-  readonly addresses: readonly string[];
-  /** Accepts a session at the manager with this address. */
-  readonly accept: (to: string, nodeId: string, address: string, ...ends: AcceptArguments) => ReturnType<Accept>;
-  /** Whether the network carries messages between the host and this manager. */
-  readonly isOpen?: (address: string, way: Direction) => boolean;
-  /** Called when the host's line works again. */
-  readonly healed?: () => void;
-  /** The manager on the same machine. */
-  readonly own?: () => LocalManager | undefined;
-  readonly dataHold?: () => { readonly message: string; readonly err: string } | undefined;
-}
-
-type AcceptArguments = Parameters<Accept> extends [string, ...infer Rest] ? Rest : never;
-
-export type DaemonEvent = "started" | "stopping" | "killed" | "power lost" | "paused" | "resumed";
-
-export interface SimHostModules extends LinkEvents {
-  readonly clock: Clock;
-  /** The machine's own clock; a correct one when absent. */
-  readonly ownClock?: OwnClock;
-  readonly random: SeededRandom;
-  readonly log: Log;
-  readonly managers: ManagerEndpoints;
-  /** What happens to the daemon. */
-  readonly onDaemon?: (event: DaemonEvent) => Promise<void> | void;
-  /** Called with the cluster's state from the leader, which includes the node's own row. */
-  readonly stateChanged?: (state: SessionState) => void;
-  readonly onEngineCall: OnEngineCall;
-  /** Undefined: volumes have no content. */
-  readonly newDisk?: (engine: EmbeddedEngine) => VolumeDisk | undefined;
-  readonly backupTarget?: SimBackupTarget;
-  readonly sendProbes?: SendProbes;
-  readonly onKernelChange?: (what: string) => void;
-  /** The daemon ended with an error, and was not killed. */
-  readonly onBroken: (error: unknown) => void;
-}
 
 interface Daemon {
   readonly program: SimProgram;

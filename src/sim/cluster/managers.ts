@@ -7,7 +7,7 @@ import type { LeaderRuntime } from "../../manager/index.js";
 import type { Store } from "../../store/index.js";
 import type { SeededRandom } from "../random.js";
 import type { LocalManager } from "./connector.js";
-import type { DaemonEvent } from "./host.js";
+import type { DaemonEvent } from "./host-options.js";
 import type { SimManager } from "./manager.js";
 import type { SimNetwork } from "./network.js";
 
