@@ -284,7 +284,7 @@ export class Worker {
     });
     this.#usage = new UsageSampler({
       ...modules,
-      running: () => (this.#engineWatch.isUnresponsive ? [] : this.#tasks.running),
+      running: () => (this.#engineWatch.isUnresponsive ? [] : this.#tasks.sampled),
       report: (report) => this.#agent.reportUsage(report),
     });
     this.#diskWatch.expose(modules.metrics, () => name ?? this.#engineWatch.info?.hostname ?? "");

@@ -77,11 +77,11 @@ test("while starts wait, a new task is left out of one round of usage at most", 
   const bench = await Bench.start({ embedded: { startMs: 4_000 }, tasks: { startsMax: 1 } });
   await bench.assign(...tasksOf("busybox"));
   await bench.until(RUNNING, "t0");
-  expect(bench.tasks.running).toHaveLength(0);
+  expect(bench.tasks.sampled).toHaveLength(0);
   await bench.clock.advance(usagePeriodMs);
-  expect(bench.tasks.running).toHaveLength(1);
+  expect(bench.tasks.sampled).toHaveLength(1);
   await bench.until(RUNNING, ...ids);
-  expect(bench.tasks.running).toHaveLength(10);
+  expect(bench.tasks.sampled).toHaveLength(10);
 });
 
 test.each([
@@ -94,7 +94,21 @@ test.each([
   await bench.clock.advance(1_500);
   expect(bench.containers("running")).toHaveLength(starts);
   // Their usage is not sampled until the last start has ended.
-  expect(bench.tasks.running).toHaveLength(0);
+  expect(bench.tasks.sampled).toHaveLength(0);
+  // A canary's requests are counted all the same.
+  expect(bench.tasks.running).toHaveLength(starts);
+});
+
+test("a stopping task is left out of one round of usage", async () => {
+  const bench = await Bench.start();
+  const container = { image: "busybox", labels: { "skep.sim": "hang=stop" }, stopGracePeriod: { seconds: 60 } };
+  const task = anAssignment({ id: "t0", spec: { container } });
+  await bench.assign(task);
+  await bench.until(RUNNING, "t0");
+  await bench.assign({ ...task, desiredState: REMOVE });
+  expect(bench.tasks.sampled).toHaveLength(0);
+  await bench.clock.advance(usagePeriodMs);
+  expect(bench.tasks.sampled).toHaveLength(1);
 });
 
 test.each([

@@ -10,6 +10,7 @@ import { slotName } from "../container/names.js";
 import type { PayloadsById } from "../payloads/files.js";
 import { taskSteps } from "../task-steps/list.js";
 import { type StepModules, type TaskStep } from "../task-steps/task-step.js";
+import type { RunningTask } from "../usage/sampler.js";
 import { writesData } from "../volumes/write-conflicts.js";
 import { TaskActions } from "./actions.js";
 import type { ContainerIdentity } from "./container.js";
@@ -34,10 +35,10 @@ export class TaskRun {
     this.#actions = new TaskActions(this.task, this.#steps, modules);
   }
 
-  /** The id of the task's container, while the task runs. */
-  get runningContainerId(): string | undefined {
-    const { state, container } = this.task.status;
-    return state === TaskState.RUNNING ? container?.containerId : undefined;
+  get asRunningTask(): RunningTask | undefined {
+    const { assignment, status } = this.task;
+    const containerId = status.container?.containerId;
+    return status.state === TaskState.RUNNING && containerId ? { assignment, containerId } : undefined;
   }
 
   /** The task as `system status` names it. Undefined: its container should not run. */

@@ -173,13 +173,16 @@ export class Tasks {
     return known;
   }
 
-  /** The tasks whose usage is sampled. New tasks are left out while the engine starts others. */
   get running(): readonly RunningTask[] {
-    const ageMinMs = this.#taskModules.starts.isBusy ? usagePeriodMs : 0;
-    return [...this.#runs.values()].flatMap(
-      ({ task: { assignment, sinceStartMs }, runningContainerId: containerId }) =>
-        containerId && sinceStartMs >= ageMinMs ? [{ assignment, containerId }] : [],
-    );
+    return [...this.#runs.values()].flatMap((run) => run.asRunningTask ?? []);
+  }
+
+  /** The tasks whose usage is sampled. A task skips one round if it is stopping, or is new while others start. */
+  get sampled(): readonly RunningTask[] {
+    const skips = ({ task }: TaskRun): boolean =>
+      (this.#taskModules.starts.isBusy && task.sinceStartMs < usagePeriodMs) ||
+      (!task.isWanted && this.#modules.clock.now() - (task.memo.stop?.atMs ?? 0) < usagePeriodMs);
+    return [...this.#runs.values()].flatMap((run) => (skips(run) ? [] : (run.asRunningTask ?? [])));
   }
 
   get assignments(): readonly TaskAssignment[] {
