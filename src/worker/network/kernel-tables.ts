@@ -123,9 +123,9 @@ export class KernelTables {
     this.#applied = undefined;
   }
 
-  /** Whether the kernel is known to have the wanted tables. */
+  /** Whether the kernel had the wanted tables after the last round. */
   matches(wanted: (have: Tables) => Tables): boolean {
-    const known = this.#isCurrent && this.#applied;
+    const known = this.#applied;
     return known ? changesBetween(known, wanted(known)).length === 0 : false;
   }
 

@@ -315,8 +315,11 @@ export class Reconciler {
   async #program(kernel: Kernel, areBridgesChanging = false): Promise<void> {
     const { generation } = this.progress;
     await this.#modules.ports?.current();
-    // A read starts about 15 programs, and the round ends with one anyway.
-    if (areBridgesChanging && !this.#tables.matches((have) => this.#wanted(have))) this.#tables.forget();
+    if (areBridgesChanging) {
+      // A read starts about 15 programs, so one that is due waits for the end of the round.
+      if (this.#tables.matches((have) => this.#wanted(have))) return this.progress.record("programmed", generation);
+      this.#tables.forget();
+    }
     await this.#tables.reconcile(kernel, (have) => {
       if (have.hasUplink) this.#uplinkReady.resolve();
       return this.#wanted(have);

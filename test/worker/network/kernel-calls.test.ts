@@ -14,7 +14,7 @@ const { IDLE, SERVING, ENDED } = EndpointState;
 const replicas = 40;
 
 /** A node whose engine is slow to create a bridge. None of the service's replicas runs yet. */
-async function start(service: Partial<NetworkService> = {}) {
+async function start(service: Partial<NetworkService> = {}, idleMs = 100) {
   const clock = new VirtualClock();
   const base = { clock, random: new SeededRandom(1), log: silentLog, metrics: silentMetrics };
   const engine = new EmbeddedEngine({}, base);
@@ -36,7 +36,7 @@ async function start(service: Partial<NetworkService> = {}) {
   });
   void networks.run(new AbortController().signal);
   networks.confirm();
-  await clock.advance(100);
+  await clock.advance(idleMs);
   kernel.reads = 0;
 
   const value = NetworkService.fromPartial({ id: "s1", vip: "10.0.1.2", ...service });
@@ -60,8 +60,8 @@ async function start(service: Partial<NetworkService> = {}) {
   return { clock, kernel, set, backends };
 }
 
-test("a new network costs one read", async () => {
-  expect((await start()).kernel.reads).toBe(1);
+test.each([100, 30_000])("a new network costs one read on a node that was idle for %i ms", async (idleMs) => {
+  expect((await start({}, idleMs)).kernel.reads).toBe(1);
 });
 
 test("40 replicas take five changes, and neither the first nor the last one waits", async () => {

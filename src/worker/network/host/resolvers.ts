@@ -25,8 +25,15 @@ export class Resolvers {
   #resolvConf: DnsSettings | undefined;
   #search: Promise<void> | undefined;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
+  #reading: Promise<HostDns> | undefined;
 
-  async read(): Promise<HostDns> {
+  /** Tasks that start together share one read. */
+  read(): Promise<HostDns> {
+    this.#reading ??= this.#read().finally(() => (this.#reading = undefined));
+    return this.#reading;
+  }
+
+  async #read(): Promise<HostDns> {
     const [engine, resolvConf, resolved] = await Promise.all([
       this.#engineSettings(),
       resolvConfAt(resolvConfPath),
