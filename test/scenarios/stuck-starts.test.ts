@@ -45,3 +45,46 @@ test.each([0, 1])("an update does not wait in Ready with a task history of %i", 
   await cluster.advance(30_000);
   expect(findService(cluster.store, "web").updateStatus?.state).toBe(UpdateState.COMPLETED);
 });
+
+// https://github.com/moby/moby/issues/35849
+test("services that are created together with ingress ports leave no task in New", async () => {
+  const cluster = await SimCluster.start({ hosts: 3 });
+  const names = ["a", "b", "c", "d"];
+  await cluster.do(Promise.all(names.map((name, at) => cluster.user.create({ name, replicas: 3, ports: [80 + at] }))));
+  await cluster.advance(3_000);
+  expect(names.map((name) => cluster.running(name).length)).toEqual([3, 3, 3, 3]);
+});
+
+// https://github.com/moby/moby/issues/32999
+test("pending tasks start once another service frees their CPUs", async () => {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  const nanoCpus = cluster.node("w1").description?.resources?.nanoCpus ?? 0;
+  await cluster.do(cluster.user.create({ name: "big", replicas: 2, nanoCpus, stopGraceMs: 1_000 }));
+  await cluster.advance(1_000);
+  await cluster.do(cluster.user.create({ name: "small", replicas: 8, nanoCpus: nanoCpus / 4 }));
+  await cluster.advance(3_000);
+  expect(cluster.running("small")).toHaveLength(0);
+  await cluster.do(cluster.user.remove("big"));
+  await cluster.advance(3_000);
+  expect(cluster.running("small")).toHaveLength(8);
+});
+
+// https://github.com/moby/moby/issues/43508
+test("a daemon that stalls for 3 s amid its starts loses no task", async () => {
+  const cluster = await SimCluster.start({ hosts: 2 });
+  await cluster.do(cluster.user.create({ name: "web", replicas: 20, sim: "start=2s" }));
+  await cluster.advance(1_000);
+  cluster.host("w2").pauseDaemon();
+  await cluster.advance(3_000);
+  cluster.host("w2").resumeDaemon();
+  await cluster.advance(10_000);
+  expect([cluster.running("web").length, cluster.tasks("web").length]).toEqual([20, 20]);
+});
+
+// https://github.com/moby/moby/issues/27382
+test("tasks that fail amid slow starts never leave more replicas than wanted", async () => {
+  const cluster = await SimCluster.start({ hosts: 3 });
+  await cluster.do(cluster.user.create({ name: "web", replicas: 6, sim: "start=1s exit=1@2s", restartDelayMs: 100 }));
+  await cluster.throughout("at most six run", () => cluster.running("web").length <= 6, 10_000);
+  expect(cluster.tasks("web").length).toBeGreaterThan(6);
+});
