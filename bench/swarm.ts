@@ -1,13 +1,15 @@
 // Compares Docker's own swarm mode and Skep on the same hosts, in alternating rounds. The results are ratios.
 //   npm run bench -- swarm [--rounds 4] [--managers 1] [--workers 4] [--sides docker,skep] [--replicas 1,10,50,100]
-//     [--only create,scale,job,loss,lists] [--json FILE] [--beside COMMIT] [--network]
+//     [--only create,scale,job,loss,lists] [--json FILE] [--beside COMMIT] [--network] [--reuse]
 // Each round also starts and removes the same containers with plain engine calls, which is the floor.
 // With `--network`, the services join an overlay network that no node has yet. That has no floor.
+// Each round forms new swarms, so Skep's daemons are seconds old while the engines keep running. With `--reuse`, each side
+// keeps one swarm on hosts of its own. The turns then follow each other closely, beside the other sides' idle hosts.
 // Exits 1 when a bar is missed. Meant for a quiet machine: both sides suffer from noise, but not at the same moment.
 
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { type Hosts, realHosts, startHosts } from "../test/e2e/support/index.js";
+import { type Host, realHosts, startHosts } from "../test/e2e/support/index.js";
 import { besideOption, tablesBeside, versionsOf } from "./support/beside.js";
 import { BenchCluster } from "./support/cluster.js";
 import { PlainContainers } from "./support/plain-containers.js";
@@ -24,6 +26,7 @@ const { values: flags } = parseArgs({
     only: { type: "string" },
     json: { type: "string" },
     network: { type: "boolean" },
+    reuse: { type: "boolean" },
     ...besideOption,
   },
 });
@@ -82,8 +85,10 @@ const parts: Readonly<Record<string, (cluster: BenchCluster, tell: Tell) => Prom
     await cluster.remove(id, LOSS_REPLICAS);
   },
   async lists(cluster, tell) {
-    for (let index = 0; index < LISTED; index += 1) await cluster.create(`bench-list-${index}`, 0);
+    const ids: string[] = [];
+    for (let index = 0; index < LISTED; index += 1) ids.push((await cluster.create(`bench-list-${index}`, 0)).id);
     tell("lists/s", await cluster.listsPerSecond(LIST_CLIENTS, LIST_MS));
+    for (const id of ids) await cluster.remove(id, 0);
   },
 };
 const only = flags.only?.split(",") ?? Object.keys(parts);
@@ -92,11 +97,17 @@ const chosen = only.map((name) => parts[name] ?? fail(`--only takes ${Object.key
 const found = realHosts();
 if (!found.ok) fail(`no real hosts: ${found.why}`);
 const measured: Measured = new Map();
-await using hosts = await startHosts(managers + Number(flags.workers));
+const size = managers + Number(flags.workers);
+const hasFloor = !flags.network;
+await using hosts = await startHosts(flags.reuse ? size * (sides.length + Number(hasFloor)) : size);
+const reused = new Map<Side, BenchCluster>();
+for (const [at, side] of flags.reuse ? sides.entries() : []) {
+  reused.set(side, await form(side, hosts.all.slice(at * size, (at + 1) * size), teller(side.name, 1)));
+}
 for (let round = 1; round <= Number(flags.rounds); round += 1) {
   // The sides take turns in going first, because a machine gets slower after many containers.
-  for (const side of round % 2 === 0 ? sides : sides.toReversed()) await measure(side, hosts, round);
-  if (!flags.network) await measureFloor(hosts, teller("floor", round));
+  for (const side of round % 2 === 0 ? sides : sides.toReversed()) await measure(side, round);
+  if (hasFloor) await measureFloor(hosts.all.slice(-size), teller("floor", round));
 }
 const names = flags.sides.split(",");
 console.log(`\n${managers} managers, ${flags.workers} workers, ${flags.rounds} rounds\n`);
@@ -117,23 +128,25 @@ const notMet = [...missed(measured, names, bars), ...missed(withFloor, ["floor",
 if (notMet.length > 0) console.log(`\nmissed: ${notMet.join(", ")}`);
 process.exitCode = notMet.length > 0 ? 1 : 0;
 
-async function measure(side: Side, { all }: Hosts, round: number): Promise<void> {
+async function form(side: Side, all: readonly Host[], tell: Tell): Promise<BenchCluster> {
   const cluster = new BenchCluster(side, all);
-  const tell = teller(side.name, round);
-  try {
-    const { initMs, joinMs } = await cluster.form(managers);
-    tell("init", initMs);
-    tell("join", joinMs);
-    const warm = await cluster.create("bench-warm", 2 * all.length);
-    await cluster.remove(warm.id, 2 * all.length);
-    if (flags.network) await cluster.addNetwork("bench");
-    for (const part of chosen) await part(cluster, tell);
-  } finally {
-    await cluster.clear();
-  }
+  const { initMs, joinMs } = await cluster.form(managers);
+  tell("init", initMs);
+  tell("join", joinMs);
+  const warm = await cluster.create("bench-warm", 2 * all.length);
+  await cluster.remove(warm.id, 2 * all.length);
+  return cluster;
 }
 
-async function measureFloor({ all }: Hosts, tell: Tell): Promise<void> {
+async function measure(side: Side, round: number): Promise<void> {
+  const tell = teller(side.name, round);
+  const cluster = reused.get(side) ?? (await form(side, hosts.all, tell));
+  if (flags.network) await cluster.useNewNetwork(`bench-${round}`);
+  for (const part of chosen) await part(cluster, tell);
+  if (!flags.reuse) await cluster.clear();
+}
+
+async function measureFloor(all: readonly Host[], tell: Tell): Promise<void> {
   const containers = new PlainContainers(all);
   for (const count of only.includes("create") ? sizes : []) {
     tell(`create ${count}`, await containers.add(count));

@@ -18,7 +18,7 @@ export interface Formation {
 export class BenchCluster {
   readonly #side: Side;
   readonly #hosts: readonly Host[];
-  readonly #networks: { Target: string }[] = [];
+  #networks: readonly { Target: string }[] = [];
   #managers = 1;
 
   constructor(side: Side, hosts: readonly Host[]) {
@@ -55,9 +55,9 @@ export class BenchCluster {
   }
 
   /** Creates an overlay network, which the services of later `create` calls join. */
-  async addNetwork(name: string): Promise<void> {
+  async useNewNetwork(name: string): Promise<void> {
     await this.#ok("POST", "/networks/create", { Name: name, Driver: "overlay" });
-    this.#networks.push({ Target: name });
+    this.#networks = [{ Target: name }];
   }
 
   /** Measures from the request until the cluster shows all replicas running. */

@@ -3,8 +3,8 @@
 import type { Host } from "../../test/e2e/support/index.js";
 import { timed } from "./cluster.js";
 
-/** Starts under way in each engine. */
-const startsMax = 2;
+/** Starts under way in each engine. Containers that start together cost it less CPU. */
+const startsMax = 16;
 const body = { Image: "busybox:latest", Entrypoint: ["sleep", "1000000"], StopTimeout: 1 };
 
 export class PlainContainers {
