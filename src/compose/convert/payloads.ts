@@ -25,6 +25,12 @@ export interface StackPayload {
   };
 }
 
+/** A secret or config that a service does not get, because its variable is empty. */
+export interface OmittedFile {
+  readonly target: string;
+  readonly variable: string;
+}
+
 export function usePayload(kind: PayloadKind, source: Value, scope: Scope): string {
   const payload = scope.root.definition(kind, source.text ?? "", source);
   scope.used.add(payload);
@@ -53,14 +59,13 @@ export function convertFileReferences(
   return sortedBy(files, ({ name }) => name);
 }
 
-/** Docker Compose mounts a `file`, but copies other content into the container, as its user unless an owner is given. */
-export function userFilesOf({ tree }: Value, { root }: Scope): readonly string[] {
+export function omittedFilesOf({ tree }: Value, { root, reading }: Scope): readonly OmittedFile[] {
   return ["secrets", "configs"].flatMap((section) =>
     itemsOf(child(tree, section)).flatMap((each) => {
       const source = textAt(each, "source") ?? "";
       const payload = child(child(root.tree, section), source);
-      const isCopied = child(payload, "environment") ?? child(payload, "content");
-      return isCopied && !child(each, "uid") && !child(each, "gid") ? textAt(each, "target") || source : [];
+      if (payloadVariable(payload, reading) !== "") return [];
+      return { target: textAt(each, "target") || source, variable: textAt(payload, "environment") ?? "" };
     }),
   );
 }

@@ -1,4 +1,5 @@
 // The ServiceSpec of a service.
+
 import { definedFields } from "../../base/index.js";
 import {
   isJob,
@@ -14,6 +15,7 @@ import { convertContainer } from "./container.js";
 import type { Dependency } from "./dependencies.js";
 import { serviceNameOf, withComposeLabels } from "./names.js";
 import { convertAttachments } from "./networks.js";
+import type { OmittedFile } from "./payloads.js";
 import { convertPorts, type TakenPorts } from "./ports.js";
 import type { PullPolicy } from "./pull-policy.js";
 import { convertResources } from "./resources.js";
@@ -33,8 +35,8 @@ export interface StackService {
   readonly dependencies: readonly Dependency[];
   /** The network aliases that its keys ask for: its own, and those that `links` gives to other services. */
   readonly aliases?: readonly { readonly service: string; readonly alias: string }[];
-  /** In a Compose project: the targets of the secrets and configs that Docker Compose gives to the container's user. */
-  readonly userFiles?: readonly string[];
+  /** Only a Compose project has any. */
+  readonly omittedFiles?: readonly OmittedFile[];
   /** In a Compose project: each `interface_name`, with its network and its place in the file. */
   readonly interfaces?: readonly Readonly<Record<"network" | "name" | "origin", string>>[];
   /** The targets of the mounts that the command line has added. */

@@ -21,7 +21,7 @@ import {
   type StackNetwork,
   serviceNames,
 } from "./networks.js";
-import { convertPayloads, type StackPayload, userFilesOf } from "./payloads.js";
+import { convertPayloads, omittedFilesOf, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
 import { projectPathsOf } from "./project-paths.js";
@@ -187,7 +187,7 @@ async function convertServices(scope: Scope, leavesBridge: boolean): Promise<Rea
       spec: await convertService(key, role, scope),
       dependencies,
       ...(scope.defaults === "compose" && {
-        userFiles: userFilesOf(service, scope),
+        omittedFiles: omittedFilesOf(service, scope),
         interfaces: interfacesOf(service, scope),
       }),
       aliases: aliasesOf(key, role.names, scope),

@@ -73,20 +73,17 @@ test("links move a project off the bridge, unless it already runs there", async 
   expect((await specOf(skep)).TaskTemplate.Networks[0].Aliases).toContain("web");
 });
 
-// https://github.com/docker/compose/issues/13287
-test("a secret from a variable belongs to the user, unless the service already has it as root's", async () => {
-  const { skep, ok } = await startProject();
-  const ownerWith = async (user: string, keys = "", source = "environment: PW") => {
-    const service = web(`user: '${user}', secrets: [{source: pw, mode: 0400, ${keys}}]`);
-    const files = { "compose.yaml": `name: shop\nservices: {${service}}\nsecrets: {pw: {${source}}}`, pw: "x" };
-    expect((await skep("compose up -d", { files, env: { PW: "x" } })).exit).toBe(0);
-    const { UID, GID } = (await specOf(skep)).TaskTemplate.ContainerSpec.Secrets[0].File;
-    return `${UID}:${GID}`;
+test("a secret from a variable belongs to root, and an emptied variable does not take it from its service", async () => {
+  const { skep } = await startProject();
+  const service = web("user: '7:8', secrets: [{source: pw, mode: 0400}]");
+  const files = { "compose.yaml": `name: shop\nservices: {${service}}\nsecrets: {pw: {environment: PW}}` };
+  const up = async (PW: string) => {
+    const { exit } = await skep("compose up -d", { files, env: { PW } });
+    return [exit, (await specOf(skep)).TaskTemplate.ContainerSpec.Secrets?.[0]?.File.UID];
   };
-  expect([await ownerWith("7:8"), await ownerWith("7:8")]).toEqual(["7:8", "7:8"]);
-  expect([await ownerWith("7", "uid: '0'"), await ownerWith("7"), await ownerWith("9")]).toEqual(["0:0", "0:0", "9:0"]);
-  await ok("-p shop down");
-  expect(await ownerWith("7", "", "file: pw")).toBe("0:0");
+  expect(await up("")).toEqual([0, undefined]);
+  expect(await up("x")).toEqual([0, "0"]);
+  expect(await up("")).toEqual([1, "0"]);
 });
 
 test("interface_name replaces no task of a service that was created without it", async () => {

@@ -6,6 +6,7 @@ import { type DeployRequest, isCompose } from "../request.js";
 import { type Snapshot } from "./facts.js";
 import { handoverFindings, takenNameRefusal } from "./handover.js";
 import { networkFindings } from "./networks.js";
+import { omittedFileRefusals } from "./omitted-files.js";
 import type { Findings } from "./operations.js";
 import { previewNetworkRefusal } from "./preview-names.js";
 import type { Selection } from "./select.js";
@@ -24,6 +25,7 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
       stack.defaults !== "compose" &&
       `${stack.name} has Swarm's defaults, so it can be created only as a whole: name no service`,
     ...handover.refusals,
+    ...omittedFileRefusals(stack, members),
     takenNameRefusal(stack, members, snapshot.composeServices),
     isCompose(request) && externalVolumeRefusal(stack, members, volumes),
     // The file was converted before the deploy had the stack's lock.

@@ -13,7 +13,6 @@ import { CliError } from "../../errors.js";
 import { warn } from "../../io.js";
 import { freedPorts, type Trial } from "../decide/draft.js";
 import { type Candidate, type Resources, type Snapshot } from "../decide/facts.js";
-import { withFileOwners } from "../decide/file-owners.js";
 import { withDataNodes, withoutGroups } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
 import { withPresentMetadata } from "../decide/metadata.js";
@@ -178,10 +177,9 @@ async function toCandidate(
   const present = known.get(name);
   // A step gets the digest of its service. A newer one would migrate the data for a release that does not come.
   const owner = precedes?.sharesImage ? known.get(precedes.service) : present;
-  const { spec: chosen, ...faults } = service.isPinned
+  const { spec: pinned, ...faults } = service.isPinned
     ? { spec: service.spec }
     : await images.choose(service, present?.Spec, service.currentBuild ?? owner?.Spec);
-  const pinned = withFileOwners(chosen, service, present?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
   const spec = present
     ? keepEquivalentValues(
