@@ -49,7 +49,7 @@ export class Stacks {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
       resumeRelease(tx, stack);
       for (const service of services.filter(isStopped)) {
-        requireNoSuccessor(stack, service);
+        requireNoSuccessor(stack, service, services);
         tx.put("service", { ...withoutStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });
       }
     });

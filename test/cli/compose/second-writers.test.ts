@@ -25,3 +25,27 @@ test("a stopped orphan is no writer, but it cannot be started again", async () =
   expect(await skep("stack start shop")).toMatchObject(refused);
   expect(tasks("db")).toEqual([]);
 });
+
+test("two services may take turns on their data, but neither starts beside the other", async () => {
+  const { state, skep, ok, tasks } = await startProject(database("blue"));
+  await ok("up --wait", "stop");
+  state.lines = [database("green")];
+  await ok("up --wait", "stop");
+  for (const [key, other] of [
+    ["blue", "green"],
+    ["green", "blue"],
+  ]) {
+    await ok(`-p shop start ${key}`);
+    expect([(await skep(`compose -p shop start ${other}`)).exit, tasks(other)]).toEqual([1, []]);
+    await ok(`-p shop stop ${key}`);
+  }
+});
+
+test("with COMPOSE_IGNORE_ORPHANS, the files of one project may share a volume, also after a stop", async () => {
+  const { state, skep, ok, tasks } = await startProject(database("app"));
+  await ok("up --wait");
+  state.lines = [database("worker")];
+  expect((await skep("compose up --wait", { env: { COMPOSE_IGNORE_ORPHANS: "1" } })).exit).toBe(0);
+  for (const verb of ["stop", "start"]) expect((await skep(`stack ${verb} shop`)).exit).toBe(0);
+  expect([...tasks("app"), ...tasks("worker")]).toHaveLength(2);
+});
