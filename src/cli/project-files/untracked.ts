@@ -62,14 +62,15 @@ export async function sortMissing(
 }
 
 /**
- * Tests whether the checkout has other untracked files in the same tracked directory. A CI job without any has skipped
- * the step that generates them.
+ * Tests whether the checkout has other untracked files in the same untracked tree, or directly in the tracked directory
+ * that holds it. A CI job without any has skipped the step that generates them, or builds another part of the mount.
  */
 function regeneratedTest({ git, entries }: Checkout): (name: string) => boolean {
   if (git === undefined) return () => false;
   const tracked = directoriesAbove(git.tracked);
   const homeOf = (name: string): string => parentsOf(name).findLast((each) => tracked.has(each)) ?? "";
+  const treeOf = (name: string): string => parentsOf(name).find((each) => each && !tracked.has(each)) ?? homeOf(name);
   const generated = [...entries].filter(([name, { type }]) => type !== "directory" && !git.tracked.has(name));
-  const homes = new Set(generated.map(([name]) => homeOf(name)));
-  return (name) => homes.has(homeOf(name));
+  const trees = new Set(generated.map(([name]) => treeOf(name)));
+  return (name) => trees.has(treeOf(name)) || trees.has(homeOf(name));
 }

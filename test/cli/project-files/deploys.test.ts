@@ -247,6 +247,14 @@ describe(...needs(["git"], "a deploy"), () => {
     expect(await sentAt("/conf")).toBe("app:1");
   });
 
+  test("from CI keeps a directory that another job generates", async () => {
+    const { ok, sentAt } = await start("./www:/www:ro");
+    const origin = repository({ "www/index": "1" });
+    for (const [run, name] of ["docs/v1/a", "app/b", "docs/v2/c"].entries())
+      await ok(writeTree(cloneOf(origin), { [`www/${name}`]: "1" }), `deploy --auto ${run + 1}`);
+    expect(await sentAt("/www")).toBe("app/b:1 docs/v2/c:1 index:1");
+  });
+
   describe("after one that recorded no senders, as 0.6 did,", () => {
     async function upgraded(keys: Record<string, string>) {
       const server = await start("./conf:/conf:ro");
