@@ -12,7 +12,7 @@ import { startSwarm } from "../support/swarm.js";
 const image = "127.0.0.1:5000/tool:1";
 
 onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
-  test("has its Compose name until down --rmi, is built again after docker rmi, and push sends the newest one", {
+  test("has its Compose name until down --rmi, is built again after down and docker rmi, and push sends the newest one", {
     timeout: 480_000,
   }, async ({ onTestFinished }) => {
     const hosts = await startHosts(1);
@@ -54,7 +54,8 @@ onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
     await compose("create");
     expect(await inEngine()).toBe("dotenv");
     await host.docker(["rmi", image], { to: "engine" });
-    await compose("create");
+    expect((await compose("create")).stdout).not.toContain("Updating service");
+    for (const line of ["down", "create"]) await compose(line);
     expect(await inEngine()).toBe("default");
     const { stdout } = await compose("create");
     expect(stdout).not.toContain("Updating service");

@@ -27,7 +27,7 @@ export async function withCurrentBuilds(
   context: CommandContext,
 ): Promise<ReadStack> {
   const { client } = context;
-  const removed = flags.build || flags["no-build"] ? [] : await findRemovedBuilds(stack, flags, context);
+  const removed = flags.build || flags["no-build"] ? [] : await findRemovedBuilds(stack, flags, members, context);
   const mustRebuild = ({ key }: StackBuild): boolean =>
     flags.build === true || removed.includes(key) || stack.outline.services.get(key)?.isAlwaysBuilt === true;
   // `image prune` deletes a build that no service uses.
@@ -58,14 +58,19 @@ export async function withCurrentBuilds(
   return { ...stack, services: services.map((service) => withPullPolicy(service, flags.pull)), builds };
 }
 
-/** The keys of the builds that `docker rmi` has removed from the engine, which then has only their second name. */
+/**
+ * The keys of the builds that `docker rmi` has removed from the engine, which then has only their second name. An
+ * existing service keeps its build: under Compose, its container would have protected the image.
+ */
 async function findRemovedBuilds(
   stack: ReadStack,
   flags: DeployRequest["flags"],
+  members: Snapshot["members"],
   { client, io }: CommandContext,
 ): Promise<readonly string[]> {
   const builds = stack.builds
     .filter(({ fault, service }) => !fault && stack.services.some(({ name }) => name === service))
+    .filter(({ service }) => !members.some(({ Spec, Placeholder }) => Spec.Name === service && !Placeholder))
     .map(({ key }) => ({ key, names: engineNamesOf(stack.name, key, stack.outline.services.get(key)?.builtImage) }));
   if (builds.length === 0) return [];
   const { DockerCli } = await import("../../images/index.js");
