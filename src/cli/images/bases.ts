@@ -62,6 +62,21 @@ async function basesOf(build: StackBuild, { platform, all }: Builds, io: Io) {
   const settled = [...build.images, ...textsIn(build, "additional_contexts").keys()].map(shortestImageName);
   const others = all.filter(({ images }) => images.some((name) => !settled.includes(name)));
   const text = others.length === 0 ? "" : await dockerfileOf(build, others, io);
+  for (const name of imagesUsedBy(build, text, platform)) {
+    const makers = settled.includes(name) ? [] : others.filter(({ images }) => images.includes(name));
+    const base = makers.find(({ isWanted }) => isWanted) ?? makers[0];
+    if (base === undefined || !(base.isWanted || (await canBeBuilt(base, io)))) continue;
+    bases.set(name, base);
+  }
+  return { bases, stages: stageNames(text) };
+}
+
+/** As with `image: nginx` and `FROM nginx`. If such a build took that name, the next one would be built on top of it. */
+export async function extendsOwnImage(build: StackBuild, platform: string, io: Io): Promise<boolean> {
+  return imagesUsedBy(build, await dockerfileOf(build, [], io), platform).some((name) => build.images.includes(name));
+}
+
+function imagesUsedBy(build: StackBuild, dockerfile: string, platform: string): readonly string[] {
   const [TARGETOS = "", TARGETARCH = "", TARGETVARIANT = ""] = platform.split("/");
   const given = Object.entries({ TARGETPLATFORM: platform, TARGETOS, TARGETARCH, TARGETVARIANT });
   const { target } = build.section;
@@ -69,13 +84,7 @@ async function basesOf(build: StackBuild, { platform, all }: Builds, io: Io) {
     target: typeof target === "string" ? target : undefined,
     args: new Map([...given, ...textsIn(build, "args")]),
   };
-  for (const name of imagesInDockerfile(text, use).map(shortestImageName)) {
-    const makers = settled.includes(name) ? [] : others.filter(({ images }) => images.includes(name));
-    const base = makers.find(({ isWanted }) => isWanted) ?? makers[0];
-    if (base === undefined || !(base.isWanted || (await canBeBuilt(base, io)))) continue;
-    bases.set(name, base);
-  }
-  return { bases, stages: stageNames(text) };
+  return imagesInDockerfile(dockerfile, use).map(shortestImageName);
 }
 
 async function canBeBuilt({ fault, context }: StackBuild, io: Io): Promise<boolean> {

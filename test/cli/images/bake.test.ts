@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { bakeFile } from "../../../src/cli/images/bake.js";
-import { findBases } from "../../../src/cli/images/bases.js";
+import { extendsOwnImage, findBases } from "../../../src/cli/images/bases.js";
 import { convertStack, loadProject, Warnings } from "../../../src/compose/index.js";
 import { fakeIo } from "../support/io.js";
 
@@ -35,6 +35,15 @@ test("buildx gets the section with absolute folders, and expands no variable aga
     tags: ["skep.internal/shop/web:linux-arm64"],
     platforms: ["linux/arm64"],
   });
+});
+
+test.each([
+  ["docker.io/library/nginx:latest", true],
+  ["nginx:1", false],
+])("image: nginx with FROM %s extends its own image: %s", async (base, expected) => {
+  const yaml = `services: {web: {image: nginx, build: {dockerfile_inline: "FROM ${base}"}}}`;
+  const { builds } = await convert({ "/src/compose.yaml": yaml }, {});
+  expect(await extendsOwnImage(builds[0], "linux/amd64", fakeIo({ transport: expect.unreachable }))).toBe(expected);
 });
 
 test("a build in an included project uses that project's folder", async () => {

@@ -105,7 +105,12 @@ export async function push(call: ComposeCall<typeof pushFlags>): Promise<void> {
     fault: undefined,
     isWanted: stack.services.some(({ name }) => name === each.service),
   }));
-  await pushAll(namesToPush(await planBuilds({ ...stack, builds }, {}, call)), call);
+  const planned = await planBuilds({ ...stack, builds }, {}, call);
+  const { extendsOwnImage } = await import("../../images/index.js");
+  for (const { build: each, platforms } of planned)
+    if (await extendsOwnImage(each, platforms[0] ?? "", call.io))
+      throw new CliError(`cannot push ${each.key}, whose image has the name of its base: use 'compose build --push'`);
+  await pushAll(namesToPush(planned), call);
 }
 
 /** As in Compose, a service needs both `build` and `image`. */

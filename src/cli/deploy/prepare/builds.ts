@@ -22,6 +22,7 @@ import { objectName } from "../read/members.js";
 type BuildValues = FlagValues<typeof buildFlags> & {
   readonly quiet?: boolean | undefined;
   readonly namesImages?: boolean;
+  readonly push?: boolean | undefined;
 };
 
 /** The part of a spec that a build decides. */
@@ -97,18 +98,17 @@ export async function withBuiltImages(
   flags: BuildValues,
   context: CommandContext,
 ): Promise<ReadStack> {
-  const { buildImages, DockerCli } = await import("../../images/index.js");
+  const { buildImages, DockerCli, extendsOwnImage } = await import("../../images/index.js");
   const docker = await DockerCli.open({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.io);
   // A separate builder also works without an engine.
   const isNamed = flags.namesImages && (await docker.output(["docker", "version"]).catch(ignoreCliError))?.code === 0;
-  const all = stack.builds.map((build) =>
-    isNamed
-      ? {
-          ...build,
-          engineNames: engineNamesOf(stack.name, build.key, stack.outline.services.get(build.key)?.builtImage),
-        }
-      : build,
-  );
+  const withNames = async (build: StackBuild): Promise<StackBuild> => {
+    if (!isNamed) return build;
+    if (!flags.push && (await extendsOwnImage(build, planned[0]?.platforms[0] ?? "", context.io))) return build;
+    const { key } = build;
+    return { ...build, engineNames: engineNamesOf(stack.name, key, stack.outline.services.get(key)?.builtImage) };
+  };
+  const all = await Promise.all(stack.builds.map(withNames));
   const targets = new Map<string, StackBuild[]>();
   for (const { build, platforms } of planned)
     for (const platform of new Set(platforms))
