@@ -113,6 +113,15 @@ test.each(["start", "start web"])(
   },
 );
 
+test("-p NAME start SERVICE does not repeat a job that the service depends on", async () => {
+  const { ok, starts } = await startShop([
+    "seed: {image: db, labels: {skep.sim: exit=0@1s}}",
+    "web: {image: web, depends_on: {seed: {condition: service_completed_successfully}}}",
+  ]);
+  await ok("compose up -d", "compose -p shop stop web", "compose -p shop start web");
+  expect(starts.map(({ started }) => started.service)).toEqual(["shop_seed", "shop_web", "shop_web"]);
+});
+
 describe("a project that is named after its directory", () => {
   // The simulator's checks take a service's first mount for a named volume.
   const file = "services: {db: {image: db, volumes: [{type: tmpfs, target: /t}, './data:/data']}}";

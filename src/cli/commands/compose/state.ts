@@ -116,8 +116,9 @@ async function readRunning(call: ComposeCall): Promise<RunningProject> {
 /** `keys`: the `named` services, and those that follow from them. */
 function chooseStartable(project: RunningProject, named: readonly string[], keys: readonly string[]) {
   const { members, declared, services } = project;
-  const isPresent = (key: string) => members.some(({ Spec }) => keyOf(Spec) === key);
-  const known = keys.filter((key) => services !== undefined || named.includes(key) || isPresent(key));
+  // Without the file, a job runs again only if it is named. Scripts rely on that, as a seed may not be repeatable.
+  const isServer = (key: string) => members.some(({ Spec }) => keyOf(Spec) === key && !isJob(Spec));
+  const known = keys.filter((key) => services !== undefined || named.includes(key) || isServer(key));
   const names = new Set([...declared.values()].map(({ name }) => name));
   const dataOf = ({ Spec }: Service) => writtenDataOf(modelOf(Spec)).map(({ id }) => id);
   const used = new Set(members.filter((each) => names.has(objectName(each))).flatMap(dataOf));
