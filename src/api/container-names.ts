@@ -29,6 +29,12 @@ interface Listed {
   readonly Labels: Labels;
 }
 
+/** A row of a list, or an inspection. */
+interface Described extends Partial<Listed> {
+  readonly Name?: string;
+  readonly Config?: { readonly Labels?: Labels };
+}
+
 interface ComposeService {
   readonly id: string;
   readonly stack: string | undefined;
@@ -176,10 +182,38 @@ export async function engineNameFilter(values: readonly string[], modules: Modul
   return [...values, ...names];
 }
 
+/** Replaces a task's ID or name with the one that its container has in its labels. */
+export async function engineLabelFilter(values: readonly string[], modules: Modules): Promise<readonly string[]> {
+  if (!values.some((value) => /^com\.docker\.swarm\.task\.(id|name)=/.test(value))) return values;
+  const stale = (await listTasks(modules)).flatMap(({ Names, Labels }) => staleLabelsOf(Names?.[0], Labels));
+  // The swap also keeps an earlier task from matching.
+  const swapped = new Map(
+    stale.flatMap(({ key, stored, current }) => [
+      [`${key}=${current}`, `${key}=${stored}`],
+      [`${key}=${stored}`, `${key}=${current}`],
+    ]),
+  );
+  return values.map((value) => swapped.get(value) ?? value);
+}
+
+/** Replaces a replica's hostname, which scripts take for a short ID, with its container's ID. */
+export function engineIdFilter(values: readonly string[], { node }: Modules): readonly string[] {
+  const view = (node.control() ?? node.localControl())?.view;
+  return values.map(
+    (value) =>
+      (view && /^[0-9a-f]{12}$/.test(value) && taskWithId(view, value)?.status?.container?.containerId) || value,
+  );
+}
+
 /** Changes the engine's list or inspection of containers. In a list, the task's name stays as a second name. */
 export function withComposeNames(text: string): string {
   if (!text.includes(containerNameLabel) || !text.includes(taskNameLabel)) return text;
-  const containers = [JSON.parse(text)].flat() as readonly { Labels?: Labels; Config?: { Labels?: Labels } }[];
+  const containers = [JSON.parse(text)].flat() as readonly Described[];
+  const labels = new Map(
+    containers
+      .flatMap(({ Names, Name = Names?.[0], Config, Labels = Config?.Labels }) => staleLabelsOf(Name, Labels))
+      .map(({ key, stored, current }) => [`"${key}":"${stored}"`, `"${key}":"${current}"`]),
+  );
   const names = new Map(
     containers.map(({ Config, Labels = Config?.Labels }) => [
       slotIn(Labels?.[taskNameLabel] ?? ""),
@@ -187,6 +221,7 @@ export function withComposeNames(text: string): string {
     ]),
   );
   return text
+    .replace(/"com\.docker\.swarm\.task\.\w+":"[\w.-]+"/g, (label) => labels.get(label) ?? label)
     .replaceAll(`"${metadataLabels.hash}":`, `"${composeHashLabel}":`)
     .replace(/("Name":|"Names":\[)"\/([\w.-]+)"/g, (whole, key: string, own: string) => {
       const name = names.get(slotIn(own));
@@ -196,6 +231,18 @@ export function withComposeNames(text: string): string {
 
 /** A task that adopts a container puts its own ID into the name, but cannot change the labels. */
 const slotIn = (taskName: string): string => taskName.replace(/\.[a-z0-9]{25}$/, ".");
+
+/** The labels that still name the task that created an adopted container. */
+function staleLabelsOf(engineName: string | undefined, labels: Labels) {
+  const current = engineName?.slice(1) ?? "";
+  const stored = labels?.[taskNameLabel] ?? "";
+  if (current === stored || slotIn(current) !== slotIn(stored)) return [];
+  const idIn = (taskName: string): string => taskName.slice(slotIn(taskName).length);
+  return [
+    { key: taskNameLabel, stored, current },
+    { key: "com.docker.swarm.task.id", stored: idIn(stored), current: idIn(current) },
+  ];
+}
 
 function composeNameOf(labels: Labels): string | undefined {
   const name = containerNameOf(labels, Number(labels?.[taskNameLabel]?.split(".").at(-2)) || 1);

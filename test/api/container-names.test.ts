@@ -1,6 +1,6 @@
 // Which service a node takes a container name for.
 import { expect, test } from "vitest";
-import { findNamedContainer, withComposeNames } from "../../src/api/container-names.js";
+import { engineLabelFilter, findNamedContainer, withComposeNames } from "../../src/api/container-names.js";
 import { taskAssignment } from "../../src/manager/dispatcher/task-assignment.js";
 import type { NodeFacts } from "../../src/worker/container/facts.js";
 import { containerLabels } from "../../src/worker/container/names.js";
@@ -57,4 +57,27 @@ test("a deployer gets no container name of another project, even while that proj
   expect(withComposeNames(JSON.stringify(listed)).match(/"\/(pg|blog_db|blogger)"/g)).toEqual(['"/pg"', '"/blog_db"']);
   await ok("down", "--project-name blog-eu -f compose.yaml pull");
   expect(await holders()).toEqual(["foreign", "foreign", "blog_2", "blog_3", "foreign", "foreign"]);
+});
+
+test("a restarted container has the labels of its current task, also for a filter", async () => {
+  const first = "a".repeat(25);
+  const second = "b".repeat(25);
+  const labelsOf = (id: string) => ({
+    "skep.stack.container-name": "web",
+    "com.docker.swarm.task.id": id,
+    "com.docker.swarm.task.name": `shop_web.1.${id}`,
+  });
+  const Name = `/shop_web.1.${second}`;
+  const listed = [{ Names: [Name], Labels: labelsOf(first) }];
+  const shown = (value: object) => JSON.parse(withComposeNames(JSON.stringify(value)));
+  expect(shown(listed)[0].Labels).toEqual(labelsOf(second));
+  expect(shown({ Name, Config: { Labels: labelsOf(first) } }).Config.Labels).toEqual(labelsOf(second));
+  const { cluster } = await startProject();
+  const modules = {
+    node: new FakeNode(),
+    clock: cluster.clock,
+    engine: { address: "none", fetch: async () => answer(200, listed) },
+  };
+  const filterOf = (id: string) => Object.entries(labelsOf(id)).map((pair) => pair.join("="));
+  expect(await engineLabelFilter(filterOf(second), modules)).toEqual(filterOf(first));
 });

@@ -4,7 +4,7 @@
 import { containerNameLabel } from "../../docker/index.js";
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { fetchText } from "../collect.js";
-import { engineNameFilter } from "../container-names.js";
+import { engineIdFilter, engineLabelFilter, engineNameFilter } from "../container-names.js";
 import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
@@ -23,13 +23,15 @@ type Filters = ReturnType<typeof readFilters>;
 
 async function list(call: Call): Promise<HandlerResult> {
   const requested = call.query.get("filters");
-  if (!/is-task|"network"|"name"/.test(requested)) return passToEngine;
+  if (!/is-task|"network"|"name"|"id"|swarm\.task\./.test(requested)) return passToEngine;
   const given = readFilters(requested);
-  const { network, name } = given;
+  const { network, name, id, label } = given;
   const filters: Filters = {
     ...given,
     ...(network && { network: await engineNetworkFilter(network, call.shared.aliases) }),
     ...(name && { name: await engineNameFilter(name, call.shared.modules) }),
+    ...(id && { id: engineIdFilter(id, call.shared.modules) }),
+    ...(label && { label: await engineLabelFilter(label, call.shared.modules) }),
   };
   const { "is-task": words = [], ...others } = filters;
   const [word, ...more] = words;
@@ -48,8 +50,9 @@ async function list(call: Call): Promise<HandlerResult> {
 /** Spares the containers of Compose projects, which a stopped replica needs for its next start. */
 function prune(call: Call): HandlerResult {
   const filters = readFilters(call.query.get("filters").replace(/^(null)?$/, "{}"));
-  // The engine spares only a container that has all these labels, so another one would weaken the client's filter.
-  if (filters["label!"]) return passToEngine;
+  // With `label`, the client has chosen its containers. A second `label!` would weaken its filter, because the engine
+  // spares only a container that has both.
+  if (filters["label"] || filters["label!"]) return passToEngine;
   return { passToEngine: true, query: queryWith(call, { ...filters, "label!": [containerNameLabel] }) };
 }
 

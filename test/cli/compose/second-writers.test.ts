@@ -34,7 +34,7 @@ test("two services may take turns on their data, but neither starts beside the o
   for (const [key, other] of [
     ["blue", "green"],
     ["green", "blue"],
-  ]) {
+  ] as const) {
     await ok(`-p shop start ${key}`);
     expect([(await skep(`compose -p shop start ${other}`)).exit, tasks(other)]).toEqual([1, []]);
     await ok(`-p shop stop ${key}`);

@@ -43,7 +43,8 @@ test.each([
 ])("image: nginx with FROM %s extends its own image: %s", async (base, expected) => {
   const yaml = `services: {web: {image: nginx, build: {dockerfile_inline: "FROM ${base}"}}}`;
   const { builds } = await convert({ "/src/compose.yaml": yaml }, {});
-  expect(await extendsOwnImage(builds[0], "linux/amd64", fakeIo({ transport: expect.unreachable }))).toBe(expected);
+  const io = fakeIo({ transport: () => expect.unreachable() });
+  expect(await extendsOwnImage(builds[0] ?? expect.unreachable(), "linux/amd64", io)).toBe(expected);
 });
 
 test("a build in an included project uses that project's folder", async () => {
