@@ -7,7 +7,7 @@ export const projectLabel = "skep.stack.record";
 export const projectConfigData = "Managed by skep compose\n";
 export const projectConfigName = (project: string): string => `${project}_skep-compose`;
 
-/** @limit Stacks: images, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
+/** @limit Stacks: images, hostnames, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
 export const projectEntriesMax = 200;
 /** @limit Stacks: named volumes that a project's record holds, and as many other external objects */
 export const projectVolumesMax = 2_000;

@@ -85,6 +85,7 @@ export {
   claimedFilesOf,
   imagesOfProjects,
   isExternalVolume,
+  keptHostnameOf,
   projectConfigOf,
   projectLabelOf,
   projectOf,

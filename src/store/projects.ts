@@ -1,7 +1,7 @@
 // Finds the record of a project, and what it keeps: releases, stored images, virtual IPs and project files.
 
 import { storedImageId } from "../base/index.js";
-import type { Payload } from "../gen/skep/v1/objects.js";
+import type { Payload, Task } from "../gen/skep/v1/objects.js";
 import { type ChosenBuild, type DeployedFiles, Project } from "../gen/skep/v1/projects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import {
@@ -11,8 +11,10 @@ import {
   payloadName,
   projectConfigName,
   projectLabel,
+  replicaNameOf,
   stackOf,
 } from "../model/index.js";
+import { taskSpecOf } from "./joins.js";
 import { nameKey } from "./schema.js";
 import type { View } from "./view.js";
 
@@ -45,6 +47,13 @@ export function projectLabelOf(config: Payload | undefined): string | undefined 
 export function chosenBuildOf({ tag, image, platforms, replaces }: LabelledImage): ChosenBuild {
   const stored = platforms.map(({ Architecture = "", OS = "" }) => ({ architecture: Architecture, os: OS }));
   return { build: { tag, image, platforms: stored }, replaces, declinedBy: [] };
+}
+
+/** The hostname that the task's replica had when its service was removed. */
+export function keptHostnameOf(view: View, task: Task): string | undefined {
+  const spec = taskSpecOf(view, task);
+  const { hostnames = [] } = view.table("project").get(stackOf(spec) ?? "") ?? {};
+  return hostnames.find(({ replica }) => replica === replicaNameOf({ task, spec }))?.hostname;
 }
 
 export function isExternalVolume({ externalVolumes }: Project, name: string): boolean {

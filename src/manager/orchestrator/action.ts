@@ -21,7 +21,7 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.js";
-import { autoscaledReplicasAfterRollback, revisionOf, type Transaction } from "../../store/index.js";
+import { autoscaledReplicasAfterRollback, keptHostnameOf, revisionOf, type Transaction } from "../../store/index.js";
 import { withIdentity } from "./restart/identity.js";
 
 export type Action =
@@ -115,7 +115,7 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
 function applyAction(tx: Transaction, action: Action): void {
   switch (action.kind) {
     case "create":
-      return tx.put("task", withIdentity(tx, action.task));
+      return tx.put("task", withIdentity(tx, action.task, keptHostnameOf(tx, action.task)));
     case "delete":
       return tx.delete("task", action.taskId);
     case "desire": {

@@ -2,6 +2,7 @@
 
 import { millis } from "../../base/index.js";
 import { type ReplicaIdentity, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { KeptHostname } from "../../gen/skep/v1/projects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { dockerSocketPaths } from "../access/socket-paths.js";
 import { deepEqual, replacesAllTasks } from "../equal.js";
@@ -25,10 +26,11 @@ export function inheritedIdentity(
   service: Service,
   next: TaskWithSpec,
   last: TaskWithSpec | undefined,
+  keptHostname: string | undefined,
 ): ReplicaIdentity {
   const isSame = last !== undefined && sharesContainer(service, last.spec, next.spec);
   const overlaps = last !== undefined && isLive(last.task) && next.task.desiredState > TaskState.READY;
-  const hostname = hostnameFor(next, last, isSame && !overlaps);
+  const hostname = hostnameFor(next, last, isSame && !overlaps, keptHostname);
   if (isSame && !overlaps) return { hostname, containerId: containerIdOf(last.task), nodeId: last.task.nodeId };
   return { hostname, containerId: "", nodeId: "" };
 }
@@ -72,15 +74,31 @@ function hasOutlived(older: Task, younger: Task): boolean {
  * Programs such as RabbitMQ name their data after the hostname. So a replica with data never changes it, and derives the
  * first one from its name, which also holds when the data is restored into a new project.
  */
-function hostnameFor({ task, spec }: TaskWithSpec, last: TaskWithSpec | undefined, isRestart: boolean): string {
+function hostnameFor(
+  next: TaskWithSpec,
+  last: TaskWithSpec | undefined,
+  isRestart: boolean,
+  keptHostname: string | undefined,
+): string {
+  const { spec } = next;
   if (!hasDefaultHostname(spec)) return "";
   const previous =
     last && hasDefaultHostname(last.spec)
       ? last.task.identity?.hostname || containerIdOf(last.task).slice(0, shortIdLength)
       : "";
   if (writtenDataOf(spec).length === 0) return isRestart ? previous : "";
-  return previous || hashOf(`${spec.annotations?.name}.${task.slot || task.nodeId}`);
+  return previous || keptHostname || hashOf(replicaNameOf(next));
 }
+
+/** A replica that started under 0.7, or before it had data, has a hostname that its successor cannot derive. */
+export function hostnameToKeep(holder: TaskWithSpec): KeptHostname | undefined {
+  const replica = replicaNameOf(holder);
+  const hostname = hostnameFor(holder, holder, false, undefined);
+  return hostname === "" || hostname === hashOf(replica) ? undefined : { replica, hostname };
+}
+
+export const replicaNameOf = ({ task, spec }: TaskWithSpec): string =>
+  `${spec.annotations?.name}.${task.slot || task.nodeId}`;
 
 /** A tool with Docker's socket finds its own container by the hostname, which must therefore be the ID. */
 function hasDefaultHostname(spec: ServiceSpec): boolean {

@@ -64,6 +64,19 @@ test("a change, --force-recreate, rm and down give a new container, with the hos
   expect(new Set(seen).size).toBe(5);
 });
 
+test("a replica that is named after its first container keeps that hostname for its data", async () => {
+  const { cluster, ok, skep, state, ids, hostnames } = await start("db: {image: a}");
+  const first = ids("db").map((id) => id.slice(0, 12));
+  state.lines = ["db: {image: a, volumes: ['data:/d']}"];
+  await ok("up --wait");
+  for (const removal of ["compose down", "compose rm -fs", "stack rm shop"]) {
+    expect(await skep(removal.replace("compose", "compose -p shop"))).toMatchObject({ exit: 0 });
+    await cluster.advance(5_000);
+    await ok("up --wait");
+    expect(hostnames("db"), removal).toEqual(first);
+  }
+});
+
 test("a drain keeps the hostname, except for a tool that finds its container by it", async () => {
   const { cluster, skep, ids, hostnames } = await start(
     "web: {image: a}",

@@ -37,6 +37,15 @@ export interface Project {
   /** The networks that `down` removed, for a rollback to an earlier release. */
   readonly removedNetworks: readonly RemovedNetwork[];
   readonly files: readonly DeployedFiles[];
+  readonly hostnames: readonly KeptHostname[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The hostname of a removed replica with data, if it was not derived from the replica's name. */
+export interface KeptHostname {
+  /** `SERVICE.SLOT`, or `SERVICE.NODE` for a global service. */
+  readonly replica: string;
+  readonly hostname: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -156,6 +165,7 @@ function createBaseProject(): Project {
     removedServices: [],
     removedNetworks: [],
     files: [],
+    hostnames: [],
   };
 }
 
@@ -193,6 +203,9 @@ export const Project = {
     }
     for (const v of message.files) {
       DeployedFiles.encode(v!, writer.uint32(90).fork()).ldelim();
+    }
+    for (const v of message.hostnames) {
+      KeptHostname.encode(v!, writer.uint32(98).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -282,6 +295,13 @@ export const Project = {
 
           message.files.push(DeployedFiles.decode(reader, reader.uint32()));
           continue;
+        case 12:
+          if (tag !== 98) {
+            break;
+          }
+
+          message.hostnames.push(KeptHostname.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -310,6 +330,65 @@ export const Project = {
     message.removedServices = object.removedServices?.map((e) => RemovedService.fromPartial(e)) || [];
     message.removedNetworks = object.removedNetworks?.map((e) => RemovedNetwork.fromPartial(e)) || [];
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
+    message.hostnames = object.hostnames?.map((e) => KeptHostname.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseKeptHostname(): KeptHostname {
+  return { replica: "", hostname: "" };
+}
+
+export const KeptHostname = {
+  encode(message: KeptHostname, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.replica !== "") {
+      writer.uint32(10).string(message.replica);
+    }
+    if (message.hostname !== "") {
+      writer.uint32(18).string(message.hostname);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): KeptHostname {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseKeptHostname() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.replica = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.hostname = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<KeptHostname>): KeptHostname {
+    return KeptHostname.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<KeptHostname>): KeptHostname {
+    const message = createBaseKeptHostname() as any;
+    copyUnknown(object, message);
+    message.replica = object.replica ?? "";
+    message.hostname = object.hostname ?? "";
     return message;
   },
 };

@@ -43,10 +43,10 @@ export function recordConfig(tx: Transaction, before: Payload | undefined, after
  * What stays of a stack that was removed. The engines' labels cannot tell which volumes were external, or no longer
  * declared, and a later command may be asked to delete the stack's volumes. Its bind-mounted data stays too. Undefined: nothing stays.
  */
-export function remainsOf({ id, meta, declared, externalVolumes }: Project): Project | undefined {
+export function remainsOf({ id, meta, declared, externalVolumes, hostnames }: Project): Project | undefined {
   const { volumes = [], source } = declared ?? {};
-  if (volumes.length + externalVolumes.length === 0 && source === undefined) return undefined;
-  const remains = Project.fromPartial({ id, externalVolumes, declared: declared && { volumes, source } });
+  if (volumes.length + externalVolumes.length + hostnames.length === 0 && source === undefined) return undefined;
+  const remains = Project.fromPartial({ id, externalVolumes, hostnames, declared: declared && { volumes, source } });
   return { ...remains, meta };
 }
 

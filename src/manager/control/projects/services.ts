@@ -1,18 +1,31 @@
 // Keeps the record of a project true, whichever client changes its services. Control calls it with each new spec.
 
+import { groupBy } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import type { Project, RemovedNetwork } from "../../../gen/skep/v1/projects.js";
+import type { KeptHostname, Project, RemovedNetwork } from "../../../gen/skep/v1/projects.js";
 import { NetworkSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { projectEntriesMax, releasedServicesMax, replicasOf, stackIn, stackOf } from "../../../model/index.js";
+import {
+  containerHolder,
+  createdAtMs,
+  hostnameToKeep,
+  keepsContainers,
+  projectEntriesMax,
+  releasedServicesMax,
+  replicasOf,
+  stackIn,
+  stackOf,
+} from "../../../model/index.js";
 import {
   mayWrite,
   projectConfigOf,
   releaseId,
   releasesOf,
   revisionOf,
+  slotKeyOf,
   specOf,
   syncedFilesOf,
   type Transaction,
+  taskSpecOf,
   type View,
   virtualAddressesOf,
 } from "../../../store/index.js";
@@ -81,12 +94,23 @@ export function recordRemoval(tx: Transaction, service: Service, isDown: boolean
       removedServices: [...stored.removedServices.filter((each) => each.name !== name), removed].slice(
         -releasedServicesMax,
       ),
+      hostnames: withHostnamesOf(tx, service, stored.hostnames),
       removedNetworks: projectConfigOf(tx, stack) ? releasedNetworks(tx, stored) : stored.removedNetworks,
     };
     if (rollback === undefined) return project;
     const restored = [...syncedFilesOf(spec).keys()].map((path) => [path, target.get(path)] as const);
     return withCurrentFiles(project, new Map(restored), 0);
   });
+}
+
+function withHostnamesOf(view: View, service: Service, kept: readonly KeptHostname[]): readonly KeptHostname[] {
+  if (!keepsContainers(specOf(view, service))) return kept;
+  const tasks = [...view.table("task").by("service", service.id)].sort((a, b) => createdAtMs(a) - createdAtMs(b));
+  const added = [...groupBy(tasks, slotKeyOf).values()].flatMap((slot) => {
+    const task = containerHolder(slot);
+    return (task && hostnameToKeep({ task, spec: taskSpecOf(view, task) })) ?? [];
+  });
+  return [...new Map([...kept, ...added].map((each) => [each.replica, each])).values()].slice(-projectEntriesMax);
 }
 
 /** The stack's lock and, during a rollback, its release and the versions of the files that it returns to. */

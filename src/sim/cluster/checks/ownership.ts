@@ -209,6 +209,7 @@ const owners: Readonly<
       declared: ["control"],
       externalVolumes: ["control"],
       removedServices: ["control"],
+      hostnames: ["control"],
       removedNetworks: ["control"],
       files: ["control"],
     },
