@@ -19,9 +19,9 @@ export async function validateCapacity(
   );
   const tryPlan = (tried: typeof changes) =>
     insight
-      .planStack(control, { removals, changes: tried }, nowMs)
+      .planStack(control, { removals, changes: tried, handsOverPorts: true }, nowMs)
       .catch((error: unknown) => (error instanceof SwarmError ? undefined : Promise.reject(error)));
-  // The steps have passed their own trial, but the planner cannot follow a port from one service to another.
+  // The steps have passed their own trial, but the planner tries them as updates, which an access rule may deny a port.
   const tryWithFewerPorts = async (tried: typeof changes) =>
     tried.length === 0
       ? []

@@ -60,6 +60,8 @@ export interface StackRequest {
   readonly removals: readonly string[];
   /** `after`: the names of the services that must run before this change is made. */
   readonly changes: readonly (ServiceRequest & { readonly after: readonly string[] })[];
+  /** A change may take the ports that an earlier one gives up, as the steps of a rollback do. */
+  readonly handsOverPorts?: boolean;
 }
 
 export class Services {
@@ -114,11 +116,15 @@ export class Services {
   }
 
   /** The same for removals and then several changes, on one draft. `ids` are in the order of the changes. */
-  dryRunAll({ removals, changes }: StackRequest) {
+  dryRunAll({ removals, changes, handsOverPorts }: StackRequest) {
     return this.#modules.store.dryRun((draft) => {
       const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
       for (const id of removedIds) removeService(this.#modules.writes.guard(draft), findService(draft, id));
-      const ids = changes.map((request) => this.#tryOn(draft, request));
+      const ids = changes.map((request) => {
+        const id = this.#tryOn(draft, request);
+        if (handsOverPorts) draft.put("service", { ...findService(draft, id), endpoint: undefined });
+        return id;
+      });
       if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is listed twice");
       return { draft, ids, removedIds };
     });

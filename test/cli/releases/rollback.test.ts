@@ -138,6 +138,21 @@ test("a rollback is refused if no node can take the old tasks any more", async (
   expect(image("worker")).toBe("b");
 });
 
+test.each([
+  ["is refused if its other host port is taken", 82, 1, "b"],
+  ["succeeds otherwise", 83, 0, "a"],
+])("a rollback that takes a port back from the routing mesh %s", async (_, taken, exit, expected) => {
+  const { release, ok, skep, image, pass } = await startShop();
+  const ports = [81, 82].map((port) => `{target: ${port}, published: ${port}, mode: host}`);
+  await release([`edge: {image: a, ports: [${ports.join()}]}`, "web: {image: a}"]);
+  await release(["edge: {image: b}", "web: {image: a}"]);
+  await release(["edge: {image: b}", "web: {image: b, ports: ['81:80']}"]);
+  await ok(`service create -d --no-resolve-image --mode global -p mode=host,target=1,published=${taken} a`);
+  await pass(2_000);
+  expect(await skep("stack rollback --to 1 shop")).toMatchObject({ exit });
+  expect([image("edge"), image("web")]).toEqual([expected, expected]);
+});
+
 const onSsd = "deploy: {placement: {constraints: [node.labels.disk==ssd]}}";
 
 test.each([
