@@ -103,3 +103,14 @@ test("a preview names the regular services with which it shares the host's netwo
   await deployed("-d shop", file);
   expect((await deployed("-d --expires 1h shop-pr-2", file)).err).toContain("shop_web");
 });
+
+test("a preview is refused a port of the host's network that production has on every node", async () => {
+  const { cluster, deploy, deployed } = await startSwarm();
+  const file = (port: number, mode = "replicated") =>
+    `services: {web: {image: web, network_mode: host, labels: {skep.probe: "tcp://:${port}"}, deploy: {mode: ${mode}}}}`;
+  await deployed("-d shop", file(81, "global"));
+  await deployed("-d blog", file(82));
+  await cluster.advance(2_000);
+  expect(await deploy(`-d ${preview}`, file(81))).toMatchObject(refused("port 81"));
+  for (const port of [82, 83]) await deployed(`-d ${preview}`, file(port));
+});

@@ -2,21 +2,42 @@
 
 import { listSome } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import { stackOf } from "../../../model/index.js";
+import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { isWanted, probeOf, replicasOf, stackOf } from "../../../model/index.js";
 import { previewOf, specOf, type View } from "../../../store/index.js";
 
-/** Only warns, because no spec says which ports a program listens on. */
+/** Refuses a port that the probes show to be a regular service's on every node. Each text follows "the preview cannot". */
+export function takenPortErrors(view: View, spec: ServiceSpec): readonly string[] {
+  const portOf = (each: ServiceSpec) => (isOnHost(view, each) ? probeOf(each.task?.container)?.port : undefined);
+  const port = portOf(spec);
+  if (port === undefined || replicasOf(spec) === 0) return [];
+  const nodes = [...view.table("node").all()].filter((node) => node.spec?.availability === NodeAvailability.ACTIVE);
+  return [...view.table("service").all()].flatMap((service) => {
+    const other = specOf(view, service);
+    if (portOf(other) !== port || previewOf(view, stackOf(other))) return [];
+    const taken = new Set(
+      [...view.table("task").by("service", service.id)].filter(isWanted).map(({ nodeId }) => nodeId),
+    );
+    return nodes.length > 0 && nodes.every(({ id }) => taken.has(id))
+      ? `listen on port ${port} of the host network, which ${service.name} uses on every node: give it another port or network`
+      : [];
+  });
+}
+
+/** Only warns, because a spec does not list all the ports that a program listens on. */
 export function previewHostWarnings(view: View, service: Service): readonly string[] {
   const isPreview = (each: Service): boolean => previewOf(view, stackOf(specOf(view, each))) !== undefined;
-  const isOnHost = (each: Service): boolean =>
-    specOf(view, each).task?.networks.some(({ target }) => view.table("network").get(target)?.driver === "host") ??
-    false;
-  if (!isPreview(service) || !isOnHost(service)) return [];
+  if (!isPreview(service) || !isOnHost(view, specOf(view, service))) return [];
   const names = [...view.table("service").all()].flatMap((each) =>
-    isOnHost(each) && !isPreview(each) ? each.name : [],
+    isOnHost(view, specOf(view, each)) && !isPreview(each) ? each.name : [],
   );
   if (names.length === 0) return [];
   return [
     `${service.name} shares the host's network with ${listSome(names, 3)}. If it listens on the same port, it can receive their traffic. Give the preview its own ports, or another network.`,
   ];
+}
+
+/** A spec that is not stored yet may refer to the network by name. */
+function isOnHost(view: View, { task }: ServiceSpec): boolean {
+  return task?.networks.some(({ target }) => (view.table("network").get(target)?.driver ?? target) === "host") ?? false;
 }

@@ -16,6 +16,7 @@ import {
 } from "../../../model/index.js";
 import { previewOf, specOf, type View } from "../../../store/index.js";
 import { withAskedSites } from "../sites/sites.js";
+import { takenPortErrors } from "./host-network.js";
 import { takenRouteErrors } from "./routes.js";
 
 /** For each service, network, secret and config that is written. */
@@ -46,6 +47,7 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
         : [];
     }),
     ...takenRouteErrors(view, routed, stack),
+    ...takenPortErrors(view, spec),
   ];
   if (fault) throw rpcError("InvalidArgument", `the preview ${stack} cannot ${fault}`);
 }
