@@ -184,6 +184,15 @@ describe.each(["no pause", "an election", "node rm"])("a host that joins after w
 test("a refused host becomes the home if the other one is shut down for it", async () =>
   expect(await homeAfterLoss("a refusal", 140_000)).toBe("w2"));
 
+test("a new leader stores a disk stamp once the stored one is an hour old", () => {
+  const isDueAfter = (minutes: number): boolean => {
+    const stamps = new DiskStamps();
+    stamps.reported("w1", 1e12 + minutes * 60_000, 1e12);
+    return stamps.hasWork;
+  };
+  expect([59, 60].map(isDueAfter)).toEqual([false, true]);
+});
+
 describe("the check finds", () => {
   test("a leader that forgets the disk stamp of a lost home", async () => {
     vi.spyOn(DiskStamps.prototype, "lost").mockReturnValue();

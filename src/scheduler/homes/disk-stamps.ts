@@ -14,8 +14,9 @@ export class DiskStamps {
     return this.#due.size > 0;
   }
 
-  reported(nodeId: string, latest: number): void {
-    const storeAt = this.#stamps.get(nodeId)?.storeAt ?? latest + storeIntervalMs;
+  /** The hour counts from the `stored` stamp, so that no election restarts it. */
+  reported(nodeId: string, latest: number, stored: number): void {
+    const storeAt = this.#stamps.get(nodeId)?.storeAt ?? Math.min(stored, latest) + storeIntervalMs;
     if (latest >= storeAt) this.#due.set(nodeId, latest);
     this.#stamps.set(nodeId, { latest, storeAt: latest >= storeAt ? latest + storeIntervalMs : storeAt });
   }

@@ -1,7 +1,7 @@
 // Asks each home whether it still has its data: before a task is placed there, when a task or a service comes or goes,
 // and once a minute. It also measures the older copies of data that is out of reach, or was given up.
 
-import { groupBy, type Timer, wallTime } from "../../base/index.js";
+import { groupBy, millis, type Timer, wallTime } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
@@ -265,7 +265,8 @@ export class Verifier {
     slow.cancel();
     if (this.#isStopped) return;
     const diskStamp = answer?.copies?.[0]?.diskStamp;
-    if (diskStamp !== undefined) this.#stamps.reported(nodeId, diskStamp);
+    if (diskStamp !== undefined)
+      this.#stamps.reported(nodeId, diskStamp, row.copy?.diskStamp ?? millis(row.meta?.createdAt));
     for (const each of questions) this.#answered.push({ ...each, answer });
     this.#modules.onUpdate("");
   }
