@@ -56,7 +56,7 @@ test("only compose refuses an external volume that no node has", async () => {
   expect(services()).toEqual([]);
   expect((await skep("network ls")).out).not.toContain("shop");
   for (const command of ["compose up -d cache", "stack deploy"])
-    expect(await skep(command, { files })).toMatchObject({ exit: 0 });
+    expect(await skep(command, { files })).toMatchObject({ exit: 0, err: expect.not.stringContaining("rows") });
 });
 
 test.each(["shop_rows", "a".repeat(64)])("up accepts the external volume %s once a node has it", async (name) => {
@@ -94,4 +94,13 @@ test.each(["create", "up --wait,down"])("up is refused if the volume's node goes
   cluster.host("w2").powerOff();
   expect(await skep("compose up -d", { files })).toMatchObject({ exit: 1, err: expect.stringMatching(/"rows".*w2/s) });
   expect(hosts()).toEqual([undefined, undefined]);
+});
+
+test("stack deploy reports an external volume that it creates while a node is off", async () => {
+  const { cluster, skep } = await start();
+  cluster.host("w2").engine.namedVolumes.add("rows", 0, {});
+  cluster.host("w2").powerOff();
+  await cluster.advance(5_000);
+  expect(await skep("stack deploy", { files })).toMatchObject({ exit: 0, err: expect.stringMatching(/"rows".*w2/) });
+  expect((await skep("service explain --format json shop_db")).out).toContain("volume-left-behind");
 });

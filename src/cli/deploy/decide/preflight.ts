@@ -10,7 +10,7 @@ import { omittedFileRefusals } from "./omitted-files.js";
 import type { Findings } from "./operations.js";
 import { previewNetworkRefusal } from "./preview-names.js";
 import type { Selection } from "./select.js";
-import { changedVolumeWarnings, externalVolumeRefusal } from "./volumes.js";
+import { changedVolumeWarnings, externalVolumeRefusal, externalVolumeWarnings } from "./volumes.js";
 
 export function preflight({ stack }: Selection, request: DeployRequest, snapshot: Snapshot): Findings {
   const { flags } = request;
@@ -41,6 +41,7 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
       ...handover.warnings,
       ...networks.warnings,
       ...changedVolumeWarnings(stack, request, volumes.Volumes),
+      ...(isCompose(request) ? [] : externalVolumeWarnings(stack, members, volumes)),
       ...(flags.compatibility ? [names] : []),
     ],
     refusals: refusals.flatMap((text) => text || []),

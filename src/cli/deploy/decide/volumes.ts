@@ -39,6 +39,21 @@ export function externalVolumeRefusal(
   ].join("\n");
 }
 
+/** For `stack deploy`, which creates a missing external volume, as Docker's does. */
+export function externalVolumeWarnings(
+  stack: Stack,
+  members: readonly Service[],
+  { Volumes, Warnings }: SwarmVolumeList,
+): string[] {
+  if (Warnings.length === 0) return [];
+  return addedExternalVolumes(stack, members)
+    .filter((name) => !Volumes.some(({ Name }) => Name === name))
+    .map(
+      (name) =>
+        `external volume "${name}" not found on the nodes that respond, so its service may start with an empty one: ${Warnings.join("; ")}`,
+    );
+}
+
 /** Whether a service gets a volume that it does not mount with the same driver and options already. */
 export function mayDifferFromVolumes(stack: Stack, members: readonly Service[]): boolean {
   const present = members.flatMap(({ Spec }) => mountsOf(Spec));

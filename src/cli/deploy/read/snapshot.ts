@@ -75,9 +75,12 @@ async function readVolumes(
   listed: SwarmVolumeList | undefined,
   client: Client,
 ): Promise<SwarmVolumeList> {
-  const external = isCompose(request) ? addedExternalVolumes(selection.stack, members) : [];
-  if (external.length === 0) {
-    const isUseful = mayDifferFromVolumes(selection.stack, members) || needsDataNodes(selection, request, members);
+  const external = addedExternalVolumes(selection.stack, members);
+  if (external.length === 0 || !isCompose(request)) {
+    const isUseful =
+      external.length > 0 ||
+      mayDifferFromVolumes(selection.stack, members) ||
+      needsDataNodes(selection, request, members);
     const list = listed ?? (isUseful ? await listVolumes(client).catch(ignoreCliError) : undefined);
     return list ?? { Volumes: [], Warnings: [] };
   }
