@@ -12,8 +12,8 @@ import { HostRestic } from "../restic/host/index.js";
 import {
   containerdFinder,
   devicesOf,
-  endExecs,
   Haproxy,
+  HostExecs,
   HostPauseGuard,
   HostSentCopies,
   HostSyncedDirectories,
@@ -112,7 +112,7 @@ export async function openHostModules(
     marks: new HostVolumeMarks(dataDir, systemRandom, systemClock),
     volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
-    endExecs,
+    execs: new HostExecs(`${dataDir}/${folders.dumps}`),
     proxy: new Haproxy({
       locate: () => memoryRoot(proxyFolderPrefix, memoryFolderOf(options)),
       open: inMemory(proxyFolderPrefix),

@@ -34,6 +34,8 @@ export interface ExecProcess {
   write(bytes: Uint8Array): Promise<void>;
   endInput(): void;
   resize(size: ExecSize): Promise<void>;
+  /** Its ID on the engine's host. Undefined: it has ended, or did not start. */
+  pid?(): Promise<number | undefined>;
   /** Call it after the end of the output. */
   exitCode(): Promise<number>;
 }

@@ -1,7 +1,7 @@
 // What a worker gets from its host. A daemon beside its engine has all of it. Other engines and simulations have a part.
 
 import type { Restic } from "../model/index.js";
-import type { EndExecs } from "./backups/steps.js";
+import type { MarkedExecs } from "./backups/steps.js";
 import type { RoleSockets } from "./container/role-socket.js";
 import type { HostDisks } from "./disks.js";
 import type { LogFolder } from "./logs/failed-logs.js";
@@ -29,7 +29,7 @@ export interface WorkerHost extends HostNetwork {
   readonly marks: VolumeMarks;
   readonly volumeFiles: VolumeFiles;
   readonly pauseGuard: PauseGuard;
-  readonly endExecs: EndExecs;
+  readonly execs: MarkedExecs;
   readonly restic: Restic;
   readonly proxy: Proxy;
   readonly roleSockets: RoleSockets;

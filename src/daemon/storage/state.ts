@@ -83,6 +83,8 @@ export const folders = {
   failedLogs: "failed-logs",
   transfers: "transfers",
   restic: "restic",
+  /** The processes of running dumps. */
+  dumps: "dumps",
   /** The node's WireGuard key, and what it knows of its peers. */
   wireguard: "wireguard",
 } as const;
@@ -96,6 +98,7 @@ const workerFolders: readonly string[] = [
   folders.failedLogs,
   folders.transfers,
   folders.restic,
+  folders.dumps,
   folders.wireguard,
 ];
 const managerFolders = Object.values(folders).filter((name) => !workerFolders.includes(name));

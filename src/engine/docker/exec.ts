@@ -47,6 +47,7 @@ export async function startExec(config: ExecConfig, calls: ExecCalls, signal: Ab
     resize: async ({ rows: h, columns: w }) => {
       await calls.send("POST", path`/exec/${id}/resize`, { ...call, query: { h, w } });
     },
+    pid: () => waitForPid(id, calls, call),
     exitCode: () => waitForExitCode(id, calls, call),
   };
 }
@@ -78,6 +79,20 @@ async function* readChunks(socket: Socket, ended: AbortSignal): AsyncGenerator<U
 
 async function* asStdout(chunks: AsyncIterable<Uint8Array>): ExecProcess["output"] {
   for await (const payload of chunks) yield { stream: "stdout", payload };
+}
+
+/** The engine accepts the connection before it starts the process. */
+async function waitForPid(id: string, calls: ExecCalls, call: Call): Promise<number | undefined> {
+  const { clock } = calls;
+  const untilMs = clock.monotonic() + exitTimeoutMs;
+  while (clock.monotonic() < untilMs) {
+    const { body } = await calls.send("GET", path`/exec/${id}/json`, call);
+    const { Running, ExitCode, Pid } = object(tryParseJson(body));
+    if (Running === false && typeof ExitCode === "number") break;
+    if (typeof Pid === "number" && Pid > 0) return Pid;
+    await sleep(clock, exitPollMs, call.signal);
+  }
+  return undefined;
 }
 
 async function waitForExitCode(id: string, calls: ExecCalls, call: Call): Promise<number> {

@@ -1,7 +1,7 @@
 // Carries out the steps between this node and a backup target. The bytes do not pass the leader.
 
 import { type Log, listSome, messageOf, SwarmError } from "../../base/index.js";
-import type { Engine, EngineVolume } from "../../engine/index.js";
+import type { Engine, EngineVolume, ExecProcess } from "../../engine/index.js";
 import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/transfer.js";
 import {
   copyReserveBytes,
@@ -22,12 +22,17 @@ import { onParents, saveSparseCopy } from "./incremental.js";
 /** The end of a failed dump's error output that its message has. */
 const complaintLengthMax = 300;
 
-/** Ends the commands in containers that have a variable which starts with this text, and all that they have started. */
-export type EndExecs = (variable: string) => Promise<void>;
+/** The commands in containers that are marked with an environment variable. */
+export interface MarkedExecs {
+  /** Records the command's process, so that `end` finds it even if it clears its environment. */
+  track(variable: string, containerId: string, pid: number): Promise<void>;
+  /** Ends the commands whose variable starts with this text, and all that they have started. */
+  end(variable: string): Promise<void>;
+}
 
 export interface BackupStepsModules extends Omit<InPlaceModules, "restic"> {
   readonly nodeId: string;
-  readonly endExecs?: EndExecs | undefined;
+  readonly execs?: MarkedExecs | undefined;
   readonly engine: Engine;
   readonly log: Log;
   readonly restic?: Restic | undefined;
@@ -189,11 +194,22 @@ export class BackupSteps {
 
   /** A dump that nobody reads would keep its locks in the database. An empty `moveId` means all dumps of this node. */
   async #endDumps(moveId: string): Promise<void> {
-    const { endExecs, log } = this.#modules;
-    await endExecs?.(this.#dumpVariable(moveId)).catch((error: unknown) => {
+    const { execs, log } = this.#modules;
+    await execs?.end(this.#dumpVariable(moveId)).catch((error: unknown) => {
       // @log The dump may still hold locks in its database. Restart the service.
       log.warn("ending a failed dump failed", { error: messageOf(error) });
     });
+  }
+
+  /** If this fails, the variable still identifies the dump. */
+  async #trackDump(moveId: string, containerId: string, command: ExecProcess): Promise<void> {
+    const { execs, log } = this.#modules;
+    try {
+      const pid = execs && (await command.pid?.());
+      if (pid) await execs?.track(this.#dumpVariable(moveId), containerId, pid);
+    } catch (error) {
+      log.debug("recording the process of a dump failed", { error: messageOf(error) });
+    }
   }
 
   /** Marks the processes of a dump. Several nodes may share a host. */
@@ -230,6 +246,7 @@ export class BackupSteps {
       terminal: undefined,
     };
     const command = await engine.exec(config, signal);
+    await this.#trackDump(order.moveId, container.id, command);
     let complaint = "";
     for await (const { stream, payload } of command.output) {
       if (stream === "stdout") yield payload;

@@ -1,9 +1,10 @@
 // Ends commands that run beside a container's program. The engine has no call for that, and a command outlives its
 // connection.
 
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { EndExecs } from "../backups/steps.js";
+import { makeFolders } from "../../base/host/index.js";
+import type { MarkedExecs } from "../backups/steps.js";
 
 /** Time for a failed dump to exit after SIGTERM. */
 const graceMs = 5_000;
@@ -13,16 +14,54 @@ interface HostProcess {
   readonly pid: number;
   readonly parent: number;
   readonly session: number;
+  /** Tells the process from a later one with its ID. */
+  readonly startTicks: string;
+}
+
+/** Each tracked command has an empty file named `VARIABLE CONTAINER PID START`, which a restarted daemon finds too. */
+export class HostExecs implements MarkedExecs {
+  readonly #directory: string;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  async track(variable: string, containerId: string, pid: number): Promise<void> {
+    const found = await processOf(pid);
+    if (found === undefined) return;
+    await makeFolders(this.#directory, 0o700);
+    await writeFile(`${this.#directory}/${variable} ${containerId} ${pid} ${found.startTicks}`, "");
+    await this.#tracked(variable);
+  }
+
+  async end(variable: string): Promise<void> {
+    const commands = await this.#tracked(variable);
+    for (const each of await processes()) if (await isExec(each, variable)) commands.push(each);
+    await endFamilies(commands);
+  }
+
+  /** Returns the variable's commands that still run, and forgets all that have ended. */
+  async #tracked(variable: string): Promise<HostProcess[]> {
+    const running: HostProcess[] = [];
+    for (const name of await readdir(this.#directory).catch(() => [])) {
+      const [, containerId, pid, startTicks] = name.split(" ");
+      const found = await processOf(Number(pid));
+      const isSame = found && found.startTicks === startTicks && found.session === found.pid;
+      // After a reboot, or outside the engine's PID namespace, the ID belongs to another process.
+      if (!isSame || !containerId || !(await read(found.pid, "cgroup")).includes(containerId))
+        await rm(`${this.#directory}/${name}`).catch(() => undefined);
+      else if (name.startsWith(variable)) running.push(found);
+    }
+    return running;
+  }
 }
 
 /**
  * Ends children before their parents. An orphan goes to the container's first process, and PostgreSQL takes a killed
  * child for a crash of its own. Only a command that keeps starting children is killed as a whole.
  */
-export const endExecs: EndExecs = async (variable) => {
-  const all = await processes();
-  let left: readonly HostProcess[] = [];
-  for (const each of all) if (await isExec(each, variable)) left = [...left, each];
+async function endFamilies(commands: readonly HostProcess[]): Promise<void> {
+  let left = commands;
   const asked = new Set<number>();
   for (let ms = 0; left.length > 0 && ms <= 2 * graceMs; ms += roundMs) {
     left = familyOf(left, await processes());
@@ -33,7 +72,7 @@ export const endExecs: EndExecs = async (variable) => {
     }
     await sleep(roundMs);
   }
-};
+}
 
 /** The engine starts a command in a new session, from outside the container. A server that a command left is not one. */
 async function isExec({ pid, parent, session }: HostProcess, variable: string): Promise<boolean> {
@@ -51,11 +90,16 @@ function familyOf(known: readonly HostProcess[], all: readonly HostProcess[]): r
 async function processes(): Promise<readonly HostProcess[]> {
   const found: HostProcess[] = [];
   for (const pid of (await readdir("/proc")).map(Number).filter(Boolean)) {
-    const stat = await read(pid, "stat");
-    const [, , parent, , session] = stat.slice(stat.lastIndexOf(")")).split(" ");
-    if (session !== undefined) found.push({ pid, parent: Number(parent), session: Number(session) });
+    const each = await processOf(pid);
+    if (each) found.push(each);
   }
   return found;
+}
+
+async function processOf(pid: number): Promise<HostProcess | undefined> {
+  const stat = await read(pid, "stat");
+  const { 2: parent, 4: session, 20: startTicks } = stat.slice(stat.lastIndexOf(")")).split(" ");
+  return startTicks === undefined ? undefined : { pid, parent: Number(parent), session: Number(session), startTicks };
 }
 
 /** Empty: the process has ended, or is hidden. */

@@ -12,7 +12,7 @@ export { HostPauseGuard } from "../volumes/transfer/host/pause-guard.js";
 export { HostVolumeFiles } from "../volumes/transfer/host/volume-files.js";
 export { containerdFinder } from "./containerd.js";
 export { devicesOf, measureDisk } from "./disks.js";
-export { endExecs } from "./end-execs.js";
+export { HostExecs } from "./end-execs.js";
 export { RealFiles, remoteFiles } from "./files.js";
 export { readHostCounters } from "./host-counters.js";
 export { LevelState } from "./level.js";

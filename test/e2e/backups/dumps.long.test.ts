@@ -198,7 +198,8 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
     for (const [at, fail] of [restart, () => swarm.skep("backup off -y")].entries()) {
       // The leader repeats its order to a new daemon, so each command hangs only once.
       const once = `mkdir /var/run/postgresql/${at} || exec pg_dumpall`;
-      const command = `sh -c '${once}; (echo "begin; lock payments in share mode;"; sleep 900) | psql shop'`;
+      // As with `env -i`, its environment does not identify it.
+      const command = `sh -c '${once}; exec env -u SKEP_DUMP sh -c "(echo \\"begin; lock payments in share mode;\\"; sleep 900) | psql shop"'`;
       await swarm.skep("service update -d hang_db --label-add", `skep.backup.dump=${command}`);
       await swarm.skep("backup run -d hang_data");
       await swarm.until("the dump has its lock", async () => (await locks()) === "1");

@@ -17,7 +17,7 @@ const leaseMs = 30_000;
 /** The remains of a move without a step between two sweeps are removed. */
 const sweepMs = 60 * 60_000;
 
-export interface TransferJobsModules extends EngineModules, Pick<BackupStepsModules, "nodeId" | "endExecs"> {
+export interface TransferJobsModules extends EngineModules, Pick<BackupStepsModules, "nodeId" | "execs"> {
   /** Absent: the engine is on another host. */
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;

@@ -22,7 +22,7 @@ import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
 import { inOnePause } from "./shared-pause.js";
 import { withTrueStates } from "./true-states.js";
 
-export interface TransferStepsModules extends EngineModules, Pick<BackupStepsModules, "nodeId" | "endExecs"> {
+export interface TransferStepsModules extends EngineModules, Pick<BackupStepsModules, "nodeId" | "execs"> {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
   readonly restic?: Restic | undefined;
