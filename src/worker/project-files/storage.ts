@@ -30,6 +30,10 @@ export interface SyncedDirectories {
   create(path: string, owner: Claimant, claims: boolean, writingService?: string): Promise<void>;
   /** Whether the node created the directory, and no older task has needed to own it. */
   mayClaim?(path: string, seniority: string | undefined): Promise<boolean>;
+  /** Lists the project files that were deleted on the node, if there are any. */
+  exportDeletions?(path: string): Promise<string | undefined>;
+  /** Keeps those files deleted in the directory `staging`, which is about to be renamed to `path`. */
+  importDeletions?(path: string, staging: string, list: string): Promise<void>;
 }
 
 export interface SyncRequest {

@@ -168,9 +168,10 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       const { laptop, run } = await projectOf("lost", service("web", "./site:/s"), {
         "site/page": "1",
         "site/old": "1",
+        "site/installer": "1",
       });
       await run("deploy");
-      await sh("lost_web", "echo task > /s/upload");
+      await sh("lost_web", "echo task > /s/upload; rm /s/installer");
       await swarm.skep("backup run /srv/lost/site");
       await laptop.add({ "site/page": "2", "site/old": undefined });
       await run("deploy");

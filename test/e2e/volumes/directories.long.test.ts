@@ -96,18 +96,18 @@ onRealHosts("directories", () => {
         `db: {image: busybox, user: '0', ${idle}, volumes: [./app/sql/init.sql:/init.sql, './data:/seen:ro']}`,
         `web: {image: busybox, ${idle}, depends_on: [db], volumes: [./app:/www, ./data:/d, ./web.conf:/d/web.conf]}`,
       ];
-      const files = { "app/index": "1\n", "app/sql/init.sql": "sql\n", "web.conf": "conf\n" };
+      const files = { "app/index": "1\n", "app/install/run": "1\n", "app/sql/init.sql": "sql\n", "web.conf": "conf\n" };
       const skep = await checkout("/srv/apps/shop", services, files);
       await skep("compose up -d db");
       await skep("compose up -d");
       await skep(
         "compose exec -T web",
-        "echo own > /www/own; mkdir -m 750 /d/a; echo echo ran > /d/a/run; chmod 700 /d/a/run",
+        "rm -r /www/install; echo own > /www/own; mkdir -m 750 /d/a; echo echo ran > /d/a/run; chmod 700 /d/a/run",
       );
       const look = () =>
         skep(
           "compose exec -T web",
-          "stat -c '%u %a' /www /www/sql /d /d/a; /d/a/run; cat /www/own /d/web.conf /www/index",
+          "test ! -e /www/install; stat -c '%u %a' /www /www/sql /d /d/a; /d/a/run; cat /www/own /d/web.conf /www/index",
         );
       const expected = "1000 755\n1000 755\n1000 755\n1000 750\nran\nown\nconf\n";
       expect(await look()).toBe(`${expected}1\n`);

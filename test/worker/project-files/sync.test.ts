@@ -131,6 +131,32 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     },
   );
 
+  test.each([1, 2])("what a task has deleted stays deleted after %i moves, and a new file arrives", async (moves) => {
+    const files = { page: "1", setup: "1", "install/a/b": "1", "lib/a": "1", "lib/b": "1" };
+    let node = newNode();
+    await node.sync(files);
+    expect(await node.directories.exportDeletions(node.path)).toBeUndefined();
+    for (const name of ["setup", "install", "lib/b"]) fs.rmSync(join(node.path, name), { recursive: true });
+    for (let move = 0; move < moves; move++) {
+      const list = (await node.directories.exportDeletions(node.path)) ?? "";
+      const left = node.texts();
+      node = newNode();
+      writeTree(`${node.path}.staging`, left);
+      await node.directories.importDeletions(node.path, `${node.path}.staging`, list);
+      fs.renameSync(`${node.path}.staging`, node.path);
+    }
+    await node.sync({ a: "1", b: "1" }, { path: join(node.path, "lib") });
+    for (const added of ["1", "2"]) {
+      await node.sync({ ...files, added });
+      expect(node.texts()).toEqual({ page: "1", "lib/a": "1", added });
+    }
+    // The list belongs to that directory, and not to a later one at its path.
+    fs.renameSync(node.path, `${node.path}.aside`);
+    node.write({ page: "1" });
+    await node.sync(files);
+    expect(node.texts()).toEqual(files);
+  });
+
   test("a restored directory is compared again if no manager responded", async () => {
     const node = newNode();
     node.write({ page: "1" });

@@ -8,6 +8,7 @@ import { type Claimant, isSameOwner, nextOwner, type User } from "../ownership.j
 import type { SyncedDirectories, SyncRequest } from "../storage.js";
 import { entriesOf } from "./copy-entries.js";
 import { CreatedDirectories, createdMode } from "./created.js";
+import { Deletions } from "./deletions.js";
 import { directoryContent, type Entries, isFileContent } from "./entries.js";
 import { distinct, type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
@@ -23,11 +24,13 @@ const root: User = { uid: 0, gid: 0, service: "", role: "root writer" };
 export class HostSyncedDirectories implements SyncedDirectories {
   readonly #records: PathRecords<SyncRecord>;
   readonly #created: CreatedDirectories;
+  readonly #deletions: Deletions;
   readonly #log: Log;
 
   constructor(recordsDirectory: string, log: Log) {
     this.#records = new PathRecords(recordsDirectory);
     this.#created = new CreatedDirectories(join(recordsDirectory, "created"));
+    this.#deletions = new Deletions(join(recordsDirectory, "deleted"));
     this.#log = log;
   }
 
@@ -64,9 +67,17 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return { isUnchanged: await isAsSynced(path, record).catch(() => false) };
   }
 
+  async exportDeletions(path: string): Promise<string | undefined> {
+    return this.#deletions.export(path, await this.#records.read(path));
+  }
+
+  importDeletions(path: string, staging: string, list: string): Promise<void> {
+    return this.#deletions.import(path, staging, list);
+  }
+
   /** Never rejects. */
   async pruneRecords(): Promise<void> {
-    await Promise.all([this.#records.prune(), this.#created.prune()]).catch((error: unknown) =>
+    await Promise.all([this.#records.prune(), this.#created.prune(), this.#deletions.prune()]).catch((error: unknown) =>
       this.#log.debug("pruning sync records failed", { error }),
     );
   }
@@ -142,6 +153,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
     ];
     const recovered = await recover(tree, new Map(state === "known" ? record?.base : []), new Map(record?.pending));
     const base = new Map(state === "replaced" ? await recognize(tree, history) : recovered);
+    if (state === "replaced")
+      for (const [name, entry] of await this.#deletions.among(wanted, path, tree)) base.set(name, entry);
     const save = async (entries: Entries, rest: Pick<SyncRecord, "pending" | "source">): Promise<void> => {
       // Without the managers' versions the directory stays unknown, so the next sync asks again.
       const birth = fetched ? await birthOf(path) : "unknown";

@@ -7,6 +7,7 @@ import type { DumpLoader } from "../../backups/dump-loader.js";
 import type { BackupStepsModules } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
 import type { QuiescedVolumes } from "../quiesced.js";
+import type { DeletionModules } from "./deletions.js";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
 import { type PauseGuard, timerPauseGuard } from "./pause-guard.js";
 import { Quiescer } from "./quiescer.js";
@@ -17,7 +18,10 @@ const leaseMs = 30_000;
 /** The remains of a move without a step between two sweeps are removed. */
 const sweepMs = 60 * 60_000;
 
-export interface TransferJobsModules extends EngineModules, Pick<BackupStepsModules, "nodeId" | "execs"> {
+export interface TransferJobsModules
+  extends EngineModules,
+    DeletionModules,
+    Pick<BackupStepsModules, "nodeId" | "execs"> {
   /** Absent: the engine is on another host. */
   readonly volumeFiles?: VolumeFiles | undefined;
   readonly pauseGuard?: PauseGuard | undefined;

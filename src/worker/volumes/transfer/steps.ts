@@ -16,13 +16,17 @@ import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.js";
 import { BackupSteps, type BackupStepsModules } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { toCopyUser } from "../copies.js";
+import { type DeletionModules, deletionsLabel, keepDeleted, withDeletions } from "./deletions.js";
 import type { ArchiveFacts, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "./files.js";
 import { replacingLabels, stagingBaseOf, VolumesAndFolders } from "./folders.js";
 import type { QuiesceOutcome, Quiescer } from "./quiescer.js";
 import { inOnePause } from "./shared-pause.js";
 import { withTrueStates } from "./true-states.js";
 
-export interface TransferStepsModules extends EngineModules, Pick<BackupStepsModules, "nodeId" | "execs"> {
+export interface TransferStepsModules
+  extends EngineModules,
+    DeletionModules,
+    Pick<BackupStepsModules, "nodeId" | "execs"> {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
   readonly restic?: Restic | undefined;
@@ -193,7 +197,7 @@ export class TransferSteps {
     await this.#backups.check(step);
     const { agesAtMs } = step.order;
     if (agesAtMs !== undefined) return { ages: await this.#modules.files.ages?.(volume, agesAtMs, step.signal) };
-    return factsOf(volume);
+    return factsOf(step.order.isFinal ? await withDeletions(volume, this.#modules) : volume);
   }
 
   /** Pulls a missing image. The task pulls a tag again when it starts, and falls back to this image. */
@@ -211,7 +215,7 @@ export class TransferSteps {
   async #pack(step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const volume = await this.#source(step);
-    const facts = factsOf(volume);
+    const facts = factsOf(await withDeletions(volume, this.#modules));
     if (step.order.isSnapshot) return files.pack(await this.#staging(step), facts, step);
     const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
     const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);
@@ -220,12 +224,12 @@ export class TransferSteps {
   }
 
   async #upload(step: Step): Promise<StepResult> {
-    const volume = await this.#source(step);
+    const volume = await withDeletions(await this.#source(step), this.#modules);
     return this.#backups.upload(volume, await this.#staging(step), factsOf(volume), step);
   }
 
   async #publish(step: Step): Promise<StepResult> {
-    const volume = await this.#source(step);
+    const volume = await withDeletions(await this.#source(step), this.#modules);
     return this.#backups.publish(volume, factsOf(volume), step);
   }
 
@@ -352,7 +356,8 @@ export class TransferSteps {
   async #install(step: Step): Promise<StepResult> {
     const { engine, files, log } = this.#modules;
     const { order, signal } = step;
-    const { volume: name, labels } = order;
+    const name = order.volume;
+    const { [deletionsLabel]: deletions, ...labels } = order.labels;
     const old = await this.#find(name, signal);
     const installed = old && (await files.installed(old, order));
     if (installed) return { aside: installed.aside };
@@ -372,6 +377,7 @@ export class TransferSteps {
     }
     const target = await this.#create(name, labels, signal);
     refuseRunning(target);
+    if (deletions) await keepDeleted(deletions, staging, target, this.#modules);
     await files.install({ staging, target, aside: isAside ? undefined : aside }, step);
     log.info("volume installed", { name, ...(aside && { olderCopy: aside.name }) });
     // The data is in place, so the step must not fail any more. A sweep removes the empty rest.

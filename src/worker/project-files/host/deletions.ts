@@ -1,0 +1,72 @@
+// Carries the deletions of project files through a move or a restore. Otherwise the next sync would take a missing file
+// for a new one, and bring back an installer that the application has deleted.
+
+import { dirname } from "node:path";
+import { tryParseJson } from "../../../base/index.js";
+import { sentRootName, withParents } from "../../../model/index.js";
+import type { Entries, Entry } from "./entries.js";
+import { birthOf, PathRecords, type SyncRecord } from "./records.js";
+import { Tree, visitByDirectory } from "./tree.js";
+
+/** @limit Stacks: bytes in the names of the deleted project files and directories that a move or a backup records */
+const listBytesMax = 4_096;
+
+export class Deletions {
+  readonly #records: PathRecords<{ readonly birth: string; readonly names: readonly string[] }>;
+
+  constructor(recordsDirectory: string) {
+    this.#records = new PathRecords(recordsDirectory);
+  }
+
+  /** Lists the outermost deleted entries as JSON. Returns undefined if there are none. */
+  async export(path: string, record: SyncRecord | undefined): Promise<string | undefined> {
+    const isSynced = record?.birth === (await birthOf(path));
+    const names = record && isSynced ? await deletedSinceSync(path, record) : await this.#imported(path);
+    let bytes = 0;
+    const listed = names.filter((name) => (bytes += Buffer.byteLength(JSON.stringify(name)) + 1) < listBytesMax);
+    return listed.length > 0 ? JSON.stringify(listed) : undefined;
+  }
+
+  /** The list applies once `staging` has been renamed to `path`, which keeps its birth time. */
+  async import(path: string, staging: string, list: string): Promise<void> {
+    const names = [tryParseJson(list)].flat().filter((name): name is string => typeof name === "string");
+    await this.#records.write(path, { birth: await birthOf(staging), names });
+  }
+
+  /** Returns the wanted entries that were deleted before this directory, or a parent, was moved or backed up. */
+  async among(wanted: Entries, path: string, tree: Tree): Promise<Entries> {
+    const deleted = new Set<string>();
+    for (const parent of withParents(path))
+      for (const name of await this.#imported(parent)) deleted.add(pathOf(parent, name));
+    if (deleted.size === 0) return new Map();
+    const listed = [...wanted].filter(([name]) => withParents(pathOf(path, name)).some((each) => deleted.has(each)));
+    return missingIn(tree, listed);
+  }
+
+  prune(): Promise<void> {
+    return this.#records.prune();
+  }
+
+  async #imported(path: string): Promise<readonly string[]> {
+    const record = await this.#records.read(path);
+    return record && record.birth === (await birthOf(path)) ? record.names : [];
+  }
+}
+
+async function deletedSinceSync(path: string, { base, pending }: SyncRecord): Promise<readonly string[]> {
+  await using tree = new Tree(path, { uid: 0, gid: 0 }, () => 0);
+  const missing = await missingIn(tree, base);
+  // An unfinished sync may have removed these itself.
+  const unfinished = new Map(pending);
+  return [...missing.keys()].filter((name) => !missing.has(dirname(name)) && !unfinished.has(name));
+}
+
+async function missingIn(tree: Tree, entries: SyncRecord["base"]): Promise<Entries> {
+  const missing = new Map<string, Entry>();
+  await visitByDirectory(entries, async (name, entry) => {
+    if ((await tree.find(name, false)) === undefined) missing.set(name, entry);
+  });
+  return missing;
+}
+
+const pathOf = (root: string, name: string): string => root + name.slice(sentRootName.length);
