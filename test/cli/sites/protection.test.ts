@@ -84,12 +84,14 @@ describe("a route below a protected route", () => {
     const file = { web: locked, api };
     await deployWithDocker(file);
     expect((await skep("service explain shop_api")).out).toContain("a.test/api remains public");
+    const problems = async () => JSON.parse((await skep("service explain --format json shop_api")).out).Problems;
+    expect(await problems()).toMatchObject([{ Kind: "service-warning", ID: expect.stringContaining("public-route") }]);
     await deployWithDocker(file);
     expect(printedByDocker.splice(0)).toEqual([
       expect.stringContaining("a.test/api remains public, although a.test is"),
     ]);
     await deployWithDocker({ ...file, api: { ...api, labels: noPassword } });
-    expect(printedByDocker).toEqual([]);
+    expect([printedByDocker, await problems()]).toEqual([[], []]);
   });
 
   test("is protected if an update gives it to a service of the last deploy of Docker's CLI", async () => {
