@@ -49,3 +49,11 @@ test("with COMPOSE_IGNORE_ORPHANS, the files of one project may share a volume, 
   for (const verb of ["stop", "start"]) expect((await skep(`stack ${verb} shop`)).exit).toBe(0);
   expect([...tasks("app"), ...tasks("worker")]).toHaveLength(2);
 });
+
+test("a second file may add a service with another command on the same volume", async () => {
+  const { state, skep, tasks } = await startProject(database("app"));
+  await skep("stack deploy shop");
+  state.lines = ["queue: {image: pg, command: work, volumes: ['data:/d']}"];
+  expect((await skep("stack deploy shop")).exit).toBe(0);
+  expect([...tasks("app"), ...tasks("queue")]).toHaveLength(2);
+});

@@ -62,9 +62,13 @@ function conflictOf(
     : undefined;
 }
 
-/** A different program with the data at another path, such as a backup tool, shares it on purpose. */
+/**
+ * A service with another command, such as a queue worker, shares the data on purpose. So does another image that mounts
+ * it at another path, such as a backup tool.
+ */
 export function takesOver(former: ServiceSpec, use: DataUse, spec: ServiceSpec, target: string): boolean {
-  return !bringsSettings(target) && (use.mount.target === target || deepEqual(programOf(former), programOf(spec)));
+  if (bringsSettings(target) || !deepEqual(commandOf(former), commandOf(spec))) return false;
+  return use.mount.target === target || repositoryOf(former) === repositoryOf(spec);
 }
 
 /** False for a service that is stopped, has finished, or has no replicas. */
@@ -73,9 +77,10 @@ function runs(view: View, spec: ServiceSpec): boolean {
   return service !== undefined && !isStopped(service) && [...view.table("task").by("service", service.id)].some(isLive);
 }
 
-function programOf({ task }: ServiceSpec): unknown {
-  const { image = "", command, args } = task?.container ?? {};
-  return [parseImage(image)?.path ?? image, command, args];
+function repositoryOf({ task }: ServiceSpec): string {
+  const image = task?.container?.image ?? "";
+  return parseImage(image)?.path ?? image;
 }
 
+const commandOf = ({ task }: ServiceSpec): unknown => [task?.container?.command, task?.container?.args];
 const nameOf = ({ annotations }: ServiceSpec): string => annotations?.name ?? "";
