@@ -48,6 +48,27 @@ test("a reader of the parent keeps running on a drained node, until it moves wit
   expect(seenBy("backup_app")).toEqual(["/shop/shop_app"]);
 });
 
+test.each([
+  ["/srv/tls/certs/live", 2],
+  ["/srv/tls", 1],
+])("replicas that read %s, which has files on both nodes, run on %i", async (path, count) => {
+  const { cluster, compose, disk } = await startWithDirectories();
+  await compose("/renew", { app: `volumes: [/srv/tls/certs:/d], ${on("w1")}` });
+  for (const host of ["w1", "w2"]) disk(host).files.set(`${path}/pem`, 1);
+  await compose("/web", { app: `volumes: ['${path}:/d:ro'], deploy: {replicas: 2, labels: {skep.group: none}}` });
+  expect(new Set(cluster.tasks("web_app").map(({ nodeId }) => nodeId)).size).toBe(count);
+});
+
+test("a reader with its own files does not wait for the drained home of a removed writer", async () => {
+  const { compose, skep, disk, hostOf } = await startWithDirectories();
+  for (const line of ["up -d", "down"])
+    await compose("/old", { app: `volumes: [/srv/apps/old:/d], ${on("w1")}` }, line);
+  disk("w2").files.set("/srv/apps/file", 1);
+  await skep("node update --availability drain w1");
+  await compose("/browser", { app: "volumes: ['/srv/apps:/d:ro']" });
+  expect(hostOf("browser_app")).toBe("w2");
+});
+
 test("a reader of the parent waits while the home is down", async () => {
   const { cluster, compose, hostOf } = await startWithDirectories();
   await compose("/shop", project("/srv/apps/shop:/d"));

@@ -2,9 +2,10 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { isWithin, type LocalData } from "../../model/index.js";
+import { hasOneSlot, isWithin, type LocalData } from "../../model/index.js";
 import {
   type DataUser,
+  hasOwner,
   nestedHomesOf,
   type TreeNeighbour,
   treeMountsOf,
@@ -21,6 +22,7 @@ export interface Tree {
   readonly homes: readonly Volume[];
   /** Empty if it has homes. */
   readonly neighbours: readonly TreeNeighbour[];
+  readonly isReplicated: boolean;
 }
 
 export function treesOf(view: View, user: DataUser): readonly Tree[] {
@@ -28,7 +30,9 @@ export function treesOf(view: View, user: DataUser): readonly Tree[] {
     if (view.table("volume").get(mount.id)) return [];
     const homes = nestedHomesOf(view, user, [mount]);
     const neighbours = homes.length > 0 ? [] : treeNeighboursOf(view, user.serviceName, mount);
-    return homes.length + neighbours.length > 0 ? { mount, homes, neighbours } : [];
+    return homes.length + neighbours.length > 0
+      ? { mount, homes, neighbours, isReplicated: !hasOneSlot(user.spec) }
+      : [];
   });
 }
 
@@ -50,10 +54,10 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   const { homes } = tree;
   const copies = [...answers.values()];
   if (copies.some((copy) => copy?.isShared)) return undefined;
+  const hasOwnFiles = (nodeId: string): boolean =>
+    answers.get(nodeId)?.isEmpty === false && !homes.some((row) => hasBeenOn(row, nodeId));
   // Another node would hide the files that the slot has seen so far.
-  const hasOwnFiles =
-    last && answers.get(last.nodeId)?.isEmpty === false && !homes.some((row) => hasBeenOn(row, last.nodeId));
-  if (hasOwnFiles) return undefined;
+  if (last && hasOwnFiles(last.nodeId)) return undefined;
   // Every host has its own /var/log.
   const isEverywhere = copies.every((copy) => copy !== undefined);
   const neighbours = tree.neighbours.filter(
@@ -63,5 +67,15 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   if (nodeIds.length === 0) return undefined;
   const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : `${neighbours[0]?.service} mounts it too`;
   const text = `${where}, and no suitable node has those files of ${path}`;
-  return { id: path, path, text, isMetBy: ({ id }) => nodeIds.includes(id) };
+  const mayLeave = readsOwnCopy(view, tree) && (tree.isReplicated || !nodeIds.some(fits));
+  return { id: path, path, text, isMetBy: ({ id }) => nodeIds.includes(id) || (mayLeave && hasOwnFiles(id)) };
+}
+
+/**
+ * Whether files that the user has put on another node, such as certificates, can stand in for the tree. They cannot for
+ * a parent of data that is in use, which would lack that data.
+ */
+function readsOwnCopy(view: View, { mount, homes, neighbours }: Tree): boolean {
+  const used = [...homes.filter((row) => hasOwner(view, row)), ...neighbours.map((each) => each.mount)];
+  return !mount.isWritten && used.every(({ id }) => isWithin(mount.id, id));
 }

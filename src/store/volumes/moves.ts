@@ -102,7 +102,7 @@ function decidesPlace(view: View, user: DataUser, volume: Volume): boolean {
   return !isJob(user.spec) && [...tasks].some(({ nodeId }) => nodeId === volume.home);
 }
 
-function hasOwner(view: View, { id, service, slot }: Volume): boolean {
+export function hasOwner(view: View, { id, service, slot }: Volume): boolean {
   const [owner] = view.table("service").by("name", nameKey(service));
   return (
     owner !== undefined && localDataOf(specOf(view, owner), owner.id, Math.max(1, slot)).some((data) => data.id === id)
