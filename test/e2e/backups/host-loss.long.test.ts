@@ -7,6 +7,7 @@ import type { SystemStatus } from "../../../src/docker/index.js";
 import { exampleOf, missingLines } from "../../support/manual.js";
 import { needs } from "../../support/programs.js";
 import { StorageServer } from "../support/bucket.js";
+import { pruneAllVolumes } from "../support/engine-api.js";
 import { Gallery, galleryImages, galleryPrograms } from "../support/gallery.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -88,7 +89,7 @@ async function expectNewerCopiesOn(host: Host): Promise<void> {
   await until("both volumes are protected", async () => (await protectors()).trim().split("\n").length === 2);
   await host.docker(["container", "prune", "-f", "--filter", "label=com.docker.swarm.task.id"], { to: "engine" });
   // Before API 1.42, a prune includes named volumes.
-  await host.engine.http.ok("POST", "/v1.41/volumes/prune");
+  await pruneAllVolumes(host.engine.socketPath);
   expect([hasDatabase(), await containersOn(host)]).toEqual([true, []]);
   for (const volume of volumes) await skep(`volume dismiss ${volume}`);
   await until("the protection has ended", async () => (await protectors()) === "");

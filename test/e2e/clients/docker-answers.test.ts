@@ -4,6 +4,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { ask, type Reply } from "../../api/fixture.js";
+import { oldApiVersion } from "../support/engine-api.js";
 import { type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { type Call, deployRecorded, type RecordedStack } from "../support/recorded-stack.js";
@@ -15,11 +16,12 @@ let hosts: Hosts;
 
 async function expectSameAnswers(script: (call: Call) => Promise<void>): Promise<void> {
   const sockets = [hosts.host(1).daemon.socketPath, hosts.host(2).engine.socketPath];
+  const version = await oldApiVersion(hosts.host(2).engine.socketPath);
   const [ours, dockers] = await Promise.all(
     sockets.map(async (socket) => {
       const answers: unknown[] = [];
       await script(async (method, path, body) => {
-        const send = () => ask(socket, method, `/v1.41${path}`, body);
+        const send = () => ask(socket, method, `/v${version}${path}`, body);
         const reply = await (socket === sockets[0] ? send() : onceTasksAreGone(send));
         answers.push({ request: `${method} ${path}`, status: reply.status, body: reply.json });
         return reply;

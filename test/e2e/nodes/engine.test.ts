@@ -1,13 +1,11 @@
 // The acceptance suite against a real Docker Engine, started for it in namespaces of its own.
 
-import { once } from "node:events";
-import { request } from "node:http";
-import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../../src/base/host/index.js";
 import { type CreateContainer, DockerEngine, engineBounds, parseEngineAddress } from "../../../src/engine/index.js";
 import { engineAcceptance } from "../../engine/acceptance.js";
 import { busyboxImage, Dockerd, whyNoDockerd } from "../../support/dockerd.js";
+import { pruneAllVolumes } from "../support/engine-api.js";
 
 const why = whyNoDockerd();
 
@@ -66,13 +64,9 @@ if (why) {
       await engine.protectVolumes("node", names, signal);
       await engine.protectVolumes("node", ["kept", "removed"], signal);
       await engine.removeVolume("removed", signal);
-      // Before API 1.42, a prune includes named volumes.
-      const socketPath = dockerd.address.replace("unix://", "");
-      const [response] = await once(
-        request({ socketPath, method: "POST", path: "/v1.41/volumes/prune" }).end(),
-        "response",
-      );
-      expect(await json(response)).toMatchObject({ VolumesDeleted: ["released"] });
+      expect(await pruneAllVolumes(dockerd.address.replace("unix://", ""))).toMatchObject({
+        VolumesDeleted: ["released"],
+      });
       expect(await engine.describeVolumes(signal)).toMatchObject([{ name: "kept", containers: [] }]);
       expect(await engine.imageStore?.list(signal)).not.toEqual([]);
       await engine.protectVolumes("node", [], signal);

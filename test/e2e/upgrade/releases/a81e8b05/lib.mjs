@@ -52,9 +52,9 @@ export async function containersOf(hosts, engine, service) {
   const listed = await hosts.ask(
     engine,
     "GET",
-    `/v1.41/containers/json?filters=${encodeURIComponent(JSON.stringify({ label: [`com.docker.swarm.service.name=${service}`] }))}`,
+    `/containers/json?filters=${encodeURIComponent(JSON.stringify({ label: [`com.docker.swarm.service.name=${service}`] }))}`,
   );
-  return Promise.all(listed.map(({ Id }) => hosts.ask(engine, "GET", `/v1.41/containers/${Id}/json`)));
+  return Promise.all(listed.map(({ Id }) => hosts.ask(engine, "GET", `/containers/${Id}/json`)));
 }
 
 /** Embedded engines have no overlay networks. */
