@@ -1,11 +1,11 @@
 // The parts of the benchmark of sites.
 
-import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getOrInsert } from "../../../src/base/index.js";
 import { eventually, type Host } from "../../../test/e2e/support/index.js";
 import { median } from "../cluster.js";
 import type { Figure } from "../network/figure.js";
+import { atFixedRate, atFullLoad, fixedRate, rotated } from "./load.js";
 import { ports, type Setting, type Side, siteName } from "./setting.js";
 
 export interface Sizes {
@@ -15,35 +15,30 @@ export interface Sizes {
   readonly steadySeconds: number;
 }
 
-/** Each proxy can take this load, so their delays can be compared. */
-const offeredRate = 1_000;
-/** The handshakes of a run get this time, which is not measured. */
-const waitMs = 500;
 /** Skep should exceed the rate of the faster peer by this factor. */
 const lead = 1.2;
-const unlimitedRate = 1e9;
 const steadyRate = 2_000;
 const caddySteadySeconds = 30;
 /** The client leaves out the requests that were due during a long stall. */
 const rateShareMin = 0.99;
 
-/** The answer of paced.lua. */
-interface Delays {
-  readonly answered: number;
-  readonly ms: number;
-  readonly failed: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-}
-
-export async function compare(setting: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
+export async function compare({ sides, visitor }: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
   const rows = new Map<string, Map<string, number[]>>();
+  const record = ({ name }: Side, row: string, value: number): void => {
+    const bySide = getOrInsert(rows, row, () => new Map<string, number[]>());
+    getOrInsert(bySide, name, () => []).push(value);
+  };
+  const proxies = sides.filter(({ name, logs }) => !logs && name !== "no proxy");
   for (let round = 0; round < rounds; round++) {
-    for (const side of setting.sides) {
-      for (const [row, value] of Object.entries(await measure(setting, side, seconds))) {
-        const bySide = getOrInsert(rows, row, () => new Map<string, number[]>());
-        getOrInsert(bySide, side.name, () => []).push(value);
-      }
+    for (const side of rotated(sides, round)) {
+      const { rate, p99Ms } = await atFullLoad(visitor, side, seconds);
+      const load = `64 clients${side.logs ? ", with access log" : ""}`;
+      record(side, `rate, ${load}`, rate);
+      record(side, `p99, ${load}`, p99Ms);
+    }
+    for (const { side, method, p50Ms, p99Ms } of await atFixedRate(visitor, rotated(proxies, round), seconds)) {
+      record(side, `median, ${fixedRate} ${method}/s`, p50Ms);
+      record(side, `p99, ${fixedRate} ${method}/s`, p99Ms);
     }
   }
   return [...rows].flatMap(([row, bySide]) => {
@@ -61,39 +56,6 @@ export async function compare(setting: Setting, { rounds, seconds }: Sizes): Pro
       ...(name === "Skep" && target),
     }));
   });
-}
-
-/** Measures one round of one side, and returns the values by row. */
-async function measure(setting: Setting, { name, logs, url }: Side, seconds: number): Promise<Record<string, number>> {
-  const { rate, p99Ms } = await send(setting, url, { method: "GET", rate: unlimitedRate, seconds });
-  const load = `64 clients${logs ? ", with access log" : ""}`;
-  const values = { [`rate, ${load}`]: rate, [`p99, ${load}`]: p99Ms };
-  if (logs || name === "no proxy") return values;
-  for (const method of ["GET", "POST"]) {
-    const paced = await send(setting, url, { method, rate: offeredRate, seconds });
-    // A proxy that fell behind has not carried this load, so the round counts as its worst.
-    const keptUp = paced.rate >= offeredRate * 0.9;
-    values[`median, ${offeredRate} ${method}/s`] = keptUp ? paced.p50Ms : Number.POSITIVE_INFINITY;
-    values[`p99, ${offeredRate} ${method}/s`] = keptUp ? paced.p99Ms : Number.POSITIVE_INFINITY;
-  }
-  return values;
-}
-
-interface Load {
-  readonly method: string;
-  readonly rate: number;
-  readonly seconds: number;
-}
-
-/** A client in Node cannot measure this: in its first seconds it is slower than any of the proxies. */
-async function send({ visitor }: Setting, url: string, { method, rate, seconds }: Load) {
-  const directory = resolve("bench/support/sites");
-  const wrk = ["env", `OPENSSL_CONF=${directory}/openssl.cnf`, "wrk", "-t1", "-c64", `-d${seconds}s`, url];
-  const script = ["-s", `${directory}/paced.lua`, "--", String(rate), method, String(waitMs)];
-  const { stdout } = await visitor.machine.run([...wrk, ...script]);
-  const delays = JSON.parse(stdout.slice(stdout.indexOf("{"))) as Delays;
-  if (delays.failed > 0 || delays.answered === 0) throw new Error(`${url}: ${stdout}`);
-  return { ...delays, rate: (delays.answered * 1_000) / (delays.ms - waitMs) };
 }
 
 export async function steady({ host, visitor }: Setting, { steadySeconds }: Sizes): Promise<readonly Figure[]> {

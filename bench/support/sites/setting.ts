@@ -56,8 +56,9 @@ export const images = [nginxImage("nginx:latest"), traefikImage("traefik:latest"
 const nginxPath = "/etc/nginx/conf.d/app.conf";
 const pem = "/run/secrets/tls";
 
-/** The answer is what client.mjs expects. */
-const nginxConfig = 'server { listen 80 backlog=4096; keepalive_requests 1000000; return 200 "app 5"; }';
+/** client.mjs expects this body, and sliced.lua this header. */
+const nginxConfig =
+  'server { listen 80 backlog=4096; keepalive_requests 1000000; add_header Id $arg_id; return 200 "app 5"; }';
 
 /** The same application ends TLS itself. No proxy can be faster than that. */
 const directConfig = nginxConfig.replace(

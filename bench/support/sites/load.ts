@@ -1,0 +1,60 @@
+// Sends requests with wrk. A client in Node would be slower than any of the proxies in its first seconds.
+
+import { resolve } from "node:path";
+import type { Visitor } from "../../../test/e2e/support/site-traffic/index.js";
+import type { Side } from "./setting.js";
+
+/** Each proxy can take this load, so their latencies can be compared. */
+export const fixedRate = 1_000;
+const unlimitedRate = 1e9;
+/** The handshakes with one proxy get this time, which is not measured. */
+const handshakesMs = 500;
+/** A turn begins with unmeasured requests, because the proxy has been idle during the other turns. */
+const warmUpMs = 300;
+const sliceMs = 500;
+const methods = ["GET", "POST"];
+const turnMs = warmUpMs + methods.length * sliceMs;
+
+export async function atFullLoad(visitor: Visitor, { url }: Side, seconds: number) {
+  const output = await wrk(visitor, url, seconds, ["paced.lua", unlimitedRate, "GET", handshakesMs]);
+  const { answered, ms, p99Ms } = output as { answered: number; ms: number; p99Ms: number };
+  return { rate: (answered * 1_000) / (ms - handshakesMs), p99Ms };
+}
+
+/** Measures each method on each side for `seconds`. The sides take short turns, so they share the machine's noise. */
+export async function atFixedRate(visitor: Visitor, sides: readonly Side[], seconds: number) {
+  const turns = Array.from({ length: (seconds * 1_000) / sliceMs }, (_, at) => rotated(sides, at)).flat();
+  const beganMs = Date.now();
+  const offsetMs = (turn: number): number => sides.length * handshakesMs + turn * turnMs;
+  const measure = async (side: Side) => {
+    const starts = turns.flatMap((each, at) => (each === side ? beganMs + offsetMs(at) : []));
+    const script = ["sliced.lua", fixedRate, warmUpMs, sliceMs, ...starts] as const;
+    const output = await wrk(visitor, side.url, Math.ceil((offsetMs(turns.length) + sliceMs) / 1_000), script);
+    return methods.map((method) => {
+      const latencies = (output as Record<string, number[]>)[method]?.toSorted((a, b) => a - b) ?? [];
+      // A proxy that did not finish has no latencies, so the round counts as its worst.
+      const quantile = (share: number): number =>
+        latencies[Math.ceil(share * fixedRate * seconds) - 1] ?? Number.POSITIVE_INFINITY;
+      return { side, method, p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
+    });
+  };
+  return (await Promise.all(sides.map(measure))).flat();
+}
+
+/** Reverses every second rotation, so that an item does not always follow the same one. */
+export function rotated<T>(items: readonly T[], count: number): readonly T[] {
+  const order = [...items.slice(count % items.length), ...items.slice(0, count % items.length)];
+  return count % 2 === 0 ? order : order.toReversed();
+}
+
+type Script = readonly [file: string, ...args: readonly (string | number)[]];
+
+async function wrk(visitor: Visitor, url: string, seconds: number, [file, ...args]: Script): Promise<unknown> {
+  const directory = resolve("bench/support/sites");
+  const command = ["env", `OPENSSL_CONF=${directory}/openssl.cnf`, "wrk", "-t1", "-c64", `-d${seconds}s`, url];
+  const script = ["-s", `${directory}/${file}`, "--", ...args.map(String)];
+  const { stdout } = await visitor.machine.run([...command, ...script], { timeoutMs: (seconds + 60) * 1_000 });
+  const output = JSON.parse(stdout.slice(stdout.indexOf("{"))) as { answered: number; failed: number };
+  if (output.failed > 0 || output.answered === 0) throw new Error(`${url}: ${stdout.slice(0, 1_000)}`);
+  return output;
+}
