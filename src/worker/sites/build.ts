@@ -27,3 +27,29 @@ export function hasFilter({ version, hasLua }: Build): boolean {
 export function resetsTruncatedStreams({ version, patch }: Build): boolean {
   return version >= 302 || (version === 300 && patch >= 9);
 }
+
+/** Whether the build needs the rules in unfiltered.ts. */
+export function lacksNeededFilter(build: Build): boolean {
+  return !hasFilter(build) && !resetsTruncatedStreams(build);
+}
+
+/**
+ * Whether the release neither logs nor counts a request that fails on a reused connection to a task. That began with
+ * version 3, and was backported.
+ */
+export function hidesReuseFailures({ version, patch }: Build): boolean {
+  const firstPatches: Readonly<Record<number, number>> = { 204: 27, 206: 18, 208: 10, 209: 8 };
+  return version >= 300 || patch >= (firstPatches[version] ?? Number.POSITIVE_INFINITY);
+}
+
+/** Whether only clients that offer nothing else, such as gRPC's, should get HTTP/2. */
+export function avoidsHttp2(build: Build): boolean {
+  const { version, patch } = build;
+  const dropsBodyAfterInterimResponse = (version === 209 && patch < 8) || (version === 300 && patch === 0);
+  return lacksNeededFilter(build) || dropsBodyAfterInterimResponse;
+}
+
+/** Zero-copy forwarding came with version 2.9, and could hang a response in its early releases. */
+export function hasUnsafeZeroCopy(build: Build): boolean {
+  return build.version >= 209 && !resetsTruncatedStreams(build);
+}

@@ -6,7 +6,7 @@ import { holdSeconds } from "../../model/index.js";
 import { proxyUser } from "../network/uplink.js";
 import { logTarget, ringLines, ringName } from "./access-log.js";
 import { canaryBackend, stableBackend } from "./backends.js";
-import { type Build, hasFilter, resetsTruncatedStreams } from "./build.js";
+import { avoidsHttp2, hasFilter, hasUnsafeZeroCopy } from "./build.js";
 import { compressingLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
@@ -20,6 +20,7 @@ import { type RuledSites, servicesWith } from "./rules/part.js";
 import { checker } from "./rules/passwords.js";
 import { backendsOf, isGrpcStatus, once, type ServerFacts } from "./servers.js";
 import { rangeLines, routeFields, section } from "./syntax.js";
+import { unfilteredLines } from "./unfiltered.js";
 
 /** Where the proxy listens, and where it sends requests. */
 export interface ProxyAddresses {
@@ -32,7 +33,7 @@ export interface ProxyAddresses {
   readonly source: string;
 }
 
-export interface ProxyFacts extends ProxyAddresses, ServerFacts, Build {
+export interface ProxyFacts extends ProxyAddresses, ServerFacts {
   /** Those that serve requests. One more checks passwords. */
   readonly threads: number;
   readonly connectionsMax: number;
@@ -80,13 +81,15 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ...section("frontend sites", [
       ...bindLines(facts, facts.httpPort, ""),
       ...(hasTls
-        ? bindLines(facts, facts.httpsPort, ` ssl crt-list certificates.list strict-sni ${protocolsOf(facts)}`)
+        ? bindLines(facts, facts.httpsPort, ` ssl crt-list certificates.list strict-sni ${alpnOf(facts)}`)
         : []),
       `maxconn ${facts.connectionsMax}`,
       "tcp-request connection expect-proxy layer4 if { src -f balancers.list }",
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
       ...(compresses ? compressingLines : []),
+      ...graceLines(facts, "0"),
       ...filterLines(facts, "sites"),
+      ...unfilteredLines(facts),
       ...directLines(routingOf(direct), facts),
       "default_backend hop",
     ]),
@@ -95,6 +98,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
       `${innerBind(facts, checkerFile)} ${onThreads(facts, String(facts.threads + 1))} name ${checker}`,
+      ...graceLines(facts, "0"),
       ...filterLines(facts, "routes"),
       ...afterHopLines(routingOf({ sites, rules }, parts), hasPasswords(set)),
     ]),
@@ -107,8 +111,8 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     [configFile]: config,
     // A certificate serves only the names that the leader gave it, whatever else it covers.
     "certificates.list": [
-      ...sites.flatMap((site) => certificateLine(pemFiles.get(site.certificateId), site, facts)),
-      ...waiting.flatMap((site) => certificateLine(placeholderFile, site, facts)),
+      ...sites.flatMap((site) => certificateLine(pemFiles.get(site.certificateId), site)),
+      ...waiting.flatMap((site) => certificateLine(placeholderFile, site)),
     ],
     "challenges.list": sites.flatMap(({ name, passesChallenges }) => (passesChallenges ? [] : name)),
     "sites.map": sites.map(
@@ -135,16 +139,21 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   ]);
 }
 
-/** A HAProxy that would hide a cut answer over HTTP/2 offers that protocol only to the sites that need it. */
-function protocolsOf(facts: ProxyFacts, routes: readonly ProxyRoute[] = []): string {
-  const showsCuts = resetsTruncatedStreams(facts) || hasFilter(facts);
-  return showsCuts || routes.some(({ isH2c }) => isH2c) ? "alpn h2,http/1.1" : "alpn http/1.1";
+/** The server's order decides among the protocols that a client offers. */
+function alpnOf(facts: ProxyFacts): string {
+  return avoidsHttp2(facts) ? "alpn http/1.1,h2" : "alpn h2,http/1.1";
 }
 
-function certificateLine(file: string | undefined, { name, routes }: ProxySite, facts: ProxyFacts): readonly string[] {
-  if (file === undefined) return [];
-  const protocols = protocolsOf(facts, routes);
-  return [protocols === protocolsOf(facts) ? `${file} ${name}` : `${file} [${protocols}] ${name}`];
+function certificateLine(file: string | undefined, { name }: ProxySite): readonly string[] {
+  return file === undefined ? [] : [`${file} ${name}`];
+}
+
+/**
+ * HAProxy 2.4 hides the counters of a backend once it has stopped. After a reload, only the frontends therefore stop at
+ * once. The process still exits with its last connection.
+ */
+function graceLines({ version }: ProxyFacts, time: "0" | "24d"): readonly string[] {
+  return version < 205 ? [`grace ${time}`] : [];
 }
 
 function awaitsCertificate({ certificateId, passesChallenges, routes, redirectTo }: ProxySite): boolean {
@@ -171,6 +180,7 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
       "ssl-load-extra-files none",
       "ssl-default-bind-options ssl-min-ver TLSv1.2",
       ...sizeLines,
+      ...(hasUnsafeZeroCopy(facts) ? ["tune.disable-zero-copy-forwarding"] : []),
       logTarget,
       ...(hasFilter(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
     ]),
@@ -188,6 +198,7 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
       "option redispatch 1",
       "timeout connect 2s",
       ...timeoutLines(isBehindProxy),
+      ...graceLines(facts, "24d"),
     ]),
   ];
 }

@@ -1,17 +1,18 @@
-// Lets an HTTP/2 client notice that a task has died during a response of unknown length. An older HAProxy ends such a
-// stream as if it were complete, and has no action that resets it. So the filter appends a second response with an
-// invalid status, which HAProxy cannot encode and turns into a reset.
+// Lets an HTTP/2 client notice that a task has died during a response. An older HAProxy ends such a stream as if it
+// were complete, and has no action that resets it. So the filter appends a second response with an invalid status,
+// which HAProxy cannot encode and turns into a reset.
 //
 // A stream has none of these callbacks until a rule has seen such a response. A missing callback leaves a value on Lua's
 // stack, so a later callback that returned nothing would wait forever.
 
 import { reservedBytes } from "./limits.js";
+import { isBuffered } from "./syntax.js";
 
-/** Part of the script in filter.ts. `unsized` counts the responses that the rule has seen and the filter has not. */
-export const truncationScript = `local unsized = 0
+/** Part of the script in filter.ts. `watched` counts the responses that the rule has seen and the filter has not. */
+export const truncationScript = `local watched = 0
 function Filter:http_headers(txn, message)
-  if not txn:get_var("txn.unsized") then return filter.CONTINUE end
-  unsized = unsized - 1
+  if not txn:get_var("txn.watched") then return filter.CONTINUE end
+  watched = watched - 1
   self.http_payload, self.http_end, self.end_analyze = Filter.http_payload, Filter.http_end, Filter.end_analyze
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
@@ -39,13 +40,14 @@ function Filter:end_analyze(txn, channel)
   return filter.CONTINUE
 end
 core.register_converters("watch", function()
-  unsized = unsized + 1
+  watched = watched + 1
   return true
 end)`;
 
 /** A gRPC client notices the missing trailers by itself. */
 const needsWatch = "{ fc_http_major eq 2 } !{ res.hdr(content-type) -m beg application/grpc }";
 const isChunked = "{ res.hdr(transfer-encoding) -m found }";
-const losesLength = "{ res.comp } { res.hdr(content-length) -m found }";
+/** A length is no protection: over HTTP/2, browsers accept a body that is shorter. */
+const isPartial = `{ res.hdr(content-length) -m found } !${isBuffered}`;
 
-export const truncationRule = `http-response set-var(txn.unsized) str(),lua.watch if ${needsWatch} ${isChunked} || ${needsWatch} ${losesLength}`;
+export const truncationRule = `http-response set-var(txn.watched) str(),lua.watch if ${needsWatch} ${isChunked} || ${needsWatch} ${isPartial}`;

@@ -6,7 +6,7 @@
 // lookups of `http_headers`. The second is for the response, and from then on the stream has no `end_analyze`.
 
 import { logScript } from "./access-log.js";
-import { type Build, hasFilter, resetsTruncatedStreams } from "./build.js";
+import { type Build, hasFilter, hidesReuseFailures, resetsTruncatedStreams } from "./build.js";
 import { truncationRule, truncationScript } from "./downloads.js";
 
 export const filterFile = "filters.lua";
@@ -33,7 +33,7 @@ local callbacks = {}
 function callbacks:__index(name)
   if name == "http_headers" then
     self.messages = self.messages + 1
-    if unsized > 0 then return Filter.http_headers end
+    if watched > 0 then return Filter.http_headers end
   elseif name == "end_analyze" and self.messages < 2 then
     return respond
   end
@@ -43,12 +43,12 @@ function Filter:new() return setmetatable({ messages = 0, __filter = false }, ca
 core.register_filter("failures", Filter, function(class) return class end)`;
 
 /**
- * Returns the lines of a frontend. From version 3 on, `routes` also closes silently if it has reused the connection to
+ * Returns the lines of a frontend. In newer releases, `routes` also closes silently if it has reused the connection to
  * the task. The client would get 502 from `sites`, but the failure would be neither counted nor logged.
  */
 export function filterLines(build: Build, frontend: "sites" | "routes"): readonly string[] {
   if (!hasFilter(build)) return [];
   const lines = ["filter lua.failures", "http-after-response set-var(txn.answered) int(1)"];
-  if (frontend === "routes") return build.version >= 300 ? lines : [];
+  if (frontend === "routes") return hidesReuseFailures(build) ? lines : [];
   return resetsTruncatedStreams(build) ? lines : [...lines, truncationRule];
 }

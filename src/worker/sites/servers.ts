@@ -2,17 +2,16 @@
 
 import type { ProxyRoute, ProxyRules } from "../../gen/skep/v1/sites.js";
 import { canaryBackend, fallbackServer, stableBackend } from "./backends.js";
+import { type Build, hasFilter, hidesReuseFailures } from "./build.js";
 import { markingLines } from "./compression.js";
 import { grpcErrorLines } from "./grpc-errors.js";
 import { stickyLines } from "./live.js";
 import { heldPageLine } from "./rules/maintenance.js";
 import { timingLines } from "./timing.js";
 
-export interface ServerFacts {
+export interface ServerFacts extends Build {
   readonly balancer: string;
   readonly source: string;
-  /** 206 for HAProxy 2.6. */
-  readonly version: number;
   /** Absent: `reuseRequestsPerSecond`. */
   readonly reuseRate?: number | undefined;
 }
@@ -48,12 +47,15 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
   // HAProxy reuses only connections with the same name, and this name changes with the time. Before version 3 the name
   // is the SNI, also without TLS.
   const poolName = `${facts.version >= 300 ? "pool-conn-name" : "sni"} date(0,ms),div(${reuseMs})`;
+  const reuseLines = (port: number): readonly string[] => [
+    `use-server reused if { be_sess_rate gt ${facts.reuseRate ?? reuseRequestsPerSecond} }`,
+    server("reused", port, `weight 0 pool-purge-delay 100ms pool-low-conn ${spareConnections} ${poolName}`),
+  ];
   const common = (port: number): readonly string[] => [
     ...(route.isH2c ? grpcLines : rules?.compresses ? markingLines(facts.version) : []),
     ...(rules?.isStopped ? [heldPageLine] : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
-    `use-server reused if { be_sess_rate gt ${facts.reuseRate ?? reuseRequestsPerSecond} }`,
-    server("reused", port, `weight 0 pool-purge-delay 100ms pool-low-conn ${spareConnections} ${poolName}`),
+    ...(hasFilter(facts) || !hidesReuseFailures(facts) ? reuseLines(port) : []),
   ];
   // The port of a task or of the canaries closes when they leave. A second try goes to the only server with a weight.
   const stable: Backend = [stableBackend(route), [...common(route.port), server("once", route.port, once)]];

@@ -4,6 +4,9 @@ import { parseRange } from "../../base/index.js";
 
 export const has = (name: string): string => `{ var(txn.${name}) -m found }`;
 
+/** Whether HAProxy has received the whole request or response. */
+export const isBuffered = "{ internal.htx.has_eom }";
+
 export function refuse(status: number, text: string): string {
   return String.raw`return status ${status} content-type text/plain string "${text}\n"`;
 }

@@ -4,15 +4,14 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type IncomingMessage, request, type ServerResponse } from "node:http";
-import { connect } from "node:http2";
+import { connect, constants as errorCodes } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { constants, gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { hasFilter } from "../../../src/worker/sites/build.js";
-import { findProgram, programFolders } from "../../../src/worker/sites/host/program.js";
+import { lacksNeededFilter } from "../../../src/worker/sites/build.js";
 import { needs } from "../../support/programs.js";
-import { never, startProxy, startTask } from "../../worker/sites/host/support.js";
+import { installedBuild, startProxy, startTask } from "../../worker/sites/host/support.js";
 import { route, rulesOf, site } from "../../worker/sites/support.js";
 
 const content = randomBytes(500_000);
@@ -44,10 +43,12 @@ async function respond({ url = "", socket }: IncomingMessage, response: ServerRe
 interface Download {
   readonly port: number;
   readonly path: string;
-  /** Over HTTP/2, a POST never finishes its upload. */
+  /** Over HTTP/2, a POST never finishes its upload, unless the proxy buffers it. */
   readonly method: string;
   /** The client waits this long before it reads the body. */
   readonly stallMs: number;
+  /** The proxy keeps browsers off HTTP/2, and buffers the messages of other clients. */
+  readonly buffers: boolean;
 }
 
 const headers = { host: "a.test", "accept-encoding": "gzip" };
@@ -60,10 +61,11 @@ async function http1({ port, path, method, stallMs }: Download) {
   return response.statusCode === 200 ? decode(body, response.headers["content-encoding"]) : undefined;
 }
 
-async function http2({ port, path, method, stallMs }: Download) {
+async function http2({ port, path, method, stallMs, buffers }: Download) {
   const session = connect(`http://127.0.0.1:${port}`).on("error", () => {});
   const stream = session.request({ ":path": path, ":method": method, ...headers });
   if (method === "POST") stream.write("a");
+  if (buffers) stream.end();
   const chunks: Buffer[] = [];
   const ended = new Promise((resolve) => stream.on("end", resolve).on("close", resolve).on("error", resolve));
   const [head] = await Promise.race([once(stream, "response").catch(() => []), ended.then(() => [])]);
@@ -71,8 +73,10 @@ async function http2({ port, path, method, stallMs }: Download) {
   stream.on("data", (chunk: Buffer) => chunks.push(chunk));
   await ended;
   const isOk = head?.[":status"] === 200 && stream.readableEnded && !stream.rstCode;
+  // Node reports a body that is shorter than its length, but a browser accepts it.
+  const isShort = !buffers && stream.rstCode === errorCodes.NGHTTP2_PROTOCOL_ERROR;
   session.destroy();
-  return isOk ? decode(Buffer.concat(chunks), head["content-encoding"]) : undefined;
+  return isOk || isShort ? decode(Buffer.concat(chunks), head["content-encoding"]) : undefined;
 }
 
 /** Like a browser, this accepts gzip data without its end. */
@@ -86,9 +90,8 @@ describe(...needs(["haproxy", "openssl"], "only a whole response looks complete"
     { name: "HTTP/1.1", download: http1, compresses: true },
     { name: "HTTP/2", download: http2, compresses: false },
     { name: "HTTP/2", download: http2, compresses: true },
-  ])("over $name, with compression: $compresses", { timeout: 60_000 }, async ({ download, compresses }, { skip }) => {
-    // Without the filter, HAProxy 2.x offers no HTTP/2.
-    skip(download === http2 && !hasFilter(await findProgram(programFolders(), never)));
+  ])("over $name, with compression: $compresses", { timeout: 60_000 }, async ({ download, compresses }) => {
+    const buffers = download === http2 && lacksNeededFilter(await installedBuild());
     const task = await startTask("", (received, response) => void respond(received.resume(), response));
     const { serve, httpPort: port, proxy, pids } = await startProxy();
     await serve([site("a.test", [route(task.port)])], { rules: [rulesOf("web", { compresses })] });
@@ -96,9 +99,11 @@ describe(...needs(["haproxy", "openssl"], "only a whole response looks complete"
       for (const stallMs of [0, 500]) {
         const wrong: string[] = [];
         const check = async (path: string) => {
-          const [, ending, , bytes] = path.split("/");
-          const body = await download({ port, path, method, stallMs }).catch(() => undefined);
-          if (ending === "whole" ? !body?.equals(content.subarray(0, Number(bytes))) : body) wrong.push(path);
+          const [, ending, framing, bytes] = path.split("/");
+          const body = await download({ port, path, method, stallMs, buffers }).catch(() => undefined);
+          const isRefused = buffers && framing === "chunked" && Number(bytes) >= 100_000;
+          if (ending === "whole" && !isRefused ? !body?.equals(content.subarray(0, Number(bytes))) : body)
+            wrong.push(path);
         };
         await Promise.all(paths.map(check));
         expect.soft(wrong, `${method}, stalled for ${stallMs} ms`).toEqual([]);

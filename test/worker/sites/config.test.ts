@@ -26,18 +26,32 @@ test("the folder example has the files of a shop with an API, canaries, a redire
 
 test.each([
   ["2.8.5-1ubuntu3.3 2025/04/09", true],
-  ["3.0-dev13 2024/05/24", true],
+  ["3.1-dev13 2024/11/15", true],
   ["3.0.8 2025/01/29", true],
   ["3.0.9 2025/03/20", false],
   ["3.1.3 2025/01/29", true],
   ["3.2.0 2025/05/28", false],
-])("HAProxy %s needs the filter to offer HTTP/2: %s", (version, needsFilter) => {
+])("HAProxy %s needs the filter to prefer HTTP/2: %s", (version, needsFilter) => {
   const set = { sites: [site("a.test", [route(61_000, { isPlain: false })])], certificates: [] };
   const configWith = (feature: string) =>
     proxyFiles(set, { ...facts, ...parseBuild(`HAProxy version ${version}\n${feature}`) }).get(configFile);
   expect(configWith("+LUA")).toContain("alpn h2");
   expect(configWith("+LUA")?.includes("lua.watch")).toBe(needsFilter);
   expect(configWith("-LUA")?.includes("alpn h2")).toBe(!needsFilter);
+});
+
+test.each([
+  ["2.4.26", ["alpn http/1.1", "grace", "httpclose", "server reused"]],
+  ["2.4.27", ["alpn http/1.1", "grace", "httpclose"]],
+  ["2.8.16", ["server reused"]],
+  ["3.0.0", ["alpn http/1.1", "server reused", "disable-zero-copy"]],
+  ["3.0.1", ["server reused", "disable-zero-copy"]],
+  ["3.0.9", ["server reused"]],
+])("the configuration for HAProxy %s has %j", (version, expected) => {
+  const set = { sites: [site("a.test", [route(61_000, { isPlain: false })])], certificates: [] };
+  const config = proxyFiles(set, { ...facts, ...parseBuild(`HAProxy version ${version} +LUA`) }).get(configFile);
+  const settings = ["alpn http/1.1", "grace", "httpclose", "server reused", "disable-zero-copy"];
+  expect(settings.filter((setting) => config?.includes(setting))).toEqual(expected);
 });
 
 test("no text of a site reaches the configuration, or adds a line or a field to a map", () => {

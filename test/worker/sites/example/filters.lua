@@ -1,8 +1,8 @@
 local Filter = { id = "failures", flags = filter.FLT_CFG_FL_HTX }
-local unsized = 0
+local watched = 0
 function Filter:http_headers(txn, message)
-  if not txn:get_var("txn.unsized") then return filter.CONTINUE end
-  unsized = unsized - 1
+  if not txn:get_var("txn.watched") then return filter.CONTINUE end
+  watched = watched - 1
   self.http_payload, self.http_end, self.end_analyze = Filter.http_payload, Filter.http_end, Filter.end_analyze
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
@@ -30,7 +30,7 @@ function Filter:end_analyze(txn, channel)
   return filter.CONTINUE
 end
 core.register_converters("watch", function()
-  unsized = unsized + 1
+  watched = watched + 1
   return true
 end)
 local function log(txn, status, bytes)
@@ -62,7 +62,7 @@ local callbacks = {}
 function callbacks:__index(name)
   if name == "http_headers" then
     self.messages = self.messages + 1
-    if unsized > 0 then return Filter.http_headers end
+    if watched > 0 then return Filter.http_headers end
   elseif name == "end_analyze" and self.messages < 2 then
     return respond
   end

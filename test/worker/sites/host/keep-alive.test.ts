@@ -10,12 +10,11 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { ProxyRules, SiteRequests } from "../../../../src/gen/skep/v1/sites.js";
 import { parseAccessLine } from "../../../../src/model/index.js";
-import { hasFilter } from "../../../../src/worker/sites/build.js";
-import { findProgram, programFolders } from "../../../../src/worker/sites/host/program.js";
+import { hasFilter, lacksNeededFilter } from "../../../../src/worker/sites/build.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, rulesOf, site, users } from "../support.js";
-import { never, startProxy, startTask } from "./support.js";
+import { installedBuild, startProxy, startTask } from "./support.js";
 
 /** Starts a busy site, and one client for each protocol. Neither client ever retries. */
 async function start(respond?: RequestListener, rules: Partial<ProxyRules> = {}) {
@@ -34,17 +33,15 @@ async function start(respond?: RequestListener, rules: Partial<ProxyRules> = {})
     const headers: IncomingHttpHeaders = response.headers;
     return { status: response.statusCode, headers, body: await text(response), isReused: sent.reusedSocket };
   };
-  // Without the filter, HAProxy 2.x offers no HTTP/2.
-  if (!hasFilter(await findProgram(programFolders(), never)))
-    return { ...started, task, setRules, http1, clients: [http1], session: undefined };
+  const keepsAlive = !lacksNeededFilter(await installedBuild());
   const session = connect(`https://127.0.0.1:${port}`, tls);
   onTestFinished(() => session.destroy());
   const http2 = async (path = "/", method = "GET") => {
     const stream = session.request({ ":path": path, ":method": method, ":authority": "a.test" }).end();
     const [headers] = await once(stream, "response");
-    return { status: headers[":status"], headers, body: await text(stream), isReused: true };
+    return { status: headers[":status"], headers, body: await text(stream), isReused: undefined };
   };
-  return { ...started, task, setRules, http1, clients: [http1, http2], session };
+  return { ...started, task, setRules, http1, clients: [http1, http2], session, keepsAlive };
 }
 
 const failures: Readonly<Record<string, (socket: Socket) => void>> = {
@@ -56,8 +53,8 @@ const failures: Readonly<Record<string, (socket: Socket) => void>> = {
 
 describe(...needs(["haproxy", "openssl"], "on an open connection"), () => {
   test("a GET needs no hop, and a POST does", async ({ skip }) => {
-    const { root, http1, session } = await start();
-    skip(session === undefined);
+    skip(!hasFilter(await installedBuild()));
+    const { root, http1 } = await start();
     rmSync(`${root}/jail/hop.sock`);
     expect([(await http1()).status, (await http1("/", "POST")).status]).toEqual([200, 503]);
   });
@@ -71,12 +68,16 @@ describe(...needs(["haproxy", "openssl"], "on an open connection"), () => {
       if (url === "/") response.writeHead(200, { "content-length": 0 }).end();
       else failures[url]?.(socket);
     };
-    const { clients, proxy } = await start(respond, { headers: "X-Site: a" });
+    const { clients, http1, proxy, keepsAlive } = await start(respond, { headers: "X-Site: a" });
     const paths = Object.keys(failures).flatMap((path) => ["/", path]);
     const statusOf = (path: string) => (path === "/" ? 200 : 502);
     for (const ask of clients) {
       for (const [at, path] of paths.entries()) {
-        const expected = { status: statusOf(path), headers: { "x-site": "a" }, ...(at > 0 && { isReused: true }) };
+        const expected = {
+          status: statusOf(path),
+          headers: { "x-site": "a" },
+          ...(ask === http1 && { isReused: keepsAlive && at > 0 }),
+        };
         expect(await ask(path, method), `${ask.name} ${path}`).toMatchObject(expected);
       }
     }
@@ -94,11 +95,13 @@ describe(...needs(["haproxy", "openssl"], "on an open connection"), () => {
       .toMatchObject([{ requests: runs.length, errors: runs.length / 2 }]);
   });
 
-  test("a stream that its client cancels is no error", async ({ skip }) => {
-    const { session, proxy } = await start((_, response) => response.write("event"));
-    const stream = session?.request({ ":authority": "a.test" }) ?? skip();
+  test("a stream that its client cancels is no error", async () => {
+    const { session, proxy } = await start((_, response) =>
+      response.setHeader("content-type", "text/event-stream").write("event"),
+    );
+    const stream = session.request({ ":authority": "a.test" });
     await once(stream, "data");
-    session?.destroy();
+    session.destroy();
     await expect.poll(() => proxy.takeRequests()).toMatchObject([{ requests: 1, errors: 0 }]);
   });
 
@@ -107,11 +110,13 @@ describe(...needs(["haproxy", "openssl"], "on an open connection"), () => {
     [{ allowed: ["192.0.2.1"] }, 403],
     [{ passwords: users.ann }, 401],
   ])("a new access rule applies: %#", async (rules, status) => {
-    const { clients, http1, setRules } = await start(undefined, { headers: "Strict-Transport-Security: old" });
+    const { clients, http1, setRules, keepsAlive } = await start(undefined, {
+      headers: "Strict-Transport-Security: old",
+    });
     for (const ask of clients) expect((await ask()).status).toBe(200);
     await setRules({ ...rules, headers: "Strict-Transport-Security: new" });
     const headers = { "strict-transport-security": "new" };
-    expect(await http1()).toMatchObject({ status, headers, isReused: true });
+    expect(await http1()).toMatchObject({ status, headers, isReused: keepsAlive });
     // HAProxy may close an HTTP/2 connection at the reload instead.
     const overHttp2 = await clients[1]?.().catch(() => undefined);
     expect([status, undefined]).toContain(overHttp2?.status);

@@ -6,11 +6,12 @@ import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../../scripts/free-ports.js";
+import { hasFilter, hidesReuseFailures } from "../../../../src/worker/sites/build.js";
 import { findProgram, programFolders } from "../../../../src/worker/sites/host/program.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
-import { type Answer, listen, never, startProxy, startTask } from "./support.js";
+import { type Answer, installedBuild, listen, never, startProxy, startTask } from "./support.js";
 
 const seen = ({ headers }: Answer) => JSON.parse(String(headers["seen"])) as Record<string, string>;
 const outcome = ({ status, body, headers }: Answer) => (status === 200 ? body : (headers.location ?? status));
@@ -223,7 +224,9 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
     expect(outcome(await answer)).toBe("late");
   });
 
-  test("reuses connections only under load, and no connection for good", async () => {
+  test("reuses connections only under load, and no connection for good", async ({ skip }) => {
+    const build = await installedBuild();
+    skip(hidesReuseFailures(build) && !hasFilter(build));
     const uses = new Map<Socket, number>();
     const { port } = await startTask("", ({ socket }, response) => {
       uses.set(socket, (uses.get(socket) ?? 0) + 1);

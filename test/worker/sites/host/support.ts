@@ -13,7 +13,7 @@ import { freePorts } from "../../../../scripts/free-ports.js";
 import { silentLog } from "../../../../src/base/index.js";
 import type { ProxySite } from "../../../../src/gen/skep/v1/sites.js";
 import { Haproxy, type HaproxyOptions } from "../../../../src/worker/sites/host/haproxy.js";
-import { processesOf } from "../../../../src/worker/sites/host/program.js";
+import { findProgram, processesOf, programFolders } from "../../../../src/worker/sites/host/program.js";
 import type { SiteSet } from "../../../../src/worker/sites/proxy.js";
 import { SiteAuthority } from "../../../support/site-certificates.js";
 
@@ -82,6 +82,8 @@ export async function startProxy(options: Partial<HaproxyOptions> = {}) {
 }
 
 export const never = new AbortController().signal;
+
+export const installedBuild = () => findProgram(programFolders(), never);
 
 /** By default it answers with its name, and returns the request's headers in the header `seen`. */
 export async function startTask(name: string, answer?: RequestListener, port = 0) {

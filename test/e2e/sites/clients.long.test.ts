@@ -1,0 +1,98 @@
+// Requests that other reverse proxies have mishandled. Put another `haproxy` first on the PATH to test that version.
+
+import { once } from "node:events";
+import { type RequestListener, request } from "node:http";
+import { connect, constants, createServer } from "node:http2";
+import type { Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { lacksNeededFilter } from "../../../src/worker/sites/build.js";
+import { needs } from "../../support/programs.js";
+import { installedBuild, listen, startProxy, startTask } from "../../worker/sites/host/support.js";
+import { route, site } from "../../worker/sites/support.js";
+
+const echo: RequestListener = (received, response) =>
+  void text(received).then((body) => response.end(`${received.url} ${body}`));
+
+async function start(taskPort: number, isH2c = false) {
+  const { serve, httpPort: port, get } = await startProxy();
+  await serve([site("a.test", [route(taskPort, { isH2c })])]);
+  const session = connect(`http://127.0.0.1:${port}`);
+  onTestFinished(() => session.destroy());
+  const http1 = (method: string, path: string, headers = {}) =>
+    request({ host: "127.0.0.1", port, method, path, agent: false, headers: { host: "a.test", ...headers } });
+  const http2 = (method: string, path: string, headers = {}) =>
+    session.request({ ":authority": "a.test", ":method": method, ":path": path, ...headers }, { endStream: false });
+  return { get, http1, http2 };
+}
+
+describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
+  // https://github.com/traefik/traefik/issues/9164, https://github.com/traefik/traefik/issues/13230,
+  // https://github.com/ICIJ/datashare/issues/465
+  test("a URL and a body arrive unchanged, also in a GET", async () => {
+    const { http1, http2 } = await start((await startTask("", echo)).port);
+    const url = "/signin;back=%2Fcart?next=http://b.test/?a=1;b=2";
+    for (const method of ["GET", "POST"]) {
+      const [response] = await once(http1(method, url, { "content-length": 2 }).end("{}"), "response");
+      expect([await text(response), await text(http2(method, url).end("{}"))]).toEqual([`${url} {}`, `${url} {}`]);
+    }
+  });
+
+  // https://github.com/traefik/traefik/issues/2899, https://github.com/tinyproxy/tinyproxy/issues/79
+  test("the task decides about 'Expect: 100-continue'", async () => {
+    const { server, port } = await startTask("");
+    server.on("checkContinue", (received, response) => {
+      if (received.url === "/private") return void response.writeHead(401).end();
+      response.writeContinue();
+      echo(received, response);
+    });
+    const { http1 } = await start(port);
+    const upload = async (path: string) => {
+      const sent = http1("PUT", path, { expect: "100-continue", "content-length": 4 });
+      const [response] = await once(
+        sent.on("continue", () => sent.end("file")),
+        "response",
+      );
+      return [response.statusCode, sent.writableEnded, await text(response)];
+    };
+    expect(await upload("/")).toEqual([200, true, "/ file"]);
+    expect(await upload("/private")).toEqual([401, false, ""]);
+  });
+
+  test("a response that an h2c task truncates does not look complete", async () => {
+    let socket: Socket | undefined;
+    const task = createServer((_, response) => response.write("half", () => setTimeout(() => socket?.destroy(), 50)));
+    task.on("connection", (accepted) => (socket = accepted));
+    const { get, http2 } = await start(await listen(task), true);
+    expect(await get("a.test").catch(() => undefined)).not.toMatchObject({ status: 200 });
+    const stream = http2("GET", "/").end();
+    const [headers] = await once(stream, "response");
+    await text(stream).catch(() => undefined);
+    expect([headers[":status"], stream.rstCode]).not.toEqual([200, 0]);
+  });
+
+  test.for([1, 4_000_000])(
+    "a gRPC client is not told to repeat an open call after %i bytes",
+    async (bytes, { skip }) => {
+      // A known limit: such a build refuses the stream if it is forwarding data when the task dies.
+      skip(bytes > 1 && lacksNeededFilter(await installedBuild()));
+      let socket: Socket | undefined;
+      const task = createServer((received) => received.once("data", () => socket?.destroy()));
+      task.on("connection", (accepted) => (socket = accepted));
+      const { http2 } = await start(await listen(task), true);
+      const outcomes: unknown[] = [];
+      for (let count = 0; count < 10; count++) {
+        const call = http2("POST", "/", { "content-type": "application/grpc" });
+        call.write(Buffer.alloc(bytes));
+        outcomes.push(
+          await once(call, "response").then(
+            ([headers]) => headers[":status"],
+            () => call.rstCode,
+          ),
+        );
+        call.destroy();
+      }
+      expect(outcomes).not.toContain(constants.NGHTTP2_REFUSED_STREAM);
+    },
+  );
+});
