@@ -8,6 +8,9 @@
 import { reservedBytes } from "./limits.js";
 import { isBuffered } from "./syntax.js";
 
+/** Enough buffer space for the invalid response. */
+const resetBytes = 512;
+
 /** Part of the script in filter.ts. `watched` counts the responses that the rule has seen and the filter has not. */
 export const truncationScript = `local watched = 0
 function Filter:http_headers(txn, message)
@@ -25,9 +28,12 @@ end
 -- Unless this returns a count, HAProxy 2.6 never frees the stream.
 function Filter:http_payload(txn, message)
   -- From version 2.8 on, end_analyze may come too late. may_recv is false after a close, but also for a full buffer.
+  local free = txn.f:internal_htx_free_data()
   local isStuck = not message:eom() and not message:may_recv()
-  if isStuck and (self.closed or txn.f:internal_htx_free_data() > ${reservedBytes}) then fail(self, txn) end
-  return message:input()
+  if isStuck and (self.closed or free > ${reservedBytes}) then fail(self, txn) end
+  -- fail discards the data that is held back, which makes room for its response in a full buffer.
+  local held = (free < ${resetBytes} and not message:eom()) and ${resetBytes} or 0
+  return math.max(0, message:input() - held)
 end
 function Filter:http_end()
   self.end_analyze = nil

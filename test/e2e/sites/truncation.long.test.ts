@@ -16,14 +16,14 @@ import { route, rulesOf, site } from "../../worker/sites/support.js";
 
 const content = randomBytes(500_000);
 /** These sizes just fill a client's HTTP/2 window and HAProxy's buffer. */
-const brimful = Array.from({ length: 12 }, (_, at) => 65_535 + 86_016 - 16 * at);
+const brimful = Array.from({ length: 24 }, (_, at) => 65_535 + 86_016 - 16 * at);
 const paths = [
   ...["whole", "close", "reset"].flatMap((ending) =>
     ["chunked", "sized"].flatMap((framing) =>
       [0, 1, 100_000, content.length].flatMap((bytes) => [0, 50].map((ms) => `/${ending}/${framing}/${bytes}/${ms}`)),
     ),
   ),
-  ...brimful.map((bytes) => `/close/chunked/${bytes}/50`),
+  ...brimful.flatMap((bytes) => ["whole", "close"].map((ending) => `/${ending}/chunked/${bytes}/50`)),
 ];
 
 async function respond({ url = "", socket }: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -161,7 +161,12 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       ca: authority().root.certificate,
     });
     onTestFinished(() => client.destroy());
-    const call = client.request({ ":method": "POST", ":authority": "a.test", te: "trailers" });
+    const call = client.request({
+      ":method": "POST",
+      ":authority": "a.test",
+      "content-type": "application/grpc",
+      te: "trailers",
+    });
     const trailers = once(call, "trailers");
     call.write("one");
     expect(String(await once(call, "data"))).toBe("one");

@@ -189,7 +189,7 @@ describe(...needs(["haproxy"], "the rules of a site"), () => {
       /** Returns the length of an answer that looks like a success. */
       const download = async (path: string) => {
         const stream = session.request({ ":path": path, ":authority": "a.test", ...gzip });
-        const [headers] = await once(stream, "response");
+        const [headers] = await once(stream, "response").catch(() => [{}]);
         const body = await buffer(stream).catch(() => undefined);
         if (headers[":status"] !== 200 || body === undefined || stream.rstCode) return "failed";
         return (headers["content-encoding"] ? gunzipSync(body, { finishFlush: constants.Z_SYNC_FLUSH }) : body).length;
