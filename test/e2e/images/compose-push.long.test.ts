@@ -29,7 +29,7 @@ onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
     ];
     await host.start(registry, `${directory}.log`);
     writeTree(directory, {
-      "compose.yaml": `services: { tool: { image: "${image}", build: . } }`,
+      "compose.yaml": `services: { tool: &tool { image: "${image}", build: . }, twin: *tool }`,
       Dockerfile: "FROM busybox\nARG BUILD=default\nLABEL build=$BUILD",
       ".env": "BUILD=dotenv",
     });
@@ -49,6 +49,8 @@ onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
       ).stdout.trim();
 
     await compose("build --push --build-arg BUILD");
+    const tags = await host.docker(["image", "ls", "--format", "{{.Tag}}"], { to: "engine" });
+    expect(tags.stdout.match(/^as-/gm), "only one of the two builds takes the name").toHaveLength(1);
     await pull();
     expect(await inEngine()).toBe("dotenv");
     await compose("create");

@@ -102,11 +102,15 @@ export async function withBuiltImages(
   const docker = await DockerCli.open({ buildHost: flags["build-host"], swarmHost: context.client.host }, context.io);
   // A separate builder also works without an engine.
   const isNamed = flags.namesImages && (await docker.output(["docker", "version"]).catch(ignoreCliError))?.code === 0;
+  const builtImageOf = ({ key }: StackBuild): string => stack.outline.services.get(key)?.builtImage ?? "";
+  const nameOf = (build: StackBuild): string => shortestImageName(builtImageOf(build));
   const withNames = async (build: StackBuild): Promise<StackBuild> => {
     if (!isNamed) return build;
+    // The engine fails if two builds take one name at once, as those of a web server and its worker would.
+    const rivals = [...planned.map((each) => each.build), ...stack.builds];
+    if (rivals.find((each) => nameOf(each) === nameOf(build))?.key !== build.key) return build;
     if (!flags.push && (await extendsOwnImage(build, planned[0]?.platforms[0] ?? "", context.io))) return build;
-    const { key } = build;
-    return { ...build, engineNames: engineNamesOf(stack.name, key, stack.outline.services.get(key)?.builtImage) };
+    return { ...build, engineNames: engineNamesOf(stack.name, build.key, builtImageOf(build)) };
   };
   const all = await Promise.all(stack.builds.map(withNames));
   const targets = new Map<string, StackBuild[]>();
