@@ -87,6 +87,10 @@ export class Selection implements Checkout {
     this.#umask = git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
   }
 
+  isNamed(name: string): boolean {
+    return this.#options.untrackedPaths.includes(join(this.#options.path, name));
+  }
+
   sendsUntracked(name: string): boolean {
     return this.#options.untrackedPaths.some((each) => isWithin(join(this.#options.path, name), each));
   }

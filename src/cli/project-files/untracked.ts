@@ -15,6 +15,8 @@ export interface Checkout {
   readonly entries: Entries;
   /** Whether `--send-untracked` names the path. This checkout then decides on files whose sender is unknown. */
   readonly isRequested: boolean;
+  /** Whether `--send-untracked` names this very file. */
+  isNamed(name: string): boolean;
   /** Whether this deploy would send an untracked file of that name. */
   sendsUntracked(name: string): boolean;
 }
@@ -56,14 +58,14 @@ export async function sortMissing(
     if (!checkout.sendsUntracked(name)) return false;
     const sender = senderOf(name);
     if (sender === "") return checkout.isRequested || hasOthers;
-    return sender === checkout.sender && (sender !== ciSender || checkout.isRequested || isRegenerated(name));
+    return sender === checkout.sender && (sender !== ciSender || checkout.isNamed(name) || isRegenerated(name));
   };
   return { kept: untracked.filter((name) => !isDeleted(name)), dropped: untracked.filter(isDeleted) };
 }
 
 /**
- * Tests whether the checkout has other untracked files in the same untracked tree, or directly in the tracked directory
- * that holds it. A CI job without any has skipped the step that generates them, or builds another part of the mount.
+ * Tests whether the checkout has other untracked files in the same untracked tree, or else beside the file. A CI job
+ * without any has skipped the step that generates them, or builds another part of the mount.
  */
 function regeneratedTest({ git, entries }: Checkout): (name: string) => boolean {
   if (git === undefined) return () => false;
@@ -72,5 +74,5 @@ function regeneratedTest({ git, entries }: Checkout): (name: string) => boolean 
   const treeOf = (name: string): string => parentsOf(name).find((each) => each && !tracked.has(each)) ?? homeOf(name);
   const generated = [...entries].filter(([name, { type }]) => type !== "directory" && !git.tracked.has(name));
   const trees = new Set(generated.map(([name]) => treeOf(name)));
-  return (name) => trees.has(treeOf(name)) || trees.has(homeOf(name));
+  return (name) => trees.has(treeOf(name));
 }

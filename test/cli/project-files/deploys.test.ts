@@ -240,10 +240,11 @@ describe(...needs(["git"], "a deploy"), () => {
       ok(writeTree(cloneOf(origin), keys), `deploy --auto ${run}${more}`);
     await job(1, { "conf/alice.key": "a", "conf/bob.key": "b", "conf/carol/key": "c" });
     await job(2, { "conf/alice.key": "a" });
-    expect(await sentAt("/conf")).toBe("alice.key:a app:1");
-    await job(3, {}, "");
-    expect(await sentAt("/conf"), "a job that generates nothing").toBe("alice.key:a app:1");
-    await job(4, {}, " --send-untracked conf");
+    const left = "alice.key:a app:1 carol/key:c";
+    expect(await sentAt("/conf")).toBe(left);
+    await job(3, {}, " --send-untracked conf");
+    expect(await sentAt("/conf"), "a job that generates nothing").toBe(left);
+    await job(4, {}, " --send-untracked conf/alice.key --send-untracked conf/carol/key");
     expect(await sentAt("/conf")).toBe("app:1");
   });
 
