@@ -122,6 +122,12 @@ test("-p NAME start SERVICE does not repeat a job that the service depends on", 
   expect(starts.map(({ started }) => started.service)).toEqual(["shop_seed", "shop_web", "shop_web"]);
 });
 
+test("-p NAME restart SERVICE leaves a stopped dependent stopped", async () => {
+  const { ok, running } = await startShop(["db: {image: db}", "web: {image: web, links: [db]}"]);
+  await ok("compose up -d", "compose stop web", "compose -p shop restart db");
+  expect(running()).toHaveLength(1);
+});
+
 describe("a project that is named after its directory", () => {
   // The simulator's checks take a service's first mount for a named volume.
   const file = "services: {db: {image: db, volumes: [{type: tmpfs, target: /t}, './data:/data']}}";

@@ -23,7 +23,9 @@ test("a stopped orphan is no writer, but it cannot be started again", async () =
   state.lines = [database("postgres")];
   expect(await skep("compose up --wait")).toMatchObject({ exit: 0, err: expect.not.stringContaining("corrupt") });
   expect(await skep("stack start shop")).toMatchObject(refused);
-  expect(tasks("db")).toEqual([]);
+  await ok("-p shop stop");
+  expect(await skep("compose -p shop start")).toMatchObject({ ...refused, exit: 0 });
+  expect([tasks("db"), tasks("postgres").length]).toEqual([[], 1]);
 });
 
 test("two services may take turns on their data, but neither starts beside the other", async () => {
@@ -47,13 +49,14 @@ test("with COMPOSE_IGNORE_ORPHANS, the files of one project may share a volume, 
   state.lines = [database("worker")];
   expect((await skep("compose up --wait", { env: { COMPOSE_IGNORE_ORPHANS: "1" } })).exit).toBe(0);
   for (const verb of ["stop", "start"]) expect((await skep(`stack ${verb} shop`)).exit).toBe(0);
+  await ok(...["stop worker", "restart app", "stop", "start"].map((line) => `-p shop ${line}`));
   expect([...tasks("app"), ...tasks("worker")]).toHaveLength(2);
 });
 
-test("a second file may add a service with another command on the same volume", async () => {
+test.each(["image: pg, command: work", "image: php"])("a second file may add {%s} on the same volume", async (keys) => {
   const { state, skep, tasks } = await startProject(database("app"));
   await skep("stack deploy shop");
-  state.lines = ["queue: {image: pg, command: work, volumes: ['data:/d']}"];
+  state.lines = [`queue: {${keys}, volumes: ['data:/d']}`];
   expect((await skep("stack deploy shop")).exit).toBe(0);
   expect([...tasks("app"), ...tasks("queue")]).toHaveLength(2);
 });

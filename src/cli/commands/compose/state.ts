@@ -11,7 +11,8 @@ import { withForceUpdate } from "../../deploy/decide/specs.js";
 import { hasFinished, hasStarted, isRepeatable } from "../../deploy/decide/started.js";
 import { listMembers, listStackObjects, objectName } from "../../deploy/read/members.js";
 import { hasOlderNodes } from "../../deploy/read/versions.js";
-import { CliError, needsNewerManagers } from "../../errors.js";
+import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
+import { warn } from "../../io.js";
 import { allInOrder } from "../../parallel.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { membersOf, send, stopInOrder } from "../stack/state.js";
@@ -84,7 +85,7 @@ export async function start(call: ComposeCall<typeof startFlags>): Promise<void>
   const isHeld = ({ ID }: Service) =>
     tasks.some((task) => task.ServiceID === ID && task.Status.Err === manualStopError);
   await signalAll(chosen.filter(isHeld), "Starting", { action: "start" }, call);
-  await bringUp("start", project, chosen, call);
+  await bringUpWithOrphans("start", project, chosen, call);
 }
 
 export async function restart(given: ComposeCall<typeof restartFlags>): Promise<void> {
@@ -93,8 +94,11 @@ export async function restart(given: ComposeCall<typeof restartFlags>): Promise<
   const dependents = (key: string) =>
     [...project.declared].flatMap(([other, { restartsWith }]) => (restartsWith.includes(key) ? other : []));
   const keys = call.flags["no-deps"] ? call.args : closureOf(call.args, dependents);
-  const chosen = chooseStartable(project, call.args, keys);
-  if (chosen.length > 0) await bringUp("restart", project, chosen, call);
+  // Without the file, a dependent that a user has stopped stays stopped.
+  const staysStopped = ({ Stopped, Spec }: Service) =>
+    Stopped && !project.services && call.args.length > 0 && !call.args.includes(keyOf(Spec));
+  const chosen = chooseStartable(project, call.args, keys).filter((each) => !staysStopped(each));
+  if (chosen.length > 0) await bringUpWithOrphans("restart", project, chosen, call);
 }
 
 interface RunningProject extends ProjectOutline {
@@ -115,21 +119,35 @@ async function readRunning(call: ComposeCall): Promise<RunningProject> {
 
 /** `keys`: the `named` services, and those that follow from them. */
 function chooseStartable(project: RunningProject, named: readonly string[], keys: readonly string[]) {
-  const { members, declared, services } = project;
+  const { members, services } = project;
   // Without the file, a job runs again only if it is named. Scripts rely on that, as a seed may not be repeatable.
   const isServer = (key: string) => members.some(({ Spec }) => keyOf(Spec) === key && !isJob(Spec));
   const known = keys.filter((key) => services !== undefined || named.includes(key) || isServer(key));
-  const names = new Set([...declared.values()].map(({ name }) => name));
+  return chooseMembers(project, members, known).filter((each) => !each.Placeholder);
+}
+
+/** Orphans that share the project's data start last, so that the leader can refuse one that was renamed. */
+async function bringUpWithOrphans(...[verb, project, chosen, call]: Parameters<typeof bringUp>): Promise<void> {
+  const names = new Set([...project.declared.values()].map(({ name }) => name));
+  const isDeclared = (each: Service): boolean => names.has(objectName(each));
   const dataOf = ({ Spec }: Service) => writtenDataOf(modelOf(Spec)).map(({ id }) => id);
-  const used = new Set(members.filter((each) => names.has(objectName(each))).flatMap(dataOf));
-  // The service from before a rename must not start beside its successor.
-  const isReplaced = (each: Service): boolean =>
-    named.length === 0 &&
-    each.Stopped === true &&
-    !names.has(objectName(each)) &&
-    !isJob(each.Spec) &&
-    dataOf(each).some((source) => used.has(source));
-  return chooseMembers(project, members, known).filter((each) => !each.Placeholder && !isReplaced(each));
+  const used = new Set(project.members.filter(isDeclared).flatMap(dataOf));
+  const orphans = chosen.filter(
+    (each) => each.Stopped && !isDeclared(each) && !isJob(each.Spec) && dataOf(each).some((id) => used.has(id)),
+  );
+  const others = chosen.filter((each) => !orphans.includes(each));
+  if (call.args.length > 0 || others.length === 0) return bringUp(verb, project, chosen, call);
+  await bringUp(verb, project, others, call);
+  for (const orphan of orphans) {
+    try {
+      await send("start", project.name, [objectName(orphan)], call);
+    } catch (error) {
+      if (!(error instanceof DaemonError && error.status === 400)) throw error;
+      warn([`${objectName(orphan)} stays stopped: ${error.message}`], call.io);
+      continue;
+    }
+    await bringUp(verb, project, [orphan], call);
+  }
 }
 
 async function bringUp(

@@ -1,6 +1,6 @@
 // Keeps a service and an orphan from writing the same data, as they would after a rename. Pure.
 
-import { parseImage } from "../../../base/index.js";
+import { isStoredImage, parseImage } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   bringsSettings,
@@ -52,7 +52,7 @@ function conflictOf(
   const service = nameOf(spec);
   const flag = orphans?.pruneFlag ?? "--prune";
   const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(id)} alongside ${service}, which can corrupt a database`;
-  if (orphans && takesOver(orphan, theirs, spec, mount.target)) {
+  if (orphans && takesOver(orphan, spec, mount.target)) {
     const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
     return { service, text, remedies: [`remove ${nameOf(orphan)} with ${flag}`, share] };
   }
@@ -62,13 +62,9 @@ function conflictOf(
     : undefined;
 }
 
-/**
- * A service with another command, such as a queue worker, shares the data on purpose. So does another image that mounts
- * it at another path, such as a backup tool.
- */
-export function takesOver(former: ServiceSpec, use: DataUse, spec: ServiceSpec, target: string): boolean {
-  if (bringsSettings(target) || !deepEqual(commandOf(former), commandOf(spec))) return false;
-  return use.mount.target === target || repositoryOf(former) === repositoryOf(spec);
+/** Another program, such as a queue worker or a backup tool, shares the data on purpose. */
+export function takesOver(former: ServiceSpec, spec: ServiceSpec, target: string): boolean {
+  return !bringsSettings(target) && deepEqual(programOf(former), programOf(spec));
 }
 
 /** False for a service that is stopped, has finished, or has no replicas. */
@@ -77,10 +73,10 @@ function runs(view: View, spec: ServiceSpec): boolean {
   return service !== undefined && !isStopped(service) && [...view.table("task").by("service", service.id)].some(isLive);
 }
 
-function repositoryOf({ task }: ServiceSpec): string {
-  const image = task?.container?.image ?? "";
-  return parseImage(image)?.path ?? image;
+function programOf({ task }: ServiceSpec): unknown {
+  const { image = "", command, args } = task?.container ?? {};
+  // The repository of a build is named after its service, so a rename changes it.
+  return [isStoredImage(image) ? image.split("@")[1] : (parseImage(image)?.path ?? image), command, args];
 }
 
-const commandOf = ({ task }: ServiceSpec): unknown => [task?.container?.command, task?.container?.args];
 const nameOf = ({ annotations }: ServiceSpec): string => annotations?.name ?? "";

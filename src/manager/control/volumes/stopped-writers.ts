@@ -1,7 +1,7 @@
 // A deploy may give the data of a stopped orphan to a new service. Only one of the two may then run. Pure.
 
 import { millis, SwarmError } from "../../../base/index.js";
-import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { Service, Task } from "../../../gen/skep/v1/objects.js";
 import {
   createdAtMs,
   dataName,
@@ -28,10 +28,8 @@ export function requireNoSuccessor(stack: Stack, service: Service, starting: rea
       if (other.id === service.id || !(isOrphan(service) || isOrphan(other))) return false;
       const willRun =
         !isStopped(other) || starting.some(({ id }) => id === other.id) || tasksOf(stack, other).some(isLive);
-      if (!willRun || isJob(theirs) || replicasOf(theirs) === 0 || ranBeside(stack, other, service)) return false;
-      return singleWriterUsesOf(theirs).some(
-        ({ id, mount }) => id === use.id && takesOver(spec, use, theirs, mount.target),
-      );
+      if (!willRun || isJob(theirs) || replicasOf(theirs) === 0 || ranTogether(stack, other, service)) return false;
+      return singleWriterUsesOf(theirs).some(({ id, mount }) => id === use.id && takesOver(spec, theirs, mount.target));
     });
     if (successor)
       throw new SwarmError(
@@ -41,13 +39,11 @@ export function requireNoSuccessor(stack: Stack, service: Service, starting: rea
   }
 }
 
-/** Whether `other` had a task between the last start of `stopped` and its stop. */
-function ranBeside(stack: Stack, other: Service, stopped: Service): boolean {
-  const startedMs = Math.max(millis(stopped.meta?.createdAt), ...tasksOf(stack, stopped).map(createdAtMs));
-  return tasksOf(stack, other).some(
-    (task) =>
-      createdAtMs(task) <= millis(stopped.stoppedAt) && (isLive(task) || millis(task.status?.timestamp) > startedMs),
-  );
+/** Whether the task history shows that the two have shared the data before. */
+function ranTogether(stack: Stack, one: Service, other: Service): boolean {
+  const endsAfter = (a: Task, b: Task): boolean => isLive(a) || millis(a.status?.timestamp) > createdAtMs(b);
+  const theirs = tasksOf(stack, other);
+  return tasksOf(stack, one).some((a) => theirs.some((b) => endsAfter(a, b) && endsAfter(b, a)));
 }
 
 const tasksOf = ({ view }: Stack, { id }: Service) => [...view.table("task").by("service", id)];
