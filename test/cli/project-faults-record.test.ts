@@ -167,6 +167,15 @@ describe("a project that is named after its directory", () => {
   });
 
   test.each([
+    ["deploy.q7RtXa", "deploy.LmNopq", 0],
+    ["crm.production", "crm.staging", 1],
+  ])("after %s, up in %s exits with %i", async (first, second, code) => {
+    const { save, skep } = await afterDown(`${first}/app`);
+    save({ [`${second}/app/compose.yaml`]: file });
+    expect((await skep(`compose -f ${second}/app/compose.yaml up -d`)).exit).toBe(code);
+  });
+
+  test.each([
     ["down", 0],
     ["up -d", 1],
   ])("after %s and a rename that takes the node's data along, up exits with %i", async (verb, code) => {

@@ -43,7 +43,9 @@ function isSameProject(earlier: StackSource, source: StackSource, isRunning: boo
 
 /** Masks versions, dates, commit hashes and the names that `mktemp` makes. */
 function withoutRelease(path: string): string {
-  return path.replace(/(?<![a-z\d])(?:[\da-f]{7,}|v?\d[a-z\d.]*|tmp\.[a-z\d]+)(?![a-z\d])/gi, "*");
+  return path
+    .replace(/\.(?=\w*[A-Z])[A-Za-z\d]{6,}(?=\/)/g, ".0")
+    .replace(/(?<![a-z\d])(?:[\da-f]{7,}|v?\d[a-z\d.]*|tmp\.[a-z\d]+)(?![a-z\d])/gi, "*");
 }
 
 const refusal = (problem: string, fix: string): string => `${escapeControls(problem)} Nothing was changed.\n${fix}`;
