@@ -35,6 +35,7 @@ export { certificatesIn, trustedRoots } from "./cluster/roots.js";
 export * from "./cluster/webhooks.js";
 export * from "./duration.js";
 export { deepEqual, isDirty, replacesAllTasks } from "./equal.js";
+export * from "./file-archive.js";
 export * from "./file-index.js";
 export * from "./findings.js";
 export * from "./images.js";

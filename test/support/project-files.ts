@@ -46,7 +46,7 @@ export const packAll = (path: string) => pack({ entries: readEntries(path).entri
 
 /** The layer that a deploy would send. */
 export async function archiveOf(path: string): Promise<Buffer> {
-  const source = await packAll(path);
+  const source = packAll(path);
   const blob = await (await source.open(new Set())).blob(source.layers[0] ?? "");
   if (blob === undefined) throw new Error("the image has no layer");
   return gunzipSync(await buffer(blob.gzip(() => {})));

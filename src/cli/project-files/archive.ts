@@ -1,12 +1,10 @@
 // Packs the files of one path as a single archive. Equal names, contents and modes give equal bytes on every machine.
 
 import { createHash } from "node:crypto";
-import { once } from "node:events";
-import { join } from "node:path";
-import { gzipSync } from "node:zlib";
-import tar from "tar-stream";
-import { isRecord, tryParseJson } from "../../base/index.js";
-import { sentPlatform, sentRootName } from "../../model/index.js";
+import { promisify } from "node:util";
+import { gzip, gzipSync } from "node:zlib";
+import { asBuffer, isRecord, singleChunk, tryParseJson } from "../../base/index.js";
+import { entriesInArchive, sentPlatform, sentRootName, tarEnd, tarHeaderOf, tarPaddingOf } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
 import { bytesOf } from "./content.js";
 import type { Entries, Entry } from "./entries.js";
@@ -28,8 +26,11 @@ export interface Archive extends ImageSource {
 /** The daemon takes a blob in pieces. */
 const pieceBytes = 1024 * 1024;
 
-export async function pack({ entries, senders, hasSetModes }: Contents): Promise<Archive> {
-  const layer = await tarOf(entries);
+/** `compressesAhead`: another core compresses the layer, while this one reads the next path. */
+export function pack({ entries, senders, hasSetModes }: Contents, { compressesAhead = false } = {}): Archive {
+  const layer = tarOf(entries);
+  // With room for all of its output, zlib needs no turn of the event loop.
+  const packed = compressesAhead ? promisify(gzip)(layer, { level: 1, chunkSize: layer.length }) : undefined;
   const layers = [digestOf(layer)];
   const image = {
     ...sentPlatform(entries.get("")?.type === "directory"),
@@ -40,7 +41,7 @@ export async function pack({ entries, senders, hasSetModes }: Contents): Promise
   const config = digestOf(json);
   const opened = {
     digests: [config, ...layers],
-    blob: (digest: string) => Promise.resolve(blobOf(digest === config ? json : layer)),
+    blob: (digest: string) => Promise.resolve(digest === config ? blobOf(json) : blobOf(layer, packed)),
     close: () => Promise.resolve(),
   };
   const tag = digestOf(`skep files\n${digestOf(JSON.stringify(image))}`).slice(-16);
@@ -50,50 +51,38 @@ export async function pack({ entries, senders, hasSetModes }: Contents): Promise
 /** The reverse of `pack`. It writes nothing to the disk. */
 export async function unpack(config: Buffer, layer: Buffer): Promise<Contents> {
   const entries = new Map<string, Entry>();
-  const extract = tar.extract().on("entry", ({ name, type, mode = 0, linkname }, stream, next) => {
-    const chunks: Buffer[] = [Buffer.from(linkname ?? "")];
-    stream
-      .on("data", (chunk: Buffer) => chunks.push(chunk))
-      .on("end", () => {
-        if (type === "file" || type === "directory" || type === "symlink")
-          entries.set(name.slice(sentRootName.length + 1).replace(/\/$/, ""), {
-            type,
-            mode,
-            content: Buffer.concat(chunks),
-          });
-        next();
-      });
-  });
-  const finished = once(extract, "finish");
-  extract.end(layer);
-  await finished;
+  for await (const parts of entriesInArchive(singleChunk(layer)))
+    for (const { file, bytes } of parts) {
+      const { name, type, mode, target } = file;
+      const content = type === "file" ? asBuffer(bytes) : Buffer.from(target);
+      if (type === "file" || type === "directory" || type === "symlink")
+        entries.set(name.slice(sentRootName.length + 1).replace(/\/$/, ""), { type, mode, content });
+    }
   const json = tryParseJson(config.toString());
   const untracked = isRecord(json) && isRecord(json["untracked"]) ? Object.entries(json["untracked"]) : undefined;
   const senders = untracked && new Map(untracked.map(([name, sender]) => [name, String(sender)]));
   return { entries, senders, ...(isRecord(json) && json["hasSetModes"] === true && { hasSetModes: true }) };
 }
 
-async function tarOf(entries: Entries): Promise<Buffer> {
-  const archive = tar.pack();
+function tarOf(entries: Entries): Buffer {
   // A directory's entries come straight after it.
-  const sorted = [...entries].map(([name, entry]) => ({ ...entry, name, key: name.replaceAll("/", "\0") }));
-  for (const { name, type, mode, content } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
-    const header = { name: join(sentRootName, name), type, mode, mtime: new Date(0), uid: 0, gid: 0 };
-    if (type === "file") archive.entry(header, bytesOf(content));
-    else archive.entry({ ...header, linkname: bytesOf(content).toString() });
-  }
-  archive.finalize();
+  const sorted = [...entries].map(([name, entry]) => ({ entry, name, key: name.replaceAll("/", "\0") }));
   const chunks: Buffer[] = [];
-  for await (const chunk of archive) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks);
+  for (const { name, entry } of sorted.sort((a, b) => (a.key < b.key ? -1 : 1))) {
+    const { type, mode } = entry;
+    const bytes = bytesOf(entry.content);
+    if (type !== "file") chunks.push(tarHeaderOf({ name, type, mode, target: bytes.toString() }));
+    else chunks.push(tarHeaderOf({ name, type, mode, size: bytes.length }), bytes, tarPaddingOf(bytes.length));
+  }
+  return Buffer.concat([...chunks, tarEnd()]);
 }
 
-function blobOf(bytes: Buffer): SourceBlob {
+function blobOf(bytes: Buffer, packedAhead?: Promise<Buffer>): SourceBlob {
   return {
     length: bytes.length,
     unpackedBytes: bytes.length,
     async *gzip(onRead) {
-      const packed = gzipSync(bytes, { level: 1 });
+      const packed = (await packedAhead) ?? gzipSync(bytes, { level: 1 });
       for (let at = 0; at < packed.length; at += pieceBytes) {
         yield packed.subarray(at, at + pieceBytes);
         onRead(bytes.length * Math.min(1, (at + pieceBytes) / packed.length));

@@ -1,6 +1,6 @@
 // The content of an entry. A large path keeps only hashes in memory, and reads its files again to send them.
 
-import { createHash } from "node:crypto";
+import { createHash, type Hash, hash as hashOnce } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { escapeControls } from "../../base/index.js";
 import type { IndexedFile } from "../../model/index.js";
@@ -11,6 +11,12 @@ import { isLfsPointer } from "./placeholders.js";
 export type Content = Buffer | LocalFile | IndexedFile;
 
 const chunkBytes = 1024 * 1024;
+
+/**
+ * A buffer for reading many files. New buffers would start a full garbage collection every few megabytes, and each of
+ * those visits all entries, so the time would grow with the square of the files.
+ */
+export const newScratch = (): Buffer => Buffer.allocUnsafe(chunkBytes);
 
 export class LocalFile {
   readonly size: number;
@@ -28,24 +34,31 @@ export class LocalFile {
     return this.#hash ?? "";
   }
 
-  /** Yields the same bytes each time, or throws. What is appended to the file meanwhile, as to a log, is left out. */
-  *chunks(): Generator<Buffer> {
-    const hash = createHash("sha256");
+  /**
+   * Yields the same bytes each time, or throws. What is appended to the file meanwhile, as to a log, is left out. With
+   * `scratch`, each chunk overwrites the last.
+   */
+  *chunks(scratch?: Buffer): Generator<Buffer> {
+    let hash: Hash | undefined;
+    let found: string | undefined;
     const fd = openSync(this.#path, "r");
     try {
       for (let at = 0; at < this.size; ) {
-        const buffer = Buffer.allocUnsafe(Math.min(chunkBytes, this.size - at));
-        const chunk = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, at));
+        const length = Math.min(chunkBytes, this.size - at);
+        const buffer = scratch ?? Buffer.allocUnsafe(length);
+        const chunk = buffer.subarray(0, readSync(fd, buffer, 0, length, at));
         if (chunk.length === 0) throw this.#changed();
-        if (chunk.length === this.size) this.isLfsPointer = isLfsPointer(chunk);
+        if (chunk.length === this.size) {
+          this.isLfsPointer = isLfsPointer(chunk);
+          found = hashOnce("sha256", chunk);
+        } else hash = (hash ?? createHash("sha256")).update(chunk);
         at += chunk.length;
-        hash.update(chunk);
         yield chunk;
       }
     } finally {
       closeSync(fd);
     }
-    const found = hash.digest("hex");
+    found ??= hash?.digest("hex") ?? hashOnce("sha256", "");
     this.#hash ??= found;
     if (this.#hash !== found) throw this.#changed();
   }
@@ -58,7 +71,7 @@ export class LocalFile {
 export const sizeOf = (content: Content): number => (Buffer.isBuffer(content) ? content.length : content.size);
 
 export const hashOf = (content: Content): string =>
-  Buffer.isBuffer(content) ? createHash("sha256").update(content).digest("hex") : content.hash;
+  Buffer.isBuffer(content) ? hashOnce("sha256", content) : content.hash;
 
 export const isStored = (content: Content): content is IndexedFile => "pack" in content;
 
@@ -70,9 +83,9 @@ export function isSameContent(a: Content | undefined, b: Content): boolean {
   return Buffer.isBuffer(a) && Buffer.isBuffer(b) ? a.equals(b) : hashOf(a) === hashOf(b);
 }
 
-export function chunksOf(content: Content): Iterable<Buffer> {
+export function chunksOf(content: Content, scratch?: Buffer): Iterable<Buffer> {
   if (isStored(content)) throw new Error(`the content of ${content.name} was not downloaded`);
-  return Buffer.isBuffer(content) ? [content] : content.chunks();
+  return Buffer.isBuffer(content) ? [content] : content.chunks(scratch);
 }
 
 export const bytesOf = (content: Content): Buffer =>

@@ -1,7 +1,6 @@
 // Reads the files below one path. It follows a symlink only in place of that path, as the engine would.
 
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats, statSync } from "node:fs";
-import { join } from "node:path";
 import { formatBytes } from "../../base/index.js";
 import {
   archiveBytesMax,
@@ -50,8 +49,8 @@ export function readEntries(root: string, includes: (name: string, stats: Stats)
   };
   const stats = tryStat(root);
   if (stats) visit("", root, stats);
-  for (const [name, entry] of fitsArchive(found) ? found : [])
-    if (entry.type === "file") found.set(name, { ...entry, content: readFileSync(join(root, name)) });
+  for (const [name, { type, mode }] of fitsArchive(found) ? found : [])
+    if (type === "file") found.set(name, { type, mode, content: readFileSync(name ? `${root}/${name}` : root) });
   return { entries: found, skipped };
 }
 

@@ -87,7 +87,7 @@ export class Git {
   async #indexBelow(root: string, path: string): Promise<Index | undefined> {
     const index = await getOrInsert(this.#indexes, root, () => this.#readIndex(root));
     if (index === undefined) return undefined;
-    const parts = [{ files: below(path, index.files), submodules: [] as readonly string[] }];
+    const parts = [{ files: below(path, withPrefix(index.files, path)), submodules: [] as readonly string[] }];
     for (const submodule of index.submodules) {
       const [name = path.startsWith(`${submodule}/`) ? "" : undefined] = below(path, [submodule]);
       if (name === undefined) continue;
@@ -114,13 +114,17 @@ export class Git {
     return [(managed ?? []).map((name) => join(root, name)).filter(isPointer), ...(await Promise.all(inner))].flat();
   }
 
-  /** With absolute paths. */
+  /** With absolute paths, and the files sorted. */
   async #readIndex(root: string): Promise<Index | undefined> {
     const lines = await this.#run(root, ["ls-files", "-z", "--stage"]);
-    const pathOf = (line: string) => join(root, line.slice(line.indexOf("\t") + 1));
+    const prefix = join(root, "/");
+    const pathOf = (line: string) => prefix + line.slice(line.indexOf("\t") + 1);
     return (
       lines && {
-        files: lines.filter((line) => !line.startsWith(submoduleMode)).map(pathOf),
+        files: lines
+          .filter((line) => !line.startsWith(submoduleMode))
+          .map(pathOf)
+          .sort(),
         submodules: lines.filter((line) => line.startsWith(submoduleMode)).map(pathOf),
       }
     );
@@ -142,6 +146,19 @@ export function checkoutIdOf(path: string): string {
 function below(path: string, paths: readonly string[]): readonly string[] {
   const prefix = `${path}/`;
   return paths.filter((each) => each === path || each.startsWith(prefix)).map((each) => each.slice(prefix.length));
+}
+
+/** A binary search, because each mount asks for its part of the whole index. */
+function withPrefix(sorted: readonly string[], prefix: string): readonly string[] {
+  let start = 0;
+  for (let end = sorted.length; start < end; ) {
+    const middle = (start + end) >> 1;
+    if ((sorted[middle] ?? "") < prefix) start = middle + 1;
+    else end = middle;
+  }
+  let end = start;
+  while (sorted[end]?.startsWith(prefix)) end++;
+  return sorted.slice(start, end);
 }
 
 function rootOf(path: string): string | undefined {

@@ -5,11 +5,9 @@ import { gzipSync } from "node:zlib";
 import { type IndexEntry, type IndexedLayers, readFileIndex, sentPlatform } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
 import type { Contents } from "./archive.js";
-import { chunksOf, hashOf } from "./content.js";
+import { chunksOf, hashOf, newScratch } from "./content.js";
 import { type Entries, type Entry, emptyDirectory } from "./entries.js";
 import { type Base, type Layout, textOf } from "./layout.js";
-
-const batchBytes = 1024 * 1024;
 
 /** Depends only on the files, whereas the layers depend on the earlier versions too. */
 export function indexedTagOf(entries: Entries): string {
@@ -42,7 +40,8 @@ export async function packIndexed(
     for (const line of lines) yield Buffer.from(textOf(line));
   }
   function* pack(names: readonly string[]): Generator<Buffer> {
-    for (const name of names) yield* chunksOf((entries.get(name) ?? emptyDirectory).content);
+    const scratch = newScratch();
+    for (const name of names) yield* chunksOf((entries.get(name) ?? emptyDirectory).content, scratch);
   }
   const indexes = [...kept.indexes, ...(lines.length > 0 ? [await add(index)] : [])];
   const layers = [...indexes, ...kept.packs];
@@ -108,17 +107,19 @@ function blobOf(chunks: () => Iterable<Buffer>, length: number): SourceBlob {
   };
 }
 
-/** Yields at least one batch. */
+/** Yields at least one batch. Each overwrites the last. */
 function* batched(chunks: Iterable<Buffer>): Generator<Buffer> {
-  let batch: Buffer[] = [];
+  const batch = newScratch();
   let bytes = 0;
-  for (const chunk of chunks) {
-    if (bytes >= batchBytes) {
-      yield Buffer.concat(batch);
-      [batch, bytes] = [[], 0];
+  for (const chunk of chunks)
+    for (let at = 0; at < chunk.length; ) {
+      if (bytes === batch.length) {
+        yield batch;
+        bytes = 0;
+      }
+      const copied = chunk.copy(batch, bytes, at);
+      at += copied;
+      bytes += copied;
     }
-    batch.push(chunk);
-    bytes += chunk.length;
-  }
-  yield Buffer.concat(batch);
+  yield batch.subarray(0, bytes);
 }

@@ -2,11 +2,11 @@
 
 import { escapeControls, storedRepository } from "../../base/index.js";
 import type { StoredImage } from "../../docker/index.js";
-import { sentPlatform } from "../../model/index.js";
+import { sentPlatform, tarBlockBytes } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { ProgressView } from "../progress/render.js";
 import { type Archive, type Contents, pack } from "./archive.js";
-import { LocalFile } from "./content.js";
+import { LocalFile, newScratch } from "./content.js";
 import { type Entries, fitsArchive, requireWithinLimits, TooLarge, totalBytesOf } from "./entries.js";
 import { indexedTagOf, packIndexed } from "./indexed.js";
 import { layoutOf } from "./layout.js";
@@ -27,7 +27,6 @@ export interface PackerOptions {
 
 /** @limit Stacks: size up to which a changed directory is sent whole */
 const wholeBytesMax = 1024 * 1024;
-const tarHeaderBytes = 512;
 /** Reading blocks the process, which must go on renewing the stack's lock. */
 const turnMs = 200;
 const progressMs = { terminal: 1_000, log: 10_000 };
@@ -44,14 +43,18 @@ export class Packer {
   /** Hashes the files of a large path. Call it before anything compares them. */
   async scan(entries: Entries): Promise<void> {
     await this.#withProgress("reading", totalBytesOf(entries), async (onRead) => {
-      for (const { content } of entries.values())
-        if (content instanceof LocalFile) for (const { length } of content.chunks()) await onRead(length);
+      let scratch: Buffer | undefined;
+      for (const { content } of entries.values()) {
+        if (!(content instanceof LocalFile)) continue;
+        scratch ??= newScratch();
+        for (const { length } of content.chunks(scratch)) await onRead(length);
+      }
     });
   }
 
   /** The same in both formats, so that an unchanged path keeps its image. */
-  async tagOf(contents: Contents): Promise<string> {
-    return fitsArchive(contents.entries) ? (await pack(contents)).tag : indexedTagOf(contents.entries);
+  tagOf(contents: Contents): string {
+    return fitsArchive(contents.entries) ? pack(contents).tag : indexedTagOf(contents.entries);
   }
 
   /** `previous`: the image that the tasks have now. @throws TooLarge */
@@ -65,8 +68,8 @@ export class Packer {
       return indexed;
     }
     const complete = await this.#withContentOf(contents, [...entries.keys()], previous);
-    const isSmall = totalBytesOf(entries) + entries.size * tarHeaderBytes <= wholeBytesMax;
-    const archive = await pack(complete);
+    const isSmall = totalBytesOf(entries) + entries.size * tarBlockBytes <= wholeBytesMax;
+    const archive = pack(complete, { compressesAhead: isSmall });
     if (isSmall || entries.size === 1 || !(await this.#options.allReadIndexed())) return archive;
     return (await this.#packChanges(complete, archive.tag, previous)) ?? archive;
   }

@@ -65,14 +65,14 @@ test("a single file arrives as a file, also through a link in its place", async 
   expect(treeOf(dirname(path))).toEqual({ files: "644 text" });
 });
 
-test("the place and the times of a checkout do not change its image, and a mode does", async () => {
+test("the place and the times of a checkout do not change its image, and a mode does", () => {
   const one = writeTree(newFolder(), { a: "1", b: "2" });
   const other = writeTree(newFolder(), { b: "2", a: "1" });
   utimesSync(join(other, "a"), 5, 5);
-  const tagOf = async (path: string) => (await packAll(path)).tag;
-  expect(await tagOf(other)).toBe(await tagOf(one));
+  const tagOf = (path: string) => packAll(path).tag;
+  expect(tagOf(other)).toBe(tagOf(one));
   chmodSync(join(other, "a"), 0o755);
-  expect(await tagOf(other)).not.toBe(await tagOf(one));
+  expect(tagOf(other)).not.toBe(tagOf(one));
 });
 
 test("the CLI refuses a path above the limit before it reads a file", () => {

@@ -1,13 +1,15 @@
 // Versions of a large mount, from the CLI's layout to a node's copy.
 
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
+import tar from "tar-stream";
 import { expect, test } from "vitest";
 import { pack } from "../../../src/cli/project-files/archive.js";
+import { LocalFile } from "../../../src/cli/project-files/content.js";
 import {
   addEntry,
   type Entries,
@@ -18,11 +20,18 @@ import {
 } from "../../../src/cli/project-files/entries.js";
 import { packIndexed, unpackIndexed } from "../../../src/cli/project-files/indexed.js";
 import { type Base, layoutOf } from "../../../src/cli/project-files/layout.js";
-import { type IndexedLayers, indexedLayersOf } from "../../../src/model/index.js";
+import {
+  entriesInArchive,
+  type IndexedLayers,
+  indexedLayersOf,
+  tarEnd,
+  tarHeaderOf,
+  tarPaddingOf,
+} from "../../../src/model/index.js";
 import { HostSentCopies } from "../../../src/worker/host/index.js";
 import { entriesOf } from "../../../src/worker/project-files/host/copy-entries.js";
 import { onThread } from "../../../src/worker/project-files/host/thread.js";
-import { newFolder, owner, treeOf } from "../../support/project-files.js";
+import { newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
 
 const { signal } = new AbortController();
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
@@ -80,12 +89,63 @@ function newSwarm() {
   };
 }
 
-test("a small mount has the digest that 0.7 gave it", async () => {
+test("a small mount has the digest that 0.7 gave it", () => {
   const entries = project({ "d/ü": file("1"), "d.sh": file("2", 0o755), link: symlink });
-  const { config, tag } = await pack({ entries, senders: new Map([["d.sh", "ci"]]) });
+  const { config, tag } = pack({ entries, senders: new Map([["d.sh", "ci"]]) });
   expect(`${config} ${tag}`).toBe(
     "sha256:5a7b4f38985ff9826770a6e44b31d4803b749d88dc5d59051a41af267d50cc86 d7a16a9831551611",
   );
+});
+
+test("an entry has the bytes that tar-stream gave it in 0.7, and is read back from chunks of any size", async () => {
+  const length = fc.oneof(fc.integer({ min: 1, max: 255 }), fc.constantFrom(83, 84, 85, 94, 95, 100, 101, 149, 150));
+  const part = fc.tuple(fc.constantFrom("a", "a", "a", "ü"), length).map(([first, count]) => first.padEnd(count, "b"));
+  const path = fc.array(part, { minLength: 1, maxLength: 6 }).map((parts) => parts.join("/"));
+  const types = fc.constantFrom("file", "directory", "symlink");
+  const property = fc.asyncProperty(
+    path,
+    types,
+    fc.nat(0o777),
+    path,
+    fc.integer({ min: 100, max: 2_000 }),
+    async (name, type, mode, text, step) => {
+      const content = Buffer.from(type === "file" ? text : "");
+      const target = type === "symlink" ? text : "";
+      const archive = tar.pack();
+      archive.entry({ name: `files/${name}`, type, mode, linkname: target, mtime: new Date(0) }, content);
+      archive.finalize();
+      const header = tarHeaderOf({ name, type, mode, target, size: content.length });
+      const bytes = Buffer.concat([header, content, tarPaddingOf(content.length), tarEnd()]);
+      expect(String(bytes)).toBe(String(await buffer(archive)));
+      async function* chunks() {
+        for (let at = 0; at < bytes.length; at += step) yield bytes.subarray(at, at + step);
+      }
+      const parts = [];
+      for await (const read of entriesInArchive(chunks())) parts.push(...read);
+      expect(parts[0]?.file).toMatchObject({ name: `files/${name}`, type, target, ...(mode > 0 && { mode }) });
+      expect(parts.map(({ isFirst, isLast }) => [isFirst, isLast])).toEqual(
+        parts.map((_, at) => [at === 0, at === parts.length - 1]),
+      );
+      expect(String(Buffer.concat(parts.map((each) => each.bytes)))).toBe(String(content));
+    },
+  );
+  await fc.assert(property, { seed: 1, numRuns: 400 });
+});
+
+test("files of any size pass through the reused buffers, and one that changes meanwhile stops the upload", async () => {
+  const texts = [0, 1, 2 ** 20, 2 ** 20 + 7, 9].map((size) => randomBytes(size).toString("hex").slice(0, size));
+  const root = writeTree(newFolder(), Object.fromEntries(texts.entries()));
+  const files = texts.map((text, at) => ({ ...file(""), content: new LocalFile(`${root}/${at}`, text.length) }));
+  const contents = { entries: project(Object.fromEntries(files.entries())), senders: undefined };
+  const image = await packIndexed(contents, layoutOf(contents) ?? expect.unreachable(), async () => {});
+  const blob = (await (await image.open(new Set())).blob(`sha256:${sha256(texts.join(""))}`)) ?? expect.unreachable();
+  const upload = async () => sha256(String(gunzipSync(await buffer(blob.gzip(() => {})))));
+  expect(files.map(({ content }) => content.hash)).toEqual(texts.map(sha256));
+  expect(await Promise.all([upload(), upload()])).toEqual(Array(2).fill(sha256(texts.join(""))));
+  for (const name of [3, 1]) {
+    writeFileSync(`${root}/${name}`, "x", { flag: "r+" });
+    await expect(upload()).rejects.toThrow(`${root}/${name} changed`);
+  }
 });
 
 test("after any changes, each copy has exactly its version's files, and its index describes them", async () => {

@@ -1,9 +1,7 @@
 // Serves an indexed image in the format of a single archive, to a client that knows no other.
 
-import { join } from "node:path";
-import { pipeline, Readable, type Writable } from "node:stream";
+import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
-import tar from "tar-stream";
 import { groupBy, isRecord, SwarmError, singleChunk } from "../../../base/index.js";
 import {
   archiveBytesMax,
@@ -12,8 +10,10 @@ import {
   type IndexEntry,
   indexedLayersOf,
   readFileIndex,
-  sentRootName,
   smallIndexBytesMax,
+  tarEnd,
+  tarHeaderOf,
+  tarPaddingOf,
 } from "../../../model/index.js";
 import type { AsArchive, Bytes } from "../blobs.js";
 
@@ -41,37 +41,18 @@ function configOf(config: Readonly<Record<string, unknown>>, entries: readonly I
 
 /** The files come last, in the order of their packs, so that none is held in memory. */
 async function* tarOf(entries: readonly IndexEntry[], readPack: (pack: number) => Bytes): Bytes {
-  const archive = tar.pack();
-  const headerOf = ({ name, type, mode }: IndexEntry) => ({
-    name: join(sentRootName, name),
-    type,
-    mode,
-    mtime: new Date(0),
-  });
-  /** Reading also lets the archive take the next write. */
-  function* written(): Generator<Buffer> {
-    for (let chunk = archive.read() as Buffer | null; chunk; chunk = archive.read() as Buffer | null) yield chunk;
-  }
-  for (const entry of entries)
-    if (entry.type !== "file")
-      archive.entry({ ...headerOf(entry), linkname: entry.type === "symlink" ? entry.target : "" }, "");
-  let content: Writable | undefined;
-  let ended: Promise<unknown> | undefined;
+  for (const entry of entries) if (entry.type !== "file") yield tarHeaderOf(entry);
   const files = entries.filter((entry) => entry.type === "file");
   for (const [pack, wanted] of groupBy(files, (file) => file.pack))
     for await (const parts of filesInPack(readPack(pack), wanted))
-      for (const { file, bytes, isFirst, isLast } of parts) {
-        if (isFirst)
-          ended = new Promise((resolve) => {
-            content = archive.entry({ ...headerOf(file), size: file.size }, resolve);
-          });
-        content?.write(bytes);
-        if (isLast) content?.end();
-        yield* written();
-        if (isLast) await ended;
-      }
-  archive.finalize();
-  yield* written();
+      yield Buffer.concat(
+        parts.flatMap(({ file, bytes, isFirst, isLast }) => [
+          ...(isFirst ? [tarHeaderOf(file)] : []),
+          bytes,
+          ...(isLast ? [tarPaddingOf(file.size)] : []),
+        ]),
+      );
+  yield tarEnd();
 }
 
 /** Opens no file until it is read. */

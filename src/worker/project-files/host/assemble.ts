@@ -1,7 +1,7 @@
 // Builds the copy of an indexed image. The files that an earlier copy has become hard links, and only the packs of the
 // others are downloaded. Each copy keeps its index layers beside its files.
 
-import { createHash } from "node:crypto";
+import { createHash, hash as hashOnce } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { link, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -111,11 +111,12 @@ async function extractPack(
 ): Promise<void> {
   let hash = createHash("sha256");
   for await (const parts of filesInPack(pack, files)) {
-    const writes = parts.map(({ file, ...part }): Write => {
-      if (part.isFirst) hash = createHash("sha256");
-      hash.update(part.bytes);
-      if (part.isLast && hash.digest("hex") !== file.hash) throw new Error("a file does not match its hash");
-      return { ...part, type: "file", name: nameInCopy(file), mode: safeModeOf("file", file.mode) };
+    const writes = parts.map(({ file, bytes, isFirst, isLast }): Write => {
+      const isWhole = isFirst && isLast;
+      if (!isWhole) hash = (isFirst ? createHash("sha256") : hash).update(bytes);
+      if (isLast && (isWhole ? hashOnce("sha256", bytes) : hash.digest("hex")) !== file.hash)
+        throw new Error("a file does not match its hash");
+      return { type: "file", name: nameInCopy(file), mode: safeModeOf("file", file.mode), bytes, isFirst, isLast };
     });
     await copy.write(writes);
     onWritten(parts.reduce((sum, { bytes }) => sum + bytes.length, 0));

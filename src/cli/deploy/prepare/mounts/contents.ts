@@ -90,7 +90,7 @@ export class ContentsReader {
       const losses = kind === "copy" ? await this.#compareWithNodes(state, selection) : [];
       return { upload, leftBehind, warnings: [...placeholders, ...losses] };
     }
-    if (await this.#isStoredAs(present, await packer.tagOf(own), state)) return { image: present, leftBehind };
+    if (await this.#isStoredAs(present, packer.tagOf(own), state)) return { image: present, leftBehind };
     const downloaded = await downloadContents({ name: present, stack }, this.#context);
     // Without a record, a writable mount has only tracked files.
     const previous =
