@@ -56,6 +56,15 @@ export class ProjectFiles {
     return { uid: this.#root.uid + (ids?.uid ?? 0), gid: this.#root.gid + (ids?.gid ?? 0) };
   }
 
+  /** Fetches the files of the synced directories, whose copies need no owner. */
+  async fetchSynced({ task, signal, onProgress }: Omit<TaskSync, "owner">): Promise<void> {
+    const turns = new Semaphore(() => downloadsAtOnce);
+    const ids = mountsOf(task).flatMap(({ files }) => files || []);
+    await mapAtMost(ids, mountsAtOnce, (id) =>
+      this.#modules.copies.provide(id, undefined, signal, { turns, onProgress: (text) => onProgress?.(id, text) }),
+    );
+  }
+
   /** Fetches all files, and mounts the read-only copies. `copiesAll`: a copy also replaces each synced directory. */
   async mountedIn(
     config: CreateContainer,
@@ -80,7 +89,8 @@ export class ProjectFiles {
   }
 
   async repairCopies(task: TaskAssignment, signal: AbortSignal): Promise<void> {
-    await mapAtMost(imageIdsOf(task), downloadsAtOnce, (id) => this.#modules.copies.repair(id, signal));
+    const turns = new Semaphore(() => downloadsAtOnce);
+    await mapAtMost(imageIdsOf(task), mountsAtOnce, (id) => this.#modules.copies.repair(id, signal, { turns }));
   }
 
   /** Brings the task's synced directories to their desired version, and resolves with the conflicts. */
@@ -156,7 +166,8 @@ export class ProjectFiles {
     this.#leases.add(ids);
     return async () => {
       this.#leases.delete(ids);
-      if (ids().every((id) => [...this.#leases].some((other) => other().includes(id)))) return;
+      // The task that has just synced a path usually has one of the newest leases.
+      if (ids().every((id) => [...this.#leases].findLast((other) => other().includes(id)))) return;
       await copies
         .keepOnly(leased)
         // @log The files stay in the data directory until the next task with project files is removed.

@@ -8,7 +8,7 @@ export interface SentCopies {
   /** Fetches the files unless the node has them, and resolves with their path. Without `owner`, any copy will do. */
   provide(imageId: string, owner: Owner | undefined, signal: AbortSignal, options?: FetchOptions): Promise<string>;
   /** Restores the modes in the image's copies, if an earlier version of Skep may have changed them. */
-  repair(imageId: string, signal: AbortSignal): Promise<void>;
+  repair(imageId: string, signal: AbortSignal, options?: FetchOptions): Promise<void>;
   /** Lists the other images that the managers store for the same path of the project. */
   otherVersions(imageId: string, signal: AbortSignal): Promise<readonly string[]>;
   /** Removes the copies of all other images. `keptIds` is called when the removal has its turn. */

@@ -21,15 +21,30 @@ const restoreWaitMs = 10_000;
 export const fetchedFilesStep: MakeTaskStep = (task, { projectFiles, clock }) => {
   const release = projectFiles?.lease(task);
   if (!projectFiles || !release) return undefined;
+  let early: Promise<unknown> | undefined;
+  let hasImage = false;
   let reportedMs: number | undefined;
   const onProgress = (imageId: string, text: string): void => {
+    if (!hasImage) return;
     reportedMs ??= clock.monotonic();
     if (clock.monotonic() - reportedMs < progressMs || task.status.state !== TaskState.PREPARING) return;
     reportedMs = clock.monotonic();
     task.announce({ message: pullingText(imageId.replace(/@.*/, ""), `project files, ${text}`) });
   };
   return {
-    prepare: async (config) => projectFiles.mountedIn(config, { ...(await requestOf(task, projectFiles)), onProgress }),
+    /** Begins to fetch while the engine pulls the image. `prepare` repeats what has failed. */
+    follow(): undefined {
+      if (!task.isWanted || task.status.state !== TaskState.PREPARING) return;
+      early ??= Promise.allSettled([
+        projectFiles.fetchSynced({ task: task.assignment, signal: task.waits, onProgress }),
+      ]);
+    },
+    async prepare(config) {
+      const request = await requestOf(task, projectFiles);
+      hasImage = true;
+      await early;
+      return projectFiles.mountedIn(config, { ...request, onProgress });
+    },
     release,
   };
 };

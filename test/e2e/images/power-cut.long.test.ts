@@ -3,6 +3,7 @@
 
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -35,8 +36,8 @@ const indexed: Format = async (files) => {
   return { indexes: [sha256(index)], packs: Object.values(files), layer };
 };
 
-/** Updates from the version `old` to `new`, and checks the disk of each moment. Resolves with the number of cuts. */
-async function cutEverywhere(format: Format, count: number): Promise<number> {
+/** Deploys the version `new` after `old`, or first, and checks the disk of each moment. Resolves with the number of cuts. */
+async function cutEverywhere(format: Format, count: number, { isFirst = false } = {}): Promise<number> {
   const top = newFolder();
   const path = join(top, "disk/app");
   const sh = (script: string) => execFileSync("sh", ["-ec", script], { cwd: top });
@@ -56,6 +57,7 @@ async function cutEverywhere(format: Format, count: number): Promise<number> {
     expect(treeOf(source), "a copy is whole").toEqual(expected);
     const conflicts = await directories.sync({ source, path, user, hasOlderTasks: false, async *otherVersions() {} });
     expect([conflicts, treeOf(path)]).toEqual([[], expected]);
+    expect(readdirSync(join(top, "disk")).filter((name) => name.startsWith(".skep"))).toEqual([]);
   };
   const mounted = async (image: string, use: () => Promise<void>) => {
     // By default, ext4 makes up for a missing flush before a rename.
@@ -67,7 +69,7 @@ async function cutEverywhere(format: Format, count: number): Promise<number> {
   const cut = () => sh(`echo >> disk/other; sync disk/other; cp --sparse=always image cut${cuts++}`);
   sh("mkdir disk; truncate -s 8M image; mkfs.ext4 -q -I 256 image");
   await mounted("image", async () => {
-    await deploy("old");
+    if (!isFirst) await deploy("old");
     sh("sync -f disk");
     const spy = vi.spyOn(Worker.prototype, "postMessage").mockImplementation(function (this: Worker, message) {
       cut();
@@ -78,10 +80,10 @@ async function cutEverywhere(format: Format, count: number): Promise<number> {
   });
   for (let at = cuts - 1; at >= 0; at--)
     await mounted(`cut${at}`, async () => {
-      const found = treeOf(path);
       const isDone = at === cuts - 1;
-      for (const name of shared)
-        expect(found[name], "a synced file is whole").toMatch(isDone ? /^644 new$/ : /^644 (old|new)$/);
+      const found = isFirst && !isDone && !existsSync(path) ? undefined : treeOf(path);
+      for (const name of found ? shared : [])
+        expect(found?.[name], "a synced file is whole").toMatch(isDone ? /^644 new$/ : /^644 (old|new)$/);
       for (const version of at % 2 === 0 ? ["new"] : ["old", "new"]) await deploy(version);
     });
   return cuts;
@@ -96,13 +98,17 @@ onRealHosts("a power cut", { timeout: 600_000 }, () => {
       expect(await cutEverywhere(format, count)).toBeGreaterThan(20);
     });
 
+    test.each([2, 20])("of a new directory with %i files leaves all of them or none", async (count) => {
+      expect(await cutEverywhere(archive, count, { isFirst: true })).toBeGreaterThan(15);
+    });
+
     test.each([
       ["a copy is whole", NewCopy.prototype],
       ["a synced file is whole", Tree.prototype],
     ])("fails the check that %s, if its flush is left out", async (check, flusher: { flush(): Promise<void> }) => {
       const spy = vi.spyOn(flusher, "flush").mockResolvedValue();
       onTestFinished(() => spy.mockRestore());
-      await expect(cutEverywhere(archive, 2)).rejects.toThrow(check);
+      for (const isFirst of [false, true]) await expect(cutEverywhere(archive, 2, { isFirst })).rejects.toThrow(check);
     });
   });
 });

@@ -7,13 +7,15 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
+import { PathRecords, type SyncRecord } from "../../../src/worker/project-files/host/records.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
 import type { SyncRequest } from "../../../src/worker/project-files/storage.js";
 import { newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
 
 const user = { ...owner, service: "web", role: "writer" } as const;
 
-const commitFile = Reflect.get(Tree.prototype, "commit");
+const flushTree = Reflect.get(Tree.prototype, "flush");
+const commitFiles = Reflect.get(Tree.prototype, "commit");
 
 type Files = Readonly<Record<string, string>>;
 
@@ -176,10 +178,48 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     await node.sync(old);
     const commit = vi.spyOn(Tree.prototype, "commit");
     onTestFinished(() => commit.mockRestore());
-    commit.mockImplementationOnce(commitFile).mockRejectedValueOnce(new Error("the disk is full"));
+    commit.mockImplementationOnce(async function (this: Tree, files) {
+      await commitFiles.call(this, files.slice(0, 1));
+      throw new Error("the disk is full");
+    });
     await expect(node.sync({ a: "2", b: "2", "sub/c": "2" })).rejects.toThrow(`files to ${node.path} failed: the disk`);
     expect(node.texts()).toMatchObject({ a: "2", b: "1" });
     expect([await node.sync(old), treeOf(node.path)]).toEqual([[], { a: "644 1", b: "644 1", removed: "644 1" }]);
+  });
+
+  test("a first sync merges with a directory that appears meanwhile, and follows no link as it cleans up", async () => {
+    const node = newNode();
+    const parent = dirname(node.path);
+    fs.mkdirSync(parent, { recursive: true });
+    const flush = vi.spyOn(Tree.prototype, "flush");
+    onTestFinished(() => flush.mockRestore());
+    flush.mockImplementationOnce(function (this: Tree) {
+      for (const unfinished of fs.readdirSync(parent)) fs.symlinkSync(node.outside, join(parent, unfinished, "d/link"));
+      node.write({ taken: "task" });
+      return flushTree.call(this);
+    });
+    expect([await node.sync({ "d/a": "1", taken: "1" }), node.texts()]).toEqual([
+      ["taken"],
+      { "d/a": "1", taken: "task" },
+    ]);
+    expect([fs.readdirSync(parent), treeOf(node.outside)]).toEqual([["conf"], { a: "644 of the host" }]);
+  });
+
+  test("a first sync gives the same files and record as a merge into an empty directory", async () => {
+    const results = [];
+    for (const exists of [false, true]) {
+      const node = newNode();
+      if (exists) fs.mkdirSync(node.path, { recursive: true });
+      const many = Object.fromEntries(Array.from({ length: 260 }, (_, at) => [`many/${at}`, ""]));
+      const source = node.copyOf({ ...many, "d/e/ü": "1", large: "2".repeat(300_000) });
+      for (const each of ["d", "large"]) fs.chmodSync(join(source, each), 0o770);
+      fs.symlinkSync("../large", join(source, "d/link"));
+      await node.syncFrom(source);
+      expect([treeOf(node.path), await node.isUnchanged()]).toEqual([treeOf(source), true]);
+      const record = await new PathRecords<SyncRecord>(node.records).read(node.path);
+      results.push(new Map(record?.base.map(([each, { content, mode }]) => [each, `${mode} ${content}`])));
+    }
+    expect(results[0]).toEqual(results[1]);
   });
 
   test("a new mode alone neither restores a deleted file nor conflicts with an edit", async () => {

@@ -2,7 +2,6 @@
 
 import { chmod, lstat, readdir, rename } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { setImmediate } from "node:timers/promises";
 import { makeFolders } from "../../../base/host/index.js";
 import { getOrInsert, messageOf, SwarmError } from "../../../base/index.js";
 import { sentRootName } from "../../../model/index.js";
@@ -13,6 +12,7 @@ import { assemble, type IndexedImage } from "./assemble.js";
 import { ignoring } from "./entries.js";
 import { flushDirectory } from "./flush.js";
 import { NewCopy } from "./new-copy.js";
+import { sharedCalls } from "./shared-calls.js";
 import { onThread } from "./thread.js";
 import { restoreModes, unpack } from "./unpack.js";
 
@@ -39,7 +39,6 @@ export class HostSentCopies implements SentCopies {
   readonly #downloads = new Semaphore(() => downloadsMax);
   /** By the image's hash. */
   readonly #locks = new Map<string, { readonly turns: Semaphore; users: number }>();
-  #listing: Promise<readonly string[]> | undefined;
 
   constructor(directory: string, source: SentFilesSource) {
     this.#directory = resolve(directory);
@@ -54,14 +53,14 @@ export class HostSentCopies implements SentCopies {
   ): Promise<string> {
     const wanted = join(this.#directory, hashOf(imageId) + suffixOf(owner));
     return this.#locked(hashOf(imageId), signal, async () => {
-      const found = (await this.#intactCopies(imageId, signal)).find((copy) => !owner || copy === wanted);
+      const found = (await this.#intactCopies(imageId, signal, options)).find((copy) => !owner || copy === wanted);
       if (found === undefined) await this.#fetch(imageId, wanted, owner, signal, options).catch(failure(signal));
       return join(found ?? wanted, sentRootName);
     });
   }
 
-  async repair(imageId: string, signal: AbortSignal): Promise<void> {
-    await this.#locked(hashOf(imageId), signal, () => this.#intactCopies(imageId, signal));
+  async repair(imageId: string, signal: AbortSignal, options: FetchOptions = {}): Promise<void> {
+    await this.#locked(hashOf(imageId), signal, () => this.#intactCopies(imageId, signal, options));
   }
 
   otherVersions(imageId: string, signal: AbortSignal): Promise<readonly string[]> {
@@ -86,7 +85,8 @@ export class HostSentCopies implements SentCopies {
   }
 
   /** Repairs copies in place, because running containers have mounted them. */
-  async #intactCopies(imageId: string, signal: AbortSignal): Promise<readonly string[]> {
+  async #intactCopies(imageId: string, signal: AbortSignal, options: FetchOptions): Promise<readonly string[]> {
+    const { turns = new Semaphore(() => 1) } = options;
     const prefix = `${hashOf(imageId)}-`;
     const names = (await this.#names()).filter((name) => name.startsWith(prefix));
     const copies: string[] = [];
@@ -94,7 +94,8 @@ export class HostSentCopies implements SentCopies {
       if (!(await lstat(join(copy, sentRootName)).catch(ignoring("ENOENT")))) continue;
       copies.push(copy);
       if (((await lstat(copy)).mode & 0o777) === intactMode) continue;
-      await this.#downloads.run(0, () => this.#restoreModes(imageId, copy, signal), signal).catch(failure(signal));
+      const restore = () => this.#downloads.run(0, () => this.#restoreModes(imageId, copy, signal), signal);
+      await turns.run(0, restore, signal).catch(failure(signal));
       await chmod(copy, intactMode);
     }
     return copies;
@@ -149,13 +150,8 @@ export class HostSentCopies implements SentCopies {
     });
   }
 
-  /** The mounts of a task ask at the same time, and share a listing that has not begun yet. */
   #names(): Promise<readonly string[]> {
-    this.#listing ??= setImmediate().then(async () => {
-      this.#listing = undefined;
-      return (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? [];
-    });
-    return this.#listing;
+    return namesIn(this.#directory);
   }
 
   #workPathOf(hash: string): string {
@@ -179,6 +175,7 @@ function failure(signal: AbortSignal): (error: unknown) => never {
   };
 }
 
+const namesIn = sharedCalls(async (path) => (await readdir(path).catch(ignoring("ENOENT"))) ?? []);
 const suffixOf = (owner: Owner | undefined): string => `-${owner?.uid ?? 0}-${owner?.gid ?? 0}`;
 const hashOf = (imageId: string): string => imageId.slice(imageId.lastIndexOf(":") + 1);
 const remove = (path: string): Promise<void> => onThread("removeTree", path);

@@ -8,7 +8,8 @@ import { Semaphore } from "../../tasks/semaphore.js";
 import { type Claimant, isSenior, type Owner } from "../ownership.js";
 import { ignoring } from "./entries.js";
 import { birthOf, PathRecords } from "./records.js";
-import { Tree } from "./tree.js";
+import { sharedCalls } from "./shared-calls.js";
+import { Tree, temporaryPrefix } from "./tree.js";
 
 /** The mode that the engine gives a missing directory. */
 export const createdMode = 0o755;
@@ -26,13 +27,14 @@ interface CreatedRecord {
 export class CreatedDirectories {
   readonly #records: PathRecords<CreatedRecord>;
   readonly #turns = new Semaphore(() => 1);
+  readonly #createParent = sharedCalls((path) => this.#inTurn(() => this.#create(path, hostRoot, "parent")));
 
   constructor(recordsDirectory: string) {
     this.#records = new PathRecords(recordsDirectory);
   }
 
   createParents(path: string): Promise<void> {
-    return this.#inTurn(() => this.#create(dirname(path), hostRoot, "parent"));
+    return this.#createParent(dirname(path));
   }
 
   create(path: string, owner: Claimant, claims: boolean, writer?: string): Promise<void> {
@@ -58,7 +60,8 @@ export class CreatedDirectories {
 
   /** Waits for a directory that is being created, because its record comes last. */
   async isUnclaimed(path: string, seniority?: string): Promise<boolean> {
-    return (await this.#inTurn(() => this.unclaimedRecordOf(path, seniority))) !== undefined;
+    await this.#inTurn(() => Promise.resolve());
+    return (await this.unclaimedRecordOf(path, seniority)) !== undefined;
   }
 
   /** With `seniority`, the claim of a younger task does not count. */
@@ -71,6 +74,7 @@ export class CreatedDirectories {
   async isOnlyParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     if ((await this.#read(path))?.use !== "parent") return false;
     for await (const { name } of await opendir(path)) {
+      if (name.startsWith(temporaryPrefix)) continue;
       const child = join(path, name);
       const isMount = ((await this.#read(child))?.use ?? "parent") !== "parent" || (await isSynced(child));
       if (!isMount && !(await this.isOnlyParent(child, isSynced))) return false;

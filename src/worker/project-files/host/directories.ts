@@ -1,6 +1,7 @@
 // Syncs the directories of this host, starting from what its records know about them.
 
-import { join } from "node:path";
+import { lstat } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../base/index.js";
 import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
 import { deepEqual, sentRootName, withParents } from "../../../model/index.js";
@@ -10,6 +11,7 @@ import { entriesOf } from "./copy-entries.js";
 import { CreatedDirectories, createdMode } from "./created.js";
 import { Deletions } from "./deletions.js";
 import { directoryContent, type Entries, isFileContent } from "./entries.js";
+import { FirstSync } from "./first-sync.js";
 import { distinct, type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
 import { settleNestedOwners } from "./nested-owners.js";
@@ -25,18 +27,21 @@ export class HostSyncedDirectories implements SyncedDirectories {
   readonly #records: PathRecords<SyncRecord>;
   readonly #created: CreatedDirectories;
   readonly #deletions: Deletions;
+  readonly #first: FirstSync;
   readonly #log: Log;
 
   constructor(recordsDirectory: string, log: Log) {
     this.#records = new PathRecords(recordsDirectory);
     this.#created = new CreatedDirectories(join(recordsDirectory, "created"));
     this.#deletions = new Deletions(join(recordsDirectory, "deleted"));
+    this.#first = new FirstSync(this.#records, dirname(recordsDirectory));
     this.#log = log;
   }
 
   async sync(request: SyncRequest): Promise<readonly string[]> {
     try {
       const path = (await onThread("realPath", request.path)) ?? request.path;
+      if (await this.#syncFirst({ ...request, path })) return [];
       const conflicts = await this.#sync({ ...request, path });
       return conflicts.map((name) => request.path + name.slice(sentRootName.length));
     } catch (error) {
@@ -94,6 +99,18 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return false;
   }
 
+  /** False: the path needs a merge. */
+  async #syncFirst(request: SyncRequest): Promise<boolean> {
+    const { path, source, user, onlyIf } = request;
+    if (onlyIf === "filled" || (await onThread("describe", path, false)) || (await this.#records.read(path)))
+      return false;
+    if ((await this.#isFromOtherMount(path)) || !(await lstat(source)).isDirectory()) return false;
+    await this.#created.createParents(path);
+    if (!(await this.#first.run(request))) return false;
+    await settleNestedOwners(this.#records, path, user, false);
+    return true;
+  }
+
   async #sync(request: SyncRequest): Promise<readonly string[]> {
     const { path, source, user, onlyIf, hasOlderTasks } = request;
     const isEmpty = await onThread("isMissingOrEmpty", path);
@@ -142,6 +159,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     owner: User,
   ): Promise<readonly string[]> {
     const { path, source } = request;
+    if (state !== "known") await this.#first.removeUnfinished(path);
     const wanted = await entriesOf(source);
     await using tree = new Tree(path, owner, (name) => wanted.get(name)?.mode ?? 0o755);
     const fetched = state === "replaced" ? await this.#fetchHistory(request) : [];

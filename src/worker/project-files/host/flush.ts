@@ -1,8 +1,8 @@
 // Makes writes survive a power failure. Callers that flush one file system at the same time share a single flush.
 
-import { setImmediate, setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { runProgram } from "../../../base/host/index.js";
-import { getOrInsert } from "../../../base/index.js";
+import { sharedCalls } from "./shared-calls.js";
 import { onThread } from "./thread.js";
 
 /** Each fsync costs a journal commit. Above this number of files, one flush of the file system is quicker. */
@@ -21,21 +21,13 @@ interface Group {
 /** By device: the group whose flush has not begun, so that it will cover a new member's writes. */
 const gathering = new Map<number, Group>();
 const running = new Map<number, Promise<unknown>>();
-/** By path: the flush of a directory that has not begun. */
-const waitingDirectories = new Map<string, Promise<void>>();
 
 export function flush(path: string): Promise<void> {
   return flushAll(path, [path], (each) => onThread("fsync", each));
 }
 
 /** Flushes the names in a directory. */
-export function flushDirectory(path: string): Promise<void> {
-  return getOrInsert(waitingDirectories, path, async () => {
-    await setImmediate();
-    waitingDirectories.delete(path);
-    await onThread("fsync", `${path}/.`);
-  });
-}
+export const flushDirectory = sharedCalls((path) => onThread("fsync", `${path}/.`));
 
 /** Flushes items on the file system of `path`. It falls back to `flushOne` if other writers keep that disk busy. */
 export async function flushAll<T>(

@@ -25,7 +25,8 @@ export async function restoreInode(path: string, synced: Entry, wanted: Entry): 
 /** Removes the links. Resolves with those that stay, because a task has edited their file. */
 export async function releaseInodes(path: string): Promise<readonly string[]> {
   const edited: string[] = [];
-  for (const name of (await readdir(dirname(path))).filter((each) => each.startsWith(prefixOf(path)))) {
+  const prefix = prefixOf(path);
+  for (const name of (await readdir(dirname(path))).filter((each) => each.startsWith(prefix))) {
     const held = join(dirname(path), name);
     if (heldPath(path, (await describe(held))?.content ?? "") === held) await unlink(held);
     else edited.push(held);

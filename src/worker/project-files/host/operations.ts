@@ -13,6 +13,16 @@ export type Write = { readonly name: string; readonly mode: number } & (
   | { readonly type: "file"; readonly bytes: Uint8Array; readonly isFirst: boolean; readonly isLast: boolean }
 );
 
+type Copy = readonly [name: string, source: string, isFile: boolean, uid: number, gid: number];
+type Replacement = readonly [name: string, staged: string, stamp: string | undefined];
+
+/** What a path leads to. */
+export interface Inspected {
+  readonly realPath: string;
+  /** With only its first names. */
+  readonly directory?: { readonly birthtimeNs: bigint; readonly ino: bigint; readonly names: readonly string[] };
+}
+
 /** Each operation takes a path first. */
 export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: typeof Crypto, hashedBytesMax: number) {
   const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY, COPYFILE_EXCL } = fs.constants;
@@ -51,6 +61,7 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
   }
 
   const lstat = (path: string) => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
+  const realPathOf = (path: string) => ignoring(["ENOENT"], () => fs.realpathSync.native(path));
   const stampOf = (stats: Fs.BigIntStats | undefined) => stats && `${stats.size}:${stats.mtimeNs}`;
 
   function hashOf(fd: number): string {
@@ -95,13 +106,17 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     return entries;
   }
 
-  function fileEntryOf(fd: number): Entry {
+  /** A small file comes with its `bytes`, which last until the next read. */
+  function readFile(fd: number): Entry & { readonly bytes: Uint8Array | undefined } {
     const { mode, size } = fs.fstatSync(fd);
     const isWhole = size <= buffer.length && fs.readSync(fd, buffer, 0, size, 0) === size;
-    return {
-      content: `file:${isWhole ? hashOnce("sha256", buffer.subarray(0, size)) : hashOf(fd)}`,
-      mode: mode & 0o777,
-    };
+    const bytes = isWhole ? buffer.subarray(0, size) : undefined;
+    return { content: `file:${bytes ? hashOnce("sha256", bytes) : hashOf(fd)}`, mode: mode & 0o777, bytes };
+  }
+
+  function fileEntryOf(fd: number): Entry {
+    const { content, mode } = readFile(fd);
+    return { content, mode };
   }
 
   /** Whether each entry has its stamp in `stamps`, where a directory has `folder`. */
@@ -116,10 +131,27 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     });
   }
 
+  function inspect(path: string, namesMax: number): Inspected | undefined {
+    const realPath = realPathOf(path);
+    if (realPath === undefined) return undefined;
+    const stats = namesMax > 0 ? fs.statSync(realPath, { bigint: true }) : undefined;
+    if (!stats?.isDirectory()) return { realPath };
+    const names: string[] = [];
+    withDirectory(realPath, (directory) => {
+      for (let child = directory.readSync(); child && names.length < namesMax; child = directory.readSync())
+        names.push(child.name);
+    });
+    return { realPath, directory: { birthtimeNs: stats.birthtimeNs, ino: stats.ino, names } };
+  }
+
+  function writeBytes(fd: number, bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; ) at += fs.writeSync(fd, bytes, at, bytes.length - at);
+  }
+
   function write(path: string, entry: Write, owner: Owner | undefined): void {
     if (entry.type === "file")
       return withOpen(path, entry.isFirst ? "wx" : "a", (fd) => {
-        fs.writeFileSync(fd, entry.bytes);
+        writeBytes(fd, entry.bytes);
         if (entry.isLast && owner) fs.fchownSync(fd, owner.uid, owner.gid);
         if (entry.isLast) fs.fchmodSync(fd, entry.mode);
       });
@@ -134,7 +166,83 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
   const withEntry = (path: string, use: (fd: number) => void) =>
     ignoring(["ENOENT", "ELOOP", "ENXIO"], () => withOpen(path, readFlags, use));
 
+  /** `created`: the attributes of the directory, if a missing one is to be created. */
+  function openDirectory(path: string, created?: Owner & { readonly mode: number }) {
+    const flags = readFlags | O_DIRECTORY;
+    const isNew = created !== undefined && succeeds(["EEXIST"], () => fs.mkdirSync(path, 0o700));
+    if (isNew)
+      withOpen(path, flags, (fd) => {
+        ignoring(["EPERM"], () => fs.fchownSync(fd, created.uid, created.gid));
+        fs.fchmodSync(fd, created.mode);
+      });
+    const fd = ignoring(["ENOENT", "ENOTDIR", "ELOOP"], () => fs.openSync(path, flags));
+    if (fd === undefined) return undefined;
+    const { uid, gid } = fs.fstatSync(fd);
+    return { fd, uid, gid, isNew };
+  }
+
+  /** Gives `use` a path to the directory that stays valid if a task puts a symlink in its place. */
+  const inDirectory = (path: string, use: (directory: string) => void) =>
+    withOpen(path, readFlags | O_DIRECTORY, (fd) => use(`/proc/self/fd/${fd}`));
+
+  /** Returns the stamp of the new file or symlink. */
+  function copy(path: string, source: string, isFile: boolean, owner: Owner): string | undefined {
+    if (isFile) fs.copyFileSync(source, path, COPYFILE_EXCL);
+    else fs.symlinkSync(fs.readlinkSync(source), path);
+    return handOver(path, lstat(path), owner);
+  }
+
+  /** Gives a new entry its owner, and returns its stamp. */
+  function handOver(path: string, stats: Fs.BigIntStats | undefined, owner: Owner): string | undefined {
+    if (Number(stats?.uid) !== owner.uid || Number(stats?.gid) !== owner.gid) chown(path, owner);
+    return stampOf(stats);
+  }
+
+  /** Copies a directory of a copy to a new path, and returns what it has written. */
+  function copyTree(path: string, source: string, name: string, owner: Owner, entries: [string, Entry][] = []) {
+    const mode = fs.lstatSync(source).mode & 0o777;
+    entries.push([name, { content: "folder", mode }]);
+    fs.mkdirSync(path, 0o700);
+    inDirectory(path, (directory) => {
+      ignoring(["EPERM"], () => fs.chownSync(directory, owner.uid, owner.gid));
+      fs.chmodSync(directory, mode);
+      for (const child of fs.readdirSync(source, { withFileTypes: true })) {
+        const to = `${directory}/${child.name}`;
+        const from = `${source}/${child.name}`;
+        if (child.isDirectory()) copyTree(to, from, `${name}/${child.name}`, owner, entries);
+        else entries.push([`${name}/${child.name}`, copyEntry(to, from, child.isFile(), owner)]);
+      }
+    });
+    return entries;
+  }
+
+  function copyEntry(path: string, source: string, isFile: boolean, owner: Owner): Entry {
+    if (!isFile)
+      return { content: `link:${fs.readlinkSync(source)}`, mode: 0o777, stamp: copy(path, source, false, owner) };
+    const { content, mode, bytes } = withOpen(source, readFlags, readFile);
+    if (bytes === undefined) return { content, mode, stamp: copy(path, source, true, owner) };
+    return withOpen(path, "wx", (fd) => {
+      writeBytes(fd, bytes);
+      fs.fchmodSync(fd, mode);
+      return { content, mode, stamp: handOver(path, fs.fstatSync(fd, { bigint: true }), owner) };
+    });
+  }
+
+  /** Unlike `removeTree`, it follows no symlink that a task creates meanwhile. */
+  function removeExposedTree(path: string): void {
+    const stats = lstat(path);
+    if (stats === undefined) return;
+    if (!stats.isDirectory()) return fs.unlinkSync(path);
+    inDirectory(path, (directory) => {
+      for (const name of fs.readdirSync(directory)) removeExposedTree(`${directory}/${name}`);
+    });
+    fs.rmdirSync(path);
+  }
+
   return {
+    openDirectory,
+    copyTree,
+    removeExposedTree,
     describe,
     readTree,
     hasStamps,
@@ -145,8 +253,19 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     rename: (path: string, to: string) => fs.renameSync(path, to),
     writeText: (path: string, text: string) => fs.writeFileSync(path, text, { mode: 0o600 }),
     removeTree: (path: string) => fs.rmSync(path, { recursive: true, force: true }),
-    realPath: (path: string) => ignoring(["ENOENT"], () => fs.realpathSync.native(path)),
+    realPath: realPathOf,
     deviceOf: (path: string) => fs.statSync(path, { throwIfNoEntry: false })?.dev,
+
+    /** Leaves out a path that it fails to read. With a `namesMax` of 0, it only resolves the path. */
+    inspectAll(_path: string, paths: readonly (readonly [path: string, namesMax: number])[]) {
+      return paths.flatMap(([path, namesMax]) => {
+        try {
+          return [[path, inspect(path, namesMax)] as const];
+        } catch {
+          return [];
+        }
+      });
+    },
 
     /** A file has none, because programs replace a file to change it. */
     birthOf(path: string): string {
@@ -169,35 +288,20 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
       return stats && succeeds(["ENOTEMPTY", "EEXIST", "EBUSY"], () => remove(path));
     },
 
-    /** `created`: the attributes of the directory, if a missing one is to be created. */
-    openDirectory(path: string, created?: Owner & { readonly mode: number }) {
-      const flags = readFlags | O_DIRECTORY;
-      const isNew = created !== undefined && succeeds(["EEXIST"], () => fs.mkdirSync(path, 0o700));
-      if (isNew)
-        withOpen(path, flags, (fd) => {
-          ignoring(["EPERM"], () => fs.fchownSync(fd, created.uid, created.gid));
-          fs.fchmodSync(fd, created.mode);
-        });
-      const fd = ignoring(["ENOENT", "ENOTDIR", "ELOOP"], () => fs.openSync(path, flags));
-      if (fd === undefined) return undefined;
-      const { uid, gid } = fs.fstatSync(fd);
-      return { fd, uid, gid, isNew };
+    /** Both directories end with a slash. Returns the stamps of the new files and symlinks. */
+    copyAll(directory: string, sourceDirectory: string, files: readonly Copy[]): (string | undefined)[] {
+      return files.map(([name, source, isFile, uid, gid]) =>
+        copy(directory + name, sourceDirectory + source, isFile, { uid, gid }),
+      );
     },
 
-    /** Returns the stamp of the new file or symlink. */
-    copy(path: string, source: string, isFile: boolean, uid: number, gid: number): string | undefined {
-      if (isFile) fs.copyFileSync(source, path, COPYFILE_EXCL);
-      else fs.symlinkSync(fs.readlinkSync(source), path);
-      const stats = lstat(path);
-      if (Number(stats?.uid) !== uid || Number(stats?.gid) !== gid) chown(path, { uid, gid });
-      return stampOf(stats);
-    },
-
-    /** Renames `staged` to `path`, unless that has another stamp by now. */
-    replace(path: string, staged: string, stamp: string | undefined): boolean {
-      if (stampOf(lstat(path)) !== stamp) return false;
-      fs.renameSync(staged, path);
-      return true;
+    /** Gives each staged entry its name, unless that has another stamp by now. Tells for each if it did. */
+    replaceAll(directory: string, files: readonly Replacement[]): boolean[] {
+      return files.map(([name, staged, stamp]) => {
+        if (stampOf(lstat(directory + name)) !== stamp) return false;
+        fs.renameSync(directory + staged, directory + name);
+        return true;
+      });
     },
 
     writeAll(directory: string, writes: readonly Write[], owner: Owner | undefined): void {

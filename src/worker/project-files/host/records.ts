@@ -9,6 +9,7 @@ import type { User } from "../ownership.js";
 import { type Entry, ignoring } from "./entries.js";
 import { flush, flushDirectory } from "./flush.js";
 import type { History } from "./history.js";
+import { sharedCalls } from "./shared-calls.js";
 import { onThread } from "./thread.js";
 
 /** Format 6 has only the first three fields. */
@@ -48,6 +49,10 @@ export class PathRecords<T> {
     await flushDirectory(this.#directory);
   }
 
+  remove(path: string): Promise<void> {
+    return rm(this.#fileOf(path), { force: true });
+  }
+
   /** Removes the old records of deleted directories. */
   async prune(): Promise<void> {
     for (const name of (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? []) {
@@ -67,6 +72,9 @@ export class PathRecords<T> {
 
 export const birthOf = (path: string): Promise<string> => onThread("birthOf", path);
 
+const readText = sharedCalls((file) => readFile(file, "utf8").catch(ignoring("ENOENT")));
+
 async function readRecord<T>(file: string): Promise<T | undefined> {
-  return tryParseJson((await readFile(file, "utf8").catch(ignoring("ENOENT"))) ?? "") as T | undefined;
+  const text = await readText(file);
+  return text === undefined ? undefined : (tryParseJson(text) as T | undefined);
 }

@@ -2,8 +2,9 @@
 // only if the file still has the content of the last sync.
 
 import { dirname } from "node:path";
-import { directoryContent, type Entries, type Entry, type Found, isFileContent } from "./entries.js";
-import { type Tree, visitByDirectory } from "./tree.js";
+import { mapAtMost } from "../../../base/index.js";
+import { directoryContent, type Entries, type Entry, type Found } from "./entries.js";
+import { batchesByDirectory, type NewFile, type StagedFile, type Tree, visitByDirectory } from "./tree.js";
 
 export interface Sync {
   readonly tree: Tree;
@@ -14,12 +15,6 @@ export interface Sync {
   readonly base: Entries;
   /** Stores the changes before any is made, so that a crash cannot turn a project file into a task's. */
   begin(pending: Entries): Promise<void>;
-}
-
-interface Staged {
-  readonly entry: Entry;
-  /** The stamp of the entry that it replaces. */
-  readonly replaced: string | undefined;
 }
 
 export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ base: Entries; conflicts: string[] }> {
@@ -34,8 +29,8 @@ export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ ba
   await job.begin(new Map([...obsolete, ...changed]));
   await removeObsolete(tree, base, obsolete);
   const conflicts = new Set<string>();
-  const staged = new Map<string, Staged>();
-  await visitByDirectory(changed, async (name, entry) => {
+  /** Applies a change, or resolves with the file that must be written for it. */
+  const merge = async ([name, entry]: readonly [string, Entry]): Promise<NewFile | undefined> => {
     const known = base.get(name);
     // If a task writes into a new directory meanwhile, the commit notices it.
     const found = tree.isNew(dirname(name)) ? undefined : await tree.find(name);
@@ -45,25 +40,29 @@ export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ ba
         await tree.setMode(name, entry.mode);
       base.set(name, { ...entry, stamp: isEqual ? found.stamp : known?.stamp });
     } else if (found && !(await makesWay(tree, name, found, known))) conflicts.add(name);
-    else if (entry.content === directoryContent) {
-      if (await tree.makeDirectory(name)) base.set(name, entry);
-      else conflicts.add(name);
-    } else {
-      const replaced = found?.content === directoryContent ? undefined : found;
-      const stamp = await tree.stage(name, `${dirname(source)}/${name}`, entry, replaced && ownerOfFile(replaced));
-      if (stamp === undefined) conflicts.add(name);
-      else staged.set(name, { entry: { ...entry, stamp }, replaced: replaced?.stamp });
-    }
-  });
+    else if (entry.content !== directoryContent)
+      return { name, entry, replaced: found?.content === directoryContent ? undefined : found };
+    else if (await tree.makeDirectory(name)) base.set(name, entry);
+    else conflicts.add(name);
+    return undefined;
+  };
+  const batches: (readonly StagedFile[])[] = [];
+  for (const siblings of batchesByDirectory(changed)) {
+    const files = (await mapAtMost(siblings, siblings.length, merge)).filter((file) => file !== undefined);
+    // A file counts as a conflict until it has its name.
+    for (const { name } of files) conflicts.add(name);
+    batches.push(await tree.stage(files, source));
+  }
   await tree.flush();
-  await visitByDirectory(staged, async (name, { entry, replaced }) => {
-    // A running task may have written the file since it was compared.
-    if (await tree.commit(name, replaced)) base.set(name, entry);
-    else {
-      await tree.unstage(name);
-      conflicts.add(name);
+  for (const staged of batches) {
+    // A running task may have written a file since it was compared.
+    const isCommitted = await tree.commit(staged);
+    for (const { name, entry } of staged.filter((_, at) => isCommitted[at])) {
+      base.set(name, entry);
+      conflicts.delete(name);
     }
-  });
+    for (const { name } of staged.filter((_, at) => !isCommitted[at])) await tree.unstage(name);
+  }
   await tree.flush();
   return { base, conflicts: [...conflicts].filter((name) => !conflicts.has(dirname(name))).sort() };
 }
@@ -98,5 +97,3 @@ async function removeObsolete(
 async function makesWay(tree: Tree, name: string, found: Found, known: Entry | undefined): Promise<boolean> {
   return found.content === directoryContent ? tree.remove(name) : found.content === known?.content;
 }
-
-const ownerOfFile = (found: Found): Found | undefined => (isFileContent(found.content) ? found : undefined);

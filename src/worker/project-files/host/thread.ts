@@ -23,6 +23,8 @@ interface Result {
 const threadsMax = 8;
 /** After this time without a result, another thread starts. So a hung file system blocks only its own directories. */
 const stalledMs = 500;
+/** With more waiting batches than this, as for a task with many mounts, a second thread works on them. */
+const backlogMax = 8;
 const idleMs = 10_000;
 
 const program = `
@@ -60,10 +62,12 @@ class Threads {
   }
 
   #dispatch(): void {
-    const [next] = this.#batches;
-    if (next === undefined || this.#busy > this.#stalled || this.#busy >= threadsMax) return;
-    this.#batches.delete(next[0]);
-    void this.#run(next[1]);
+    for (const [directory, calls] of this.#batches) {
+      const workingMax = this.#batches.size > backlogMax ? 2 : 1;
+      if (this.#busy - this.#stalled >= workingMax || this.#busy >= threadsMax) return;
+      this.#batches.delete(directory);
+      void this.#run(calls);
+    }
   }
 
   async #run(calls: readonly Call[]): Promise<void> {

@@ -13,10 +13,22 @@ import { onThread } from "./thread.js";
 /** The name of the directory that contains the tree. */
 const parentName = ".";
 const siblingsAtOnce = 256;
+export const temporaryPrefix = ".skep-unfinished-";
 
 interface OpenDirectory extends Owner {
   readonly name: string;
   readonly fd: number;
+}
+
+export interface NewFile {
+  readonly name: string;
+  readonly entry: Entry;
+  readonly replaced?: Found | undefined;
+}
+
+export interface StagedFile extends Omit<NewFile, "replaced"> {
+  readonly temporary: string;
+  readonly replacedStamp: string | undefined;
 }
 
 /**
@@ -81,34 +93,52 @@ export class Tree {
     return directory !== undefined;
   }
 
-  /** Writes a file or symlink under a temporary name, and resolves with its stamp. Undefined: as `makeDirectory`. */
-  async stage(
-    name: string,
-    source: string,
-    { content }: Entry,
-    replaced: Owner | undefined,
-  ): Promise<string | undefined> {
-    const directory = await this.#enter(dirname(name), true);
-    if (directory === undefined) return undefined;
-    const staged = this.#stagedName(name);
-    this.#dirty.add(staged);
-    const { uid, gid } = replaced ?? this.#ownerIn(directory);
-    return onThread("copy", this.#pathIn(directory, staged), source, isFileContent(content), uid, gid);
+  /** Creates the whole tree from a copy, and resolves with its entries. They are incomplete until a `flush`. */
+  async copyFrom(source: string): Promise<readonly (readonly [string, Entry])[]> {
+    const path = (await this.#locate(sentRootName)) ?? this.#path;
+    const entries = await onThread("copyTree", path, source, sentRootName, this.#owner);
+    for (const [name] of entries) this.#dirty.add(name);
+    return entries;
   }
 
   /**
-   * Renames the staged entry. After a `flush`, readers see the old or the new content, even after a power failure.
-   * False: the entry no longer has `stamp`, and stays.
+   * Copies files and symlinks of one directory from `source`, under temporary names. It leaves out what it cannot place,
+   * as when a symlink has replaced their directory.
    */
-  async commit(name: string, stamp: string | undefined): Promise<boolean> {
-    const directory = await this.#enter(dirname(name), false);
-    if (directory === undefined) return stamp === undefined;
+  async stage(files: readonly NewFile[], source: string): Promise<readonly StagedFile[]> {
+    const directory = files[0] && (await this.#enter(dirname(files[0].name), true));
+    if (directory === undefined) return [];
+    const copies = files.map(({ name, entry, replaced }) => {
+      const temporary = this.#temporaryNameOf(name);
+      this.#dirty.add(`${directory.name}/${temporary}`);
+      const { uid, gid } = replaced && isFileContent(replaced.content) ? replaced : this.#ownerIn(directory);
+      return [temporary, basename(name), isFileContent(entry.content), uid, gid] as const;
+    });
+    const stamps = await onThread("copyAll", pathOf(directory), `${dirname(source)}/${directory.name}/`, copies);
+    return files
+      .map(({ name, entry: { content, mode }, replaced }, at) => ({
+        name,
+        entry: { content, mode, stamp: stamps[at] },
+        temporary: copies[at]?.[0] ?? "",
+        replacedStamp: replaced?.stamp,
+      }))
+      .filter(({ entry }) => entry.stamp !== undefined);
+  }
+
+  /**
+   * Renames the result of one `stage`. After a `flush`, readers see the old or the new content, even after a power
+   * failure. False: the entry has been written since it was found, and stays.
+   */
+  async commit(files: readonly StagedFile[]): Promise<readonly boolean[]> {
+    const directory = files[0] && (await this.#enter(dirname(files[0].name), false));
+    if (directory === undefined) return files.map(({ replacedStamp }) => replacedStamp === undefined);
     this.#dirty.add(directory.name);
-    return onThread("replace", this.#pathIn(directory, name), this.#pathIn(directory, this.#stagedName(name)), stamp);
+    const renames = files.map((file) => [this.#lastNameOf(file.name), file.temporary, file.replacedStamp] as const);
+    return onThread("replaceAll", pathOf(directory), renames);
   }
 
   async unstage(name: string): Promise<void> {
-    await this.remove(this.#stagedName(name));
+    await this.remove(`${dirname(name)}/${this.#temporaryNameOf(name)}`);
   }
 
   async flush(): Promise<void> {
@@ -170,13 +200,17 @@ export class Tree {
     await Promise.all(directories.map(({ fd }) => onThread("close", this.#path, fd)));
   }
 
-  #pathIn({ fd }: OpenDirectory, name: string): string {
-    return `/proc/self/fd/${fd}/${basename(name === sentRootName ? this.#path : name)}`;
+  #pathIn(directory: OpenDirectory, name: string): string {
+    return pathOf(directory) + this.#lastNameOf(name);
+  }
+
+  #lastNameOf(name: string): string {
+    return basename(name === sentRootName ? this.#path : name);
   }
 
   /** The same for each attempt, so that the next sync finds what a crash has left. */
-  #stagedName(name: string): string {
-    return `${dirname(name)}/.skep-unfinished-${hash("sha256", `${this.#path}/${name}`).slice(0, 16)}`;
+  #temporaryNameOf(name: string): string {
+    return temporaryPrefix + hash("sha256", `${this.#path}/${name}`).slice(0, 16);
   }
 
   /** A new entry follows its directory, which a user or an entrypoint may have given to the program's user. */
@@ -185,13 +219,26 @@ export class Tree {
   }
 }
 
+const pathOf = ({ fd }: OpenDirectory): string => `/proc/self/fd/${fd}/`;
+
 /** Visits the entries of one directory concurrently, and the directories one after the other. */
 export async function visitByDirectory<T>(
   entries: Iterable<readonly [string, T]>,
   visit: (name: string, value: T) => Promise<void>,
   order: "outer first" | "inner first" = "outer first",
 ): Promise<void> {
-  const groups = [...groupBy(entries, ([name]) => dirname(name))].sort(([a], [b]) => (a < b ? -1 : 1));
-  for (const [, siblings] of order === "outer first" ? groups : groups.reverse())
-    await mapAtMost(siblings, siblingsAtOnce, ([name, value]) => visit(name, value));
+  const batches = batchesByDirectory(entries);
+  for (const siblings of order === "outer first" ? batches : batches.reverse())
+    await mapAtMost(siblings, siblings.length, ([name, value]) => visit(name, value));
+}
+
+/** Each batch has entries of one directory. The outer directories come first. */
+export function batchesByDirectory<T>(entries: Iterable<readonly [string, T]>): (readonly [string, T])[][] {
+  return [...groupBy(entries, ([name]) => dirname(name))]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([, siblings]) =>
+      Array.from({ length: Math.ceil(siblings.length / siblingsAtOnce) }, (_, at) =>
+        siblings.slice(at * siblingsAtOnce, (at + 1) * siblingsAtOnce),
+      ),
+    );
 }
