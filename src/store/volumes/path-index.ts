@@ -24,9 +24,9 @@ export class PathIndex<Row extends object> {
 
   overlapping(view: View, path: string): readonly Row[] {
     const own = chainOf(path);
+    const overlapsOwn = (chain: readonly string[]) => overlap(chain, own);
     // A transaction changes without getting a new version.
-    if ("put" in view)
-      return [...this.#rowsOf(view)].filter((row) => this.#chainsOf(view, row).some((chain) => overlap(chain, own)));
+    if ("put" in view) return [...this.#rowsOf(view)].filter((row) => this.#chainsOf(view, row).some(overlapsOwn));
     const { at, atOrBelow } = this.#indexOf(view);
     return [...new Set(own.flatMap((each, depth) => (depth === 0 ? atOrBelow : at).get(each) ?? []))];
   }
@@ -53,5 +53,5 @@ const chainOf = (path: string): readonly string[] => withParents(withPlainSlashe
 
 function overlap(a: readonly string[], b: readonly string[]): boolean {
   const depth = Math.min(a.length, b.length);
-  return a.at(-depth) === b.at(-depth);
+  return a[a.length - depth] === b[b.length - depth];
 }

@@ -19,6 +19,7 @@ import {
   placementConstraints,
   satisfiesAll,
   stackOf,
+  withParents,
   withPlainSlashes,
   writtenDataOf,
 } from "../../model/index.js";
@@ -113,15 +114,21 @@ export function writeConflictsOf(
   const resolved = (each: ServiceSpec) =>
     Array.from(writtenBy(each), ([id, target]) => ({ id, target, real: `${withPlainSlashes(realPathOf(id))}/` }));
   const own = resolved(spec);
+  // Two services with many directories must not compare each pair of them.
+  const ownPaths = new Set(own.map(({ real }) => real.slice(0, -1)));
+  const ownAndAbove = new Set([...ownPaths].flatMap(withParents));
+  const mayOverlap = (path: string) => ownAndAbove.has(path) || withParents(path).some((each) => ownPaths.has(each));
   const isHomed = (id: string): boolean => Boolean(view.table("volume").get(id)?.home);
   return (own.length === 0 ? [] : [...view.table("service").all()]).flatMap((service) => {
     const other = specOf(view, service);
     if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) return [];
-    const pairs = resolved(other).flatMap((theirs) =>
-      own
-        .filter(({ real }) => real.startsWith(theirs.real) || theirs.real.startsWith(real))
-        .map((mine) => [mine, theirs] as const),
-    );
+    const pairs = resolved(other)
+      .filter(({ real }) => mayOverlap(real.slice(0, -1)))
+      .flatMap((theirs) =>
+        own
+          .filter(({ real }) => real.startsWith(theirs.real) || theirs.real.startsWith(real))
+          .map((mine) => [mine, theirs] as const),
+      );
     if (pairs.length === 0 || !mayMeet(view, spec, other)) return [];
     const hasSameKey = keyOf(other) === keyOf(spec);
     const isSameIf = { sameUse: isSameService(spec, other, true), otherUse: isSameService(spec, other, false) };

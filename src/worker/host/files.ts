@@ -8,6 +8,8 @@ import type { CopyUsage } from "../../gen/skep/v1/copies.js";
 import { directoryMark, folderPlaceholders } from "../../model/index.js";
 import type { HostSyncedDirectories } from "../project-files/host/directories.js";
 import { listFiles } from "../project-files/host/listing.js";
+import type { Inspected } from "../project-files/host/operations.js";
+import { onThread } from "../project-files/host/thread.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import type { FolderFacts, HostFiles } from "../volumes/copies.js";
 import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
@@ -17,6 +19,8 @@ import { prepareOverlay } from "./overlay.js";
 const readsMax = 2;
 /** A walk lets the other walks read after this many entries. */
 const entriesPerTurn = 256;
+/** For more paths than this, starting a thread is quicker than a trip through the pool for each system call. */
+const singleLooksMax = 16;
 /** Keeps every byte of a name that is not UTF-8. */
 const encoding = "latin1";
 
@@ -30,6 +34,8 @@ export class RealFiles implements HostFiles {
   readonly #syncChecks = new Map<string, Promise<FolderFacts["laid"]>>();
 
   readonly #synced: Pick<HostSyncedDirectories, "describe"> | undefined;
+  /** Likewise, at most one `lookAll` has a thread. */
+  #isInspecting = false;
 
   constructor(synced?: Pick<HostSyncedDirectories, "describe">) {
     this.#synced = synced;
@@ -39,6 +45,26 @@ export class RealFiles implements HostFiles {
     const links = await this.resolve(path);
     const facts =
       links && (await this.#once(this.#checks, path, () => factsOf(path, links.realPath).catch(goneIsUndefined)));
+    return this.#withSyncState(path, facts, isBrief);
+  }
+
+  async lookAll(paths: readonly string[], resolvedOnly: ReadonlySet<string>, isBrief = false) {
+    const found = new Map<string, Partial<FolderFacts> | undefined>();
+    if (paths.length <= singleLooksMax || this.#isInspecting) return found;
+    this.#isInspecting = true;
+    const asked = paths.map((path) => [path, resolvedOnly.has(path) ? 0 : folderPlaceholders.size + 1] as const);
+    // A batch of its own, so that no sync hangs with it.
+    const inspected = await onThread("inspectAll", "inspect/", asked).catch(() => []);
+    this.#isInspecting = false;
+    const mounts = mountInfo();
+    for (const [path, each] of inspected) {
+      if (each === undefined || resolvedOnly.has(path)) found.set(path, each && linksOf(path, each.realPath));
+      else found.set(path, await this.#withSyncState(path, toFacts(path, each, mounts), isBrief));
+    }
+    return found;
+  }
+
+  async #withSyncState(path: string, facts: FolderFacts | undefined, isBrief: boolean) {
     if (facts === undefined || (isBrief && !facts.isFile)) return facts;
     const describe = async () => this.#synced?.describe(facts.realPath ?? path).catch(() => undefined);
     const laid = await this.#once(this.#syncChecks, path, describe);
@@ -49,7 +75,7 @@ export class RealFiles implements HostFiles {
     // A check that hangs has a thread already.
     await this.#checks.get(path);
     const real = await this.#once(this.#realPaths, path, () => realpath(path).catch(goneIsUndefined));
-    return real === undefined ? undefined : { ...(real !== path && { realPath: real }) };
+    return real === undefined ? undefined : linksOf(path, real);
   }
 
   #once<T>(checks: Map<string, Promise<T>>, path: string, check: () => Promise<T>): Promise<T> {
@@ -97,14 +123,23 @@ export const remoteFiles: HostFiles = {
   measure: () => Promise.resolve(undefined),
 };
 
-async function factsOf(path: string, real = path): Promise<FolderFacts> {
-  const isShared = isOnSharedFileSystem(mountInfo(), real);
-  const found = await stat(real, { bigint: true });
-  const facts = { isShared, ...(real !== path && { realPath: real }) };
-  // A file, and a folder that the daemon may not read, count as content.
-  if (!found.isDirectory()) return { ...facts, isEmpty: false, isFile: true };
-  const mark = directoryMark(found);
-  return { ...facts, mark, ...(await contentOf(real).catch(() => ({ isEmpty: false }))) };
+const linksOf = (path: string, realPath: string): Pick<FolderFacts, "realPath"> =>
+  realPath === path ? {} : { realPath };
+
+async function factsOf(path: string, realPath = path): Promise<FolderFacts> {
+  const stats = await stat(realPath, { bigint: true });
+  if (!stats.isDirectory()) return toFacts(path, { realPath }, mountInfo());
+  // A directory that the daemon may not read counts as content.
+  const names = await firstNamesIn(realPath).catch(() => ["unreadable"]);
+  return toFacts(path, { realPath, directory: { birthtimeNs: stats.birthtimeNs, ino: stats.ino, names } }, mountInfo());
+}
+
+function toFacts(path: string, { realPath, directory }: Inspected, mounts: string): FolderFacts {
+  const facts = { isShared: isOnSharedFileSystem(mounts, realPath), ...linksOf(path, realPath) };
+  if (directory === undefined) return { ...facts, isEmpty: false, isFile: true };
+  const isEmpty = directory.names.length === 0;
+  const hasOnlyPlaceholders = !isEmpty && directory.names.every((name) => folderPlaceholders.has(name));
+  return { ...facts, mark: directoryMark(directory), isEmpty, ...(hasOnlyPlaceholders && { hasOnlyPlaceholders }) };
 }
 
 /** The kernel has this text in memory. An asynchronous read would take a trip through the thread pool for each page. */
@@ -116,13 +151,14 @@ function mountInfo(): string {
   }
 }
 
-async function contentOf(folder: string): Promise<Pick<FolderFacts, "isEmpty" | "hasOnlyPlaceholders">> {
-  let isEmpty = true;
-  for await (const { name } of await opendir(folder)) {
-    if (!folderPlaceholders.has(name)) return { isEmpty: false };
-    isEmpty = false;
+/** Up to the first that is no placeholder. */
+async function firstNamesIn(directory: string): Promise<readonly string[]> {
+  const names: string[] = [];
+  for await (const { name } of await opendir(directory)) {
+    names.push(name);
+    if (!folderPlaceholders.has(name)) break;
   }
-  return isEmpty ? { isEmpty } : { isEmpty, hasOnlyPlaceholders: true };
+  return names;
 }
 
 /** Follows no link below the root, and enters no other file system. */

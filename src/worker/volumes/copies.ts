@@ -34,6 +34,12 @@ export interface HostFiles {
   look(path: string, isBrief?: boolean): Promise<FolderFacts | undefined>;
   /** A quicker `look`, for the path without links alone. */
   resolve?(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined>;
+  /** `look` or `resolve` for many paths at once. It may leave out any of them. */
+  lookAll?(
+    paths: readonly string[],
+    resolvedOnly: ReadonlySet<string>,
+    isBrief?: boolean,
+  ): Promise<ReadonlyMap<string, Partial<FolderFacts> | undefined>>;
   /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
   /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */
@@ -144,10 +150,11 @@ async function findBindFolders(
   const mounts = asksRoom && names.some(isBindFolder) ? await files?.submounts?.("/") : undefined;
   const resolved = new Set(resolvedOnly);
   const found: VolumeCopy[] = [];
-  for (const name of new Set(names.filter(isBindFolder))) {
-    const facts: Partial<FolderFacts> | undefined = await (resolved.has(name)
-      ? resolveLinks(name, files)
-      : files?.look(name, isBrief));
+  const paths = [...new Set(names.filter(isBindFolder))];
+  const seen = await files?.lookAll?.(paths, resolved, isBrief);
+  const look = (path: string) => (resolved.has(path) ? resolveLinks(path, files) : files?.look(path, isBrief));
+  for (const name of paths) {
+    const facts: Partial<FolderFacts> | undefined = seen?.has(name) ? seen.get(name) : await look(name);
     if (facts === undefined) continue;
     const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
     const submount = mounts?.find(({ point }) => isWithin(point, facts.realPath ?? name))?.point;

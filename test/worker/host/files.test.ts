@@ -7,6 +7,7 @@ import { systemClock } from "../../../src/base/host/index.js";
 import { millis } from "../../../src/base/index.js";
 import { HostDiskStamp } from "../../../src/worker/host/disk-stamp.js";
 import { RealFiles } from "../../../src/worker/host/index.js";
+import { writeTree } from "../../support/project-files.js";
 
 const files = new RealFiles();
 const never = new AbortController().signal;
@@ -102,3 +103,25 @@ test("resolves links alone, and a brief look leaves out only the walk of a synce
   const looks = await Promise.all([synced.look(root), synced.look(root, true), synced.look(link, true)]);
   expect(looks.map((facts) => facts?.laid)).toEqual([laid, undefined, laid]);
 });
+
+test.each([false, true])(
+  "a look at many paths equals their single looks, and leaves errors to them (brief: %s)",
+  async (isBrief) => {
+    const names = ["full/.keep", "full/.gitkeep", "full/.gitignore", "full/a", "blank/.keep", "file"];
+    const root = writeTree(aFolder(), Object.fromEntries(names.map((name) => [name, ""])));
+    mkdirSync(join(root, "empty"));
+    for (const [name, target] of Object.entries({ self: ".", dangling: "missing", loop: "loop" }))
+      symlinkSync(target, join(root, name));
+    const pathsIn = (top: string) =>
+      ["full", "blank", "empty", "file", "missing", "dangling"].map((name) => join(root, top, name));
+    const resolvedOnly = new Set(pathsIn("self/self"));
+    const paths = [...pathsIn(""), ...pathsIn("self"), ...resolvedOnly];
+    const synced = new RealFiles({ describe: async () => ({ isUnchanged: true }) });
+    const single = (path: string) => (resolvedOnly.has(path) ? synced.resolve(path) : synced.look(path, isBrief));
+    const lookAll = () => synced.lookAll([...paths, join(root, "loop")], resolvedOnly, isBrief);
+    const [first, meanwhile] = await Promise.all([lookAll(), lookAll()]);
+    expect([...first]).toEqual(await Promise.all(paths.map(async (path) => [path, await single(path)])));
+    expect(first.get(join(root, "blank"))).toMatchObject({ hasOnlyPlaceholders: true });
+    expect(meanwhile.size, "the first may hang, and keep its thread").toBe(0);
+  },
+);
