@@ -39,6 +39,11 @@ interface PushedImage {
   readonly platforms: readonly ImageSource[];
 }
 
+interface CreatedImage {
+  readonly id: string;
+  readonly image: PushedImage;
+}
+
 /** The blobs that travel, by digest. A blob of several images counts for the first. */
 type Uploads = Map<string, { readonly blob: SourceBlob; readonly image: PushedImage }>;
 
@@ -65,7 +70,10 @@ export class Push {
         await this.#upload(await this.#openMissing());
         // The managers copy all images while the CLI waits for the first.
         const created = await mapAtMost(this.#request.images, requestsAtOnce, (image) => this.#create(image));
-        return await mapAtMost(created, requestsAtOnce, ({ id, image }) => this.#finish(id, image));
+        const copied = await this.#listCopied(created);
+        return await mapAtMost(created, requestsAtOnce, async ({ id, image }) =>
+          this.#report(copied.get(id) ?? (await this.#untilCopied(id, image)), image),
+        );
       } catch (error) {
         if (tries >= triesMax || !mayPassLater(error)) throw error;
       } finally {
@@ -123,7 +131,7 @@ export class Push {
     });
   }
 
-  async #create(image: PushedImage): Promise<{ readonly id: string; readonly image: PushedImage }> {
+  async #create(image: PushedImage): Promise<CreatedImage> {
     const { ID } = await this.#context.client.post<{ ID: string }>("/skep/v1/images/create", {
       query: { stack: this.#request.stack },
       body: { Name: image.name, Tag: image.tag, Configs: image.platforms.map((source) => this.#configOf(source)) },
@@ -131,8 +139,16 @@ export class Push {
     return { id: ID, image };
   }
 
-  async #finish(id: string, image: PushedImage): Promise<StoredImage> {
-    const stored = await this.#untilCopied(id, image);
+  /** For many images, one listing after the last of them replaces most of their single requests. */
+  async #listCopied(created: readonly CreatedImage[]): Promise<ReadonlyMap<string, StoredImage>> {
+    const last = created.at(-1);
+    if (last === undefined || created.length <= 2 * requestsAtOnce) return new Map();
+    await this.#untilCopied(last.id, last.image);
+    const all = await this.#context.client.get<StoredImage[]>("/skep/v1/images");
+    return new Map(all.filter(isCopied).map((image) => [image.ID, image]));
+  }
+
+  #report(stored: StoredImage, image: PushedImage): StoredImage {
     const parts = this.#sent.get(image) ?? [];
     const bytes = parts.reduce((sum, each) => sum + each, 0);
     const sent =
@@ -164,8 +180,8 @@ export class Push {
         io,
       );
       if (image === undefined) throw new LayerLost(`the image ${name} was removed during its push`);
-      const { Ready, Copies } = image;
-      if (Ready && Copies.some(({ Complete }) => Complete)) return image;
+      if (isCopied(image)) return image;
+      const { Copies } = image;
       const nowMs = io.monotonic();
       if (Copies.filter(({ Error }) => Error === "").length > Copies.length / 2) hopefulAtMs = nowMs;
       if (nowMs - hopefulAtMs > faultWaitMs || nowMs - startMs > copyWaitMs)
@@ -222,6 +238,8 @@ class LayerLost extends CliError {}
 function mayPassLater(error: unknown): boolean {
   return error instanceof LayerLost || isTemporary(error) || (error instanceof DaemonError && error.status === 404);
 }
+
+const isCopied = ({ Ready, Copies }: StoredImage): boolean => Ready && Copies.some(({ Complete }) => Complete);
 
 function titleOf({ name, title }: PushedImage): string {
   return title ?? `Image ${name}`;

@@ -14,17 +14,16 @@ import { agentCan, claimedFilesOf, imageIdsOf, revisionId, specOf, taskSpecOf, t
 /** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
   if (isManager(view, nodeId)) return true;
-  const homes = [...view.table("volume").all()].flatMap(({ home, move }) => (move?.to === nodeId ? home : []));
   const runs = (serviceId: string, revision: number | undefined): boolean =>
     imageIdsOf(view.table("revision").get(revisionId(serviceId, revision ?? 0))?.spec).includes(imageId);
-  const hasTask = [nodeId, ...homes].some((id) =>
+  const hasTask = (id: string): boolean =>
     [...view.table("task").by("node", id)].some(
       ({ serviceId, revision }) =>
         runs(serviceId, revision) || runs(serviceId, view.table("service").get(serviceId)?.revision),
-    ),
-  );
+    );
   return (
-    hasTask ||
+    hasTask(nodeId) ||
+    [...view.table("volume").all()].some(({ home, move }) => move?.to === nodeId && hasTask(home)) ||
     claimsFiles(view, nodeId, imageId) ||
     mayLoadDumpWith(view, nodeId, imageId) ||
     syncsOtherVersion(view, nodeId, imageId)

@@ -95,11 +95,13 @@ export class Intake implements ImageIntake {
   async describe(uploader: Uploader, repository: string, digests: readonly string[]): Promise<NewImage> {
     const { blobs } = this.#modules.replica;
     const configs = [];
+    const usable = new Map(await this.#usableBlobs(uploader, digests));
     for (const digest of digests) {
-      requireBlob(await this.#usableBlobs(uploader, [digest]), digest);
+      requireBlob(usable, digest);
       configs.push(parseConfig(digest, await blobs.readText(digest, configBytesMax)));
     }
-    const usable = await this.#usableBlobs(uploader, [...digests, ...configs.flatMap(({ layers }) => layers)]);
+    const layers = configs.flatMap((config) => config.layers);
+    for (const [digest, bytes] of await this.#usableBlobs(uploader, layers)) usable.set(digest, bytes);
     const blobOf = (digest: string): ImageBlob => requireBlob(usable, digest);
     return describeImage({ repository, stack: uploader.stack }, configs, blobOf, (text) => blobs.digestOf(text));
   }

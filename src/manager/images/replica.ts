@@ -4,6 +4,7 @@ import {
   atMost,
   childController,
   type Environment,
+  isKind,
   messageOf,
   ProblemLog,
   SwarmError,
@@ -116,8 +117,13 @@ export class ImageReplica {
   async *#blob(nodeId: string, { imageId, digest, isSuspect }: BlobRequest): Bytes {
     if (!this.#readable(nodeId, imageId).blobs.some((blob) => blob.digest === digest))
       throw new SwarmError("NotFound", "the image has no such layer");
-    if (!(await this.blobs.verify(digest, isSuspect))) this.#wake.notify();
-    yield* this.blobs.read(digest);
+    if (isSuspect) await this.blobs.verify(digest, true);
+    try {
+      yield* this.blobs.read(digest);
+    } catch (error) {
+      if (isKind(error, "NotFound")) this.#wake.notify();
+      throw error;
+    }
   }
 
   #readable(nodeId: string, imageId: string): Image {
@@ -170,7 +176,7 @@ export class ImageReplica {
     for (const image of images) {
       // Nobody has a lost image, until it is pushed again or comes back from a backup.
       const missing = image.isReady && image.holders.length === 0 ? [] : missingOf(image, files);
-      const fault = await this.#fetchAll(image, missing, failed, signal);
+      const fault = missing.length === 0 ? undefined : await this.#fetchAll(image, missing, failed, signal);
       if (fault === undefined) this.#faults.delete(image.id);
       else this.#faults.set(image.id, fault);
       if (missing.length === 0) continue;
@@ -241,11 +247,15 @@ export class ImageReplica {
 
   #unneeded(files: ReadonlyMap<string, StoredBlob>): readonly string[] {
     const { store, clock } = this.#modules;
-    const named = new Set([...store.table("image").all()].flatMap(({ blobs }) => blobs.map(({ digest }) => digest)));
-    for (const digest of named) this.#named.add(digest);
-    return [...files].flatMap(([digest, { writtenAtMs }]) => {
+    const unnamed = new Map(files);
+    for (const { blobs } of store.table("image").all())
+      for (const { digest } of blobs) {
+        unnamed.delete(digest);
+        this.#named.add(digest);
+      }
+    return [...unnamed].flatMap(([digest, { writtenAtMs }]) => {
       const isOld = this.#named.has(digest) || clock.now() - writtenAtMs > strayMs;
-      return isOld && !named.has(digest) && !this.#leases.has(digest) ? digest : [];
+      return isOld && !this.#leases.has(digest) ? digest : [];
     });
   }
 

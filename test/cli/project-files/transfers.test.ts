@@ -24,6 +24,31 @@ test("a slow upload and a slow download show their progress", async () => {
   expect(out).toMatch(/sending .+ of 3 MiB.*2 MiB of 3 MiB/s);
 });
 
+test("many mounts share the requests for their images, and a failed early fetch costs no task", async () => {
+  const { cluster, host, sent } = await startServer();
+  const copies = host.projectFiles?.sentCopies ?? expect.unreachable();
+  vi.spyOn(copies, "provide").mockRejectedValueOnce(new Error("the manager is gone"));
+  const names = Array.from({ length: 20 }, (_, at) => `m${at}`);
+  const project = writeTree(newFolder(), Object.fromEntries(names.map((name) => [`${name}/a`, `version ${name}`])));
+  writeTree(project, { ".git/HEAD": "" });
+  const file = `${project}/compose.yaml`;
+  const mounts = ["{type: tmpfs, target: /t}", ...names.map((name) => `'./${name}:/${name}'`)].join(", ");
+  const files = { [file]: `services:\n  ${web[0]?.replace("'./site:/www:ro'", mounts)}` };
+  const paths: string[] = [];
+  const skep = commandLineOf(cluster, { onRequest: async (path) => void paths.push(path) });
+  const { out } = await skep(`stack deploy --resolve-image=never -c ${file} shop`, {
+    files,
+    isMerged: true,
+    runProgram: sent.git,
+  });
+  expect(out.match(/sent 2 parts/g)).toHaveLength(names.length);
+  expect(paths.filter((path) => /\/images(\?|$)/.test(path)).length).toBeLessThan(names.length);
+  expect([
+    cluster.running("shop_web").length,
+    (await skep("service ps -q shop_web")).out.trim().split("\n").length,
+  ]).toEqual([1, 1]);
+});
+
 test("the managers need only the files of the last releases, however often they change", async () => {
   const { cluster, sent, deploy, skep } = await startServer();
   const project = newFolder();

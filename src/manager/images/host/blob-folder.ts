@@ -6,7 +6,8 @@ import type { Stats } from "node:fs";
 import { type FileHandle, link, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { createGunzip, gunzipSync } from "node:zlib";
+import { promisify } from "node:util";
+import { createGunzip, gunzip as gunzipAsync, gunzipSync } from "node:zlib";
 import { makeFolders } from "../../../base/host/index.js";
 import {
   type Clock,
@@ -25,6 +26,8 @@ const spaceCheckBytes = 8 * 1024 ** 2;
 /** @limit Images: interval between checks of a stored layer */
 const verifiedMs = 24 * 3_600_000;
 const chunkBytes = 256 * 1024;
+/** A larger blob is unpacked in the thread pool, while the manager takes the next upload. */
+const inlineBytesMax = 32 * 1024;
 /** For up to this many blobs, a look at each file is quicker than a listing. */
 const singleLooksMax = 16;
 const fileName = /^([0-9a-f]{64})\.(\d{1,15})\.([0-9a-f]{64})$/;
@@ -343,7 +346,8 @@ async function gunzip(packed: Bytes, bytesMax: number, onChunk: (chunk: Buffer) 
     });
   const chunks: Uint8Array[] = [];
   for await (const chunk of packed) chunks.push(chunk);
-  onChunk(gunzipSync(Buffer.concat(chunks), { chunkSize: bytesMax + 64, maxOutputLength: bytesMax + 1 }));
+  const unpack = bytesMax > inlineBytesMax ? promisify(gunzipAsync) : gunzipSync;
+  onChunk(await unpack(Buffer.concat(chunks), { chunkSize: bytesMax + 64, maxOutputLength: bytesMax + 1 }));
 }
 
 /** gzip makes random bytes only slightly longer. Far more can only be padding. */
