@@ -3,6 +3,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
@@ -130,6 +131,27 @@ test("an entry has the bytes that tar-stream gave it in 0.7, and is read back fr
     },
   );
   await fc.assert(property, { seed: 1, numRuns: 400 });
+});
+
+test("a damaged archive yields no more bytes than it has, or fails with the reader's own error", async () => {
+  const entryOf = (name: string) => [tarHeaderOf({ name, type: "file", mode: 0o644, size: 512 }), Buffer.alloc(512, 1)];
+  const whole = Buffer.concat([...entryOf("ü"), ...entryOf("b"), tarEnd()]);
+  // The pax record, which no checksum protects, starts at 512.
+  const offset = fc.oneof(fc.nat(whole.length - 1), fc.integer({ min: 512, max: 530 }));
+  const edits = fc.array(fc.tuple(offset, fc.oneof(fc.nat(255), fc.constantFrom(...Buffer.from("-09 =\n")))));
+  const property = fc.asyncProperty(edits, fc.nat(2 * whole.length), async (changes, length) => {
+    const damaged = Buffer.from(whole.subarray(0, length));
+    for (const [at, byte] of changes) damaged[at] = byte;
+    let total = 0;
+    try {
+      for await (const parts of entriesInArchive(Readable.from([damaged])))
+        for (const { bytes } of parts) total += bytes.length;
+    } catch (error) {
+      expect(String(error)).toMatch(/^Error: the archive /);
+    }
+    expect(total).toBeLessThanOrEqual(Math.min(length, 1_024));
+  });
+  await fc.assert(property, { seed: 1, numRuns: 2_000 });
 });
 
 test("files of any size pass through the reused buffers, and one that changes meanwhile stops the upload", async () => {
