@@ -1,13 +1,16 @@
 // Installs Skep from a Git URL, which installs its dependencies and builds it. pack.test.ts checks the package itself.
 
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
+import { startHosts, web } from "../support/index.js";
 import { Installation, installMs } from "../support/installed.js";
 import { mainJob } from "../support/installed-main-job.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
 import { run } from "../support/process.js";
+import { Rental, rentalPrograms } from "../support/rented/index.js";
 
 const folder = mkdtempSync(join(tmpdir(), "skep-from-git-"));
 
@@ -33,6 +36,19 @@ describe(...needs(["git"], "npm install --global of a git repository"), () => {
   test("installs a folder of its own that does the main job", async () => {
     expect(statSync(installation.file("dist/daemon.js")).isFile()).toBe(true);
     await mainJob(installation);
+  });
+
+  onRealHosts(...needs(rentalPrograms, "on a laptop"), () => {
+    test("sets up a server without Docker, and deploys a Compose file", { timeout: 600_000 }, async () => {
+      await using hosts = await startHosts(1, { images: [] });
+      const rental = await Rental.start(hosts, {}, installation);
+      const { address } = hosts.host(1);
+      await rental.mirror.publish({ ...web("1"), name: "nginx:latest" });
+      writeFileSync(join(rental.project, "compose.yaml"), "services: {web: {image: nginx, ports: ['8080:80']}}");
+      await rental.type(`skep swarm init ssh://root@${address}`);
+      await rental.type("skep compose up -d --wait");
+      expect(await rental.type(`curl http://${address}:8080`)).toContain("web 1 on");
+    });
   });
 });
 

@@ -2,7 +2,7 @@
 // source, download mirror, registry, DNS and certificate authority are local, so commands run as the manual writes them.
 
 import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { programPath } from "../../../support/programs.js";
 import { which } from "../detect.js";
 import type { Host } from "../host.js";
@@ -37,11 +37,14 @@ export class Rental {
     this.project = join(laptop.folder, "home/shop");
   }
 
-  static async start(hosts: Hosts, ssh: SshOptions = {}): Promise<Rental> {
+  /** `installed`: a CLI to copy to the laptop, instead of packing one. */
+  static async start(hosts: Hosts, ssh: SshOptions = {}, installed?: Installation): Promise<Rental> {
     const aptSource = join(hosts.run.path, "apt");
     const [pebble] = await Promise.all([Pebble.start(hosts), ...hosts.all.map((host) => host.engine.stop())]);
     if (hosts.host(1).system === undefined) {
-      await run(["sh", "-ec", makeAptSource, aptSource, programPath("dockerd")]);
+      const chosen = process.env["SKEP_ENGINE"] ?? "";
+      const engine = chosen.endsWith("/dockerd") ? [resolve(chosen), resolve(chosen, "..")] : [programPath("dockerd")];
+      await run(["sh", "-ec", makeAptSource, aptSource, ...engine]);
       for (const host of hosts.all) await host.exec(["sh", "-ec", ownEtc, host.folder]);
     }
     const [laptop, mirror] = await Promise.all([
@@ -49,7 +52,7 @@ export class Rental {
       Mirror.start(pebble, join(hosts.run.path, "mirror")),
     ]);
     const rental = new Rental(laptop, pebble, mirror);
-    await Promise.all([rental.#setUpLaptop(), ...hosts.all.map((host) => rental.#setUpHost(host, aptSource))]);
+    await Promise.all([rental.#setUpLaptop(installed), ...hosts.all.map((host) => rental.#setUpHost(host, aptSource))]);
     return rental;
   }
 
@@ -92,15 +95,20 @@ export class Rental {
   }
 
   /** npm packs a copy without scripts, because `prepare` would rebuild dist/ while other tests use it. */
-  async #setUpLaptop(): Promise<void> {
+  async #installPacked(): Promise<void> {
     const { folder } = this.laptop;
     const copy = join(folder, "package");
     const manifest = JSON.parse(readFileSync("package.json", "utf8"));
     for (const path of manifest.files) if (existsSync(path)) cpSync(path, join(copy, path), { recursive: true });
     writeFileSync(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: {} }));
-    writeFileSync(join(copy, "packaging/contents.json"), JSON.stringify(this.mirror.contents));
     await run(["npm", "pack", "--offline", "--pack-destination", folder, copy], { timeoutMs: installMs });
     await this.cli.install("--offline", join(folder, `skep-${manifest.version}.tgz`));
+  }
+
+  async #setUpLaptop(installed: Installation | undefined): Promise<void> {
+    const { folder } = this.laptop;
+    await (installed ? run(["cp", "-a", installed.prefix, this.cli.prefix]) : this.#installPacked());
+    writeFileSync(this.cli.file("packaging/contents.json"), JSON.stringify(this.mirror.contents));
     symlinkSync(process.execPath, join(this.cli.prefix, "bin/node"));
     for (const name of laptopPrograms) symlinkSync(which(name) ?? name, join(this.cli.prefix, "bin", name));
     mkdirSync(this.project);

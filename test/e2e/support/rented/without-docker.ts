@@ -7,12 +7,16 @@ mount -t overlay overlay -o lowerdir=/etc,upperdir=$0/etc/upper,workdir=$0/etc/w
 rm -f /etc/resolv.conf; cp $0/resolv.conf /etc/resolv.conf`;
 
 /**
- * Makes an apt source in $0. Its docker.io has this machine's dockerd and units without compression, and so installs
- * much faster than Debian's package, which the hosts with Debian 13 get.
+ * Makes an apt source in $0. Its docker.io has the dockerd $1, its programs from $2, and this machine's units. It has no
+ * compression, and so installs much faster than Debian's package, which the hosts with Debian 13 get.
  */
 export const makeAptSource = String.raw`
 mkdir -p $0/deb/DEBIAN $0/deb/usr/sbin $0/deb/usr/lib/systemd/system; cd $0
 cp "$1" deb/usr/sbin
+for name in containerd containerd-shim-runc-v2 docker-proxy runc; do
+  case $name in containerd*) to=bin;; *) to=sbin;; esac
+  [ -z "$2" -o ! -e "$2/$name" ] || install -D "$2/$name" deb/usr/$to/$name
+done
 for unit in docker.service docker.socket containerd.service; do cp /lib/systemd/system/$unit deb/usr/lib/systemd/system; done
 printf 'Package: docker.io\nVersion: 1\nArchitecture: all\nMaintainer: test\nDescription: test\n' | tee Packages > deb/DEBIAN/control
 dpkg-deb -Znone --build deb docker.deb; rm -r deb
