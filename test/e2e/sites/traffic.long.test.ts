@@ -5,7 +5,9 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
+import { avoidsHttp2 } from "../../../src/worker/sites/build.js";
 import { needs, programPath } from "../../support/programs.js";
+import { installedBuild } from "../../worker/sites/host/support.js";
 import { skepProgram } from "../support/daemon.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -62,7 +64,8 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
     onTestFailed(() => console.error(door.daemon.log(40), manager.daemon.log(40)));
     const page = await openChat();
     expect(await page.textContent("h1")).toBe("Shop");
-    expect(await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol")).toBe("h2");
+    const protocol = avoidsHttp2(await installedBuild()) ? "http/1.1" : "h2";
+    expect(await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol")).toBe(protocol);
     await page.evaluate(`new Promise((resolve, reject) => {
       window.got = [];
       window.socket = new WebSocket("wss://chat.sites.test/socket");
