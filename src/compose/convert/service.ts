@@ -35,7 +35,7 @@ export interface StackService {
   readonly dependencies: readonly Dependency[];
   /** The network aliases that its keys ask for: its own, and those that `links` gives to other services. */
   readonly aliases?: readonly { readonly service: string; readonly alias: string }[];
-  /** Only a Compose project has any. */
+  /** In a Compose project: the secrets and configs whose variable is empty. */
   readonly omittedFiles?: readonly OmittedFile[];
   /** In a Compose project: each `interface_name`, with its network and its place in the file. */
   readonly interfaces?: readonly Readonly<Record<"network" | "name" | "origin", string>>[];

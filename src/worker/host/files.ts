@@ -151,7 +151,7 @@ function mountInfo(): string {
   }
 }
 
-/** Up to the first that is no placeholder. */
+/** Lists names until it finds one that is not a placeholder such as `.gitkeep`. */
 async function firstNamesIn(directory: string): Promise<readonly string[]> {
   const names: string[] = [];
   for await (const { name } of await opendir(directory)) {
