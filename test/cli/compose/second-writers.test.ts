@@ -17,10 +17,10 @@ test("a run of the new name is allowed, and its first start is refused", async (
   expect(services()).toEqual(["cache", "postgres"]);
 });
 
-test("a stopped orphan is no writer, but it cannot be started again", async () => {
+test.each(["pg", "postgis"])("a stopped orphan cannot start beside its successor, which runs %s", async (image) => {
   const { state, skep, ok, tasks } = await startProject(database("db"));
   await ok("up --wait", "stop");
-  state.lines = [database("postgres")];
+  state.lines = [database("postgres").replace("pg", image)];
   expect(await skep("compose up --wait")).toMatchObject({ exit: 0, err: expect.not.stringContaining("corrupt") });
   expect(await skep("stack start shop")).toMatchObject(refused);
   await ok("-p shop stop");

@@ -63,8 +63,9 @@ function conflictOf(
 }
 
 /** Another program, such as a queue worker or a backup tool, shares the data on purpose. */
-export function takesOver(former: ServiceSpec, spec: ServiceSpec, target: string): boolean {
-  return !bringsSettings(target) && deepEqual(programOf(former), programOf(spec));
+export function takesOver(former: ServiceSpec, spec: ServiceSpec, target: string, ignoresImage = false): boolean {
+  if (bringsSettings(target) || !deepEqual(commandOf(former), commandOf(spec))) return false;
+  return ignoresImage || imageKeyOf(former) === imageKeyOf(spec);
 }
 
 /** False for a service that is stopped, has finished, or has no replicas. */
@@ -73,10 +74,11 @@ function runs(view: View, spec: ServiceSpec): boolean {
   return service !== undefined && !isStopped(service) && [...view.table("task").by("service", service.id)].some(isLive);
 }
 
-function programOf({ task }: ServiceSpec): unknown {
-  const { image = "", command, args } = task?.container ?? {};
+function imageKeyOf({ task }: ServiceSpec): string | undefined {
+  const image = task?.container?.image ?? "";
   // The repository of a build is named after its service, so a rename changes it.
-  return [isStoredImage(image) ? image.split("@")[1] : (parseImage(image)?.path ?? image), command, args];
+  return isStoredImage(image) ? image.split("@")[1] : (parseImage(image)?.path ?? image);
 }
 
+const commandOf = ({ task }: ServiceSpec): unknown => [task?.container?.command, task?.container?.args];
 const nameOf = ({ annotations }: ServiceSpec): string => annotations?.name ?? "";

@@ -29,7 +29,10 @@ export function requireNoSuccessor(stack: Stack, service: Service, starting: rea
       const willRun =
         !isStopped(other) || starting.some(({ id }) => id === other.id) || tasksOf(stack, other).some(isLive);
       if (!willRun || isJob(theirs) || replicasOf(theirs) === 0 || ranTogether(stack, other, service)) return false;
-      return singleWriterUsesOf(theirs).some(({ id, mount }) => id === use.id && takesOver(spec, theirs, mount.target));
+      // Unlike a deploy, a start prints no warning. So another image at the same path counts as a successor too.
+      return singleWriterUsesOf(theirs).some(
+        ({ id, mount: { target } }) => id === use.id && takesOver(spec, theirs, target, target === use.mount.target),
+      );
     });
     if (successor)
       throw new SwarmError(
