@@ -115,7 +115,10 @@ export function tasksAfter(slot: readonly Task[], step: Step): readonly Task[] {
 function applyAction(tx: Transaction, action: Action): void {
   switch (action.kind) {
     case "create":
-      return tx.put("task", withIdentity(tx, action.task, keptHostnameOf(tx, action.task)));
+      return tx.put(
+        "task",
+        withIdentity(tx, action.task, () => keptHostnameOf(tx, action.task)),
+      );
     case "delete":
       return tx.delete("task", action.taskId);
     case "desire": {

@@ -5,13 +5,13 @@ import { containerHolder, inheritedIdentity, keepsContainers } from "../../../mo
 import { slotKeyOf, taskSpecOf, type View } from "../../../store/index.js";
 import { youngestFirst } from "../service-context.js";
 
-export function withIdentity(view: View, task: Task, keptHostname: string | undefined): Task {
+export function withIdentity(view: View, task: Task, keptHostname: () => string | undefined): Task {
   const service = view.table("service").get(task.serviceId);
   const spec = taskSpecOf(view, task);
   if (service === undefined || !keepsContainers(spec)) return task;
   const holder = holderIn([...view.table("task").by("slot", slotKeyOf(task))]);
   const last = holder && { task: holder, spec: taskSpecOf(view, holder) };
-  return { ...task, identity: inheritedIdentity(service, { task, spec }, last, keptHostname) };
+  return { ...task, identity: inheritedIdentity(service, { task, spec }, last, keptHostname()) };
 }
 
 export function holderIn(slot: readonly Task[]): Task | undefined {
