@@ -89,13 +89,6 @@ describe("the work that starts", () => {
   test("takes all volumes of a group along", () =>
     expect(started([plan("data", "a", { requested: 1 }, "db"), plan("log", "a", {}, "db")])).toEqual(["data+log"]));
 
-  test("takes another service of the group along on schedule, but not on request", () => {
-    const withUploads = (record: object) =>
-      started([plan("rows", "a", record, "db"), { ...plan("uploads", "a", {}, "web"), group: "db" }]);
-    expect(withUploads({ handledUntil: wallTime(nowMs - 48 * hourMs) })).toEqual(["rows+uploads"]);
-    expect(withUploads({ requested: 1 })).toEqual(["rows"]);
-  });
-
   test("saves the state after the volumes, unless they take too long", () => {
     const plans = [plan("data", "a"), plan(stateId, "")];
     expect([started(plans), started(plans, hourMs)]).toEqual([["data"], ["data", stateId]]);

@@ -55,7 +55,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   const runs = running.filter(({ kind }) => kind === "volumes");
   const starts: Work[] = [];
   for (const key of new Set(due.map(groupKey))) {
-    const group = membersOfRun(groups.get(key) ?? [], dueIds);
+    const group = groups.get(key) ?? [];
     const others = [...runs, ...starts];
     const isFull =
       others.length >= runsMax ||
@@ -83,17 +83,6 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
     isStateWaiting,
     isWaiting: [...due, ...(state ? [state] : [])].some(({ id }) => !taken.has(id)),
   };
-}
-
-/**
- * A user who names a volume gets only the files of its own service along with it. A new backup of another service would
- * change what a restore of that service brings back.
- */
-function membersOfRun(group: readonly BackupPlan[], dueIds: ReadonlySet<string>): readonly BackupPlan[] {
-  const due = group.filter(({ id }) => dueIds.has(id));
-  if (!due.every(({ record }) => hasOpenRequest(record))) return group;
-  const services = new Set(due.flatMap(({ service, dump }) => (dump ? [] : service?.id)));
-  return group.filter(({ id, service }) => dueIds.has(id) || services.has(service?.id));
 }
 
 function groupKey({ id, group = id }: BackupPlan): string {
