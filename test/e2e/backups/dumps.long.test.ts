@@ -195,11 +195,21 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
     await swarm.until("a session is open", async () => (await session()) !== "");
     const before = await session();
     const restart = () => swarm.worker.killDaemon("SIGKILL").then(() => swarm.worker.startDaemon());
-    for (const [at, fail] of [restart, () => swarm.skep("backup off -y")].entries()) {
+    const restartWithoutRecord = async () => {
+      await swarm.worker.killDaemon("SIGKILL");
+      rmSync(join(swarm.worker.daemon.dataFolder, "dumps"), { recursive: true });
+      await swarm.worker.startDaemon();
+    };
+    // A node finds a dump by its recorded process or by its variable. Each case leaves only one of them.
+    const cases = [
+      { env: "env -u SKEP_DUMP", fail: restart },
+      { env: "env", fail: restartWithoutRecord },
+      { env: "env -u SKEP_DUMP", fail: () => swarm.skep("backup off -y") },
+    ];
+    for (const [at, { env, fail }] of cases.entries()) {
       // The leader repeats its order to a new daemon, so each command hangs only once.
       const once = `mkdir /var/run/postgresql/${at} || exec pg_dumpall`;
-      // As with `env -i`, its environment does not identify it.
-      const command = `sh -c '${once}; exec env -u SKEP_DUMP sh -c "(echo \\"begin; lock payments in share mode;\\"; sleep 900) | psql shop"'`;
+      const command = `sh -c '${once}; exec ${env} sh -c "(echo \\"begin; lock payments in share mode;\\"; sleep 900) | psql shop"'`;
       await swarm.skep("service update -d hang_db --label-add", `skep.backup.dump=${command}`);
       await swarm.skep("backup run -d hang_data");
       await swarm.until("the dump has its lock", async () => (await locks()) === "1");
