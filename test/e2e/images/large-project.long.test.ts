@@ -40,9 +40,10 @@ async function storedKb(host: Host, name: string): Promise<number> {
   );
 }
 
-function cpuMsOf({ daemon }: Host): number {
-  const [user, system] = readFileSync(`/proc/${daemon.pid}/stat`, "utf8").split(" ").slice(13);
-  return 10 * (Number(user) + Number(system));
+/** User and system time. */
+function cpuMsOf({ daemon }: Host): readonly number[] {
+  const ticks = readFileSync(`/proc/${daemon.pid}/stat`, "utf8").split(" ").slice(13, 15);
+  return ticks.map((count) => 10 * Number(count));
 }
 
 /** The start of a command that runs within the limits. */
@@ -71,14 +72,15 @@ async function deploy(kind: "synced" | "copied", { project = "shop", flags = [] 
     ...line.split(" "),
     ...flags,
   ];
-  const cpuBefore = hosts.all.map(cpuMsOf);
+  const cpuBefore = hosts.all.flatMap(cpuMsOf);
   const startMs = performance.now();
   const { stdout, stderr } = await manager.exec(command, { timeoutMs });
   const peaks = hosts.all.map(
     ({ daemon }) => /VmHWM:\s*(.*)/.exec(readFileSync(`/proc/${daemon.pid}/status`, "utf8"))?.[1],
   );
   console.log(`${stderr}${stdout}${Math.round(performance.now() - startMs)} ms; peak memory: ${peaks.join(", ")}`);
-  console.log(`CPU: ${hosts.all.map((host, at) => cpuMsOf(host) - (cpuBefore[at] ?? 0)).join(", ")} ms`);
+  const cpuMs = hosts.all.flatMap(cpuMsOf).map((ms, at) => ms - (cpuBefore[at] ?? 0));
+  console.log(`User and system CPU of the manager, then of the worker: ${cpuMs.join(", ")} ms`);
   return stderr + stdout;
 }
 
