@@ -159,6 +159,23 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     expect(node.texts()).toEqual(files);
   });
 
+  test("a deleted file stays deleted if only a parent without project files moves", async () => {
+    const files = { page: "1", setup: "1" };
+    const from = newNode();
+    const to = newNode();
+    for (const path of [join(from.path, "www"), `${from.path}-other`]) {
+      await from.sync(files, { path });
+      fs.rmSync(join(path, "setup"));
+    }
+    const list = (await from.directories.exportDeletions(from.path)) ?? "[]";
+    expect(JSON.parse(list)).toHaveLength(1);
+    writeTree(`${to.path}.staging`, from.texts());
+    await to.directories.importDeletions(to.path, `${to.path}.staging`, list);
+    fs.renameSync(`${to.path}.staging`, to.path);
+    await to.sync(files, { path: join(to.path, "www") });
+    expect(to.texts()).toEqual({ "www/page": "1" });
+  });
+
   test("a restored directory is compared again if no manager responded", async () => {
     const node = newNode();
     node.write({ page: "1" });

@@ -18,12 +18,19 @@ export class Deletions {
     this.#records = new PathRecords(recordsDirectory);
   }
 
-  /** Lists the outermost deleted entries as JSON. Returns undefined if there are none. */
-  async export(path: string, record: SyncRecord | undefined): Promise<string | undefined> {
+  /** Lists the outermost deleted entries as JSON, also those of nested mounts. Returns undefined if there are none. */
+  async export(path: string, synced: PathRecords<SyncRecord>): Promise<string | undefined> {
+    const record = await synced.read(path);
     const isSynced = record?.birth === (await birthOf(path));
-    const names = record && isSynced ? await deletedSinceSync(path, record) : await this.#imported(path);
+    const names = new Set(record && isSynced ? await deletedSinceSync(path, record) : await this.#imported(path));
+    for await (const [child, nested] of synced.below(path)) {
+      // Only a directory has a birth time. A task may have replaced it, or one of its parents.
+      if (nested.birth === "" || nested.birth !== (await birthOf(child).catch(() => undefined))) continue;
+      for (const name of await deletedSinceSync(child, nested))
+        names.add(sentRootName + pathOf(child, name).slice(path.length));
+    }
     let bytes = 0;
-    const listed = names.filter((name) => (bytes += Buffer.byteLength(JSON.stringify(name)) + 1) < listBytesMax);
+    const listed = [...names].filter((name) => (bytes += Buffer.byteLength(JSON.stringify(name)) + 1) < listBytesMax);
     return listed.length > 0 ? JSON.stringify(listed) : undefined;
   }
 

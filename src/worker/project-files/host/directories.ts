@@ -72,8 +72,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return { isUnchanged: await isAsSynced(path, record).catch(() => false) };
   }
 
-  async exportDeletions(path: string): Promise<string | undefined> {
-    return this.#deletions.export(path, await this.#records.read(path));
+  exportDeletions(path: string): Promise<string | undefined> {
+    return this.#deletions.export(path, this.#records);
   }
 
   importDeletions(path: string, staging: string, list: string): Promise<void> {

@@ -53,6 +53,15 @@ export class PathRecords<T> {
     return rm(this.#fileOf(path), { force: true });
   }
 
+  /** Yields the records of all paths below this one. */
+  async *below(path: string): AsyncIterable<readonly [path: string, record: T]> {
+    for (const name of (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? []) {
+      const file = join(this.#directory, name);
+      const record = name.endsWith(".json") ? await readRecord<T & { path?: string }>(file) : undefined;
+      if (record?.path?.startsWith(`${path}/`)) yield [record.path, record];
+    }
+  }
+
   /** Removes the old records of deleted directories. */
   async prune(): Promise<void> {
     for (const name of (await readdir(this.#directory).catch(ignoring("ENOENT"))) ?? []) {
