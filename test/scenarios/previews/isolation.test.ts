@@ -114,3 +114,13 @@ test("a preview is refused a port of the host's network that production has on e
   expect(await deploy(`-d ${preview}`, file(81))).toMatchObject(refused("port 81"));
   for (const port of [82, 83]) await deployed(`-d ${preview}`, file(port));
 });
+
+test("a preview is refused production's port of the host's network if its constraints leave it no other node", async () => {
+  const { cluster, deploy, deployed } = await startSwarm();
+  const file = (operator: string) =>
+    `services: {web: {image: web, network_mode: host, labels: {skep.probe: "tcp://:81"}, deploy: {placement: {constraints: [node.hostname${operator}w1]}}}}`;
+  await deployed("-d shop", file("=="));
+  await cluster.advance(2_000);
+  expect(await deploy(`-d ${preview}`, file("=="))).toMatchObject(refused("port 81"));
+  await deployed(`-d ${preview}`, file("!="));
+});

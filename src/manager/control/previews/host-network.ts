@@ -4,14 +4,19 @@ import { listSome } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { isWanted, probeOf, replicasOf, stackOf } from "../../../model/index.js";
-import { previewOf, specOf, type View } from "../../../store/index.js";
+import { allowsNode, previewOf, specOf, type View } from "../../../store/index.js";
 
-/** Refuses a port that the probes show to be a regular service's on every node. Each text follows "the preview cannot". */
+/**
+ * Refuses a port that the probes show to be a regular service's on every node that the preview's constraints allow. Each
+ * text follows "the preview cannot".
+ */
 export function takenPortErrors(view: View, spec: ServiceSpec): readonly string[] {
   const portOf = (each: ServiceSpec) => (isOnHost(view, each) ? probeOf(each.task?.container)?.port : undefined);
   const port = portOf(spec);
   if (port === undefined || replicasOf(spec) === 0) return [];
-  const nodes = [...view.table("node").all()].filter((node) => node.spec?.availability === NodeAvailability.ACTIVE);
+  const nodes = [...view.table("node").all()].filter(
+    (node) => node.spec?.availability === NodeAvailability.ACTIVE && allowsNode(view, spec, node.id),
+  );
   return [...view.table("service").all()].flatMap((service) => {
     const other = specOf(view, service);
     if (portOf(other) !== port || previewOf(view, stackOf(other))) return [];
@@ -19,7 +24,7 @@ export function takenPortErrors(view: View, spec: ServiceSpec): readonly string[
       [...view.table("task").by("service", service.id)].filter(isWanted).map(({ nodeId }) => nodeId),
     );
     return nodes.length > 0 && nodes.every(({ id }) => taken.has(id))
-      ? `listen on port ${port} of the host network, which ${service.name} uses on every node: give it another port or network`
+      ? `listen on port ${port} of the host network, which ${service.name} uses on every eligible node: give it another port or network`
       : [];
   });
 }
