@@ -8,6 +8,6 @@ export interface RunStatus {
   readonly Message?: string;
   /** Only in the state `exited`. */
   readonly ExitCode?: number;
-  /** Only in the state `exited`: the paths of anonymous volumes at which the command's writes were discarded. */
+  /** Only in the state `exited`: the paths of anonymous volumes at which the service did not get the command's writes. */
   readonly Discarded?: readonly string[];
 }

@@ -1,5 +1,5 @@
 // A `service run` must not change the retained volume of a running service. But a program expects its image's VOLUME to
-// be writable, so the run gets an overlay: it reads the service's files, and its own writes are discarded.
+// be writable, so the run gets an overlay: it reads the service's files, and its own writes are set aside.
 
 import { keptPathLabel, messageOf } from "../../base/index.js";
 import type { EngineMount } from "../../engine/index.js";
@@ -7,16 +7,14 @@ import { UnnamedVolume } from "../../gen/skep/v1/objects.js";
 import { type Mount, MountType } from "../../gen/skep/v1/specs.js";
 import { cleanPath, isTerminal } from "../../model/index.js";
 import { hasEnded } from "../tasks/step.js";
+import { layerNames } from "../volumes/anonymous/layers.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const runOverlaysStep: MakeTaskStep = (task, { engine, files, log }) => {
   const { isOneOff, container } = task.assignment.spec ?? {};
   const mounts = container?.mounts.filter(isWholeReadOnlyVolume) ?? [];
   if (!isOneOff || !files?.prepareOverlay || mounts.length === 0) return undefined;
-  const layersOf = (mount: Mount) => {
-    const prefix = `skep-run.${task.id}.${mounts.indexOf(mount)}`;
-    return { upper: `${prefix}.upper`, work: `${prefix}.work` };
-  };
+  const layersOf = (mount: Mount) => layerNames(task.id, mounts.indexOf(mount));
   const describe = async (name: string) => (await engine.describeVolumes(task.calls, name))[0];
   const create = async (name: string) => {
     await engine.createVolume(name, {}, task.calls);

@@ -25,6 +25,7 @@ export interface TaskContainerOptions {
   /** Absent until the container was created. */
   readonly id: string | undefined;
   readonly order: number;
+  readonly isRun?: boolean;
   /** Whether the task has yet to start an adopted container. */
   readonly isAdopting: () => boolean;
 }
@@ -170,7 +171,7 @@ export class TaskContainer {
   async remove(signal: AbortSignal): Promise<void> {
     const { engine, stops, anonymous } = this.#modules;
     const remove = async (): Promise<void> => {
-      if (anonymous) await anonymous.setAside(this.#ref, signal);
+      if (anonymous) await anonymous.setAside(this.#ref, signal, this.#options.isRun);
       await engine.remove(this.#ref, signal);
     };
     await stops.run(this.#options.order, remove, signal);

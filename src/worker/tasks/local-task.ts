@@ -3,7 +3,7 @@
 import { SwarmError, type Timer, Wake } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type RestartRecord, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
-import { keepsUnhealthy, stateText, stoppedLabel, unhealthyError } from "../../model/index.js";
+import { dataWriters, keepsUnhealthy, stateText, stoppedLabel, unhealthyError } from "../../model/index.js";
 import { taskName } from "../container/names.js";
 import type { TaskPayloads } from "../payloads/task-payloads.js";
 import { type ContainerMemo } from "../state.js";
@@ -75,10 +75,12 @@ export class LocalTask {
     this.#memo = options.memo ?? {};
     this.#standing = options.isConfirmed ? "confirmed" : "stored";
     const id = status.container?.containerId || undefined;
-    // The anonymous volumes of a `service run` go with it, as with `docker run --rm`.
-    const own = assignment.spec?.isOneOff ? { ...modules, anonymous: undefined } : modules;
+    const isRun = assignment.spec?.isOneOff === true;
+    // A run that shares the service's data, as every `compose run` does, deletes its own volumes like `docker run --rm`.
+    const own =
+      isRun && assignment.serviceLabels[dataWriters.name] === "many" ? { ...modules, anonymous: undefined } : modules;
     const isAdopting = (): boolean => this.isWanted && this.#memo.adoption?.isPending === true;
-    this.container = new TaskContainer({ taskId: this.id, name: this.name, id, order, isAdopting }, own);
+    this.container = new TaskContainer({ taskId: this.id, name: this.name, id, order, isAdopting, isRun }, own);
     if (options.isInterrupted) this.markInterrupted();
     this.updateIdle();
   }

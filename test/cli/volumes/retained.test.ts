@@ -199,6 +199,20 @@ test("a run writes to an overlay of its service's VOLUME, whose layers go with t
   expect(await layers()).toEqual([]);
 });
 
+test.each([
+  ["a run sets aside", {}, 1, 1],
+  ["a run that shares data deletes", { ShareData: true }, 2, 0],
+])("%s its own VOLUME beside a running service", async (_, options, replicas, count) => {
+  const { cluster, deploy, run, ok, seen } = await start({ replicas });
+  await deploy();
+  const { container, finish } = await run(options);
+  expect(container?.write("/www/import")).toBeDefined();
+  await finish();
+  await cluster.advance(90_000);
+  expect((await ok("volume ls -q")).match(/^blog_app-run-anonymous-www\.skep-aside-/gm) ?? []).toHaveLength(count);
+  expect(seen()).toEqual([]);
+});
+
 test("a step sees the retained files in the deploy that names their volume", async () => {
   const { deployAndWrite, deploy, seen } = await start();
   await deployAndWrite();

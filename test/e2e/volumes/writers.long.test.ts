@@ -24,7 +24,7 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
   }, 600_000);
   afterAll(() => hosts.end(), 300_000);
 
-  test("of a run reads its service's VOLUME, and its own writes there are discarded", async () => {
+  test("of a run reads its service's VOLUME, and its own writes there are set aside", async () => {
     const command = "sh -c 'echo 1 > /data/rows; chown -R 1000 /data; chmod 700 /data; exec sleep 9999'";
     const blog = await project("blog", {
       "compose.yaml": `services: {app: {image: ${image.name}, command: "${command}", ${task}}}`,
@@ -36,6 +36,10 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
     );
     expect(written).toMatch(/^1\n2\nWARNING: .*\/data/);
     expect(await blog.run("skep service exec blog_app sh -c 'ls /data; cat /data/rows'")).toBe("rows\n1\n");
+    const list = "skep volume ls -q | grep blog_app-run-anonymous-data";
+    const copy = (await blog.run(`for n in $(seq 60); do ${list} && break; sleep 1; done`)).trim();
+    await blog.run(`skep volume backup ${copy} -o copy.tar`);
+    expect(await blog.run("tar -xOf copy.tar ./rows ./new")).toBe("1\n2\n");
 
     // A database's clients need its locks, so its volume stays read-only.
     const volume = (await blog.run("skep volume ls -q | grep blog_app.data")).trim();

@@ -87,8 +87,8 @@ function aNode() {
         },
       });
     },
-    async remove(text: string): Promise<void> {
-      await keeper.setAside(text, signal);
+    async remove(text: string, isRun = false): Promise<void> {
+      await keeper.setAside(text, signal, isRun);
       volumes.delete(text);
     },
     kept: () => [...volumes.keys()].map((name) => contents.get(name)?.text ?? name),
@@ -147,4 +147,27 @@ test("a node with too many copies drops those that were in use for the shortest 
     usedMs: at === 7 ? 1 : 2,
   }));
   expect(surplusCopies(copies).map(({ name }) => name)).toEqual(["copy7"]);
+});
+
+test.each([
+  [2 ** 30, ["import"]],
+  [2 ** 30 + 1, []],
+])("a run that wrote %i bytes leaves %j", async (bytes, kept) => {
+  const node = aNode();
+  await node.ran("import", { bytes });
+  await node.remove("import", true);
+  expect(node.kept()).toEqual(kept);
+});
+
+test.each([
+  ["its own", anAssignment().id, 1],
+  ["another task's", "other", 0],
+])("whether a run sets %s overlay aside", async (_, taskId, count) => {
+  const node = aNode();
+  const upper = `skep-run.${taskId}.0.upper`;
+  await node.ran("overlay");
+  await node.ran(upper);
+  Object.assign(node.volumes.get("overlay") ?? {}, { options: { o: `lowerdir=/a,upperdir=/v/${upper}/_data` } });
+  await node.remove("overlay", true);
+  expect([...node.volumes.keys()].filter((name) => name.includes("skep-aside"))).toHaveLength(count);
 });

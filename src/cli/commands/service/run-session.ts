@@ -122,9 +122,9 @@ export class RunSession {
       const { State, Discarded } = await client.post<RunStatus>(`${this.#run.path}/renew`, { signal });
       if (Discarded)
         io.stderr.write(
-          `WARNING: what the command wrote to ${escapeControls(Discarded.join(", "))} was discarded, because the service does ` +
+          `WARNING: what the command wrote to ${escapeControls(Discarded.join(", "))} did not reach the service, which does ` +
             "not share that anonymous volume. To keep it, mount a named volume there. If the service runs, also stop it first, " +
-            "or use --share-data if concurrent writes are safe.\n",
+            "or use --share-data if concurrent writes are safe. If the node sets the files aside, 'skep volume ls' lists the copy.\n",
         );
       if (State === "exited" || State === "failed") return;
       await io.sleep(shortPollMs(waitedMs), signal);

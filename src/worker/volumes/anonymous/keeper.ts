@@ -29,6 +29,7 @@ import { type HostFiles, toCopyUser } from "../copies.js";
 import { removeOnPurpose, type VolumeMarks } from "../marks.js";
 import type { VolumeFiles } from "../transfer/files.js";
 import { sweepCheckContainers } from "./check-containers.js";
+import { upperLayerOf } from "./layers.js";
 import { type AnonymousCopy, surplusCopies } from "./surplus.js";
 
 const keptMs = anonymousKeptDays * 24 * 3_600_000;
@@ -42,6 +43,11 @@ const glanceMs = 500;
 const tickMs = 20;
 /** A volume's name is the name of a folder, and a backup appends to it. */
 const groupLengthMax = 120;
+/**
+ * The end of a run must free the disk of its large scratch files.
+ * @limit Volumes: bytes that a `service run` can leave in a set-aside copy of an anonymous volume
+ */
+const runBytesMax = 1024 * 1024 * 1024;
 
 export interface AnonymousKeeperModules extends EngineModules {
   readonly metrics: Metrics;
@@ -77,15 +83,18 @@ export class AnonymousKeeper {
   }
 
   /** Call it before a container's removal at the latest. If it rejects, as on a full disk, the container must stay for another try. */
-  async setAside(containerId: string, signal: AbortSignal): Promise<void> {
+  async setAside(containerId: string, signal: AbortSignal, isRun = false): Promise<void> {
     const container = await this.#modules.engine.inspect(containerId, signal);
     const anonymous = container?.anonymous;
     if (container === undefined || anonymous === undefined || container.state.kind === "created") return;
     for (const mount of anonymous.mounts.filter(({ isKept }) => !isKept)) {
-      const [volume] = await this.#modules.engine.describeVolumes(signal, mount.name);
+      const [mounted] = await this.#modules.engine.describeVolumes(signal, mount.name);
+      const upper = mounted && upperLayerOf(mounted, taskFromLabels(container.labels).taskId);
+      const [volume] = upper ? await this.#modules.engine.describeVolumes(signal, upper) : [mounted];
       const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume.mountpoint, signal) : undefined;
       if (volume === undefined || usage === undefined || !(usage.isPartial || wasWritten(usage, anonymous))) continue;
-      await this.#turns.run(0, () => this.#keep({ container, anonymous, mount, volume, usage }, signal), signal);
+      if (isRun && usage.bytes > runBytesMax) continue;
+      await this.#turns.run(0, () => this.#keep({ container, anonymous, mount, volume, usage, isRun }, signal), signal);
     }
   }
 
@@ -215,9 +224,11 @@ export class AnonymousKeeper {
     await this.#sweep(signal);
   }
 
-  async #create({ container, anonymous, mount, volume, usage }: Written, signal: AbortSignal): Promise<string> {
+  async #create({ container, anonymous, mount, volume, usage, isRun }: Written, signal: AbortSignal): Promise<string> {
     const { engine, clock } = this.#modules;
-    const { serviceName, slot } = taskFromLabels(container.labels);
+    const { serviceName: ownName, slot } = taskFromLabels(container.labels);
+    // Without their jobs' IDs, all runs of a service share one limit on copies.
+    const serviceName = isRun ? ownName.replace(/-\w+$/, "") : ownName;
     // Below a named mount, each replica has data of its own.
     const owner = mount.isNested && slot > 1 ? `${serviceName}.${slot}` : serviceName;
     const group = `${owner}-anonymous-${nameFromPath(mount.path)}`.slice(0, groupLengthMax);
@@ -306,6 +317,7 @@ interface Written {
   readonly mount: AnonymousMount;
   readonly volume: EngineVolume;
   readonly usage: CopyUsage;
+  readonly isRun: boolean;
 }
 
 /** Whether the volume is local and unshared. The engine does not delete a volume that another container uses. */
