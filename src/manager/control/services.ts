@@ -36,6 +36,7 @@ import { withCheckedEndpoint } from "./sites/sites.js";
 import { overrideStops, type StopOptions } from "./stop-options.js";
 import { type UpdateOptions, updateService } from "./update.js";
 import { recordFolders } from "./volumes/mounted-folders.js";
+import { requireNoSuccessorAfterUpdate } from "./volumes/stopped-writers.js";
 import { keepUnnamedVolumes, releaseUnnamedVolumes, renewUnnamedVolumes } from "./volumes/unnamed.js";
 import { type DataValidation, validateMountedData } from "./volumes/validation.js";
 import type { PartModules } from "./write.js";
@@ -99,8 +100,11 @@ export class Services {
     // A rollback does not use the request's spec, so a wrong one must not prevent it.
     if (!options.rollback) validateService(named);
     await this.#modules.writes.once(requestId, (tx) => {
+      const before = tx.table("service").get(id);
       updateService(tx, id, version, named, options);
       if (options.isStopped) this.#stop(tx, id);
+      // A deploy may bring an orphan back into the file, or remove the other writer later.
+      if (before && !options.hasFileReplicas) requireNoSuccessorAfterUpdate(tx, before);
       overrideStops(tx, id, options.stop);
       lookAgainAtSites(tx, id, this.#modules.clock.now());
       return "";

@@ -59,4 +59,41 @@ test.each(["image: pg, command: work", "image: php"])("a second file may add {%s
   state.lines = [`queue: {${keys}, volumes: ['data:/d']}`];
   expect((await skep("stack deploy shop")).exit).toBe(0);
   expect([...tasks("app"), ...tasks("queue")]).toHaveLength(2);
+  for (const verb of ["stop", "start"]) expect((await skep(`stack ${verb} shop`)).exit).toBe(0);
+  expect((await skep("service explain --format json shop_app")).out).not.toContain("data-shared");
+});
+
+/** Stops `db`, and gives its volume to a new service. */
+async function replacedWhileStopped(keys: string, commonKeys = "") {
+  const project = await startProject(`db: {image: pg, volumes: ['data:/d'], ${commonKeys}}`);
+  await project.ok("up --wait", "stop");
+  project.state.lines = [`postgres: {${keys}, volumes: ['data:/d'], ${commonKeys}}`];
+  await project.ok("up --wait");
+  return project;
+}
+
+test("no update starts a stopped orphan beside its successor, unless it ends the conflict", async () => {
+  const { skep, tasks } = await replacedWhileStopped("image: pg");
+  for (const line of ["scale -d shop_db=1", "update -d --force shop_db"])
+    expect(await skep(`service ${line}`), line).toMatchObject(refused);
+  expect(await skep("service update --mount-rm /d shop_db")).toMatchObject({ exit: 0 });
+  expect(tasks("db")).toHaveLength(1);
+});
+
+test("a stopped orphan that starts beside another command is a problem until one of them stops", async () => {
+  const { skep, ok, cluster } = await replacedWhileStopped("image: pg, command: tuned");
+  const isReported = async () => {
+    await cluster.advance(10_000);
+    return (await skep("service explain --format json shop_db")).out.includes("data-shared");
+  };
+  expect(await isReported()).toBe(false);
+  await ok("-p shop start");
+  expect(await isReported()).toBe(true);
+  await ok("-p shop stop postgres");
+  expect(await isReported()).toBe(false);
+});
+
+test("two services that both ask to be the only writer are kept apart, whatever their commands", async () => {
+  const { skep } = await replacedWhileStopped("image: pg, command: tuned", "deploy: {labels: [skep.data.writers=one]}");
+  expect(await skep("stack start shop")).toMatchObject(refused);
 });

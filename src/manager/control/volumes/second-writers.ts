@@ -62,8 +62,9 @@ function conflictOf(
     : undefined;
 }
 
-/** Another program, such as a queue worker or a backup tool, shares the data on purpose. */
+/** Another program, such as a queue worker or a backup tool, shares the data on purpose, unless both labels rule that out. */
 export function takesOver(former: ServiceSpec, spec: ServiceSpec, target: string, ignoresImage = false): boolean {
+  if ([former, spec].every(({ annotations }) => annotations?.labels[dataWriters.name] === "one")) return true;
   if (bringsSettings(target) || !deepEqual(commandOf(former), commandOf(spec))) return false;
   return ignoresImage || imageKeyOf(former) === imageKeyOf(spec);
 }

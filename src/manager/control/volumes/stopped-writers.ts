@@ -3,6 +3,7 @@
 import { millis, SwarmError } from "../../../base/index.js";
 import type { Service, Task } from "../../../gen/skep/v1/objects.js";
 import {
+  bringsSettings,
   createdAtMs,
   dataName,
   isJob,
@@ -10,8 +11,10 @@ import {
   isStopped,
   replicasOf,
   singleWriterUsesOf,
+  stackOf,
 } from "../../../model/index.js";
-import { memberOf, type Stack } from "../releases/stack.js";
+import { releasesOf, specOf, type View } from "../../../store/index.js";
+import { memberOf, Stack } from "../releases/stack.js";
 import { takesOver } from "./second-writers.js";
 
 /**
@@ -42,11 +45,48 @@ export function requireNoSuccessor(stack: Stack, service: Service, starting: rea
   }
 }
 
-/** Whether the task history shows that the two have shared the data before. */
-function ranTogether(stack: Stack, one: Service, other: Service): boolean {
-  const endsAfter = (a: Task, b: Task): boolean => isLive(a) || millis(a.status?.timestamp) > createdAtMs(b);
-  const theirs = tasksOf(stack, other);
-  return tasksOf(stack, one).some((a) => theirs.some((b) => endsAfter(a, b) && endsAfter(b, a)));
+/** The same refusal for a stopped service that an update in this transaction has started. */
+export function requireNoSuccessorAfterUpdate(view: View, before: Service): void {
+  const service = view.table("service").get(before.id);
+  if (!isStopped(before) || service === undefined || isStopped(service)) return;
+  const stack = stackOf(specOf(view, service));
+  if (stack) requireNoSuccessor(new Stack(view, stack), service, []);
 }
 
+/**
+ * Finds a service that got an orphan's data while the orphan was stopped, and now runs beside it. No deploy has warned of
+ * that pair, and only the user knows whether their commands may share the files.
+ */
+export function runningSuccessorOf(view: View, service: Service): { name: string; dataId: string } | undefined {
+  const spec = specOf(view, service);
+  const name = stackOf(spec);
+  const uses = isJob(spec) ? [] : singleWriterUsesOf(spec);
+  if (!name || uses.length === 0 || !memberOf(releasesOf(view, name)[0], service.name)?.isOrphan) return undefined;
+  const stack = new Stack(view, name);
+  const tasks = tasksOf(stack, service);
+  if (!tasks.some(isLive)) return undefined;
+  const homed = uses.filter(({ id, mount }) => view.table("volume").get(id)?.home && !bringsSettings(mount.target));
+  for (const other of stack.services.values()) {
+    const theirs = stack.specOf(other);
+    if (other.id === service.id || isJob(theirs) || !tasksOf(stack, other).some(isLive)) continue;
+    const addedMs = millis(other.meta?.createdAt);
+    const earlier = tasks.filter((task) => createdAtMs(task) < addedMs);
+    if (earlier.length === 0 || earlier.some((task) => endsAfter(task, addedMs))) continue;
+    const shared = singleWriterUsesOf(theirs).find(({ id, mount }) =>
+      homed.some((use) => use.id === id && use.mount.target === mount.target),
+    );
+    if (shared) return { name: other.name, dataId: shared.id };
+  }
+  return undefined;
+}
+
+/** Whether the task history shows that the two have shared the data before. */
+function ranTogether(stack: Stack, one: Service, other: Service): boolean {
+  const theirs = tasksOf(stack, other);
+  return tasksOf(stack, one).some((a) =>
+    theirs.some((b) => endsAfter(a, createdAtMs(b)) && endsAfter(b, createdAtMs(a))),
+  );
+}
+
+const endsAfter = (task: Task, ms: number): boolean => isLive(task) || millis(task.status?.timestamp) > ms;
 const tasksOf = ({ view }: Stack, { id }: Service) => [...view.table("task").by("service", id)];

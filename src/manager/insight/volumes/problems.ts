@@ -8,6 +8,7 @@ import {
   backupUnsaved,
   dataLabel,
   dataName,
+  dataWriters,
   hasChosenPrefer,
   isBindFolder,
   isLive,
@@ -35,7 +36,7 @@ import {
   type View,
   writeConflictsOf,
 } from "../../../store/index.js";
-import { nodesWriting } from "../../control/index.js";
+import { nodesWriting, runningSuccessorOf } from "../../control/index.js";
 import { areBackupsOn } from "../backups/backups.js";
 import { isAccepted, seemsSettings, unsavedOfService } from "../backups/unsaved-data.js";
 import { compareNatural } from "../names.js";
@@ -67,11 +68,12 @@ export const serviceDataKinds = {
     },
   },
   "data-shared": {
-    about: "Services of two stacks write to the same directory or volume.",
+    about:
+      "Services of two stacks write to the same directory or volume, or an orphan was started beside the service that had taken over its data.",
     find({ service, spec }: Subject, { view }: Rows) {
       const conflicts = writeConflictsOf(view, spec).filter((each) => isContested(view, each));
       const conflict = conflicts.find(({ isSameService }) => isSameService) ?? conflicts[0];
-      if (conflict === undefined) return undefined;
+      if (conflict === undefined) return successorReport(view, service);
       const message = `${service.name} and ${conflict.service} both write the ${dataName(conflict.id)}. This can corrupt a database.`;
       return {
         severity: conflict.isSameService ? "failure" : "warning",
@@ -139,6 +141,19 @@ export function countWriterProblems(view: View, records: readonly VolumeRecord[]
     ),
   );
   return ofServices.length + records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length;
+}
+
+function successorReport(view: View, orphan: Service): ProblemReport | undefined {
+  const successor = runningSuccessorOf(view, orphan);
+  if (successor === undefined) return undefined;
+  return {
+    severity: "warning",
+    message: `${orphan.name} is no longer in the Compose file, but writes the ${dataName(successor.dataId)} alongside ${successor.name}. This can corrupt a database.`,
+    remedies: [
+      `'skep service rm ${orphan.name}' if ${successor.name} has replaced it`,
+      `the label ${dataWriters.name}=many if they share the files on purpose`,
+    ],
+  };
 }
 
 function splitTreeReports(view: View, { service, spec }: Subject): readonly ProblemReport[] {
