@@ -357,6 +357,7 @@ describe("a group", () => {
     await deploy(file({}));
     await deploy(file({ deploy: { labels: { "skep.group": "g" } } }));
     expect((await skep("service explain s_a")).out).toContain("The group g is split across w1");
+    expect((await skep("service explain --format json s_a")).out).toContain("group.split");
     expect(await skep(`volume move s_media ${hosts("a")[0]}`)).toMatchObject({ exit: 0, err: "" });
     await cluster.advance(10_000);
     expect(hosts("b")).toEqual(hosts("a"));
