@@ -34,7 +34,7 @@ describe.skipIf(!hasRelease(sixthRelease)).each([sixthRelease, seventhRelease])(
   let before: readonly string[];
 
   beforeAll(async () => {
-    const old = releasedProgram(release);
+    const old = withOwnCpuShare(releasedProgram(release));
     const image = webImage("1");
     hosts = await startHosts(3, { images: [image, loadImage, repeatImage] });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
@@ -113,7 +113,7 @@ async function upgrade(host: Host): Promise<void> {
   const oldNames = await nameServerPid(host);
   const namesOf = (program: readonly string[]) => readFileSync(join(program.at(-1) ?? "", "../../dist/names.cjs"));
   const isSame = namesOf(host.daemon.program).equals(namesOf(skepProgram));
-  await replaceDaemon(hosts, host, skepProgram);
+  await replaceDaemon(hosts, host, withOwnCpuShare(skepProgram));
   await soon(async () => {
     expect(Object.values(await managerStates(host)).sort()).toEqual(["Leader", "Reachable", "Reachable"]);
   });
@@ -123,6 +123,14 @@ async function upgrade(host: Host): Promise<void> {
     expect(running).toEqual([await nameServerPid(host)]);
     expect(running.includes(oldNames)).toBe(isSame);
   });
+}
+
+/**
+ * The kernel divides CPU time among sessions, and the clients never pause. In the test's session, all daemons and
+ * engines would have one share between them, and miss their heartbeats. skep.service gives a daemon about 30 shares.
+ */
+function withOwnCpuShare(program: readonly string[]): readonly string[] {
+  return ["setsid", ...program];
 }
 
 async function untilReached(name: string): Promise<void> {
