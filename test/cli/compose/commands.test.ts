@@ -105,6 +105,14 @@ describe("up", () => {
     expect(await ok("ps --format {{.Health}}")).toBe("unhealthy\n");
   });
 
+  test("-d waits for the container of a new replica beside an unhealthy one", async () => {
+    const { ok, tasks, cluster } = await startProject("db: {image: db, labels: {skep.sim: start=3s health=bad}}");
+    await ok("up -d");
+    await cluster.advance(10_000);
+    await ok("up -d --scale db=2");
+    expect(tasks("db")).toHaveLength(2);
+  });
+
   test("-d names a service that has crashed, and fails if another one needs it", async () => {
     const { skep, ok, state, cluster } = await startProject("seed: {image: app, command: 'false'}");
     expect(await ok("up -d")).toMatch(/failing services:\n {2}shop_seed: .*non-zero exit \(1\)/);

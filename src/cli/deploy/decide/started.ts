@@ -1,7 +1,7 @@
 // When a service counts as started, and when as finished. Pure.
 
 import { type Convergence, isJob, type Service } from "../../../docker/index.js";
-import { isExitError, manualStopError } from "../../../model/index.js";
+import { healthFaultIn, isExitError, manualStopError } from "../../../model/index.js";
 import { isDeployed } from "../../progress/status.js";
 import { keyOf, ownerKeyOf } from "./keys.js";
 
@@ -10,13 +10,18 @@ import { keyOf, ownerKeyOf } from "./keys.js";
  * awaited in full, because its update may still be rolled back.
  */
 export function hasStarted(convergence: Convergence): boolean {
-  const { State, Reason, Sites, Update, Tasks, Total, Error } = convergence;
+  const { State, Sites, Update, Tasks, Total, Error } = convergence;
   if (isDeployed(convergence)) return true;
   if (hasStoppedContainer(convergence)) return false;
   if (Sites || Update?.Canary || Update?.State?.startsWith("rollback")) return false;
   if (State === "verifying" || (Total === 1 && isExitError(Error))) return true;
-  const states = ["running", "complete", ...(Reason === "unhealthy" ? ["starting"] : [])];
-  return Total > 0 && Tasks.length === Total && Tasks.every((task) => task.HasProcess || states.includes(task.State));
+  return Total > 0 && Tasks.length === Total && Tasks.every(hasContainerStarted);
+}
+
+/** A task is shown as starting both before its container starts, and while it is not healthy. */
+function hasContainerStarted({ State, HasProcess, Message }: Convergence["Tasks"][number]): boolean {
+  if (State === "starting") return HasProcess === true || healthFaultIn(Message) !== undefined;
+  return State === "running" || State === "complete";
 }
 
 /** Whether a node keeps a container stopped after `docker stop`, although its service is not stopped. */
