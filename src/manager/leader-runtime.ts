@@ -147,7 +147,7 @@ export class LeaderRuntime {
     });
     this.recovery = new Recovery(featureOf("backups"));
     this.claimCheck = new ClaimCheck(featureOf("backups"));
-    this.backups = new BackupLoop(featureOf("backups"));
+    this.backups = new BackupLoop({ ...featureOf("backups"), claimCheck: this.claimCheck });
     this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
     const { imageFiles, imageReplica: replica } = modules;
     this.imageIntake = imageFiles && replica && new Intake({ ...modules, ...imageFiles, replica, signal });

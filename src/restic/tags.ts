@@ -26,6 +26,7 @@ export function tagsOf(facts: SnapshotFacts): string[] {
     ...(isUnconfirmed ? ["unconfirmed"] : []),
     ...(writer === "" ? [] : [`writer=${writer}`]),
     ...(run ? [`run=${run}`] : []),
+    ...(facts.isIncidental ? ["incidental"] : []),
     ...(idMapping === "" ? [] : [`userns=${idMapping}`]),
     ...(tree ? [`tree=${tree.diskBytes}:${tree.files}:${tree.digest}`] : []),
     // A comma would end the tag.
@@ -105,6 +106,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
     isUnconfirmed: tags.includes("unconfirmed"),
     writer: values("writer=")[0] ?? "",
     ...(run && { run }),
+    ...(tags.includes("incidental") && { isIncidental: true }),
     labels: Object.fromEntries(values("label:").flatMap(labelOf)),
     idMapping: values("userns=")[0] ?? "",
     ...(digest && { tree: { diskBytes: Number(diskBytes), files: Number(files), digest } }),

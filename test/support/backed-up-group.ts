@@ -90,14 +90,21 @@ export async function startGroup({
       home.powerOn();
       await cluster.advance(30_000);
     },
-    /** Adds the claim that `backup init` writes in the swarm with this ID. */
-    async claimTarget(swarm: string) {
+    /** Adds the claim that `backup init` writes in the swarm with this ID, or else that of `system restore --replace`. */
+    async claimTarget(swarm: string, isMark = false) {
       const { signal } = new AbortController();
       const restic = new MemoryRestic(undefined, storage);
       const key = cluster.store.cluster?.backups?.recoveryKey ?? "";
       const claims = managerRepository({ url, env: {} }, claimsRepositoryName, key);
       const [own = expect.unreachable()] = await restic.snapshots(claims, signal);
-      const facts = { ...own, generation: 2, writer: "other", hostname: "elsewhere", labels: { swarm } };
+      const facts = {
+        ...own,
+        generation: isMark ? 1 : 2,
+        number: 2,
+        writer: "other",
+        hostname: "elsewhere",
+        labels: { swarm },
+      };
       await restic.saveStream(claims, singleChunk(Buffer.from("other")), facts, { signal });
     },
   };

@@ -27,6 +27,10 @@ export class ClaimCheck {
     return this.#modules.clock.monotonic() < this.#waitEndMs;
   }
 
+  get isDone(): boolean {
+    return this.#waitEndMs === Number.NEGATIVE_INFINITY;
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     for (let failures = 1; !(await this.#check(signal)); failures++)
       await sleep(this.#modules.clock, exponentialMs(retry, failures), signal);
@@ -72,15 +76,17 @@ export function dataHoldOf({ cluster }: View, isCheckPending: boolean): { messag
 }
 
 export async function suspend(
-  { message, replacedBy }: Displaced,
+  displaced: Displaced,
   target: Target,
-  { writer, log }: BackupModules,
+  { writer, log, claimCheck }: BackupModules,
 ): Promise<void> {
+  // A swarm that was running while another took its target was never lost, so its data is not stale.
+  const replacedBy = claimCheck?.isDone && !displaced.isMarked ? undefined : displaced.replacedBy;
   await writer.update((tx) => {
     const { cluster } = tx;
     if (cluster?.backups?.claim !== target.settings.claim) return;
     tx.put("cluster", { ...cluster, backups: { ...cluster.backups, isSuspended: true, replacedBy } });
   });
   // @log This swarm makes no backups until `skep backup init` gives it a target.
-  log.warn("backups suspended", { reason: message });
+  log.warn("backups suspended", { reason: displaced.message });
 }

@@ -85,6 +85,15 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   };
 }
 
+/** Whether the run saves the volume only because a user has named the data of another service. */
+export function isIncidental({ id, service }: BackupPlan, { plans, due }: Work): boolean {
+  const causes = plans.filter((plan) => due.has(plan.id));
+  return (
+    !due.has(id) &&
+    causes.every((plan) => hasOpenRequest(plan.record) && (plan.dump || plan.service?.id !== service?.id))
+  );
+}
+
 function groupKey({ id, group = id }: BackupPlan): string {
   return group;
 }

@@ -25,6 +25,8 @@ export interface BackupModules extends LoopModules {
   readonly taskAssignment: AssignmentOf;
   readonly usageOn: (nodeId: string) => Usage;
   readonly hooks?: RequestHooks;
+  /** Once it is done, any other claim was made during this leadership. */
+  readonly claimCheck?: { readonly isDone: boolean };
   /** This manager. */
   readonly self: { readonly nodeId: string };
 }

@@ -5,7 +5,7 @@
 
 import { millis, wallTime } from "../../base/index.js";
 import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
-import { type BackupSnapshot, backupDefaults, backupKeep } from "../../model/index.js";
+import { type BackupSnapshot, backupDefaults, backupKeep, withoutIncidental } from "../../model/index.js";
 
 const dayMs = 86_400_000;
 /** @limit Backups: time for which every snapshot is kept */
@@ -22,10 +22,11 @@ export interface Retention {
 
 /** `snapshots`: oldest first. Keeps all of two days, and then the last of each day in UTC. */
 export function expiredSnapshots(
-  snapshots: readonly Pick<BackupSnapshot, "id" | "generation" | "timeMs">[],
+  snapshots: readonly Pick<BackupSnapshot, "id" | "generation" | "timeMs" | "isIncidental">[],
   { generation, keepMs, periodMs }: Retention,
 ): readonly string[] {
   const newestFirst = snapshots.filter((each) => each.generation === generation).reverse();
+  const [latest] = withoutIncidental(newestFirst);
   const expired: string[] = [];
   let ageMs = 0;
   for (const [at, { id, timeMs }] of newestFirst.entries()) {
@@ -33,7 +34,7 @@ export function expiredSnapshots(
     if (nextMs === undefined) continue;
     // The age is that of the next snapshot: until then, this one was the newest.
     const isLastOfDay = Math.floor(timeMs / dayMs) !== Math.floor(nextMs / dayMs);
-    if (ageMs >= (isLastOfDay ? keepMs : keepAllMs)) expired.push(id);
+    if (ageMs >= (isLastOfDay ? keepMs : keepAllMs) && id !== latest?.id) expired.push(id);
     ageMs += Math.min(Math.max(0, nextMs - timeMs), Math.max(dayMs, periodMs));
   }
   return expired;

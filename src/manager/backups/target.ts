@@ -19,10 +19,14 @@ import type { BackupModules } from "./modules.js";
 export class Displaced extends SwarmError {
   /** The host of a swarm that was restored from this one. Undefined: the other swarm is unrelated. */
   readonly replacedBy: string | undefined;
+  /** Its restore has marked this swarm as replaced. `backup init` alone may be part of a rehearsal. */
+  readonly isMarked: boolean;
 
-  constructor(hostname: string, replacedBy: string | undefined) {
+  constructor(hostname: string, successors: readonly BackupSnapshot[]) {
     super("FailedPrecondition", `another swarm has taken over the backup target, on ${hostname}`);
-    this.replacedBy = replacedBy;
+    this.replacedBy = successors.at(-1)?.hostname;
+    // Only `supersedeClaim` writes such a claim.
+    this.isMarked = successors.some(({ number, generation }) => number > generation);
   }
 }
 
@@ -100,10 +104,10 @@ export class Target {
     const newest = claims.at(-1);
     if (newest?.writer === this.settings.claim) return;
     const ownAt = claims.findLastIndex(({ writer }) => writer === this.settings.claim);
-    const successor = claims.findLast(
+    const successors = claims.filter(
       ({ labels }, at) => ownAt >= 0 && at > ownAt && labels[swarmLabel] === this.#swarmId,
     );
-    if (newest) throw new Displaced(newest.hostname, successor?.hostname);
+    if (newest) throw new Displaced(newest.hostname, successors);
     const text =
       "the backup target has lost its repositories, or is not mounted: 'skep backup init' creates new repositories";
     throw new SwarmError("FailedPrecondition", text);

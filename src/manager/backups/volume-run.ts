@@ -29,7 +29,7 @@ import {
 import { dataName, hasSpareRoom, mayStartEmpty, nodeRepository, withPipefail } from "../../model/index.js";
 import { type BackupPlan, backupPlansOf, backupRecordOf } from "../../store/index.js";
 import { StagingSnapshot, type StepOrder } from "../volumes/transfer/index.js";
-import type { Work } from "./due.js";
+import { isIncidental, type Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
 import type { FoundData } from "./generation.js";
 import { beginSnapshot, prepareRepository, type RunContext } from "./run.js";
@@ -364,7 +364,16 @@ export class VolumeRun {
     const { saved, shortBytes } = await this.#step(plan.id, {
       ...(dump ? { step: TransferStep.DUMP, dump } : stepOfFiles(draft)),
       repository: nodeRepository(target.restic, target.repositoryOf(plan.id), nodeKeyId),
-      snapshot: { timeMs, generation, number, isUnconfirmed, hostname, writer, run: this.#moveId },
+      snapshot: {
+        timeMs,
+        generation,
+        number,
+        isUnconfirmed,
+        hostname,
+        writer,
+        run: this.#moveId,
+        isIncidental: isIncidental(plan, this.#work),
+      },
       onProgress: ({ doneBytes, totalBytes }) => progress(step, doneBytes, totalBytes),
     });
     return { saved, shortBytes, timeMs, generation };

@@ -42,6 +42,7 @@ import { checkPreviewSpec } from "./previews/rules.js";
 import { recordSpec } from "./projects/services.js";
 import { withManualScale } from "./releases/manual.js";
 import { staysOnRollback } from "./releases/unsent.js";
+import { checkReplacementsCanStart } from "./replaced-swarm.js";
 import { previousSpecOf, putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "./sites/sites.js";
@@ -154,6 +155,7 @@ export function putSpec(
 ): void {
   const stored = revisionOf(tx, service.id, service.revision).spec;
   const spec = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
+  checkReplacementsCanStart(tx, service, spec);
   const autoscaledReplicas = hasDerivedReplicas(spec) ? service.autoscaledReplicas : undefined;
   const restartedFrom = restartedFromAfter(service, stored, spec, isRestart);
   const touched = { ...service, restartedFrom, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
@@ -196,6 +198,7 @@ function rollBack(tx: Transaction, service: Service, now: WallTime): void {
 export function returnToRevision(tx: Transaction, service: Service, revision: number, now: WallTime): void {
   const { spec } = revisionOf(tx, service.id, revision);
   deployerOf(tx)?.requireSpec(spec, specOf(tx, service));
+  checkReplacementsCanStart(tx, service, spec);
   checkRollbackPayloads(tx, spec);
   checkRollbackImage(tx, spec, specOf(tx, service));
   checkNetworksExist(tx, spec);

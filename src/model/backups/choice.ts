@@ -81,6 +81,19 @@ export function chooseSnapshot(
   throw refusal("FailedPrecondition", `${text}: choose one with --snapshot`);
 }
 
+/**
+ * The snapshots from which a restore of one volume takes the latest, so that a backup of another service does not change
+ * its result. An incidental snapshot counts only if its generation has no other.
+ */
+export function withoutIncidental<
+  T extends Pick<BackupSnapshot, "generation" | "isIncidental"> & { readonly isUnconfirmed?: boolean },
+>(snapshots: readonly T[]): readonly T[] {
+  const covered = new Set(
+    snapshots.flatMap((each) => (each.isIncidental || each.isUnconfirmed ? [] : each.generation)),
+  );
+  return snapshots.filter(({ isIncidental, generation }) => !isIncidental || !covered.has(generation));
+}
+
 export function shortSnapshotId(id: string): string {
   return id.slice(0, shortSnapshotIdLength);
 }

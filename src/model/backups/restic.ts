@@ -122,6 +122,8 @@ export interface SnapshotFacts {
   readonly writer: string;
   /** The same for the snapshots that one run made of a group. Absent: the node ran 0.7 or older. */
   readonly run?: string | undefined;
+  /** It was made only because a user asked for a backup of another service in its group. */
+  readonly isIncidental?: boolean | undefined;
   /** The labels of the engine's volume. */
   readonly labels: Readonly<Record<string, string>>;
   /** As in `TransferResult`. */

@@ -6,6 +6,7 @@ import { statusText } from "../../../src/cli/commands/system/status.js";
 import { withoutParts } from "../../../src/cli/problems.js";
 import type { SystemStatus } from "../../../src/docker/index.js";
 import { TransferStep } from "../../../src/gen/skep/v1/transfer.js";
+import { expiredSnapshots } from "../../../src/manager/backups/retention.js";
 import { summarizeData } from "../../../src/manager/insight/index.js";
 import { TransferJobs } from "../../../src/manager/volumes/transfer/index.js";
 import { longPauseError } from "../../../src/model/index.js";
@@ -43,6 +44,34 @@ test("the backup of one member saves the group at one time", async () => {
   await w.cluster.advance(1_000);
   expect(lastOf(w, uploads)?.id).not.toBe(before);
   expect(lastOf(w, uploads)?.at).toEqual(lastOf(w, rows)?.at);
+});
+
+test("the backup of another member changes what --all restores, but not a restore by name", async () => {
+  const w = await startGroup({ hasData: false });
+  const own = lastOf(w, uploads)?.id;
+  await w.skep(`backup run ${rows}`);
+  await w.cluster.advance(1_000);
+  const together = [rows, uploads].map((id) => lastOf(w, id)?.id);
+  const restored: unknown[] = [];
+  beforeStep((order) => void (order.step === TransferStep.DOWNLOAD && restored.push(order.snapshotId)));
+  expect(await w.skep(`backup restore -y ${uploads} --as copy`)).toMatchObject({ exit: 0 });
+  expect(restored.splice(0)).toEqual([own]);
+  await w.loseHome();
+  expect(await w.skep("backup restore --all -y")).toMatchObject({
+    exit: 0,
+    err: expect.not.stringContaining("WARNING"),
+  });
+  expect(restored).toEqual(together);
+});
+
+test("the snapshot that a restore by name uses does not expire", () => {
+  const snapshots = [0, 1, 2, 3].map((day) => ({
+    id: `${day}`,
+    generation: 1,
+    timeMs: day * 864e5,
+    isIncidental: day > 0,
+  }));
+  expect(expiredSnapshots(snapshots, { generation: 1, keepMs: 1, periodMs: 1 })).toEqual(["1"]);
 });
 
 test("a group that begins to write just before the last pass is paused after all", async () => {
@@ -220,4 +249,17 @@ test.each([
   expect(await backUpWith(1_000)).toMatchObject({ exit });
   w.setIdle(true);
   expect(await backUpWith(0)).toMatchObject({ exit: 1 });
+});
+
+test.each([
+  ["a rehearsal's backup init", false, 0],
+  ["a restore with --replace", true, 1],
+])("after %s, an update leaves the running original with a task", async (_, isMark, exit) => {
+  const w = await startGroup({ isOnManager: true });
+  await w.claimTarget(w.cluster.store.cluster?.id ?? "", isMark);
+  await w.skep("backup run");
+  expect(w.problems()).toMatchObject([{ Kind: "backups-suspended", Severity: isMark ? "failure" : "warning" }]);
+  expect(await w.skep("service update -d --force db")).toMatchObject({ exit });
+  await w.cluster.advance(10_000);
+  expect(w.running()).toHaveLength(2);
 });

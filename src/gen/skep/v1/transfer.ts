@@ -251,6 +251,7 @@ export interface NewSnapshot {
   readonly isUnconfirmed: boolean;
   readonly writer: string;
   readonly run?: string | undefined;
+  readonly isIncidental?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1222,6 +1223,7 @@ function createBaseNewSnapshot(): NewSnapshot {
     isUnconfirmed: false,
     writer: "",
     run: undefined,
+    isIncidental: undefined,
   };
 }
 
@@ -1247,6 +1249,9 @@ export const NewSnapshot = {
     }
     if (message.run !== undefined) {
       writer.uint32(58).string(message.run);
+    }
+    if (message.isIncidental !== undefined) {
+      writer.uint32(64).bool(message.isIncidental);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1308,6 +1313,13 @@ export const NewSnapshot = {
 
           message.run = reader.string();
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.isIncidental = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1330,6 +1342,7 @@ export const NewSnapshot = {
     message.isUnconfirmed = object.isUnconfirmed ?? false;
     message.writer = object.writer ?? "";
     message.run = object.run ?? undefined;
+    message.isIncidental = object.isIncidental ?? undefined;
     return message;
   },
 };

@@ -95,7 +95,7 @@ export class LostGroups {
     const members = saved.map((each) => ({ ...each, snapshot: snapshotInGroup(each, scheduled) }));
     const { id: nodeId } = await this.#modules.nodeFor(members);
     return mapAtMost(members, listingsMax, async ({ volume, snapshots, snapshot, latest, plan }) => {
-      const choice = snapshot === latest ? {} : { id: snapshot.id };
+      const choice = snapshot === latest && !latest.isIncidental ? {} : { id: snapshot.id };
       const json = await this.#modules.plan({ volume, nodeId, choice }, snapshots);
       // A reader puts volumes on one node that were never backed up together.
       const peers = members.filter((each) => each.plan?.group === plan?.group);

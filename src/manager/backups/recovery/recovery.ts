@@ -30,6 +30,7 @@ import {
   stateId,
   stateRepositoryName,
   volumeRepositoryName,
+  withoutIncidental,
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
 import { type View } from "../../../store/index.js";
@@ -93,7 +94,7 @@ export class Recovery {
     return this.#modules.archives.follow(async ({ signal }) => {
       const snapshots = await this.#snapshotsOf(id, signal);
       if (snapshots.length === 0) this.#choose(id, snapshots, {});
-      const latest = snapshots.findLast(({ isUnconfirmed }) => !isUnconfirmed);
+      const latest = withoutIncidental(snapshots).findLast(({ isUnconfirmed }) => !isUnconfirmed);
       return { Snapshots: snapshots.map(encodeSnapshot), ...(latest && { Latest: latest.id }) };
     }, client);
   }
@@ -255,9 +256,10 @@ export class Recovery {
     const newer = snapshots.slice(snapshots.indexOf(snapshot) + 1);
     const skipped = newer.some(({ isUnconfirmed }) => isUnconfirmed);
     const isOlder = newer.some(({ isUnconfirmed }) => !isUnconfirmed);
+    const newerText = newer.every((each) => each.isIncidental || each.isUnconfirmed) ? incidentalText : olderText;
     const warnings = [
-      ...(skipped && choice.id === undefined && choice.atMs === undefined ? [skippedText(original)] : []),
-      ...(isOlder && volume === original && !request.wantsDump ? [olderText(original)] : []),
+      ...(skipped && isDefault(choice) ? [skippedText(original)] : []),
+      ...(isOlder && volume === original && !request.wantsDump ? [newerText(original)] : []),
       ...(volume === original || request.isInto ? laterJobWarnings(store, volume, snapshot.timeMs) : []),
     ];
     if (snapshot.kind === "dump" && (request.wantsDump || !this.#loaderFor(request))) {
@@ -290,7 +292,7 @@ export class Recovery {
   /** Chooses a snapshot. If none fits, the error names the folder that has the volume's earlier backups. */
   #choose(id: string, snapshots: readonly BackupSnapshot[], choice: SnapshotChoice): BackupSnapshot {
     try {
-      return chooseSnapshot(snapshots, choice, wordsFor(id));
+      return chooseSnapshot(isDefault(choice) ? withoutIncidental(snapshots) : snapshots, choice, wordsFor(id));
     } catch (error) {
       const folder = formerFolderOf(this.#modules.store, id);
       if (folder === undefined || !isKind(error, "NotFound")) throw error;
@@ -412,6 +414,12 @@ function wordsFor(id: string): Parameters<typeof chooseSnapshot>[2] {
         emptyHint: "'skep backup ls' shows the volumes' names and their running backups",
         listCommand: `skep backup snapshots ${shellQuote(id)}`,
       };
+}
+
+const isDefault = ({ id, atMs }: SnapshotChoice): boolean => id === undefined && atMs === undefined;
+
+function incidentalText(volume: string): string {
+  return `${volume} has a newer snapshot from the backup of another service in its group: to restore that one, choose it with --snapshot from 'skep backup snapshots ${shellQuote(volume)}'`;
 }
 
 function skippedText(volume: string): string {
