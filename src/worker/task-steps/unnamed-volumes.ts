@@ -188,7 +188,7 @@ class UnnamedVolumes implements TaskStep {
   #setAside({ status: { state, container }, name }: LocalTask): void {
     if (state !== TaskState.SHUTDOWN || !container?.unnamed?.volumes.some(({ isWritten }) => isWritten)) return;
     this.#modules.anonymous
-      .setAside(container.containerId, this.#task.calls)
+      .setAside(container.containerId, this.#task.calls, { stays: true })
       .catch((error: unknown) =>
         this.#modules.log.debug("setting a volume aside is left to the container's removal", { task: name, error }),
       );

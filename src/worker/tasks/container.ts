@@ -171,7 +171,7 @@ export class TaskContainer {
   async remove(signal: AbortSignal): Promise<void> {
     const { engine, stops, anonymous } = this.#modules;
     const remove = async (): Promise<void> => {
-      if (anonymous) await anonymous.setAside(this.#ref, signal, this.#options.isRun);
+      if (anonymous) await anonymous.setAside(this.#ref, signal, { isRun: this.#options.isRun === true });
       await engine.remove(this.#ref, signal);
     };
     await stops.run(this.#options.order, remove, signal);

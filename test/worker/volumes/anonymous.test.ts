@@ -47,11 +47,19 @@ function aNode() {
     clock: { now, monotonic: () => clock.monotonic(), after: (ms, fn) => clock.after(ms, fn) },
     log: silentLog,
     metrics: silentMetrics,
-    files: { look: async () => undefined, measure: async (path) => contents.get(path)?.usage },
+    files: {
+      look: async (path) => ({ isEmpty: !contents.has(path), isShared: false }),
+      measure: async (path) => contents.get(path)?.usage,
+    },
     volumeFiles: {
+      setAsideWithLinks: async ({ name }, aside) =>
+        void contents.set(aside.name, contents.get(name) ?? expect.unreachable()),
+      removeLinks: async ({ name }) => void contents.delete(name),
+      merge: async ({ name }) => contents.delete(name),
       async setAside(volume, aside) {
         const content = contents.get(volume.name);
         if (host.isFull || content === undefined) throw new Error("no space left on device");
+        if (contents.has(aside.name)) throw new Error("directory not empty");
         contents.set(aside.name, content);
         contents.delete(volume.name);
       },
@@ -64,6 +72,8 @@ function aNode() {
     host,
     volumes,
     add,
+    keeper,
+    contents,
     /** A task has run, and last wrote `usedMs` after its creation. A negative time is that of the image's files. */
     async ran(text: string, { bytes = 100, usedMs = 1_000 } = {}): Promise<void> {
       const createdMs = now();
@@ -88,7 +98,7 @@ function aNode() {
       });
     },
     async remove(text: string, isRun = false): Promise<void> {
-      await keeper.setAside(text, signal, isRun);
+      await keeper.setAside(text, signal, { isRun });
       volumes.delete(text);
     },
     kept: () => [...volumes.keys()].map((name) => contents.get(name)?.text ?? name),
@@ -171,3 +181,18 @@ test.each([
   await node.remove("overlay", true);
   expect([...node.volumes.keys()].filter((name) => name.includes("skep-aside"))).toHaveLength(count);
 });
+
+test.each([false, true])(
+  "a stopped container keeps links, which never become a second copy (takeover: %s)",
+  async (isTaken) => {
+    const node = aNode();
+    const { signal } = new AbortController();
+    await node.ran("photo");
+    await node.keeper.setAside("photo", signal, { stays: true });
+    expect(node.contents.size).toBe(2);
+    node.add("named");
+    if (isTaken) await node.keeper.takeOver("photo", node.volumes.get("named") ?? expect.unreachable(), signal);
+    await node.remove("photo");
+    expect(node.kept().filter((text) => text === "photo")).toHaveLength(isTaken ? 0 : 1);
+  },
+);

@@ -52,7 +52,7 @@ const runBytesMax = 1024 * 1024 * 1024;
 export interface AnonymousKeeperModules extends EngineModules {
   readonly metrics: Metrics;
   readonly files: HostFiles;
-  readonly volumeFiles: Pick<VolumeFiles, "setAside" | "merge">;
+  readonly volumeFiles: Pick<VolumeFiles, "setAside" | "setAsideWithLinks" | "removeLinks" | "merge">;
   readonly marks?: VolumeMarks | undefined;
 }
 
@@ -82,8 +82,11 @@ export class AnonymousKeeper {
     }
   }
 
-  /** Call it before a container's removal at the latest. If it rejects, as on a full disk, the container must stay for another try. */
-  async setAside(containerId: string, signal: AbortSignal, isRun = false): Promise<void> {
+  /**
+   * Call it before a container's removal at the latest. If it rejects, as on a full disk, the container must stay for
+   * another try. A container that `stays` keeps hard links to its files, so that `docker cp` still finds them.
+   */
+  async setAside(containerId: string, signal: AbortSignal, { isRun = false, stays = false } = {}): Promise<void> {
     const container = await this.#modules.engine.inspect(containerId, signal);
     const anonymous = container?.anonymous;
     if (container === undefined || anonymous === undefined || container.state.kind === "created") return;
@@ -94,7 +97,11 @@ export class AnonymousKeeper {
       const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume.mountpoint, signal) : undefined;
       if (volume === undefined || usage === undefined || !(usage.isPartial || wasWritten(usage, anonymous))) continue;
       if (isRun && usage.bytes > runBytesMax) continue;
-      await this.#turns.run(0, () => this.#keep({ container, anonymous, mount, volume, usage, isRun }, signal), signal);
+      await this.#turns.run(
+        0,
+        () => this.#keep({ container, anonymous, mount, volume, usage, isRun }, stays, signal),
+        signal,
+      );
     }
   }
 
@@ -130,13 +137,13 @@ export class AnonymousKeeper {
   async holderOf(name: string, signal: AbortSignal): Promise<EngineVolume | undefined> {
     const { engine } = this.#modules;
     const [own] = await engine.describeVolumes(signal, name);
-    if (own && (await this.hasFiles(own.mountpoint, signal))) return own;
+    const isFilled = own && (await this.hasFiles(own.mountpoint, signal));
     // The copies are listed only now, because the files may just have been set aside.
     for (const each of await engine.volumes({ [label.source]: name }, signal)) {
       const [copy] = await engine.describeVolumes(signal, each);
       if (copy && isAnonymousCopy(each, copy.labels) && (await this.hasFiles(copy.mountpoint, signal))) return copy;
     }
-    return undefined;
+    return isFilled ? own : undefined;
   }
 
   /** Moves the files of a volume into `target`. False: they stay, because `target` has files of the same names. */
@@ -150,6 +157,10 @@ export class AnonymousKeeper {
           "FailedPrecondition",
           `${user.name} is still writing the files that must move to ${target.name}`,
         );
+      // Without the copy, the links in the original would pass for files that are still to be saved.
+      const [original] = source.name === name ? [] : await this.#modules.engine.describeVolumes(signal, name);
+      if (original && (await this.hasFiles(original.mountpoint, signal)))
+        await this.#modules.volumeFiles.removeLinks?.(original, signal);
       return isPlain(target) && (await this.#modules.volumeFiles.merge?.(source, target)) === true;
     };
     return this.#turns.run(0, move, signal);
@@ -207,7 +218,7 @@ export class AnonymousKeeper {
     return usage;
   }
 
-  async #keep(written: Written, signal: AbortSignal): Promise<void> {
+  async #keep(written: Written, stays: boolean, signal: AbortSignal): Promise<void> {
     const { engine, volumeFiles, clock, log } = this.#modules;
     const { container, mount, volume } = written;
     // The next task may have taken the files over since they were measured.
@@ -217,7 +228,10 @@ export class AnonymousKeeper {
     const name = earlier ?? (await this.#create(written, signal));
     const [copy] = await engine.describeVolumes(signal, name);
     if (copy === undefined) throw new Error(`volume ${name} was removed`);
-    await volumeFiles.setAside(volume, copy);
+    // Once the copy has the files, the volume has only links to them.
+    if (earlier && (await this.#modules.files.look(copy.mountpoint))?.isEmpty === false) return;
+    if (stays && volumeFiles.setAsideWithLinks) await volumeFiles.setAsideWithLinks(volume, copy);
+    else await volumeFiles.setAside(volume, copy);
     this.#expiries.set(name, clock.monotonic() + keptMs);
     this.#copies.add(1, { event: "set_aside" });
     log.info("anonymous volume set aside", { container: container.name, path: mount.path, name });

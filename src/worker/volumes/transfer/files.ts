@@ -110,6 +110,10 @@ export interface VolumeFiles {
   erase(volume: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<void>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;
+  /** Like `setAside`, but leaves hard links in the volume, unless they cannot be made in time. */
+  setAsideWithLinks?(volume: EngineVolume, aside: EngineVolume): Promise<void>;
+  /** Deletes those links. A file without another name stays. */
+  removeLinks?(volume: EngineVolume, signal: AbortSignal): Promise<void>;
   /** Moves all files into a volume that may be in use. False: a name is in both, so nothing has moved. */
   merge?(volume: EngineVolume, target: EngineVolume): Promise<boolean>;
   install(installation: Installation, step: Step): Promise<void>;

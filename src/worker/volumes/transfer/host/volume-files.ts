@@ -2,7 +2,7 @@
 
 import { mkdirSync, renameSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { makeFolders } from "../../../../base/host/index.js";
 import { SwarmError } from "../../../../base/index.js";
@@ -49,6 +49,8 @@ const fullBytes = 1024 * 1024;
 /** Two changes of a file within one tick of the kernel's clock have the same ctime. */
 const tickMs = 20;
 const flushPeriodMs = 1_000;
+/** @limit Volumes: time to link the files of a set-aside copy into their stopped container */
+const linkMaxMs = 20_000;
 
 /** Written before the rename. The copy is installed if the volume's folder has this inode. */
 interface Installing {
@@ -288,6 +290,24 @@ export class HostVolumeFiles implements VolumeFiles {
     await rename(mountpoint, aside.mountpoint);
     await flush(dirname(aside.mountpoint));
     await mkdir(mountpoint);
+  }
+
+  async setAsideWithLinks(volume: EngineVolume, aside: EngineVolume): Promise<void> {
+    // The engine deletes this directory with the volume, so unfinished links need no cleanup.
+    const copy = dirname(volume.mountpoint);
+    const options = { folders: { copy }, signal: AbortSignal.timeout(linkMaxMs) };
+    const isLinked = await run(["cp", "-alfT", basename(volume.mountpoint), "links"], options).then(
+      () => true,
+      () => false,
+    );
+    if (!isLinked) return this.setAside(volume, aside);
+    renameSync(volume.mountpoint, aside.mountpoint);
+    renameSync(join(copy, "links"), volume.mountpoint);
+    await flush(dirname(aside.mountpoint));
+  }
+
+  removeLinks({ mountpoint: copy }: EngineVolume, signal: AbortSignal): Promise<void> {
+    return run(["find", ".", "!", "-type", "d", "-links", "+1", "-delete"], { folders: { copy }, signal });
   }
 
   /** Each entry is in one of the two folders at any time, so a second call finishes an interrupted one. */
