@@ -137,7 +137,14 @@ export {
 export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
 export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
 export { lateWriteWarnings, withLateWrites } from "./volumes/late-writes.js";
-export { groupVolumesOf, hasOwner, switchingTreeOf, switchingVolumeOf, volumesToMove } from "./volumes/moves.js";
+export {
+  groupVolumesOf,
+  hasOwner,
+  switchingTreeOf,
+  switchingVolumeOf,
+  usesTreeOfNode,
+  volumesToMove,
+} from "./volumes/moves.js";
 export * from "./volumes/trees.js";
 export * from "./volumes/write-conflicts.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

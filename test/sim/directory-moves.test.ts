@@ -111,6 +111,11 @@ test("a deployer moves no directory, not even with a volume of its group", async
     expect((await skep(`volume move ${name} ${other}`)).err).toContain("role admin");
 });
 
+test("a directory does not move with a named volume of its group", async () => {
+  const { skep, home, other, holdersOf } = await start();
+  expect([(await skep(`volume move shop_rows ${other}`)).exit, holdersOf(uploads)]).toEqual([1, [home]]);
+});
+
 test("a node of 0.7 gets no directory", async () => {
   const { cluster, skep, other, home, holdersOf } = await start();
   Object.assign(cluster.host(other), { level: 7 }).killDaemon();

@@ -120,3 +120,36 @@ test("an update that adds a directory of another node is refused until the servi
   expect(await compose("/shop", both)).toMatchObject({ exit: 0 });
   expect(hostOf("shop_db")).toBe(other);
 });
+
+/** The readers of a directory that another project writes. */
+async function startReaders(hasCopy: boolean) {
+  const swarm = await startWithDirectories();
+  const { compose, disk, hostOf } = swarm;
+  await compose("/renew", { app: "volumes: [/srv/certs:/d]" });
+  const home = hostOf("renew_app");
+  const other = swarm.otherThan(home);
+  disk(other).directories.add("/srv/certs/live");
+  for (const host of hasCopy ? [home, other] : [home]) disk(host).files.set("/srv/certs/live/pem", 1);
+  await compose("/web", project("/srv/certs/live:/d:ro"));
+  await compose("/mail", { app: "volumes: [rows:/d, '/srv/certs/live:/c:ro']" });
+  return { ...swarm, home, other, hosts: () => ["renew_app", "web_app", "web_cache", "mail_app"].map(hostOf) };
+}
+
+test.each([true, false])(
+  "readers of a child leave a drained node only for a copy of their files: %s",
+  async (hasCopy) => {
+    const { cluster, skep, home, other, hosts } = await startReaders(hasCopy);
+    expect(await skep(`node update --availability drain --drain-timeout 10s ${home}`)).toMatchObject({ exit: 0 });
+    await cluster.advance(45_000);
+    expect(hosts()).toEqual(hasCopy ? [home, other, other, other] : [home, home, home, home]);
+    if (hasCopy) return;
+    await skep(`node update --move-directories ${home}`);
+    await cluster.eventually("all have moved", () => hosts().every((host) => host === other));
+  },
+);
+
+test.each([true, false])("a reader's volume moves without the directory, given a copy: %s", async (hasCopy) => {
+  const { skep, home, other, hosts } = await startReaders(hasCopy);
+  expect(await skep(`volume move mail_rows ${other}`)).toMatchObject({ exit: hasCopy ? 0 : 1 });
+  expect(hosts()).toEqual([home, home, home, hasCopy ? other : home]);
+});

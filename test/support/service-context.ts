@@ -58,6 +58,7 @@ export function aServiceContext(options: ContextOptions = {}): ServiceContext {
     fits: (node) => satisfiesAll(node, placementConstraints(spec)),
     bindingVolumes: () => [],
     volumesToMove: () => [],
+    awaitsCopy: () => false,
     switchingVolume: () => undefined,
     ageMs: (_, sinceMs) => Math.max(0, atMs - sinceMs),
     waitLeftMs: (_, maxMs) => Math.max(0, maxMs - (options.stopWaitedMs ?? 0)),

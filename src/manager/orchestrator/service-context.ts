@@ -55,6 +55,7 @@ import {
   slotWithHome,
   switchingVolumeOf,
   taskSpecOf,
+  usesTreeOfNode,
   type View,
   visitorsCutOffFrom,
   volumesToMove,
@@ -104,6 +105,8 @@ export interface ServiceContext {
   fits(node: Node): boolean;
   /** The volumes that must move before the slot can run as the current spec asks. Its task stays with them. */
   volumesToMove(slot: number): readonly Volume[];
+  /** Whether the task stays on its drained node until another one has the files that it reads. */
+  awaitsCopy(task: Task): boolean;
   /** The volume for whose move or backup the task must stop now. */
   switchingVolume(task: Task): Volume | undefined;
   /** The volumes that the task may use only on their homes. Under `prefer`, a warning allows another copy. */
@@ -206,6 +209,7 @@ function revisionContext(
       return satisfiesAll(node, constraints);
     },
     volumesToMove: (slot) => volumesToMove(view, spec, { serviceId: service.id, slot }),
+    awaitsCopy: (task) => isDraining(view.table("node").get(task.nodeId)) && usesTreeOfNode(view, task),
     switchingVolume: (task) => switchingVolumeOf(view, task),
     bindingVolumes: (task) => {
       const mayLeave = dataPolicyOf(spec, view.cluster) === "prefer";

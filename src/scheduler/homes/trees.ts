@@ -6,6 +6,7 @@ import { hasOneSlot, isWithin, type LocalData } from "../../model/index.js";
 import {
   type DataUser,
   hasOwner,
+  homedVolumesOf,
   nestedHomesOf,
   type TreeNeighbour,
   treeMountsOf,
@@ -23,6 +24,8 @@ export interface Tree {
   /** Empty if it has homes. */
   readonly neighbours: readonly TreeNeighbour[];
   readonly isReplicated: boolean;
+  /** The home of the slot's other data. */
+  readonly ownHome: string | undefined;
 }
 
 export function treesOf(view: View, user: DataUser): readonly Tree[] {
@@ -31,7 +34,7 @@ export function treesOf(view: View, user: DataUser): readonly Tree[] {
     const homes = nestedHomesOf(view, user, [mount]);
     const neighbours = homes.length > 0 ? [] : treeNeighboursOf(view, user.serviceName, mount);
     return homes.length + neighbours.length > 0
-      ? { mount, homes, neighbours, isReplicated: !hasOneSlot(user.spec) }
+      ? { mount, homes, neighbours, isReplicated: !hasOneSlot(user.spec), ownHome: homedVolumesOf(view, user)[0]?.home }
       : [];
   });
 }
@@ -67,7 +70,8 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   if (nodeIds.length === 0) return undefined;
   const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : `${neighbours[0]?.service} mounts it too`;
   const text = `${where}, and no suitable node has those files of ${path}`;
-  const mayLeave = readsOwnCopy(view, tree) && (tree.isReplicated || !nodeIds.some(fits));
+  const canJoin = (nodeId: string): boolean => fits(nodeId) && (tree.ownHome ?? nodeId) === nodeId;
+  const mayLeave = readsOwnCopy(view, tree) && (tree.isReplicated || !nodeIds.some(canJoin));
   return { id: path, path, text, isMetBy: ({ id }) => nodeIds.includes(id) || (mayLeave && hasOwnFiles(id)) };
 }
 

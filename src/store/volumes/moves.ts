@@ -23,7 +23,7 @@ import { specOf, taskSpecOf } from "../joins.js";
 import { nameKey, slotKey } from "../schema.js";
 import type { View } from "../view.js";
 import { type DataUser, dataUserForSpec, dataUserOf, homedVolumesOf } from "./homes.js";
-import { nestedHomesOf } from "./trees.js";
+import { nestedHomesOf, onlyReadsChildrenOf } from "./trees.js";
 
 /**
  * The volumes that must leave their home before the slot can run as `spec` asks. Empty: the slot may stay, or its data
@@ -88,7 +88,19 @@ function drainedTreeOf(view: View, user: DataUser): readonly Volume[] {
   const task = [...view.table("task").by("slot", slotKey(user.serviceId, user.slot, ""))].find(isOnNode);
   const node = view.table("node").get(task?.nodeId ?? "");
   if (node?.spec?.availability !== NodeAvailability.DRAIN || node.status?.state === NodeState.DOWN) return [];
-  return nestedHomesOf(view, user).filter(({ home }) => home === node.id);
+  return nestedHomesOf(view, user).filter(
+    (row) => row.home === node.id && (node.spec?.movesDirectories || !onlyReadsChildrenOf(user, row)),
+  );
+}
+
+/** Whether the task or its group mounts a part of a tree on its node, so that no other node may be able to run it. */
+export function usesTreeOfNode(view: View, task: Task): boolean {
+  const members = groupMembersOf(view, task.serviceId).map(({ service, spec }) =>
+    dataUserForSpec(view, { serviceId: service.id, slot: task.slot }, spec),
+  );
+  return [dataUserOf(view, task), ...members].some((user) =>
+    nestedHomesOf(view, user).some(({ home }) => home === task.nodeId),
+  );
 }
 
 /**

@@ -61,6 +61,13 @@ export function nestedHomesOf(view: View, user: DataUser, mounts = treeMountsOf(
     .filter((row) => !user.data.some(({ id }) => id === row.id) && allowsNode(view, user.spec, row.home));
 }
 
+/** Whether the slot only reads children of the directory. A copy of those on another node then serves it as well. */
+export function onlyReadsChildrenOf({ data }: DataUser, directory: Volume): boolean {
+  return data.every(
+    ({ id, isWritten }) => !pathsOverlap(id, directory.id) || !(isWritten || isWithin(directory.id, id)),
+  );
+}
+
 export function allowsNode(view: View, spec: ServiceSpec, nodeId: string): boolean {
   const node = view.table("node").get(nodeId);
   return node !== undefined && satisfiesAll(node, placementConstraints(spec));

@@ -41,6 +41,7 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const fromMs = sinceMs > 0 ? sinceMs : Math.min(...tried.map(createdAtMs));
   const requeueAfterMs = remainingMs(fromMs + timeoutMs, context.nowMs, timeoutMs);
   if (requeueAfterMs > 0) return { kind: "wait", requeueAfterMs };
+  if (context.awaitsCopy(task)) return { kind: "wait" };
   const name = node?.description?.hostname || task.nodeId;
   const cause = isDraining(node) ? `node ${name} is drained` : `its group has left node ${name}`;
   return {

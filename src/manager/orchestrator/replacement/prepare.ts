@@ -72,7 +72,7 @@ function waitsForUpdater(context: ServiceContext, handover: Handover): boolean {
 /** Undefined: the candidate is as far as it can get while the old task runs. */
 function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecision | undefined {
   const { old, candidate } = handover;
-  if (isUnreachable(context, candidate)) return wait;
+  if (isUnreachable(context, candidate) || (lacksNode(candidate) && context.awaitsCopy(old))) return wait;
   // No update goes on without addresses. A drain does, and frees an address.
   const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
   if ((lacksNode(candidate) || isUnaddressed) && !needsFolder(context, old)) return awaitPull(context, handover);

@@ -90,6 +90,8 @@ export function targetBlocker(group: Group, nodeId: string, facts: MoveFacts): s
     const own = copyOn(source, id);
     const theirs = copyOn(target, id);
     if (own === undefined || directories.some((row) => isWithin(id, row.id))) continue;
+    const isInTree = group.users.some(({ readParents }) => readParents?.some((parent) => isWithin(id, parent)));
+    if (isInTree && theirs?.isEmpty !== false) return `it has no copy of the files in ${id}`;
     const isSynced = group.users.some(({ spec }) => syncsFilesTo(spec, id));
     // The target gets unmodified project files from the managers.
     if (own.laid?.isUnchanged && isSynced) continue;

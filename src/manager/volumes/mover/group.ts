@@ -1,12 +1,13 @@
 // Finds the volumes that must move together, because tasks use them together, and the slots that use them.
 
 import { append } from "../../../base/index.js";
-import type { Service, Task } from "../../../gen/skep/v1/objects.js";
+import { NodeState, type Service, type Task } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   hasLocalMounts,
   isBindFolder,
+  isCopyLost,
   isGlobal,
   isOnNode,
   isTerminal,
@@ -20,6 +21,7 @@ import {
   homesInTree,
   isGrouped,
   nestedHomesOf,
+  onlyReadsChildrenOf,
   slotsWithData,
   specOf,
   taskSpecOf,
@@ -34,6 +36,8 @@ export interface VolumeConsumer {
   readonly slot: number;
   /** The ids of the data that binds it to a node, with the data that an older task of the slot still has. */
   readonly ids: ReadonlySet<string>;
+  /** The directories among them of which it only reads children. */
+  readonly readParents?: readonly string[];
   /** Undefined: the slot needs no node now, as in a finished job. */
   readonly task: Task | undefined;
 }
@@ -50,16 +54,18 @@ export interface Group {
  * parent or a child of its directories, which would be left without the files. It reads every service.
  */
 export function groupToMove(view: View, first: Volume): Group {
-  const idsOf = ({ service, spec, slot, task, ids }: VolumeConsumer): readonly string[] => {
+  const withNested = (consumer: VolumeConsumer): VolumeConsumer => {
+    const { service, spec, slot, task, ids } = consumer;
     const user = dataUserForSpec(view, { serviceId: service.id, slot }, spec);
     const nodeId = task?.nodeId || homedVolumesOf(view, user)[0]?.home || first.home;
     const nested = nodeId === first.home ? nestedHomesOf(view, user) : [];
-    return [...ids, ...nested.map(({ id }) => id)];
+    const readParents = nested.flatMap((row) => (!ids.has(row.id) && onlyReadsChildrenOf(user, row) ? row.id : []));
+    return { ...consumer, ids: new Set([...ids, ...nested.map(({ id }) => id)]), readParents };
   };
   const usersById = new Map<string, VolumeConsumer[]>();
   for (const service of view.table("service").all()) {
     for (const consumer of consumersOf(view, service)) {
-      const user = { ...consumer, ids: new Set(idsOf(consumer)) };
+      const user = withNested(consumer);
       for (const id of user.ids) append(usersById, id, user);
     }
   }
@@ -71,11 +77,22 @@ export function groupToMove(view: View, first: Volume): Group {
     for (const user of usersById.get(id) ?? []) {
       users.add(user);
       if (user.slot === 0) continue;
-      const tied = [...user.ids].flatMap((each) => view.table("volume").get(each) ?? []);
-      for (const volume of tied) if (volume.home === first.home) volumes.set(volume.id, volume);
+      for (const volume of tiedVolumesOf(view, user, first)) volumes.set(volume.id, volume);
     }
   }
   return { home: first.home, volumes: [...volumes.values()], users: [...users] };
+}
+
+/** A reader follows a directory, but takes it along only if a user has asked to move directories, or the data is lost. */
+function tiedVolumesOf(view: View, { ids, readParents }: VolumeConsumer, first: Volume): readonly Volume[] {
+  const home = view.table("node").get(first.home);
+  const isLost = home === undefined || home.status?.state === NodeState.DOWN || isCopyLost(first);
+  const takesAll = isLost || isBindFolder(first.id) || home.spec?.movesDirectories;
+  const isTied = ({ id, move }: Volume) =>
+    takesAll || !readParents?.includes(id) || (move && move.id === first.move?.id);
+  return [...ids]
+    .flatMap((id) => view.table("volume").get(id) ?? [])
+    .filter((row) => row.home === first.home && isTied(row));
 }
 
 /** Whether a drain or a constraint calls for a move of the volume's group. */

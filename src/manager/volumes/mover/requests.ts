@@ -13,7 +13,7 @@ import {
 } from "../../../model/index.js";
 import { homesInTree, type Transaction, type View } from "../../../store/index.js";
 import { adoptDirectories, findNode, volumeUsers } from "../../control/index.js";
-import { directoriesOf } from "./directories.js";
+import { consentBlocker, directoriesOf } from "./directories.js";
 import { groupToMove } from "./group.js";
 import { beginMove, dropMove, plainMove } from "./rows.js";
 import { blockerTo } from "./target.js";
@@ -41,7 +41,8 @@ export function requestMove(tx: Transaction, request: MoveRequest): string {
   if (directory && !request.mayMoveDirectories)
     throw permissionDenied(`moving the directory ${directory.id} needs the role admin`, "needs-role-admin");
   const busy = group.volumes.find(({ move }) => move !== undefined);
-  const blocker = (busy && busyText(tx, busy)) ?? blockerTo(tx, group, node);
+  const unasked = directory?.id === volume.id ? undefined : consentBlocker(tx, group);
+  const blocker = (busy && busyText(tx, busy)) ?? unasked ?? blockerTo(tx, group, node);
   if (blocker !== undefined) throw cannotMoveError(volume, blocker);
   const { id, now: startedAt } = request;
   beginMove(tx, group.volumes, {
