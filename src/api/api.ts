@@ -17,7 +17,7 @@ import { changeHold, heldActions } from "./container-hold.js";
 import { findNamedContainer } from "./container-names.js";
 import { describesContainers, withSwarmNames } from "./container-networks.js";
 import { Recreations } from "./container-recreation.js";
-import { replicaHandler, stateHandler } from "./container-state.js";
+import { stateHandler } from "./container-state.js";
 import { Query } from "./decode/query.js";
 import { enginePath } from "./engine-path.js";
 import { type EngineFacts, EngineProbe } from "./engine-probe.js";
@@ -123,7 +123,7 @@ export class Api {
             404,
             `No such container: ${name}. A deployer's container name works only on a manager, and must start with the name of its stack: use 'skep compose exec'`,
           );
-      const { task, isLocal, containerId, serviceId = "" } = found;
+      const { task, isLocal, containerId } = found;
       const { node, clock } = this.#modules;
       const view = method === "POST" && (node.control() ?? node.localControl())?.view;
       const resolved = `${version}/containers/${containerId}${action && `/${action}`}`;
@@ -131,8 +131,7 @@ export class Api {
         ? (request: ApiRequest) => this.#relay({ ...request, path: resolved }, containerId, action)
         : undefined;
       const state = view && { view, clock, relay, ask: this.#remote.ask.bind(this.#remote) };
-      const handler =
-        state && (stateHandler(action, serviceId, state) ?? (task && replicaHandler(action, task, state)));
+      const handler = state && stateHandler(action, found, state);
       if (handler) return handler;
       if (containerId === "") return path;
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");

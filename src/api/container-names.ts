@@ -48,6 +48,7 @@ export interface NamedContainer {
   /** Empty: the service has no container. */
   readonly containerId: string;
   readonly isLocal: boolean;
+  readonly isById?: boolean;
   /** Only a manager knows it. */
   readonly task?: Task;
 }
@@ -73,7 +74,7 @@ export async function findNamedContainer(
   if (/^[0-9a-f]{12,}$/.test(name)) {
     if (!view) return changesState ? localWithId(await listTasks(modules), name) : undefined;
     const found = describe(taskWithId(view, name));
-    return found?.task && { ...found, serviceId: found.task.serviceId };
+    return found?.task && { ...found, serviceId: found.task.serviceId, isById: true };
   }
   const claimants = view ? servicesNamed(view, name) : [];
   const local = view ? [] : (await listTasks(modules)).filter(({ Labels }) => composeNameOf(Labels) === name);

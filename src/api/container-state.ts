@@ -17,6 +17,7 @@ import {
   stateOf,
 } from "../model/index.js";
 import { heldActions } from "./container-hold.js";
+import type { NamedContainer } from "./container-names.js";
 import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse } from "./http.js";
 
 /** @limit Stacks: time that `docker start` and `docker stop` wait for a service's container */
@@ -35,8 +36,24 @@ interface Modules {
   readonly relay: ((request: ApiRequest) => Promise<ApiResponse>) | undefined;
 }
 
+/**
+ * An ID names only that container, so its node holds it and the service is not stopped. It is then replaced once it is
+ * removed, and automatic deploys go on. Undefined: the request needs no manager.
+ */
+export function stateHandler(action: string, { task, serviceId = "", isById }: NamedContainer, modules: Modules) {
+  const holds = action === "stop" && isById && task && canHold(modules.view, task);
+  return (
+    (holds ? undefined : serviceHandler(action, serviceId, modules)) ?? (task && replicaHandler(action, task, modules))
+  );
+}
+
+function canHold(view: View, task: Task): boolean {
+  const hasProcess = stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING;
+  return hasProcess && isWanted(task) && keepsContainers(taskSpecOf(view, task)) && canOverrideStops(view, [task]);
+}
+
 /** Undefined: the request concerns only the container, as for one of several replicas. */
-export function stateHandler(action: string, serviceId: string, { view, clock, ask, relay }: Modules) {
+function serviceHandler(action: string, serviceId: string, { view, clock, ask, relay }: Modules) {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return undefined;
   const spec = specOf(view, service);
@@ -77,7 +94,7 @@ export function stateHandler(action: string, serviceId: string, { view, clock, a
 }
 
 /** Stops, starts or restarts one replica on another node, which holds its task meanwhile. */
-export function replicaHandler(action: string, task: Task, { view, clock, ask, relay }: Modules) {
+function replicaHandler(action: string, task: Task, { view, clock, ask, relay }: Modules) {
   const spec = taskSpecOf(view, task);
   if (relay || !heldActions.includes(action) || !keepsContainers(spec) || !isWanted(task)) return undefined;
   if (action === "start" && !isHeld(task)) return undefined;

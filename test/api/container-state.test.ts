@@ -57,11 +57,19 @@ test("a name stops and starts only its own replica, with the caller's signal and
   expect([await post(`${both[1]}/restart`, "signal=TERM"), pair()]).toEqual([204, both]);
   Object.assign(node.current, { nodeId: cluster.running("shop_web")[0]?.nodeId });
   expect([await post("web-1/stop", "t=120&signal=INT"), tasks("web")]).toEqual([204, []]);
+  Object.assign(node.current, { nodeId: "another" });
   expect([await post(`${id}/start`), await post(`${id}/stop`), tasks("web")]).toEqual([204, 204, []]);
   expect(stops).toEqual(["t=120", "t=7", "TERM", "INT", "t=undefined"]);
   const exitCodes = () => ok("ps -a pair --format {{.ExitCode}}");
   expect([await post("pair-1/stop", "signal=KILL"), await exitCodes()]).toEqual([204, "137\n0\n"]);
   expect([await post("pair-1/start"), await exitCodes()]).toEqual([204, "0\n0\n"]);
+  // A container that was stopped by its ID is replaced only once it is removed.
+  await cluster.advance(20_000);
+  expect(tasks("web")).toEqual([]);
+  const { engine } =
+    cluster.hosts.find((host) => host.engine.containers.some((each) => each.id === id)) ?? expect.unreachable();
+  await cluster.do(engine.remove(id ?? "", signal));
+  await cluster.eventually("web runs again", () => tasks("web").length === 1);
 });
 
 test("a copy of a Compose container is refused, or gets the service's next container", async () => {

@@ -1,7 +1,6 @@
 // Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
 // is in no swarm.
 
-import { containerNameLabel } from "../../docker/index.js";
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { fetchText } from "../collect.js";
 import { engineIdFilter, engineLabelFilter, engineNameFilter } from "../container-names.js";
@@ -12,11 +11,10 @@ import { readFilters } from "../filters.js";
 import { errorResponse, jsonText } from "../http.js";
 import { forCaller } from "../redact/engine-reads.js";
 import { listedContainers } from "../redact/engine-rules.js";
-import { delegating, here, type Route } from "../route.js";
+import { here, type Route } from "../route.js";
 
 export const containerRoutes: readonly Route[] = [
   { ...here("GET", "/containers/json", ["read", "container", "view"], list), redact: listedContainers },
-  delegating("POST", "/containers/prune", ["prune", "container", "admin"], prune),
 ];
 
 type Filters = ReturnType<typeof readFilters>;
@@ -45,15 +43,6 @@ async function list(call: Call): Promise<HandlerResult> {
     };
   }
   return word === "false" || word === "0" ? withoutTasks(call, others) : byEngine;
-}
-
-/** Spares the containers of Compose projects, which a stopped replica needs for its next start. */
-function prune(call: Call): HandlerResult {
-  const filters = readFilters(call.query.get("filters").replace(/^(null)?$/, "{}"));
-  // With `label`, the client has chosen its containers. A second `label!` would weaken its filter, because the engine
-  // spares only a container that has both.
-  if (filters["label"] || filters["label!"]) return passToEngine;
-  return { passToEngine: true, query: queryWith(call, { ...filters, "label!": [containerNameLabel] }) };
 }
 
 /** Lists the plain containers. The engine has no filter that leaves out a label. So its list is filtered here. */

@@ -91,7 +91,6 @@ onRealHosts("the containers of a Compose project", () => {
   test("stop within --timeout, and start again after their networks were pruned", async () => {
     await sh("skep compose stop -t 30");
     expect(await sh("skep compose ps -a db --format {{.ExitCode}}")).toBe("0\n");
-    await sh("docker container prune -f", worker);
     await worker.engine.http.ok("POST", "/networks/prune");
     await sh("skep volume prune --all --force; skep compose start");
     await expectKept();
