@@ -361,6 +361,8 @@ export interface Engine {
   info(signal: AbortSignal): Promise<EngineInfo>;
   /** Whether the engine has the image. Uses no network. */
   hasImage(image: string, signal: AbortSignal): Promise<boolean>;
+  /** Whether the tag now names another image than the one that the container has. Absent: tags never move. */
+  isRetagged?(image: string, containerId: string, signal: AbortSignal): Promise<boolean>;
   /** The paths that an image of this engine declares with VOLUME. Absent: containers have no files. */
   imageVolumes?(image: string, signal: AbortSignal): Promise<readonly string[]>;
   /** The IDs that a container would run with. Undefined: the image has no such user. Absent: containers have no files. */

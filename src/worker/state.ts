@@ -58,6 +58,8 @@ export interface Adoption {
   readonly creatorId: string;
   /** True until this task has started the container. Until then, its exit code is that of an earlier task. */
   readonly isPending: boolean;
+  /** When this task took the container over. Earlier log lines are not its own. */
+  readonly atMs?: number;
 }
 
 /** An overlay network as a leader last described it. */

@@ -214,8 +214,8 @@ export class Worker {
       warnings: this.#warnings,
       report: (report) => this.#agent.reportSites(report),
     });
-    const creatorOf = (taskId: string) => this.#tasks.find(taskId)?.creatorId;
-    this.#logs = new LogReaders(options, { ...modules, creatorOf, failedLogs: this.#failedLogs });
+    const adoptionOf = (taskId: string) => this.#tasks.find(taskId)?.memo.adoption;
+    this.#logs = new LogReaders(options, { ...modules, adoptionOf, failedLogs: this.#failedLogs });
     const { payloads } = this.#tasks;
     const loader = new DumpLoader({
       ...modules,

@@ -38,7 +38,7 @@ import { rejectUnsupportedOptions } from "./create.js";
 import { RemovalInProgress, unreachable } from "./errors.js";
 import { startExec } from "./exec.js";
 import { path, type Query } from "./http.js";
-import { hasImage, imageStoreOf, imageUsersOf, pullImage } from "./image-calls.js";
+import { hasImage, imageStoreOf, imageUsersOf, isRetagged, pullImage } from "./image-calls.js";
 import { ImageInspector } from "./image-inspector.js";
 import type { ImageUsers } from "./image-user.js";
 import { items, object, text } from "./json.js";
@@ -96,6 +96,7 @@ export class DockerEngine implements Engine {
   }
 
   readonly hasImage: Engine["hasImage"] = (...args) => hasImage(this.#api, ...args);
+  readonly isRetagged: Required<Engine>["isRetagged"] = (...args) => isRetagged(this.#api, ...args);
   readonly imageVolumes: Required<Engine>["imageVolumes"] = (...args) => this.#images.volumes(...args);
 
   readonly volumes: Engine["volumes"] = (...args) => listVolumes(this.#api, ...args);

@@ -62,6 +62,21 @@ export async function hasImage(api: EngineApi, image: string, signal: AbortSigna
   return (await ignoreNotFound(api.send("GET", path`/images/${lookupName(image)}/json`, imageRequest))) !== undefined;
 }
 
+export async function isRetagged(
+  api: EngineApi,
+  image: string,
+  containerId: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const request = { what: `image ${image}`, signal, quick: true };
+  const [tagged, container] = await Promise.all([
+    ignoreNotFound(api.send("GET", path`/images/${lookupName(image)}/json`, request)),
+    ignoreNotFound(api.send("GET", path`/containers/${containerId}/json`, request)),
+  ]);
+  if (tagged === undefined || container === undefined) return false;
+  return object(tryParseJson(tagged.body))["Id"] !== object(tryParseJson(container.body))["Image"];
+}
+
 /** The kinds of failures in which the engine repeats an error of the registry. */
 const registryErrorKinds: ReadonlySet<string> = new Set(["NotFound", "Unknown", "PermissionDenied", "Unauthenticated"]);
 

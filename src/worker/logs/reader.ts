@@ -6,6 +6,7 @@ import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v
 import { LogSearch, logTimestamp, withoutFilter } from "../../model/index.js";
 import { taskIdOf, taskLabel } from "../container/names.js";
 import type { EngineModules } from "../engine-modules.js";
+import type { Adoption } from "../state.js";
 import { ContainerWatch } from "../tasks/container-watch.js";
 import { itemBytes, type LogItem, toBatches } from "./batches.js";
 import type { FailedLogs } from "./failed-logs.js";
@@ -34,8 +35,8 @@ export interface LogReaderModules extends EngineModules {
   /** The labels of this node's containers. */
   readonly labels: Readonly<Record<string, string>>;
   readonly readers: Readers;
-  /** Returns the task that created a task's container. All tasks of a container share its log. */
-  readonly creatorOf?: (taskId: string) => string | undefined;
+  /** All tasks of a container share its log, and the labels of the first. */
+  readonly adoptionOf?: (taskId: string) => Adoption | undefined;
 }
 
 interface Container {
@@ -84,7 +85,7 @@ export class LogReader {
     const { serviceId, taskId } = this.#subscription;
     const which =
       serviceId === ""
-        ? { [taskLabel]: this.#modules.creatorOf?.(taskId) ?? taskId }
+        ? { [taskLabel]: this.#modules.adoptionOf?.(taskId)?.creatorId ?? taskId }
         : { "com.docker.swarm.service.id": serviceId };
     const labels = { ...this.#modules.labels, ...which };
     if (this.#options.follow) return this.#follow(labels, signal);
@@ -135,7 +136,9 @@ export class LogReader {
   /** Never rejects. For a container that came later, all lines are sent: `tail` does not cut them. */
   async #read(id: string, taskId: string, container: Container, isFirst: boolean, signal: AbortSignal): Promise<void> {
     const { follow, tail, since } = withoutFilter(this.#options);
-    const from = container.last === undefined ? since : secondsAfter(container.last);
+    const adoptedAt = (this.#modules.adoptionOf?.(this.#subscription.taskId)?.atMs ?? 0) / 1_000;
+    const start = adoptedAt > Number(since) ? adoptedAt.toFixed(3) : since;
+    const from = container.last === undefined ? start : secondsAfter(container.last);
     const options: LogOptions = {
       follow,
       details: true,

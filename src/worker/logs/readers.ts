@@ -20,7 +20,7 @@ export interface LogReadersOptions {
   readonly clusterId: string;
 }
 
-export interface LogReadersModules extends EngineModules, Pick<LogReaderModules, "creatorOf"> {
+export interface LogReadersModules extends EngineModules, Pick<LogReaderModules, "adoptionOf"> {
   readonly random: Random;
   readonly failedLogs?: FailedLogs | undefined;
 }

@@ -25,6 +25,14 @@ export async function planAdoption(task: LocalTask, config: CreateContainer, mod
     hasSameOwner(task, container, modules) &&
     deepEqual(holder?.assignment.assignedGeneric, task.assignment.assignedGeneric);
   if (!isAdopted || (config.NetworkingConfig && !(await hasFirstNetwork(container, task, modules)))) return false;
+  // A restart is how users deploy a local tag that they have rebuilt. A crash or a reboot must not lose the files for it.
+  const isRequested = holder?.assignment.spec?.forceUpdate !== task.assignment.spec?.forceUpdate;
+  if (
+    isRequested &&
+    !config.Image.includes("@") &&
+    (await modules.engine.isRetagged?.(config.Image, containerId, task.calls))
+  )
+    return false;
   task.note({ adoption: { containerId, creatorId: container.labels[taskLabel] ?? "", isPending: true } });
   await task.payloads?.moveTo(task.creatorId);
   await task.container.inspect(task.calls);
@@ -42,7 +50,8 @@ export async function adopt(task: LocalTask, config: CreateContainer, modules: S
   }
   const { container, holder } = found;
   if (holder !== task) {
-    task.note({ postStart: inheritedPostStart(holder) });
+    const adoption = task.memo.adoption && { ...task.memo.adoption, atMs: Math.floor(modules.clock.now()) };
+    task.note({ adoption, postStart: inheritedPostStart(holder) });
     holder.container.release();
     await holder.payloads?.release();
     await engine.rename(container.id, task.name, task.calls);

@@ -1,5 +1,5 @@
 // In a Compose project, a replica keeps its container and its hostname.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { startProject } from "./support.js";
 
 async function start(...lines: readonly string[]) {
@@ -182,4 +182,26 @@ test("adding or removing a hook replaces the task, and one without a command is 
     seen.push(...tasks("web"));
   }
   expect(seen.map((id) => seen.indexOf(id))).toEqual([0, 1, 1, 3]);
+});
+
+test("after a local tag has moved, restart creates a container, and a crash does not", async () => {
+  const { cluster, skep, ok, ids } = await start("web: {image: a}");
+  await skep("service update --no-resolve-image --image local:1 shop_web");
+  for (const { engine } of cluster.hosts) Object.assign(engine, { isRetagged: async () => true });
+  const before = ids("web");
+  cluster.killContainer("shop_web");
+  await cluster.advance(15_000);
+  expect(ids("web")).toEqual(before);
+  await ok("restart");
+  expect(ids("web").filter((id) => !before.includes(id))).toHaveLength(1);
+});
+
+test("the log of a task starts at its restart, and that of its service does not", async () => {
+  const { cluster, skep, ok } = await start("web: {image: a}");
+  const beforeMs = cluster.clock.now();
+  await ok("restart");
+  const { host, taskId } = cluster.running("shop_web")[0] ?? expect.unreachable();
+  const logs = vi.spyOn(cluster.host(host).engine, "logs");
+  for (const name of [taskId, "shop_web"]) await skep(`service logs ${name}`);
+  expect(logs.mock.calls.map(([, { since }]) => Number(since) * 1_000 >= beforeMs)).toEqual([true, false]);
 });
