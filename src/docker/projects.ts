@@ -17,6 +17,8 @@ export interface StackRecord {
   readonly Declared?: StackDeclaration;
   /** No removal of the stack deletes these volumes. */
   readonly ExternalVolumes: readonly string[];
+  /** The targets of the secrets and configs that the services had when `down` or `rm` removed them. */
+  readonly RemovedFiles?: readonly { readonly Service: string; readonly Target: string }[];
   /** With `?directory=`: another project that was deployed from that directory, and has data under this path. */
   readonly FormerProject?: { readonly Name: string; readonly Directory: string };
 }

@@ -2,7 +2,7 @@
 
 import { type StackRecord, toJson } from "../../docker/index.js";
 import { Project } from "../../gen/skep/v1/projects.js";
-import { canRenewVolumes, formerProjectsOf, nextBuildsOf, projectOf } from "../../manager/control/index.js";
+import { canRenewVolumes, formerProjectsOf, nextBuildsOf, projectOf, Stack } from "../../manager/control/index.js";
 import { managesStack } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
@@ -35,9 +35,22 @@ async function read(call: LeaderCall): Promise<ApiResponse> {
     toJson({
       ...record,
       CanRenewVolumes: canRenewVolumes(view),
+      RemovedFiles: removedFilesOf(new Stack(view, id)),
       ...(FormerProject && { FormerProject }),
     } satisfies StackRecord),
   );
+}
+
+function removedFilesOf(stack: Stack): NonNullable<StackRecord["RemovedFiles"]> {
+  // A later release may have deployed only some of the services.
+  const newest = new Map(
+    stack.releases.toReversed().flatMap(({ services }) => services.map((each) => [each.name, each] as const)),
+  );
+  return [...newest].flatMap(([Service, member]) => {
+    if (!stack.isDown(Service)) return [];
+    const { secrets = [], configs = [] } = stack.specOf(member).task?.container ?? {};
+    return [...secrets, ...configs].flatMap(({ file }) => (file ? { Service, Target: file.name } : []));
+  });
 }
 
 async function change({ control, request, id }: LeaderCall): Promise<ApiResponse> {

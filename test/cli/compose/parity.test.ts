@@ -46,11 +46,11 @@ test("neither another checkout nor missing labels update a service", async () =>
 });
 
 // https://github.com/docker/compose/issues/9527
-test("ps lists the exposed ports, except in the field Ports", async () => {
+test("ps lists the exposed ports only in the field Publishers", async () => {
   const { ok, state } = await startProject(web("ports: ['8080:80']"));
   await ok("up -d");
   state.lines = [web("ports: ['8080:80'], expose: [443, 80, 53-54/udp, nonsense]")];
-  expect(await ok("up -d", "ps")).toContain("*:8080->80/tcp, 443/tcp, 53-54/udp ");
+  expect(await ok("up -d", "ps")).not.toContain("443/tcp");
   expect(JSON.parse(await ok("ps --format json"))).toMatchObject({
     Ports: "*:8080->80/tcp",
     Publishers: [80, 53, 54, 443].map((TargetPort) => ({ TargetPort })),
@@ -84,6 +84,8 @@ test("a secret from a variable belongs to root, and an emptied variable does not
   expect(await up("")).toEqual([0, undefined]);
   expect(await up("x")).toEqual([0, "0"]);
   expect(await up("")).toEqual([1, "0"]);
+  const exitOf = async (line: string) => (await skep(`compose ${line}`, { files, env: { PW: "" } })).exit;
+  expect([await exitOf("config -q"), await exitOf("down"), await exitOf("up -d")]).toEqual([1, 0, 1]);
 });
 
 test("interface_name replaces no task of a service that was created without it", async () => {

@@ -1,5 +1,6 @@
 // `skep compose config` and `version`, which need a daemon only to resolve digests.
 
+import { fstatSync, lstatSync, readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { singleChunk } from "../../../base/index.js";
 import {
@@ -10,6 +11,7 @@ import {
   outlineOf,
   plainProject,
   printPlain,
+  type Stack,
   variablesOf,
   withOnlyServices,
 } from "../../../compose/index.js";
@@ -53,10 +55,10 @@ function describeProject(call: ConfigCall): Promise<string> {
     if (list) return linesOf(outlineOf(project).names[list]);
     if (flags.environment) return linesOf(await environmentOf(whole, Object.keys(call.io.env)));
     if (!flags["no-interpolate"] && !flags["no-consistency"])
-      checkStack(await convertStack(whole, whole.name ?? "", false, "compose"));
+      validate(await convertStack(whole, whole.name ?? "", false, "compose"));
     if (flags.quiet) return "";
     // A build's relative paths are printed as they are wherever they are valid, because scripts compare them.
-    const paths = flags.output || whole.reading.folder !== resolve() ? "absolute" : undefined;
+    const paths = flags.output || !isPrintedIn(whole.reading.folder) ? "absolute" : undefined;
     const plain = plainProject(project, flags["no-path-resolution"] ? "typed" : paths) as Printed;
     const services = Object.entries(plain.services ?? {});
     if (flags.hash) return linesOf(services.map(([key, each]) => `${key} ${configHash(each)}`).sort());
@@ -64,6 +66,28 @@ function describeProject(call: ConfigCall): Promise<string> {
     const images = services.flatMap(([key, { image }]) => (image ? [[key, { image }]] : []));
     return printPlain(flags["lock-image-digests"] ? { services: Object.fromEntries(images) } : plain, format);
   });
+}
+
+/** Whether the command runs in the directory, or its output is redirected to a file there. */
+function isPrintedIn(directory: string): boolean {
+  if (directory === resolve()) return true;
+  try {
+    const output = fstatSync(1);
+    const entries = output.isFile() ? readdirSync(directory).map((name) => lstatSync(resolve(directory, name))) : [];
+    return entries.some(({ dev, ino }) => dev === output.dev && ino === output.ino);
+  } catch {
+    return false;
+  }
+}
+
+/** Scripts rely on `config` to find a lost variable before they run `down`. */
+function validate(stack: Stack): void {
+  checkStack(stack);
+  for (const { origin, omittedFiles: [omitted] = [] } of stack.services)
+    if (omitted)
+      throw new CliError(
+        `${origin}: the variable ${omitted.variable} is empty, so the service gets no file ${omitted.target}. Set the variable, or pass --no-consistency`,
+      );
 }
 
 type Printed = {

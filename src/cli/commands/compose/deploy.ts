@@ -55,7 +55,7 @@ export async function deployProject(
 }
 
 function requestOf(command: DeployRequest["command"], { flags, args, io }: ComposeCall<typeof upFlags>): DeployRequest {
-  const isQuiet = (flags.progress ?? io.env["COMPOSE_PROGRESS"]) === "quiet";
+  const isQuiet = flags.progress === "quiet";
   return {
     command,
     targets: args,
@@ -63,7 +63,7 @@ function requestOf(command: DeployRequest["command"], { flags, args, io }: Compo
       ...flags,
       ...(flags.pull === "always" && { "resolve-image": "always" }),
       namesImages: true,
-      quiet: isQuiet || flags["quiet-build"],
+      quiet: (flags.progress ?? io.env["COMPOSE_PROGRESS"]) === "quiet" || flags["quiet-build"],
     },
     file: flags.file?.[0],
     isDryRun: flags["dry-run"] === true,

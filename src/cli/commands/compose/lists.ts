@@ -5,7 +5,6 @@ import {
   mountsOf,
   type Network,
   type Node,
-  type PortConfig,
   type Service,
   type SwarmVolumeList,
   stackImageLabel,
@@ -60,10 +59,6 @@ export async function ps(call: ComposeCall<typeof psFlags>): Promise<void> {
     );
   const shown = rows.map((row) => ({
     ...row,
-    // Scripts take the field for the list of published ports, so only the default table adds the others.
-    Ports: [row.Ports || [], flags.format ? [] : exposedRanges(row.Publishers.filter(({ URL }) => !URL))]
-      .flat()
-      .join(", "),
     ID: flags["no-trunc"] ? row.ID : row.ID.slice(0, 12),
     Command: JSON.stringify(flags["no-trunc"] ? row.Command : truncate(row.Command, 20)),
   }));
@@ -104,16 +99,6 @@ function detailsOf(container: Container, networks: readonly Network[]) {
     // Compose does not ask the engine for sizes either.
     Size: "0B",
   };
-}
-
-/** Such as `80/tcp` and `7000-7005/udp`. */
-function exposedRanges(
-  ports: readonly { TargetPort?: number | undefined; Protocol?: string | undefined }[],
-): readonly string[] {
-  const identical = ports.map(
-    ({ TargetPort, Protocol }) => ({ TargetPort, PublishedPort: TargetPort, Protocol }) as PortConfig,
-  );
-  return portRanges(identical).map((range) => range.replace(/.*->/, ""));
 }
 
 const labelsText = (labels: Readonly<Record<string, string>>): string =>

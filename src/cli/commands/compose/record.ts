@@ -23,7 +23,8 @@ import { hasCode } from "../../errors.js";
 import { stackPath } from "../releases/path.js";
 import { changeLabel, recordIn } from "./record-label.js";
 
-export interface ProjectRecord extends Pick<StackRecord, "Builds" | "Images" | "FormerProject" | "CanRenewVolumes"> {
+export interface ProjectRecord
+  extends Pick<StackRecord, "Builds" | "Images" | "FormerProject" | "CanRenewVolumes" | "RemovedFiles"> {
   /** The absolute paths whose untracked files the user has agreed to send. */
   readonly sent: readonly string[];
   /** The unsent files and unsupported keys that the user has accepted. */

@@ -1,14 +1,15 @@
 // Keeps a variable that a CI job has lost from taking a secret or config away from a service. Pure.
 import type { Stack } from "../../../compose/index.js";
-import type { Service } from "../../../docker/index.js";
 import { objectName } from "../read/members.js";
+import type { Snapshot } from "./facts.js";
 
-export function omittedFileRefusals({ services }: Stack, members: readonly Service[]): readonly string[] {
+export function omittedFileRefusals({ services }: Stack, { members, record }: Snapshot): readonly string[] {
   return services.flatMap(({ name, origin, omittedFiles = [] }) =>
     omittedFiles.flatMap(({ target, variable }) => {
       const present = members.find((each) => objectName(each) === name)?.Spec.TaskTemplate.ContainerSpec;
       const mounted = [...(present?.Secrets ?? []), ...(present?.Configs ?? [])];
-      return mounted.some(({ File }) => File?.Name === target)
+      const hadFile = record?.RemovedFiles?.some(({ Service, Target }) => Service === name && Target === target);
+      return hadFile || mounted.some(({ File }) => File?.Name === target)
         ? `${origin}: the variable ${variable} is empty, so ${name} would lose its file ${target}. Set the variable, or remove that file from the service.`
         : [];
     }),

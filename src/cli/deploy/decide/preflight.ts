@@ -25,7 +25,7 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
       stack.defaults !== "compose" &&
       `${stack.name} has Swarm's defaults, so it can be created only as a whole: name no service`,
     ...handover.refusals,
-    ...omittedFileRefusals(stack, members),
+    ...omittedFileRefusals(stack, snapshot),
     takenNameRefusal(stack, members, snapshot.composeServices),
     isCompose(request) && externalVolumeRefusal(stack, members, volumes),
     // The file was converted before the deploy had the stack's lock.
