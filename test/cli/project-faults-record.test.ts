@@ -1,8 +1,10 @@
 // What a project remembers: its volumes, images, addresses, releases and names. Each case was once forgotten or mixed up.
+
 import { createHash, randomUUID } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { readAll, singleChunk } from "../../src/base/index.js";
+import { identityRefusal } from "../../src/cli/deploy/decide/identity.js";
 import type { Service } from "../../src/docker/index.js";
 import type { SimCluster } from "../../src/sim/cluster/index.js";
 import { dayMs, startSwarm as startWithDeployers } from "../scenarios/previews/support.js";
@@ -196,6 +198,17 @@ describe("a project that is named after its directory", () => {
     const { exit, err } = await skep("compose -f customers/compose.yaml up -d");
     expect([exit, err, paths()]).toEqual([1, expect.stringContaining("crm"), []]);
   });
+});
+
+test.each([
+  ["/srv/2/app", ["mirror"], false],
+  ["/srv/wiki/app", ["wiki"], true],
+  ["/srv/2/app", ["wiki", "its root"], true],
+])("after a clone in /srv/1/app, one in %s with the marks %j is refused: %s", (Directory, RepositoryIDs, isRefused) => {
+  const earlier = { Directory: "/srv/1/app", DirectoryID: "", RepositoryIDs: ["origin", "root"] };
+  const file = { name: "app", isNamedAfterDirectory: true, source: { ...earlier, Directory, RepositoryIDs } };
+  const inputs: unknown = [file, { record: { source: earlier }, members: [] }, [{ From: "/srv/1/app/data" }]];
+  expect(identityRefusal(...(inputs as Parameters<typeof identityRefusal>)) !== undefined).toBe(isRefused);
 });
 
 describe("a limited deployer", () => {

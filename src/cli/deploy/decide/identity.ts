@@ -36,9 +36,11 @@ export function identityRefusal(
 function isSameProject(earlier: StackSource, source: StackSource, isRunning: boolean): boolean {
   if (earlier.Directory === source.Directory) return true;
   if (earlier.DirectoryID !== "" && earlier.DirectoryID === source.DirectoryID) return true;
-  if (earlier.RepositoryIDs.length === 0 || source.RepositoryIDs.length === 0)
-    return isRunning || withoutRelease(earlier.Directory) === withoutRelease(source.Directory);
-  return earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id));
+  if (earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id))) return true;
+  // It takes both the origin and the first commit to tell repositories apart: a shallow clone may come from a mirror.
+  const known = Math.min(earlier.RepositoryIDs.length, source.RepositoryIDs.length);
+  if (known >= 2) return false;
+  return (known === 0 && isRunning) || withoutRelease(earlier.Directory) === withoutRelease(source.Directory);
 }
 
 /** Masks versions, dates, commit hashes and the names that `mktemp` makes. */
