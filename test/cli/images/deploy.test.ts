@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { messageOf } from "../../../src/base/index.js";
+import { hasForeignImage } from "../../../src/cli/deploy/prepare/builds.js";
 import { findBuilder } from "../../../src/cli/images/builder.js";
 import { DockerCli } from "../../../src/cli/images/docker-cli.js";
 import { engineVariables } from "../../../src/cli/images/engine-choice.js";
@@ -136,3 +137,13 @@ test.each([
     expect(variables["DOCKER_CONTEXT"]).toBe(chosen);
   },
 );
+
+test.each([
+  [{}, false],
+  [{ name: "a", second: "a" }, false],
+  [{ name: "a" }, true],
+  [{ name: "a", second: "b" }, true],
+])("with the tags %j, a build's name belongs to another image: %s", async (ids: Record<string, string>, expected) => {
+  const find = async ([name = ""]: readonly string[]) => (ids[name] ? [{ id: ids[name] }] : []);
+  expect(await hasForeignImage(["name", "second"], { find } as unknown as DockerCli)).toBe(expected);
+});

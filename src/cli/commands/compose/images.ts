@@ -2,12 +2,19 @@
 // `push` sends it to a registry.
 
 import { resolve } from "node:path";
-import { isRecord, isStoredImage } from "../../../base/index.js";
+import { isRecord, isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { StackBuild, StackService } from "../../../compose/index.js";
 import { type ServiceSpec } from "../../../docker/index.js";
 import { keyOf, type Outline } from "../../deploy/decide/keys.js";
 import { selectedKeys } from "../../deploy/decide/select.js";
-import { engineNamesOf, type PlannedBuild, planBuilds, withBuiltImages } from "../../deploy/prepare/builds.js";
+import {
+  engineNamesOf,
+  hasForeignImage,
+  otherUsersByTag,
+  type PlannedBuild,
+  planBuilds,
+  withBuiltImages,
+} from "../../deploy/prepare/builds.js";
 import { tagOf } from "../../deploy/prepare/current-builds.js";
 import { taggedImageOf } from "../../deploy/prepare/image-choice.js";
 import { ImageSources } from "../../deploy/prepare/image-sources.js";
@@ -110,6 +117,13 @@ export async function push(call: ComposeCall<typeof pushFlags>): Promise<void> {
   for (const { build: each, platforms } of planned)
     if (await extendsOwnImage(each, platforms[0] ?? "", call.io))
       throw new CliError(`cannot push ${each.key}, whose image has the name of its base: use 'compose build --push'`);
+  const users = await otherUsersByTag(stack.name, call);
+  for (const { key } of planned.map((each) => each.build)) {
+    const image = stack.outline.services.get(key)?.builtImage ?? "";
+    const user = users.get(shortestImageName(image));
+    if (user && (await hasForeignImage(engineNamesOf(stack.name, key, image), await openEngine(call))))
+      throw new CliError(`cannot push ${key}, because ${image} is the image of ${user}: use 'compose build --push'`);
+  }
   await pushAll(namesToPush(planned), call);
 }
 

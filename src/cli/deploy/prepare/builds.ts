@@ -8,6 +8,7 @@ import {
   type Service,
   type ServiceSpec,
   type StoredImage,
+  stackLabel,
   withContainer,
   withTemplate,
 } from "../../../docker/index.js";
@@ -15,7 +16,8 @@ import type { CommandContext } from "../../command.js";
 import type { buildFlags } from "../../commands/stack/deploy-flags.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
-import { type Io } from "../../io.js";
+import type { DockerCli } from "../../images/index.js";
+import { type Io, warn } from "../../io.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
 
@@ -104,13 +106,21 @@ export async function withBuiltImages(
   const isNamed = flags.namesImages && (await docker.output(["docker", "version"]).catch(ignoreCliError))?.code === 0;
   const builtImageOf = ({ key }: StackBuild): string => stack.outline.services.get(key)?.builtImage ?? "";
   const nameOf = (build: StackBuild): string => shortestImageName(builtImageOf(build));
+  const users = isNamed && !flags.push ? await otherUsersByTag(stack.name, context) : undefined;
   const withNames = async (build: StackBuild): Promise<StackBuild> => {
     if (!isNamed) return build;
     // The engine fails if two builds take one name at once, as those of a web server and its worker would.
     const rivals = [...planned.map((each) => each.build), ...stack.builds];
     if (rivals.find((each) => nameOf(each) === nameOf(build))?.key !== build.key) return build;
     if (!flags.push && (await extendsOwnImage(build, planned[0]?.platforms[0] ?? "", context.io))) return build;
-    return { ...build, engineNames: engineNamesOf(stack.name, build.key, builtImageOf(build)) };
+    const engineNames = engineNamesOf(stack.name, build.key, builtImageOf(build));
+    const user = users?.get(nameOf(build));
+    if (user === undefined || !(await hasForeignImage(engineNames, docker))) return { ...build, engineNames };
+    warn(
+      [`the build of ${build.key} is not tagged ${nameOf(build)}, because ${user} runs the image with that tag`],
+      context.io,
+    );
+    return build;
   };
   const all = await Promise.all(stack.builds.map(withNames));
   const targets = new Map<string, StackBuild[]>();
@@ -122,6 +132,22 @@ export async function withBuiltImages(
   if (flags.namesImages && !flags.quiet)
     for (const { build } of planned) context.io.stderr.write(`${build.key}  Built\n`);
   return withImages(stack, new Map([...stored].map(([{ service }, image]) => [service, builtFrom(image)])));
+}
+
+/** The services outside the stack, by image. One without a digest would run whatever takes its tag. */
+export async function otherUsersByTag(stack: string, { client }: CommandContext): Promise<ReadonlyMap<string, string>> {
+  const services = await client.get<Service[]>("/services");
+  const others = services.filter(({ Spec }) => Spec.Labels?.[stackLabel] !== stack && !imageOf(Spec).includes("@"));
+  return new Map(others.map((each) => [shortestImageName(imageOf(each.Spec)), objectName(each)]));
+}
+
+/** Whether a build's name belongs to an image that this project has not built. */
+export async function hasForeignImage(
+  engineNames: readonly string[],
+  docker: Pick<DockerCli, "find">,
+): Promise<boolean> {
+  const [named, built] = await Promise.all(engineNames.map(async (name) => (await docker.find([name]))[0]));
+  return named !== undefined && named.id !== built?.id;
 }
 
 /**
