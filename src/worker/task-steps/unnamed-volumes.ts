@@ -175,20 +175,20 @@ class UnnamedVolumes implements TaskStep {
   }
 
   /** A Compose container may be started again, so it keeps its files until its slot has another container. */
-  afterStart(): void {
+  afterStart(signal: AbortSignal): void {
     const { assignment, status } = this.#task;
     if (!isCompose(this.#task)) return;
     const own = [status.container?.containerId, assignment.adoptedContainerId];
     for (const other of this.#modules.neighbours.ofService(assignment.serviceId))
       if (other.assignment.slot === assignment.slot && !own.includes(other.status.container?.containerId))
-        this.#setAside(other);
+        this.#setAside(other, signal);
   }
 
   /** The task history keeps a stopped container, but the deploy has promised its files in `volume ls` now. */
-  #setAside({ status: { state, container }, name }: LocalTask): void {
+  #setAside({ status: { state, container }, name }: LocalTask, signal: AbortSignal): void {
     if (state !== TaskState.SHUTDOWN || !container?.unnamed?.volumes.some(({ isWritten }) => isWritten)) return;
     this.#modules.anonymous
-      .setAside(container.containerId, this.#task.calls, { stays: true })
+      .setAside(container.containerId, signal, { stays: true })
       .catch((error: unknown) =>
         this.#modules.log.debug("setting a volume aside is left to the container's removal", { task: name, error }),
       );
@@ -209,7 +209,7 @@ class UnnamedVolumes implements TaskStep {
     const { observed } = container;
     if (this.#container && status.state === TaskState.SHUTDOWN && !isRemoved && !isCompose(this.#task)) {
       this.#container = undefined;
-      this.#setAside(this.#task);
+      this.#setAside(this.#task, signal);
     }
     if (isRemoved || status.state > TaskState.RUNNING || "kind" in observed || !observed.anonymous) return undefined;
     if (observed.state.kind === "created") return undefined;

@@ -166,9 +166,13 @@ test("the name of a kept volume stays the same in every release", () => {
   expect(keptMount("blog_wordpress", "blog", "/var/www/html").source).toBe("blog_wordpress.var-www-html.j5a3");
 });
 
-test("a deploy warns of a write in the last moment, and the promised copy is listed when it ends", async () => {
-  const { deploy, write, skep } = await startBlog();
+test("a deploy warns of a write in the last moment, and the promised copy is listed after a slow stop", async () => {
+  const { cluster, deploy, write, skep } = await startBlog();
   await deploy({ image: "filled:1" });
+  for (const { engine } of cluster.hosts) {
+    const stop = engine.stop.bind(engine);
+    engine.stop = (...args) => sleep(cluster.clock, 3_000).then(() => stop(...args));
+  }
   await write("upload", { waitMs: 0 });
   expect((await deploy({ image: "filled:1" })).out.match(/WARNING: blog_app .* \/www/g)).toHaveLength(1);
   expect((await skep("volume ls -q")).out).toContain("blog_app-anonymous-www.skep-aside-");

@@ -88,15 +88,23 @@ onRealHosts("volumes without a name", () => {
     await deploy("tools", { image: "tools:1" });
     expect((await deploy("tools", { image: "tools:1", environment: ["A=1"] })).stderr).toBe("");
     const write = async (): Promise<void> => {
-      await inTask("tools", "echo mine > /bin/own");
+      await inTask("tools", "echo mine > /bin/own; chown 33 /bin/own; chmod 600 /bin/own");
       await until("the write is known", async () =>
         JSON.stringify(await skep("service plan --force tools_app")).includes("that it wrote"),
       );
     };
     await write();
+    const found = await Promise.all(
+      hosts.all.map((host) => host.containers(["com.docker.swarm.service.name=tools_app"])),
+    );
+    const home = hosts.host(found.findIndex((each) => each.length > 0) + 1);
     const { stderr } = await deploy("tools", { image: "tools:1", environment: ["A=2"] });
     expect(stderr).toMatch(/tools_app will start without the files that it wrote at \/bin.*mount a new named volume/);
     expect(await inTask("tools", "ls /bin")).not.toMatch(/^own$/m);
+    await until("the copy has the files", async () => /tools_app\S+aside.* [\d.]+[kM]B/.test(await listed()));
+    expect((await home.docker(["cp", `${found.flat()[0]?.id}:/bin/own`, "-"], { to: "engine" })).stdout).toContain(
+      "mine",
+    );
     await write();
     const named = await deploy("tools", { image: "tools:1", volumes: ["bin:/bin"] }, { bin: {} });
     expect([await inTask("tools", "cat /bin/own"), named.stderr]).toEqual(["mine\n", ""]);
