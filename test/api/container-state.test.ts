@@ -72,6 +72,20 @@ test("a name stops and starts only its own replica, with the caller's signal and
   await cluster.eventually("web runs again", () => tasks("web").length === 1);
 });
 
+test("a stop by ID on another node stops the sidecar too, and returns", async () => {
+  const { cluster, ok, tasks } = await startProject("web: {image: a}", "side: {image: a, network_mode: 'service:web'}");
+  await ok("up --wait");
+  const api = apiOf(cluster, new FakeNode(), async () => answer(200, []));
+  const path = `/containers/${cluster.running("shop_web")[0]?.containerId}/stop`;
+  const caller = { kind: "local" } as const;
+  const handle = await api.resolveName("POST", path, caller);
+  if (typeof handle !== "function") return expect.unreachable();
+  const { signal } = new AbortController();
+  const request = { id: "stop", method: "POST", path, caller, query: "", headers: {}, body: new Uint8Array() } as const;
+  const { status } = await cluster.do(handle({ ...request, closed: () => signal }));
+  expect([status, tasks("web"), tasks("side")]).toEqual([204, [], []]);
+});
+
 test("a copy of a Compose container is refused, or gets the service's next container", async () => {
   const { cluster, ok } = await startProject("web: {image: a}");
   await ok("up --wait");

@@ -1,14 +1,14 @@
 // Keeps a Compose container stopped after a `docker stop` that cannot stop its whole service, until `docker start`. A
 // backup tool relies on that. The task stays, and is reported as unhealthy meanwhile.
 
-import { type Clock, SwarmError } from "../../base/index.js";
+import { SwarmError } from "../../base/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { defaultsLabel, manualStopError } from "../../model/index.js";
 import type { LocalTask } from "../tasks/local-task.js";
 import { type StopOptions, startOf, stopOnce } from "../tasks/stop-once.js";
 import type { MakeTaskStep } from "./task-step.js";
 
-export const manualStopStep: MakeTaskStep = (task) => {
+export const manualStopStep: MakeTaskStep = (task, { clock }) => {
   if (!canHold(task)) return undefined;
   let lastExitCode: number | undefined;
   const isHeld = (): boolean => task.memo.heldStart !== undefined;
@@ -20,13 +20,20 @@ export const manualStopStep: MakeTaskStep = (task) => {
   };
   return {
     follow() {
+      const options = task.requestedStop;
+      task.requestedStop = undefined;
+      if (options && isHeld())
+        return stopOnce(task, clock, task.calls, options).catch(() =>
+          task.calls.aborted ? undefined : releaseHold(task),
+        );
       const { observed } = task.container;
       // Nothing can start a container that was removed, so its task must fail.
       if (isHeld() && "kind" in observed && observed.kind === "absent") task.note({ heldStart: undefined });
       const startedAt = startOf(task);
-      if (startedAt === undefined || startedAt === task.memo.heldStart) return;
+      if (startedAt === undefined || startedAt === task.memo.heldStart) return undefined;
       releaseHold(task);
       if (task.status.err === manualStopError) report("");
+      return undefined;
     },
     async restartsAfter(end) {
       lastExitCode = end.container?.exitCode;
@@ -48,13 +55,12 @@ export function hold(task: LocalTask, startedAt: string): void {
 }
 
 /** Begins to stop the container. The task's status reports the result, because a grace period may be long. */
-export function holdAndStop(task: LocalTask, startedAt: string, options: StopOptions, clock: Clock): void {
+export function holdAndStop(task: LocalTask, startedAt: string, options: StopOptions): void {
   if (!canHold(task)) throw new SwarmError("FailedPrecondition", `${task.name} is not a replica of a Compose service`);
   hold(task, startedAt);
-  stopOnce(task, clock, task.calls, options).then(
-    () => task.wake.notify(),
-    () => task.calls.aborted || releaseHold(task),
-  );
+  // The task's run makes the stop, because only it may wait on `wake`, as a stop does for the sidecars.
+  task.requestedStop = options;
+  task.wake.notify();
 }
 
 export function releaseHold(task: LocalTask): void {

@@ -2,7 +2,7 @@
 
 import { SwarmError, type Timer, Wake } from "../../base/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { type RestartRecord, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
+import { type RestartRecord, type StopOverride, TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
 import { dataWriters, keepsUnhealthy, stateText, stoppedLabel, unhealthyError } from "../../model/index.js";
 import { taskName } from "../container/names.js";
 import type { TaskPayloads } from "../payloads/task-payloads.js";
@@ -46,6 +46,8 @@ export class LocalTask {
   stopSidecars: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
   /** Whether a user has paused the container through the swarm. */
   isPauseRequested = false;
+  /** A `docker stop` from another node that the run has yet to carry out. */
+  requestedStop: Pick<StopOverride, "signal" | "timeoutSeconds"> | undefined;
   /** What failed while the task was stopping. Its final status shows it. */
   stopError: string | undefined;
   /** Whether the container of this sidecar is being started. */

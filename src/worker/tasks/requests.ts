@@ -1,6 +1,6 @@
 // Handles requests about the containers of single tasks. The handlers of the leader's requests never reject.
 
-import { type Clock, messageOf } from "../../base/index.js";
+import { messageOf } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { LayersAnswer, LayersRequest, SignalAnswer, SignalRequest } from "../../gen/skep/v1/dispatcher.js";
 import { taskIdOf } from "../container/names.js";
@@ -9,7 +9,6 @@ import type { LocalTask } from "./local-task.js";
 
 export interface TaskRequestModules {
   readonly engine: Engine;
-  readonly clock: Clock;
   readonly findTask?: (taskId: string) => LocalTask | undefined;
 }
 
@@ -20,14 +19,14 @@ const disposable =
 
 export async function signalTasks(
   { number, taskIds, action, signal: name, timeoutSeconds }: SignalRequest,
-  { engine, findTask, clock }: TaskRequestModules,
+  { engine, findTask }: TaskRequestModules,
   signal: AbortSignal,
 ): Promise<SignalAnswer> {
   const act = async (task: LocalTask): Promise<void> => {
     if (action === "start") return releaseHold(task);
     const { id = "", state } = (await engine.inspect(task.name, signal)) ?? {};
     if (state?.kind !== "running" && state?.kind !== "paused") return;
-    if (action === "stop") return holdAndStop(task, state.startedAt, { signal: name, timeoutSeconds }, clock);
+    if (action === "stop") return holdAndStop(task, state.startedAt, { signal: name, timeoutSeconds });
     if (action === "kill") return task.container.kill(name, signal);
     if (action === "unpause") await engine.unpause(id, signal);
     else if (state.kind === "running") await engine.pause(id, signal);
