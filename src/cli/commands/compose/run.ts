@@ -24,8 +24,8 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
   const service = await deployDependencies(key, call);
   if (service === undefined) return 0;
   const { name, auth, project } = service;
-  // A name without a value leaves that of the service or the image alone.
-  const Env = withValues(command.Env, project.lookup).filter((entry) => entry.includes("="));
+  // A name that has no value in the project either unsets the variable, as in `docker run`.
+  const Env = withValues(command.Env, project.lookup);
   const { Spec, Container } = withFlags(service.spec, ports, call);
   const { ID, Name } = await client
     .post<{ readonly ID: string; readonly Name?: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
