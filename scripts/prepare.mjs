@@ -10,6 +10,12 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const { npm_config_global: isGlobal, npm_config_global_prefix: prefix, npm_execpath: npm } = process.env;
 const isClone = root.includes("/_cacache/tmp/");
 
+// Unlike `os` in package.json, this does not fail `npm ci` in a project that merely depends on Skep.
+if (process.platform === "win32") {
+  process.stderr.write("Skep does not run on Windows itself. Install it in WSL.\n");
+  if (isGlobal === "true" || !isClone) process.exit(1);
+}
+
 if (isClone && isGlobal === "true" && npm !== undefined) {
   if (!existsSync(`${root}node_modules/esbuild`)) run(npm, "ci", "--include=dev", "--no-audit", "--no-fund");
   replaceLink(`${prefix}/lib/node_modules/skep`);
