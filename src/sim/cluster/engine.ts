@@ -18,6 +18,7 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
   const attach = engine.attach?.bind(engine);
   return {
     ...(attach && { attach: (config, start, signal) => program.call(() => attach(config, start, signal)) }),
+    isRetagged: (...args) => program.call(async () => (await engine.isRetagged?.(...args)) ?? false),
     ...(imageVolumes && { imageVolumes: (image, signal) => program.call(() => imageVolumes(image, signal)) }),
     ...(resolveUser && { resolveUser: (query, signal) => program.call(() => resolveUser(query, signal)) }),
     get slackMs() {
