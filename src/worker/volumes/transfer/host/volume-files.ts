@@ -4,7 +4,7 @@ import { mkdirSync, renameSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeFolders } from "../../../../base/host/index.js";
+import { makeFolders, timeoutSignal } from "../../../../base/host/index.js";
 import { SwarmError } from "../../../../base/index.js";
 import type { EngineVolume } from "../../../../engine/index.js";
 import { Quiesce, type SavedTree, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
@@ -295,7 +295,7 @@ export class HostVolumeFiles implements VolumeFiles {
   async setAsideWithLinks(volume: EngineVolume, aside: EngineVolume): Promise<void> {
     // The engine deletes this directory with the volume, so unfinished links need no cleanup.
     const copy = dirname(volume.mountpoint);
-    const options = { folders: { copy }, signal: AbortSignal.timeout(linkMaxMs) };
+    const options = { folders: { copy }, signal: timeoutSignal(linkMaxMs) };
     const isLinked = await run(["cp", "-alfT", basename(volume.mountpoint), "links"], options).then(
       () => true,
       () => false,
