@@ -24,6 +24,7 @@ import type { DataPath } from "./network/index.js";
 import { Attachments, Networks, NodeLocalNetworks, PortListeners, Warnings } from "./network/index.js";
 import { ProjectFiles } from "./project-files/project-files.js";
 import { SiteFirewall } from "./sites/firewall.js";
+import { HalfClosed } from "./sites/half-closed.js";
 import { Sites } from "./sites/sites.js";
 import type { LocalState } from "./state.js";
 import type { Leftover } from "./tasks/other-containers.js";
@@ -206,6 +207,7 @@ export class Worker {
     const call = modules.kernel?.call?.bind(modules.kernel);
     this.#sites = new Sites({
       ...modules,
+      halfClosed: call && new HalfClosed(call, modules.clock),
       firewall: call && new SiteFirewall({ ...modules, call, warnings: this.#warnings }),
       ingress: () => (modules.kernel ? this.#networks.ingress : "ready"),
       stickyTasks: () => this.#networks.stickyTasks,

@@ -14,6 +14,10 @@ const streamsMax = 250;
 const headMs = 60_000;
 /** @limit Sites: inactivity timeout during a request; its size and total duration are unlimited */
 const silenceMs = 3_600_000;
+/** The frontend behind the hop must give up first, because only its response is safe. */
+export const hopSilence = "65m";
+/** @limit Sites: inactivity timeout of a connection to a task after its client has closed; checked at this interval */
+export const halfClosedMs = 30_000;
 /** @limit Sites: idle timeout of a WebSocket */
 const tunnelSilenceMs = 24 * 3_600_000;
 /**
@@ -43,7 +47,7 @@ export function timeoutLines(isBehindProxy: boolean): readonly string[] {
     `timeout client ${silenceMs}ms`,
     "timeout client-fin 30s",
     `timeout server ${silenceMs}ms`,
-    "timeout server-fin 30s",
+    `timeout server-fin ${halfClosedMs / 1000}s`,
     `timeout tunnel ${tunnelSilenceMs}ms`,
   ];
 }

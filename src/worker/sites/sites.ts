@@ -5,6 +5,7 @@ import type { SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sit
 import { deepEqual, unsealSite } from "../../model/index.js";
 import type { IngressState } from "../network/index.js";
 import type { SiteFirewall } from "./firewall.js";
+import type { HalfClosed } from "./half-closed.js";
 import { type LiveState, noSites, type Proxy, type SiteFaults, type SiteSet } from "./proxy.js";
 import { Reach, type ReachModules } from "./reach.js";
 import { summed } from "./requests.js";
@@ -29,6 +30,7 @@ export interface SitesModules
   readonly proxy?: Proxy | undefined;
   /** Absent: the host has no real firewall. */
   readonly firewall?: Pick<SiteFirewall, "update"> | undefined;
+  readonly halfClosed?: Pick<HalfClosed, "sweep"> | undefined;
   readonly ingress: () => IngressState;
   /** Undefined: the node does not know its networks yet. */
   readonly stickyTasks?: () => LiveState["tasks"] | undefined;
@@ -145,6 +147,7 @@ export class Sites {
     const number = this.#session.received;
     if (!this.#isStarted) this.#countedAtMs = clock.monotonic();
     if (this.hasAny) await this.#modules.firewall?.update(set.sites.length > 0);
+    if (set.sites.length > 0) await this.#modules.halfClosed?.sweep();
     if (set.sites.length > 0) await this.#setLive();
     if (clock.monotonic() >= this.#retryAtMs) await this.#serve(set, signal);
     const ingress = set.sites.length > 0 ? this.#ingress() : "ready";

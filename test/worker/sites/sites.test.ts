@@ -3,6 +3,7 @@ import { silentLog } from "../../../src/base/index.js";
 import { SiteChange, type SiteReport } from "../../../src/gen/skep/v1/sites.js";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import type { IngressState } from "../../../src/worker/network/index.js";
+import { HalfClosed } from "../../../src/worker/sites/half-closed.js";
 import { MemoryProxy } from "../../../src/worker/sites/memory.js";
 import { Sites } from "../../../src/worker/sites/sites.js";
 import { route, site } from "./support.js";
@@ -95,4 +96,22 @@ test("the next daemon keeps the sites without a leader, and drops them when the 
   await sites.removeAll(signal);
   await send({ number: 1, whole: true, sites: [a] });
   expect(proxy.served).toBeUndefined();
+});
+
+test("a half-closed connection is ended only if it is the proxy's, silent, fully read and not new", async () => {
+  const line = (port: number, { unread = 0, uid = 65_529, inode = port, silentMs = 40_000 } = {}) =>
+    `${unread}  0  169.254.202.1:${port} 169.254.202.2:61000 uid:${uid} ino:${inode} sk:1 <-- lastrcv:${silentMs} lastack:9`;
+  const clock = new VirtualClock();
+  const closed: unknown[] = [];
+  const halfClosed = new HalfClosed(async ({ command }) => {
+    if (command.includes("-KHtn")) closed.push(command.join(" ").match(/(?<=sport = :)\d+/g));
+    const spared = [{ unread: 1 }, { uid: 1_000 }, { silentMs: 29_000 }, { inode: clock.monotonic() }];
+    return [line(1), ...spared.map((each, at) => line(2 + at, each))].join("\n");
+  }, clock);
+  for (let seconds = 0; seconds < 60; seconds += 10) {
+    expect(closed).toEqual([]);
+    await clock.advance(10_000);
+    await halfClosed.sweep();
+  }
+  expect(closed).toEqual([["1"]]);
 });
