@@ -46,6 +46,8 @@ export interface SystemFacts {
   readonly boundPorts: ReadonlySet<string>;
   /** The HAProxy of a Skep daemon runs. */
   readonly hasProxy?: boolean;
+  /** The output of `haproxy -v`. */
+  readonly haproxyVersion?: string | undefined;
   /** The filter table of the default iptables, and that of the other variant. */
   readonly iptables: string | undefined;
   readonly otherIptables: string;

@@ -44,6 +44,7 @@ part links ip -j -4 addr show
 part routes ip -j -4 route show table main
 part routes6 ip -j -6 route show table main
 part proxy sh -c "cat /proc/[0-9]*/cmdline | tr '\0' '\n' | grep -q '/skep-proxy-[0-9a-f]*/[0-9]*/haproxy.cfg$'"
+part haproxy haproxy -v
 echo @@ports
 cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) [0-9A-F:]* 0A .*/\1 tcp/p' | sort -u
 cat /proc/net/udp /proc/net/udp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) .*/\1 udp/p' | sort -u
@@ -125,6 +126,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     routes: objectsIn<IpRoute>(text("routes"))?.flatMap(routeOf).concat(routes6.flatMap(routeOf)),
     boundPorts: new Set(linesOf(text("ports")).map((line) => `${Number.parseInt(line, 16)}/${line.slice(-3)}`)),
     hasProxy: parts.has("proxy"),
+    haproxyVersion: text("haproxy"),
     iptables: text("iptables"),
     otherIptables: text("other-iptables") ?? "",
     isIptablesLegacy: parts.has("legacy"),

@@ -33,6 +33,23 @@ test("a host that joins a swarm with sites needs haproxy, and gets one command f
 });
 
 test.for([
+  ["2.4.26-1 2024/04/05", true],
+  ["2.4.27-1 2024/06/18", false],
+  ["2.9.7 2024/04/05", true],
+  ["3.0.0-5590ada 2024/05/29", true],
+  ["2.8.5-1ubuntu3 2024/04/01", false],
+  ["2.9.10 2024/09/03", false],
+  ["3.0.11-1 2025/06/03", false],
+] as const)("HAProxy %s gets a warning on a node with sites: %s", ([build, warns]) => {
+  const programs = new Set([...goodHost(1).programs, "haproxy"]);
+  const host = { programs, haproxyVersion: `HAProxy version ${build} - https://haproxy.org/` };
+  expect(faultsOf([goodHost(1, host)])).toEqual([]);
+  expect(faultsOf([goodHost(1, { ...host, nft: withSites })])).toEqual(
+    warns ? [expect.stringContaining("warning haproxy-old: HAProxy")] : [],
+  );
+});
+
+test.for([
   ["-i lo -j ACCEPT", true],
   ["-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT", true],
   ["-p udp -m udp --dport 443 -j ACCEPT", true],

@@ -25,7 +25,7 @@ export function sites(host: Host, { joinsSites }: Context): readonly CheckResult
 }
 
 function program(host: Host): readonly CheckResult[] {
-  if (host.programs.has("haproxy")) return [];
+  if (host.programs.has("haproxy")) return outdatedBuild(host);
   return [
     failure(
       "program-missing",
@@ -33,6 +33,28 @@ function program(host: Host): readonly CheckResult[] {
       installAllText(host, "haproxy"),
     ),
   ];
+}
+
+/** Releases with a bug that the proxy's configuration cannot fully avoid. */
+const faultyReleases = [
+  {
+    pattern: /version (2\.4\.(?:1?\d|2[0-6]))\b/,
+    fault: "makes sites slow, and may tell a gRPC client to repeat a call",
+    fixed: "2.4.27",
+  },
+  {
+    pattern: /version (2\.9\.[0-7]|3\.0\.0)\b/,
+    fault: "drops the body of an HTTP/2 response that follows a 100 or 103 status",
+    fixed: "3.0.1",
+  },
+];
+
+function outdatedBuild({ haproxyVersion = "" }: Host): readonly CheckResult[] {
+  return faultyReleases.flatMap(({ pattern, fault, fixed }) => {
+    const version = pattern.exec(haproxyVersion)?.[1];
+    if (version === undefined) return [];
+    return warning("haproxy-old", `HAProxy ${version} ${fault}`, `Upgrade the package haproxy to ${fixed} or newer`);
+  });
 }
 
 function taken({ boundPorts, hasProxy }: Host, port: number): readonly CheckResult[] {
