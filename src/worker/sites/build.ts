@@ -28,6 +28,14 @@ export function resetsTruncatedStreams({ version, patch }: Build): boolean {
   return version >= 302 || (version === 300 && patch >= 9);
 }
 
+/**
+ * Whether the build runs uploads.ts in place of the filter. Before 2.4.27, HAProxy omits the 502 whenever the client's
+ * connection is reused. Since then it does so when the server's is, which the hop never is.
+ */
+export function relaysUploads(build: Build): boolean {
+  return build.hasLua && !hasFilter(build) && hidesReuseFailures(build);
+}
+
 /** Whether the build needs the rules in unfiltered.ts. */
 export function lacksNeededFilter(build: Build): boolean {
   return !hasFilter(build) && !resetsTruncatedStreams(build);

@@ -15,11 +15,11 @@ const pageTypes = "text/(html|css|javascript|xml)|image/svg[+]xml|application/(j
 /** Without a length, these may be streams of lines. */
 const dataTypes = "text/(plain|csv)|application/json(-patch[+]json)?";
 
+/** Lines of the frontend `sites`, or of its backend `hop`. */
+export const gzipLines = ["filter compression", "compression algo gzip", `compression type ${typeMark}`];
+
 /** Lines of the frontend `sites`. */
 export const compressingLines = [
-  "filter compression",
-  "compression algo gzip",
-  `compression type ${typeMark}`,
   `http-request del-header ${offer}`,
   `http-request set-header ${offer} %[fc_http_major] if { req.hdr(accept-encoding) -m sub -i gzip }`,
   `http-request set-var(txn.has_tag) bool(1) if { req.fhdr(if-none-match) -m sub -- ${tagMark} }`,

@@ -6,12 +6,12 @@ import { holdSeconds } from "../../model/index.js";
 import { proxyUser } from "../network/uplink.js";
 import { logTarget, ringLines, ringName } from "./access-log.js";
 import { canaryBackend, stableBackend } from "./backends.js";
-import { avoidsHttp2, hasFilter, hasUnsafeZeroCopy } from "./build.js";
-import { compressingLines, offerRules } from "./compression.js";
+import { avoidsHttp2, hasFilter, hasUnsafeZeroCopy, relaysUploads } from "./build.js";
+import { compressingLines, gzipLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
 import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
-import { sizeLines, timeoutLines } from "./limits.js";
+import { hopSilence, sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
 import type { SiteSet } from "./proxy.js";
 import { guardLines, hasPasswords } from "./rules/checks.js";
@@ -21,6 +21,7 @@ import { checker } from "./rules/passwords.js";
 import { backendsOf, isGrpcStatus, once, type ServerFacts } from "./servers.js";
 import { rangeLines, routeFields, section } from "./syntax.js";
 import { unfilteredLines } from "./unfiltered.js";
+import { relayLines, uploadLines, uploadScript } from "./uploads.js";
 
 /** Where the proxy listens, and where it sends requests. */
 export interface ProxyAddresses {
@@ -76,6 +77,8 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     request: [...request, ...(compresses ? offerRules : [])],
     response,
   });
+  const relays = relaysUploads(facts);
+  const gzip = compresses ? gzipLines : [];
   const config = [
     ...headLines(facts, trusted.length > 0),
     ...section("frontend sites", [
@@ -86,14 +89,17 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       `maxconn ${facts.connectionsMax}`,
       "tcp-request connection expect-proxy layer4 if { src -f balancers.list }",
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
+      ...(relays ? [] : gzip),
       ...(compresses ? compressingLines : []),
       ...graceLines(facts, "0"),
       ...filterLines(facts, "sites"),
       ...unfilteredLines(facts),
       ...directLines(routingOf(direct), facts),
+      ...(relays ? uploadLines : []),
       "default_backend hop",
     ]),
-    ...section("backend hop", hopLines(facts)),
+    ...section("backend hop", [...hopLines(facts), ...(relays ? gzip : [])]),
+    ...(relays ? section("backend uploads", [...hopLines(facts), ...relayLines]) : []),
     ...section(`backend ${checker}`, ["timeout server 62m", innerServer(facts, checkerFile)]),
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
@@ -130,6 +136,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     [guardsFile]: guardLines(set),
     [liveFile]: [],
     ...(hasFilter(facts) && { [filterFile]: [filterScript] }),
+    ...(relays && { [filterFile]: [uploadScript] }),
     ...parts.files,
   };
   return new Map([
@@ -182,7 +189,7 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
       ...sizeLines,
       ...(hasUnsafeZeroCopy(facts) ? ["tune.disable-zero-copy-forwarding"] : []),
       logTarget,
-      ...(hasFilter(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
+      ...(hasFilter(facts) || relaysUploads(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
     ]),
     ...section(`ring ${ringName}`, ringLines),
     ...section("defaults", [
@@ -208,8 +215,7 @@ function hopLines(facts: ProxyFacts): readonly string[] {
     ...handoverLines,
     // Otherwise a connection would stay with its client after a task has asked for NTLM.
     "option http-server-close",
-    // The second frontend must give up first, because only its answer is safe.
-    "timeout server 65m",
+    `timeout server ${hopSilence}`,
     `http-response set-status 200 if { status 204 } ${isGrpcStatus}`,
     innerServer(facts, hopFile),
   ];

@@ -1,7 +1,7 @@
 // Protects the clients of an old HAProxy that cannot run filter.ts, such as version 2.4. When a task dies, such a build
-// invites a retry of an unfinished upload, and ends an unfinished HTTP/2 response as if it were complete.
+// ends an unfinished HTTP/2 response as if it were complete. Without uploads.ts, it also invites a retry of an upload.
 
-import { type Build, lacksNeededFilter } from "./build.js";
+import { type Build, lacksNeededFilter, relaysUploads } from "./build.js";
 import { has, isBuffered, refuse } from "./syntax.js";
 
 /** @limit Sites: time to buffer a request or response of a client that supports only HTTP/2, with HAProxy 2.4 */
@@ -22,7 +22,7 @@ export function unfilteredLines(build: Build): readonly string[] {
   ];
   const request = [
     `set-var(txn.buffers) bool(1) if { fc_http_major eq 2 } !${isStream("req")} !{ req.fhdr(upgrade) -m found }`,
-    ...bufferOrRefuse(505, "The request is too large for HTTP/2."),
+    ...(relaysUploads(build) ? [] : bufferOrRefuse(505, "The request is too large for HTTP/2.")),
   ];
   const response = [
     `unset-var(txn.buffers) if ${isSized} || ${isStream("res")}`,
@@ -30,7 +30,7 @@ export function unfilteredLines(build: Build): readonly string[] {
   ];
   return [
     // An HTTP/1 client retries only a request that failed on a reused connection.
-    "option httpclose",
+    ...(relaysUploads(build) ? [] : ["option httpclose"]),
     ...request.map((rule) => `http-request ${rule}`),
     ...response.map((rule) => `http-response ${rule}`),
   ];

@@ -1,29 +1,30 @@
 // Requests that other reverse proxies have mishandled. Put another `haproxy` first on the PATH to test that version.
 
 import { once } from "node:events";
-import { type RequestListener, request } from "node:http";
+import { Agent, type RequestListener, request } from "node:http";
 import { connect, constants, createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { lacksNeededFilter } from "../../../src/worker/sites/build.js";
 import { needs } from "../../support/programs.js";
-import { installedBuild, listen, startProxy, startTask } from "../../worker/sites/host/support.js";
-import { route, site } from "../../worker/sites/support.js";
+import { closesConnections, listen, startProxy, startTask } from "../../worker/sites/host/support.js";
+import { route, rulesOf, site } from "../../worker/sites/support.js";
 
 const echo: RequestListener = (received, response) =>
   void text(received).then((body) => response.end(`${received.url} ${body}`));
 
-async function start(taskPort: number, isH2c = false) {
-  const { serve, httpPort: port, get } = await startProxy();
-  await serve([site("a.test", [route(taskPort, { isH2c })])]);
+async function start(taskPort: number, { isH2c = false, compresses = false } = {}) {
+  const { serve, httpPort: port, get, proxy, pids } = await startProxy();
+  await serve([site("a.test", [route(taskPort, { isH2c })])], { rules: [rulesOf("web", { compresses })] });
   const session = connect(`http://127.0.0.1:${port}`);
   onTestFinished(() => session.destroy());
-  const http1 = (method: string, path: string, headers = {}) =>
-    request({ host: "127.0.0.1", port, method, path, agent: false, headers: { host: "a.test", ...headers } });
+  const http1 = (method: string, path: string, headers = {}, agent: Agent | false = false) =>
+    request({ host: "127.0.0.1", port, method, path, agent, headers: { host: "a.test", ...headers } });
   const http2 = (method: string, path: string, headers = {}) =>
     session.request({ ":authority": "a.test", ":method": method, ":path": path, ...headers }, { endStream: false });
-  return { get, http1, http2 };
+  const reload = () => serve([site("b.test", [route(taskPort)])]);
+  return { get, http1, http2, session, reload, pids: () => proxy.takeRequests().then(pids) };
 }
 
 describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
@@ -59,11 +60,42 @@ describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
     expect(await upload("/private")).toEqual([401, false, ""]);
   });
 
+  test.for([false, true])("uploads arrive whole or get 502, with compression: %s", async (compresses, { skip }) => {
+    skip(await closesConnections());
+    const task = await startTask("", (received, response) => {
+      if (received.url === "/cut") received.once("data", () => received.socket.destroy());
+      else void text(received).then((body) => response.setHeader("content-length", body.length).end(body));
+    });
+    const { http1, http2, session, reload, pids } = await start(task.port, { compresses });
+    const agent = new Agent({ keepAlive: true });
+    onTestFinished(() => agent.destroy());
+    const large = "a".repeat(2_000_000);
+    const reuses: boolean[] = [];
+    for (const body of ["a", "a", large, large]) {
+      const sent = http1("POST", "/", { "content-length": body.length }, agent);
+      sent.flushHeaders();
+      await sleep(20);
+      const [response] = await once(sent.end(body), "response");
+      reuses.push(sent.reusedSocket);
+      expect(await text(response)).toHaveLength(body.length);
+      expect(await text(http2("POST", "/").end(body))).toHaveLength(body.length);
+    }
+    expect(reuses.slice(0, 3)).toEqual([false, true, true]);
+    for (let count = 0; count < 10; count++) {
+      const upload = http2("POST", "/cut", count % 2 ? { expect: "100-continue" } : {}).on("error", () => {});
+      expect((await once(upload.end(large), "response"))[0][":status"]).toBe(502);
+      upload.destroy();
+    }
+    for (const client of [agent, session]) client.destroy();
+    await reload();
+    await expect.poll(pids, { timeout: 20_000 }).toHaveLength(1);
+  });
+
   test("a response that an h2c task truncates does not look complete", async () => {
     let socket: Socket | undefined;
     const task = createServer((_, response) => response.write("half", () => setTimeout(() => socket?.destroy(), 50)));
     task.on("connection", (accepted) => (socket = accepted));
-    const { get, http2 } = await start(await listen(task), true);
+    const { get, http2 } = await start(await listen(task), { isH2c: true });
     expect(await get("a.test").catch(() => undefined)).not.toMatchObject({ status: 200 });
     const stream = http2("GET", "/").end();
     const [headers] = await once(stream, "response");
@@ -75,11 +107,11 @@ describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
     "a gRPC client is not told to repeat an open call after %i bytes",
     async (bytes, { skip }) => {
       // A known limit: such a build refuses the stream if it is forwarding data when the task dies.
-      skip(bytes > 1 && lacksNeededFilter(await installedBuild()));
+      skip(bytes > 1 && (await closesConnections()));
       let socket: Socket | undefined;
       const task = createServer((received) => received.once("data", () => socket?.destroy()));
       task.on("connection", (accepted) => (socket = accepted));
-      const { http2 } = await start(await listen(task), true);
+      const { http2 } = await start(await listen(task), { isH2c: true });
       const outcomes: unknown[] = [];
       for (let count = 0; count < 10; count++) {
         const call = http2("POST", "/", { "content-type": "application/grpc" });

@@ -42,7 +42,7 @@ test.each([
 
 test.each([
   ["2.4.26", ["alpn http/1.1", "grace", "httpclose", "server reused"]],
-  ["2.4.27", ["alpn http/1.1", "grace", "httpclose"]],
+  ["2.4.27", ["alpn http/1.1", "grace", "lua.relay"]],
   ["2.8.16", ["server reused"]],
   ["3.0.0", ["alpn http/1.1", "server reused", "disable-zero-copy"]],
   ["3.0.1", ["server reused", "disable-zero-copy"]],
@@ -50,7 +50,7 @@ test.each([
 ])("the configuration for HAProxy %s has %j", (version, expected) => {
   const set = { sites: [site("a.test", [route(61_000, { isPlain: false })])], certificates: [] };
   const config = proxyFiles(set, { ...facts, ...parseBuild(`HAProxy version ${version} +LUA`) }).get(configFile);
-  const settings = ["alpn http/1.1", "grace", "httpclose", "server reused", "disable-zero-copy"];
+  const settings = ["alpn http/1.1", "grace", "httpclose", "lua.relay", "server reused", "disable-zero-copy"];
   expect(settings.filter((setting) => config?.includes(setting))).toEqual(expected);
 });
 

@@ -10,11 +10,11 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { ProxyRules, SiteRequests } from "../../../../src/gen/skep/v1/sites.js";
 import { parseAccessLine } from "../../../../src/model/index.js";
-import { hasFilter, lacksNeededFilter } from "../../../../src/worker/sites/build.js";
+import { hasFilter } from "../../../../src/worker/sites/build.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, rulesOf, site, users } from "../support.js";
-import { installedBuild, startProxy, startTask } from "./support.js";
+import { closesConnections, installedBuild, startProxy, startTask } from "./support.js";
 
 /** Starts a busy site, and one client for each protocol. Neither client ever retries. */
 async function start(respond?: RequestListener, rules: Partial<ProxyRules> = {}) {
@@ -33,7 +33,7 @@ async function start(respond?: RequestListener, rules: Partial<ProxyRules> = {})
     const headers: IncomingHttpHeaders = response.headers;
     return { status: response.statusCode, headers, body: await text(response), isReused: sent.reusedSocket };
   };
-  const keepsAlive = !lacksNeededFilter(await installedBuild());
+  const keepsAlive = !(await closesConnections());
   const session = connect(`https://127.0.0.1:${port}`, tls);
   onTestFinished(() => session.destroy());
   const http2 = async (path = "/", method = "GET") => {

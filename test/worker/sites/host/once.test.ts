@@ -7,11 +7,10 @@ import { Agent, get } from "node:http";
 import { connect, createServer } from "node:http2";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { lacksNeededFilter } from "../../../../src/worker/sites/build.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
-import { installedBuild, listen, startProxy, startTask } from "./support.js";
+import { closesConnections, listen, startProxy, startTask } from "./support.js";
 
 async function siteAt(port: number, { isH2c = false, reuseRate = 200 } = {}) {
   const { serve, authority, httpsPort, root, proxy } = await startProxy({ reuseRate });
@@ -142,6 +141,6 @@ describe(...needs(["haproxy", "openssl", "curl"], "a request runs once"), () => 
     await serve([site("a.test", [route(old.port)])]);
     expect(await ask()).toEqual(["old", false]);
     await serve([site("a.test", [route(next.port, { serviceId: "next" })])]);
-    expect(await ask()).toEqual(["new", !lacksNeededFilter(await installedBuild())]);
+    expect(await ask()).toEqual(["new", !(await closesConnections())]);
   });
 });

@@ -12,6 +12,7 @@ import { onTestFinished } from "vitest";
 import { freePorts } from "../../../../scripts/free-ports.js";
 import { silentLog } from "../../../../src/base/index.js";
 import type { ProxySite } from "../../../../src/gen/skep/v1/sites.js";
+import { lacksNeededFilter, relaysUploads } from "../../../../src/worker/sites/build.js";
 import { Haproxy, type HaproxyOptions } from "../../../../src/worker/sites/host/haproxy.js";
 import { findProgram, processesOf, programFolders } from "../../../../src/worker/sites/host/program.js";
 import type { SiteSet } from "../../../../src/worker/sites/proxy.js";
@@ -84,6 +85,10 @@ export async function startProxy(options: Partial<HaproxyOptions> = {}) {
 export const never = new AbortController().signal;
 
 export const installedBuild = () => findProgram(programFolders(), never);
+
+/** Whether the build can prevent a repeated upload only by closing every HTTP/1 connection. */
+export const closesConnections = () =>
+  installedBuild().then((build) => !relaysUploads(build) && lacksNeededFilter(build));
 
 /** By default it answers with its name, and returns the request's headers in the header `seen`. */
 export async function startTask(name: string, answer?: RequestListener, port = 0) {
