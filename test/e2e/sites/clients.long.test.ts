@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { Agent, type RequestListener, request } from "node:http";
 import { connect, constants, createServer } from "node:http2";
-import type { Socket } from "node:net";
+import { createConnection, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -24,7 +24,7 @@ async function start(taskPort: number, { isH2c = false, compresses = false } = {
   const http2 = (method: string, path: string, headers = {}) =>
     session.request({ ":authority": "a.test", ":method": method, ":path": path, ...headers }, { endStream: false });
   const reload = () => serve([site("b.test", [route(taskPort)])]);
-  return { get, http1, http2, session, reload, pids: () => proxy.takeRequests().then(pids) };
+  return { port, get, http1, http2, session, reload, pids: () => proxy.takeRequests().then(pids) };
 }
 
 describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
@@ -89,6 +89,27 @@ describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
     for (const client of [agent, session]) client.destroy();
     await reload();
     await expect.poll(pids, { timeout: 20_000 }).toHaveLength(1);
+  });
+
+  test("a request that is pipelined after a streamed upload does not bypass the proxy's rules", async ({ skip }) => {
+    skip(await closesConnections());
+    const seen: string[] = [];
+    const task = await startTask("", (received, response) => {
+      seen.push(`${received.url} from ${received.headers["x-forwarded-for"]}`);
+      void text(received).then((body) => response.end(body));
+    });
+    const socket = createConnection((await start(task.port)).port, "127.0.0.1").on("error", () => {});
+    onTestFinished(() => void socket.destroy());
+    const head = "HTTP/1.1\r\nHost: a.test\r\nX-Forwarded-For: 192.0.2.1\r\n";
+    socket.write(`GET /first ${head}\r\n`);
+    await once(socket, "data");
+    socket.write(`POST /upload ${head}Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n`);
+    await expect.poll(() => seen).toHaveLength(2);
+    socket.write(`0\r\n\r\nGET /next ${head}\r\n`);
+    await once(socket, "data");
+    await once(socket.end(), "close");
+    // HAProxy 2.4 closes the connection instead of serving the last request.
+    expect(seen).toEqual(["/first", "/upload", "/next"].slice(0, seen.length).map((url) => `${url} from 127.0.0.1`));
   });
 
   test("a response that an h2c task truncates does not look complete", async () => {
