@@ -57,6 +57,11 @@ export function avoidsHttp2(build: Build): boolean {
   return lacksNeededFilter(build) || dropsBodyAfterInterimResponse;
 }
 
+/** Whether the build holds back a client's messages while only the response of its stream has a data filter. */
+export function stallsDuplexStreams({ version }: Build): boolean {
+  return version >= 208;
+}
+
 /** Zero-copy forwarding came with version 2.9, and could hang a response in its early releases. */
 export function hasUnsafeZeroCopy(build: Build): boolean {
   return build.version >= 209 && !resetsTruncatedStreams(build);

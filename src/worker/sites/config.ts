@@ -9,6 +9,7 @@ import { canaryBackend, stableBackend } from "./backends.js";
 import { avoidsHttp2, hasFilter, hasUnsafeZeroCopy, relaysUploads } from "./build.js";
 import { compressingLines, gzipLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
+import { streamedRequestLines } from "./downloads.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
 import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
 import { hopSilence, sizeLines, timeoutLines } from "./limits.js";
@@ -213,6 +214,7 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
 function hopLines(facts: ProxyFacts): readonly string[] {
   return [
     ...handoverLines,
+    ...streamedRequestLines(facts),
     // Otherwise a connection would stay with its client after a task has asked for NTLM.
     "option http-server-close",
     `timeout server ${hopSilence}`,

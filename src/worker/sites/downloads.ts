@@ -5,18 +5,21 @@
 // A stream has none of these callbacks until a rule has seen such a response. A missing callback leaves a value on Lua's
 // stack, so a later callback that returned nothing would wait forever.
 
+import { type Build, hasFilter, resetsTruncatedStreams, stallsDuplexStreams } from "./build.js";
 import { reservedBytes } from "./limits.js";
 import { isBuffered } from "./syntax.js";
 
 /** Enough buffer space for the invalid response. */
 const resetBytes = 512;
 
-/** Part of the script in filter.ts. `watched` counts the responses that the rule has seen and the filter has not. */
+/** Part of the script in filter.ts. `watched` counts the messages that a rule has seen and the filter has not. */
 export const truncationScript = `local watched = 0
 function Filter:http_headers(txn, message)
   if not txn:get_var("txn.watched") then return filter.CONTINUE end
   watched = watched - 1
-  self.http_payload, self.http_end, self.end_analyze = Filter.http_payload, Filter.http_end, Filter.end_analyze
+  txn:unset_var("txn.watched")
+  self.http_payload = Filter.http_payload
+  if message:is_resp() then self.http_end, self.end_analyze = Filter.http_end, Filter.end_analyze end
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
 end
@@ -27,6 +30,7 @@ local function fail(self, txn)
 end
 -- Unless this returns a count, HAProxy 2.6 never frees the stream.
 function Filter:http_payload(txn, message)
+  if not message:is_resp() then return message:input() end
   -- From version 2.8 on, end_analyze may come too late. may_recv is false after a close, but also for a full buffer.
   local free = txn.f:internal_htx_free_data()
   local isStuck = not message:eom() and not message:may_recv()
@@ -35,8 +39,8 @@ function Filter:http_payload(txn, message)
   local held = (free < ${resetBytes} and not message:eom()) and ${resetBytes} or 0
   return math.max(0, message:input() - held)
 end
-function Filter:http_end()
-  self.end_analyze = nil
+function Filter:http_end(txn, message)
+  if message:is_resp() then self.end_analyze = nil end
   return filter.CONTINUE
 end
 function Filter:end_analyze(txn, channel)
@@ -51,9 +55,17 @@ core.register_converters("watch", function()
 end)`;
 
 /** A gRPC client notices the missing trailers by itself. */
-const needsWatch = "{ fc_http_major eq 2 } !{ res.hdr(content-type) -m beg application/grpc }";
+const needsWatch = (message: "req" | "res"): string =>
+  `{ fc_http_major eq 2 } !{ ${message}.hdr(content-type) -m beg application/grpc }`;
+const watch = "set-var(txn.watched) str(),lua.watch";
 const isChunked = "{ res.hdr(transfer-encoding) -m found }";
 /** A length is no protection: over HTTP/2, browsers accept a body that is shorter. */
 const isPartial = `{ res.hdr(content-length) -m found } !${isBuffered}`;
 
-export const truncationRule = `http-response set-var(txn.watched) str(),lua.watch if ${needsWatch} ${isChunked} || ${needsWatch} ${isPartial}`;
+export const truncationRule = `http-response ${watch} if ${needsWatch("res")} ${isChunked} || ${needsWatch("res")} ${isPartial}`;
+
+/** Gives a streamed request the filter that its response may get. The lines follow every rule that can refuse it. */
+export function streamedRequestLines(build: Build): readonly string[] {
+  if (!hasFilter(build) || resetsTruncatedStreams(build) || !stallsDuplexStreams(build)) return [];
+  return [`http-request ${watch} if ${needsWatch("req")} !{ req.hdr(content-length) -m found } !${isBuffered}`];
+}

@@ -2,7 +2,7 @@
 
 import type { ProxyRoute, ProxyRules } from "../../gen/skep/v1/sites.js";
 import { canaryBackend, fallbackServer, stableBackend } from "./backends.js";
-import { type Build, hasFilter, hidesReuseFailures } from "./build.js";
+import { type Build, hasFilter, hidesReuseFailures, stallsDuplexStreams } from "./build.js";
 import { markingLines } from "./compression.js";
 import { grpcErrorLines } from "./grpc-errors.js";
 import { stickyLines } from "./live.js";
@@ -39,6 +39,13 @@ const grpcLines = [
   `http-response set-status 204 if { status 200 } ${isGrpcStatus}`,
 ];
 
+/** Gives the request the same filter as the response. */
+const grpcRequestLines = [
+  "compression direction both",
+  "compression algo-req identity",
+  "compression type-req application/grpc",
+];
+
 type Backend = readonly [name: string, lines: readonly string[]];
 
 export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, facts: ServerFacts): readonly Backend[] {
@@ -53,6 +60,7 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
   ];
   const common = (port: number): readonly string[] => [
     ...(route.isH2c ? grpcLines : rules?.compresses ? markingLines(facts.version) : []),
+    ...(route.isH2c && stallsDuplexStreams(facts) ? grpcRequestLines : []),
     ...(rules?.isStopped ? [heldPageLine] : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
     ...(hasFilter(facts) || !hidesReuseFailures(facts) ? reuseLines(port) : []),

@@ -7,8 +7,9 @@ import { createConnection, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { lacksNeededFilter } from "../../../src/worker/sites/build.js";
 import { needs } from "../../support/programs.js";
-import { closesConnections, listen, startProxy, startTask } from "../../worker/sites/host/support.js";
+import { closesConnections, installedBuild, listen, startProxy, startTask } from "../../worker/sites/host/support.js";
 import { route, rulesOf, site } from "../../worker/sites/support.js";
 
 const echo: RequestListener = (received, response) =>
@@ -111,6 +112,27 @@ describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
     // HAProxy 2.4 closes the connection instead of serving the last request.
     expect(seen).toEqual(["/first", "/upload", "/next"].slice(0, seen.length).map((url) => `${url} from 127.0.0.1`));
   });
+
+  test.for([false, true])(
+    "a duplex stream that its task cuts fails, if the request has ended: %s",
+    async (ends, { skip }) => {
+      skip(lacksNeededFilter(await installedBuild()), "such a build buffers the response");
+      let socket: Socket | undefined;
+      const task = await startTask("", (received, response) => {
+        socket = received.socket;
+        received.on("end", () => response.write("end")).pipe(response, { end: false });
+      });
+      const stream = (await start(task.port)).http2("POST", "/").on("error", () => {});
+      for (const message of ["one", "two", "three"]) {
+        stream.write(message);
+        expect(String(await once(stream, "data"))).toBe(message);
+      }
+      if (ends) await once(stream.end(), "data");
+      socket?.destroy();
+      await new Promise((resolve) => stream.on("close", resolve));
+      expect([constants.NGHTTP2_INTERNAL_ERROR, constants.NGHTTP2_CANCEL]).toContain(stream.rstCode);
+    },
+  );
 
   test("a response that an h2c task truncates does not look complete", async () => {
     let socket: Socket | undefined;

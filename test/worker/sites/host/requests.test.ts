@@ -147,10 +147,10 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
     expect(outcome(await get("b.test", "/", { sni: "waiting.test", isLax: true }))).toBe(421);
   });
 
-  test("streams HTTP/2 in both directions with trailers, as gRPC needs", async () => {
+  test.for(["grpc", "connect+proto"])("streams %s in both directions, with trailers", async (type) => {
     const { serve, authority, httpsPort } = await startProxy();
     const task = createServer().on("stream", (stream) => {
-      stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+      stream.respond({ "content-type": `application/${type}` }, { waitForTrailers: true });
       stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "7" })).pipe(stream);
     });
     const routes = [route(await listen(task), { isH2c: true, isPlain: false })];
@@ -164,13 +164,15 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
     const call = client.request({
       ":method": "POST",
       ":authority": "a.test",
-      "content-type": "application/grpc",
+      "content-type": `application/${type}`,
       te: "trailers",
     });
     const trailers = once(call, "trailers");
-    call.write("one");
-    expect(String(await once(call, "data"))).toBe("one");
-    expect(await text(call.end("two"))).toBe("two");
+    for (const message of ["one", "two", "three"]) {
+      call.write(message);
+      expect(String(await once(call, "data"))).toBe(message);
+    }
+    expect(await text(call.end("last"))).toBe("last");
     expect((await trailers)[0]).toMatchObject({ "grpc-status": "7" });
   });
 
