@@ -62,7 +62,10 @@ export function stallsDuplexStreams({ version }: Build): boolean {
   return version >= 208;
 }
 
-/** Zero-copy forwarding came with version 2.9, and could hang a response in its early releases. */
-export function hasUnsafeZeroCopy(build: Build): boolean {
-  return build.version >= 209 && !resetsTruncatedStreams(build);
+/**
+ * Zero-copy forwarding came with version 2.9. If a response ends before its upload, HAProxy can stop reading the rest,
+ * which blocks the client's whole HTTP/2 connection. Early releases could also hang a response.
+ */
+export function hasUnsafeZeroCopy({ version }: Build): boolean {
+  return version >= 209;
 }

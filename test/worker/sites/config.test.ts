@@ -46,7 +46,7 @@ test.each([
   ["2.8.16", ["server reused"]],
   ["3.0.0", ["alpn http/1.1", "server reused", "disable-zero-copy"]],
   ["3.0.1", ["server reused", "disable-zero-copy"]],
-  ["3.0.9", ["server reused"]],
+  ["3.0.11", ["server reused", "disable-zero-copy"]],
 ])("the configuration for HAProxy %s has %j", (version, expected) => {
   const set = { sites: [site("a.test", [route(61_000, { isPlain: false })])], certificates: [] };
   const config = proxyFiles(set, { ...facts, ...parseBuild(`HAProxy version ${version} +LUA`) }).get(configFile);
