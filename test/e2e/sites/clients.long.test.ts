@@ -96,7 +96,7 @@ describe(...needs(["haproxy", "openssl"], "through the proxy"), () => {
     skip(await closesConnections());
     const seen: string[] = [];
     const task = await startTask("", (received, response) => {
-      seen.push(`${received.url} from ${received.headers["x-forwarded-for"]}`);
+      seen.push(`${received.url} from ${String(received.headers["x-forwarded-for"])}`);
       void text(received).then((body) => response.end(body));
     });
     const socket = createConnection((await start(task.port)).port, "127.0.0.1").on("error", () => {});

@@ -3,7 +3,9 @@ local watched = 0
 function Filter:http_headers(txn, message)
   if not txn:get_var("txn.watched") then return filter.CONTINUE end
   watched = watched - 1
-  self.http_payload, self.http_end, self.end_analyze = Filter.http_payload, Filter.http_end, Filter.end_analyze
+  txn:unset_var("txn.watched")
+  self.http_payload = Filter.http_payload
+  if message:is_resp() then self.http_end, self.end_analyze = Filter.http_end, Filter.end_analyze end
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
 end
@@ -14,6 +16,7 @@ local function fail(self, txn)
 end
 -- Unless this returns a count, HAProxy 2.6 never frees the stream.
 function Filter:http_payload(txn, message)
+  if not message:is_resp() then return message:input() end
   -- From version 2.8 on, end_analyze may come too late. may_recv is false after a close, but also for a full buffer.
   local free = txn.f:internal_htx_free_data()
   local isStuck = not message:eom() and not message:may_recv()
@@ -22,8 +25,8 @@ function Filter:http_payload(txn, message)
   local held = (free < 512 and not message:eom()) and 512 or 0
   return math.max(0, message:input() - held)
 end
-function Filter:http_end()
-  self.end_analyze = nil
+function Filter:http_end(txn, message)
+  if message:is_resp() then self.end_analyze = nil end
   return filter.CONTINUE
 end
 function Filter:end_analyze(txn, channel)
