@@ -80,6 +80,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   });
   const relays = relaysUploads(facts);
   const gzip = compresses ? gzipLines : [];
+  const closing = hopClosingLines(compresses && facts.version >= 208);
   const config = [
     ...headLines(facts, trusted.length > 0),
     ...section("frontend sites", [
@@ -99,14 +100,15 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       ...(relays ? uploadLines : []),
       "default_backend hop",
     ]),
-    ...section("backend hop", [...hopLines(facts), ...(relays ? gzip : [])]),
-    ...(relays ? section("backend uploads", [...hopLines(facts), ...relayLines]) : []),
+    ...section("backend hop", [...hopLines(facts), ...closing.hop, ...(relays ? gzip : [])]),
+    ...(relays ? section("backend uploads", [...hopLines(facts), ...closing.hop, ...relayLines]) : []),
     ...section(`backend ${checker}`, ["timeout server 62m", innerServer(facts, checkerFile)]),
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
       `${innerBind(facts, checkerFile)} ${onThreads(facts, String(facts.threads + 1))} name ${checker}`,
       ...graceLines(facts, "0"),
       ...filterLines(facts, "routes"),
+      ...closing.routes,
       ...afterHopLines(routingOf({ sites, rules }, parts), hasPasswords(set)),
     ]),
     ...parts.sections,
@@ -215,12 +217,20 @@ function hopLines(facts: ProxyFacts): readonly string[] {
   return [
     ...handoverLines,
     ...streamedRequestLines(facts),
-    // Otherwise a connection would stay with its client after a task has asked for NTLM.
-    "option http-server-close",
     `timeout server ${hopSilence}`,
     `http-response set-status 200 if { status 204 } ${isGrpcStatus}`,
     innerServer(facts, hopFile),
   ];
+}
+
+/**
+ * Without these lines, the hop's connection would stay with its client after a task has asked for NTLM. But if it closes
+ * while the compression waits for buffer space, a newer HAProxy may drop the rest of the response.
+ */
+function hopClosingLines(mustStayOpen: boolean): Readonly<Record<"hop" | "routes", readonly string[]>> {
+  return mustStayOpen
+    ? { hop: [], routes: ["http-after-response set-header connection close if { status 401 407 }"] }
+    : { hop: ["option http-server-close"], routes: [] };
 }
 
 function innerServer({ chroot }: ProxyFacts, file: string): string {

@@ -113,4 +113,16 @@ describe(...needs(["haproxy", "openssl"], "only a whole response looks complete"
     await serve([site("b.test", [route(task.port)])]);
     await expect.poll(() => proxy.takeRequests().then(pids), { timeout: 20_000 }).toHaveLength(1);
   });
+
+  test("a compressed response that just fills the buffer arrives whole", async ({ skip }) => {
+    skip(lacksNeededFilter(await installedBuild()), "such a build refuses it");
+    const task = await startTask("", (received, response) => void respond(received.resume(), response));
+    const { serve, httpPort: port } = await startProxy();
+    await serve([site("a.test", [route(task.port)])], { rules: [rulesOf("web", { compresses: true })] });
+    const sizes = Array.from({ length: 80 }, (_, at) => 151_423 + (at % 17));
+    const download = (bytes: number) =>
+      http2({ port, path: `/whole/chunked/${bytes}/50`, method: "GET", stallMs: 0, buffers: false });
+    for (let round = 0; round < 25; round++)
+      expect((await Promise.all(sizes.map(download))).map((body) => body?.length)).toEqual(sizes);
+  });
 });
