@@ -9,7 +9,7 @@ import { canaryBackend, stableBackend } from "./backends.js";
 import { avoidsHttp2, hasFilter, hasUnsafeZeroCopy, relaysUploads } from "./build.js";
 import { compressingLines, gzipLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
-import { streamedRequestLines } from "./downloads.js";
+import { compressedResponseLines, streamedRequestLines } from "./downloads.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
 import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
 import { hopSilence, sizeLines, timeoutLines } from "./limits.js";
@@ -92,7 +92,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       "tcp-request connection expect-proxy layer4 if { src -f balancers.list }",
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
       ...(relays ? [] : gzip),
-      ...(compresses ? compressingLines : []),
+      ...(compresses ? [...compressingLines, ...compressedResponseLines(facts)] : []),
       ...graceLines(facts, "0"),
       ...filterLines(facts, "sites"),
       ...unfilteredLines(facts),

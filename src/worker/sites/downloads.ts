@@ -64,6 +64,15 @@ const isPartial = `{ res.hdr(content-length) -m found } !${isBuffered}`;
 
 export const truncationRule = `http-response ${watch} if ${needsWatch("res")} ${isChunked} || ${needsWatch("res")} ${isPartial}`;
 
+/**
+ * No release of 3.0 is known to reset the stream when its compression loses data, as it may during a reload. In 3.4,
+ * which has not lost any, the filter would keep an old process from ending.
+ */
+export function compressedResponseLines(build: Build): readonly string[] {
+  const isAffected = hasFilter(build) && resetsTruncatedStreams(build) && build.version === 300;
+  return isAffected ? [`http-response ${watch} if ${needsWatch("res")} { res.comp }`] : [];
+}
+
 /** Gives a streamed request the filter that its response may get. The lines follow every rule that can refuse it. */
 export function streamedRequestLines(build: Build): readonly string[] {
   if (!hasFilter(build) || resetsTruncatedStreams(build) || !stallsDuplexStreams(build)) return [];
