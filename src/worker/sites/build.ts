@@ -29,8 +29,8 @@ export function resetsTruncatedStreams({ version, patch }: Build): boolean {
 }
 
 /**
- * Whether the build runs uploads.ts in place of the filter. Before 2.4.27, HAProxy omits the 502 whenever the client's
- * connection is reused. Since then it does so when the server's is, which the hop never is.
+ * Whether the build runs uploads.ts in place of the filter. That needs 2.4.27 or later, which omits the 502 only on a
+ * reused server connection, and the hop has none. Lower versions omit it on every reused client connection.
  */
 export function relaysUploads(build: Build): boolean {
   return build.hasLua && !hasFilter(build) && hidesReuseFailures(build);
