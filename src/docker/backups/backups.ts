@@ -56,7 +56,7 @@ export interface BackupStatus {
   readonly RestoreTestObstacle?: string;
   /** Why old backups were not removed. */
   readonly CleanupError?: string;
-  /** `unconfirmed`: how the data was suddenly lost. Absent: the volume was replaced or emptied. */
+  /** `unconfirmed`: how the data was suddenly lost. Absent: the volume was replaced, emptied or rolled back. */
   readonly Loss?: string;
   /** Why no run can start now. */
   readonly Obstacle?: string;

@@ -1,7 +1,7 @@
 // Chooses the generation of the next snapshot (B1). Pure.
 
 import type { BackupRecord, BackupSource, SuddenLoss } from "../../gen/skep/v1/backup_record.js";
-import { type BackupSnapshot, continuesBackups, optionalCopy } from "../../model/index.js";
+import { areRivals, type BackupSnapshot, continuesBackups, optionalCopy } from "../../model/index.js";
 
 export interface FoundData {
   /** What the home has just said. Undefined: the swarm's state. */
@@ -10,6 +10,8 @@ export interface FoundData {
   readonly loss?: SuddenLoss | undefined;
   /** A user has said that this is the volume's data now. */
   readonly isConfirmed: boolean;
+  /** The result of `hasDiverged`. */
+  readonly isDiverged?: boolean;
 }
 
 export type Numbering = Pick<BackupRecord, "generation" | "number" | "isUnconfirmed">;
@@ -18,6 +20,19 @@ type Known = Pick<BackupSnapshot, "generation" | "number">;
 /** Whether the record alone tells the generation. Otherwise the repository must be read. */
 export function continuesGeneration(record: BackupRecord, found: FoundData): boolean {
   return record.generation > 0 && !record.isRestored && isKnownData(record, found);
+}
+
+/**
+ * Whether the repository has backups that the record does not know, although they carry this swarm's claim. Then the
+ * managers' disks were cloned or rolled back. A later generation counts only once it is confirmed, so that a clone which
+ * has stepped aside does not disturb the original.
+ */
+export function hasDiverged(record: Known, snapshots: readonly BackupSnapshot[], claim: string): boolean {
+  const own = snapshots.filter(({ writer }) => writer === claim);
+  return own.some((each) => {
+    if (each.generation !== record.generation) return each.generation > record.generation && !each.isUnconfirmed;
+    return each.number === record.number ? own.some((other) => areRivals(each, other)) : each.number > record.number;
+  });
 }
 
 /** `snapshots`: those of the repository. They may be left out while `continuesGeneration` holds. */
@@ -29,13 +44,15 @@ export function nextNumbering(record: BackupRecord, found: FoundData, snapshots?
   // A higher generation in the repository is from a time that this record does not know.
   if (continuesGeneration(record, found) && highest("generation") <= record.generation)
     return { generation: record.generation, number, isUnconfirmed: record.isUnconfirmed && mayHideBackups };
-  const isTrusted = found.source === undefined || (record.isRestored && isKnownData(record, found));
+  const isTrusted =
+    (found.source === undefined ? !record.isUnconfirmed : record.isRestored) && isKnownData(record, found);
   const generation = Math.max(record.generation + (record.isRestored ? 0 : 1), highest("generation") + 1);
   return { generation, number, isUnconfirmed: !isTrusted && mayHideBackups };
 }
 
 /** Whether the data continues its backups. A volume that somebody has emptied keeps its mark. */
-function isKnownData(record: BackupRecord, { source, isEmpty, loss }: FoundData): boolean {
+function isKnownData(record: BackupRecord, { source, isEmpty, loss, isDiverged }: FoundData): boolean {
+  if (isDiverged) return false;
   if (source === undefined) return true;
   if (loss) return false;
   const isEmptied = isEmpty && record.last?.isEmpty === false && !record.isUnconfirmed;

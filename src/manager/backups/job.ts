@@ -7,7 +7,6 @@ import { type BackupPlan, isLeadershipLost, type View } from "../../store/index.
 import { checkRepository } from "./check.js";
 import { suspend } from "./claim-check.js";
 import type { Work } from "./due.js";
-import type { Pacing } from "./pacing.js";
 import { answer, change, recordFailure, recordSuccess, requestStateRun } from "./records.js";
 import { forgetExpired, type RunContext, saveState } from "./run.js";
 import { Displaced } from "./target.js";
@@ -15,7 +14,6 @@ import { type Report, VolumeRun } from "./volume-run.js";
 
 export interface JobModules extends RunContext {
   readonly leadership: AbortSignal;
-  readonly pacing: Pacing;
   readonly runs: Counter;
 }
 

@@ -1,16 +1,17 @@
-// What only this leader remembers about the records: repeated runs, and the last search for expired snapshots.
+// What only this leader remembers about the records: repeated runs, and when it last listed their snapshots.
 
 import type { Clock } from "../../base/index.js";
 
 /** @limit Backups: retries of an interrupted backup before it fails */
 const repeatsMax = 3;
 const repeatAfterMs = 5_000;
-const forgetEveryMs = 30 * 60_000;
+const listEveryMs = 30 * 60_000;
 
 export class Pacing {
   readonly #clock: Clock;
   readonly #repeats = new Map<string, number>();
   readonly #backoffEndMs = new Map<string, number>();
+  readonly #comparedAtMs = new Map<string, number>();
   readonly #forgotAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {
@@ -39,11 +40,23 @@ export class Pacing {
     this.#backoffEndMs.delete(id);
   }
 
-  /** Snapshots expire by the wall clock. */
+  /** Whether the record was compared with its repository recently. */
+  wasCompared(id: string): boolean {
+    return this.#isRecent(this.#comparedAtMs.get(id));
+  }
+
+  compared(id: string): void {
+    this.#comparedAtMs.set(id, this.#clock.now());
+  }
+
   mayForget(id: string): boolean {
-    const nowMs = this.#clock.now();
-    if (Math.abs(nowMs - (this.#forgotAtMs.get(id) ?? 0)) < forgetEveryMs) return false;
-    this.#forgotAtMs.set(id, nowMs);
+    if (this.#isRecent(this.#forgotAtMs.get(id))) return false;
+    this.#forgotAtMs.set(id, this.#clock.now());
     return true;
+  }
+
+  /** Uses the wall clock, by which snapshots expire. */
+  #isRecent(atMs = 0): boolean {
+    return Math.abs(this.#clock.now() - atMs) < listEveryMs;
   }
 }

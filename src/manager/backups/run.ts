@@ -6,15 +6,17 @@ import type { Repository } from "../../gen/skep/v1/transfer.js";
 import { type BackupProgress, periodMs, stateId } from "../../model/index.js";
 import { type BackupPlan, backupRecordOf } from "../../store/index.js";
 import { isDamaged } from "./check-scope.js";
-import { continuesGeneration, type FoundData, type Numbering, nextNumbering } from "./generation.js";
+import { continuesGeneration, type FoundData, hasDiverged, type Numbering, nextNumbering } from "./generation.js";
 import { imageSnapshots, saveImages } from "./images.js";
 import type { BackupModules } from "./modules.js";
+import type { Pacing } from "./pacing.js";
 import { change, storedText } from "./records.js";
 import { expiredSnapshots, keepMsOf } from "./retention.js";
 import { Displaced, type Target } from "./target.js";
 
 export interface RunContext extends BackupModules {
   readonly target: Target;
+  readonly pacing: Pacing;
   /** Aborted when the leadership ends, or the settings change. */
   readonly signal: AbortSignal;
   readonly progress: (step: BackupProgress["step"], doneBytes?: number, totalBytes?: number) => void;
@@ -23,17 +25,20 @@ export interface RunContext extends BackupModules {
 /** Stores the snapshot's generation before its first byte, so that a new leader knows where that generation is from. */
 export async function beginSnapshot(
   { id, wantsConfirmation: isConfirmed }: BackupRecord,
-  data: Omit<FoundData, "isConfirmed">,
-  { store, writer, target, signal }: RunContext,
+  data: Omit<FoundData, "isConfirmed" | "isDiverged">,
+  { store, writer, target, pacing, signal }: RunContext,
 ): Promise<Numbering & Pick<BackupRecord, "nodeKeyId">> {
   const record = backupRecordOf(store, id);
-  const found = { ...data, isConfirmed };
   const repository = target.repositoryOf(id);
   const nodeKeyId = await prepareRepository(id, { store, target, signal });
-  const isKnown = record.isPrepared && continuesGeneration(record, found);
-  const snapshots = isKnown ? undefined : await target.restic.snapshots(repository, signal);
+  const continues = continuesGeneration(record, { ...data, isConfirmed });
+  const isKnown = record.isPrepared && continues;
+  const listed = isKnown && pacing.wasCompared(id) ? undefined : await target.restic.snapshots(repository, signal);
+  const isDiverged = continues && hasDiverged(record, listed ?? [], target.settings.claim);
+  const found = { ...data, isConfirmed, isDiverged };
+  const snapshots = isKnown && !isDiverged ? undefined : listed;
   const begun = { ...nextNumbering(record, found, snapshots), nodeKeyId };
-  // Another copy under the volume's name is no cleanup, whatever it lacks.
+  // If the volume was replaced, its smaller size is not a loss within the same data.
   const isSameCopy = continuesGeneration(
     { ...record, isRestored: false },
     { ...found, isEmpty: false, loss: undefined },
@@ -47,6 +52,7 @@ export async function beginSnapshot(
     const gone = snapshots?.length === 0 && { last: undefined, check: undefined };
     change(tx, id, () => ({ ...begun, ...gone, loss, source: data.source, isPrepared: true, isRestored: false }));
   });
+  if (listed) pacing.compared(id);
   return begun;
 }
 
@@ -63,7 +69,8 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
   const { target, signal, progress } = context;
   if (context.saveState === undefined) throw new SwarmError("Unimplemented", "this manager cannot save its state");
   await target.requireClaim(signal);
-  const facts = target.factsOf("state", await beginSnapshot(record, { source: undefined, isEmpty: false }, context));
+  const begun = await beginSnapshot(record, { source: undefined, isEmpty: false }, context);
+  const facts = { ...target.factsOf("state", begun), isUnconfirmed: begun.isUnconfirmed };
   progress("uploading");
   // The state names the snapshot of its images. It is worth saving without them, too.
   const imageError = await errorOf(context, () => saveImages(target, facts.generation, context, signal));
@@ -80,8 +87,10 @@ export async function saveState({ record }: BackupPlan, context: RunContext): Pr
 /** Expires old snapshots. A damaged repository keeps all snapshots, because the newer ones may be the damaged ones. */
 export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context: RunContext): Promise<void> {
   const { store, writer, clock, log, target, signal, progress } = context;
-  const { generation, check, forgetFailure: before } = backupRecordOf(store, id);
+  const { generation, isUnconfirmed, check, forgetFailure: before } = backupRecordOf(store, id);
   if (isDamaged(check) || check?.restoreTest?.failure || pattern === undefined) return;
+  // A clone does not know which snapshots of stored images the original needs.
+  if (id === stateId && isUnconfirmed) return;
   progress("pruning");
   const error = await errorOf(context, async () => {
     const needed = new Set([...store.table("image").all()].map(({ backupSnapshot }) => backupSnapshot));

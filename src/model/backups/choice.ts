@@ -1,7 +1,7 @@
 // Chooses the snapshot for a restore.
 
 import { SwarmError } from "../../base/index.js";
-import type { BackupSnapshot } from "./restic.js";
+import { areRivals, type BackupSnapshot } from "./restic.js";
 
 /** Without a field: the latest snapshot. */
 export interface SnapshotChoice {
@@ -74,6 +74,12 @@ export function chooseSnapshot(
     throw refusal(
       "FailedPrecondition",
       `${subject} has only unconfirmed snapshots, taken after its data was replaced or lost: choose one with --snapshot`,
+    );
+  const rival = confirmed.find((each) => areRivals(each, latest));
+  if (rival)
+    throw refusal(
+      "FailedPrecondition",
+      `the snapshots ${shortSnapshotId(rival.id)} and ${shortSnapshotId(latest.id)} of ${subject} are from two clones of the swarm: choose one with --snapshot`,
     );
   const filled = confirmed.findLast(({ bytes }) => bytes > 0);
   if (filled === undefined || filled === latest) return latest;

@@ -142,6 +142,12 @@ export function bySnapshotOrder(a: SnapshotFacts, b: SnapshotFacts): number {
   return a.generation - b.generation || a.number - b.number || a.timeMs - b.timeMs;
 }
 
+/** Whether two clones of a swarm have each made one of the snapshots. A swarm uses each number for only one instant. */
+export function areRivals(a: SnapshotFacts, b: SnapshotFacts): boolean {
+  const isSamePlace = a.writer === b.writer && a.generation === b.generation && a.number === b.number;
+  return isSamePlace && a.number > 0 && a.timeMs !== b.timeMs;
+}
+
 export function isVolumeRepository(name: string): boolean {
   return name.startsWith(volumeRepositoryName(""));
 }

@@ -82,8 +82,9 @@ export function backupPlansOf(view: View): readonly BackupPlan[] {
   return [...volumes, { ...state, pattern: patternOf({}), keepMs, dump: undefined, blocker: undefined }];
 }
 
-/** Whether the volume has other data than its latest backup, and no user has confirmed that. */
-export function hasUnconfirmedData({ record, row, blocker }: BackupPlan): boolean {
+/** Whether the volume or the state has other data than its latest backup, and no user has confirmed that. */
+export function hasUnconfirmedData({ id, record, row, blocker }: BackupPlan): boolean {
+  if (id === stateId) return record.isUnconfirmed;
   if (row === undefined || blocker?.kind === "nothing" || isCopyLost(row) || row.isUnverified) return false;
   return record.isUnconfirmed || (record.last !== undefined && !!row.copy?.mark && !continuesBackups(record, row));
 }

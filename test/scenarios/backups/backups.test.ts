@@ -172,6 +172,55 @@ describe("backup init", () => {
   });
 });
 
+describe("a clone of the swarm", () => {
+  /** The same seed gives both swarms the same history. From here on, they share the target. */
+  async function startBoth() {
+    const labels = { "skep.backup.keep": "2d" };
+    const original = await start({ labels });
+    const clone = await start({ labels });
+    await original.init();
+    await clone.init();
+    for (const [place, repository] of original.storage.repositories) {
+      for (const password of clone.storage.repositories.get(place)?.passwords ?? []) repository.passwords.add(password);
+      clone.storage.repositories.set(place, repository);
+    }
+    clone.storage.snapshotCount = 1_000;
+    const latest = () => ["volume-data", "state"].map((name) => latestSnapshot(original.snapshots(name))?.id);
+    return { original, clone, latest };
+  }
+  const lastOf = (w: Fixture) => ["data", "@state"].map((id) => w.record(id).last?.id);
+  const reported = ["backup-of-state-failed", "backup-unconfirmed"];
+
+  test("neither hides nor expires the original's backups until its own are accepted", async () => {
+    const { original, clone, latest } = await startBoth();
+    await original.jump(dayMs);
+    const before = original.snapshots();
+    for (let day = 0; day < 4; day++) await clone.jump(dayMs);
+    expect([original.snapshots().slice(0, 2), latest()]).toEqual([before, lastOf(original)]);
+    expect((await clone.problems()).sort()).toEqual(reported);
+    expect((await clone.skep("backup run")).err).toContain("--accept @state");
+
+    await original.jump(dayMs);
+    expect([latest(), await original.problems()]).toEqual([lastOf(original), []]);
+
+    await expectSaved(clone, "backup run --accept data @state");
+    await original.jump(dayMs);
+    expect([latest(), await clone.problems()]).toEqual([lastOf(clone), []]);
+    expect((await original.problems()).sort()).toEqual(reported);
+  });
+
+  test("that backs up at the same moment leaves the choice to the user", async () => {
+    const { original, clone } = await startBoth();
+    await expectSaved(original);
+    await clone.cluster.advance(1_000);
+    await expectSaved(clone);
+    const { exit, err } = await original.skep("backup restore --yes data");
+    expect([exit, err]).toEqual([1, expect.stringContaining("two clones of the swarm")]);
+    await original.jump(dayMs);
+    expect(await original.state()).toBe("unconfirmed");
+  });
+});
+
 describe("other data under the volume's name", () => {
   async function replaceByPrune(w: Fixture): Promise<void> {
     const home = homeHost(w.cluster) ?? expect.unreachable();

@@ -211,7 +211,7 @@ describe("backup restore", () => {
     await w.skep("backup run data");
     expect((await w.skep("backup snapshots data --format {{.State}}")).out).toBe("latest\nunconfirmed\n");
     expect(await w.skep("backup restore --all -y")).toMatchObject(
-      failed("data was not restored: the volume was replaced or emptied"),
+      failed("data was not restored: the volume was replaced, emptied or rolled back"),
     );
     w.accept(0);
     expect(await w.skep("backup restore data -y")).toMatchObject({

@@ -2,6 +2,7 @@
 
 import { groupBy } from "../../../base/index.js";
 import type { BackupList, LostVolume } from "../../../docker/index.js";
+import { stateId } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { warn } from "../../io.js";
@@ -61,7 +62,9 @@ async function replacedTexts(lost: readonly LostVolume[], { client }: CommandCon
   const { Backups } = await client.get<BackupList>("/skep/v1/backups");
   const lostNames = new Set(lost.map(({ Name }) => Name));
   return Backups.flatMap(({ Name, State }) =>
-    State === "unconfirmed" && !lostNames.has(Name) ? `${Name} was not restored: ${unconfirmedText(Name)}` : [],
+    State === "unconfirmed" && Name !== stateId && !lostNames.has(Name)
+      ? `${Name} was not restored: ${unconfirmedText(Name)}`
+      : [],
   );
 }
 

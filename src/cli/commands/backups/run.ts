@@ -41,7 +41,7 @@ export const run = verb({
   offers: { names: ["volume"] },
   flags: {
     accept: toggle(
-      "Confirm that a volume was replaced, emptied or shrunk on purpose, so that restores use its new backups",
+      "Confirm that a volume was replaced, emptied, shrunk or rolled back on purpose, so that restores use its new backups",
     ),
     check: toggle("Verify the backups afterwards by reading all of their data"),
     detach: toggle("Exit immediately instead of waiting for the backups", { short: "d" }),

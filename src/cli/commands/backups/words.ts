@@ -1,13 +1,19 @@
 // Texts that `backup ls` and `backup run` share.
 import { shellQuote } from "../../../base/index.js";
 import type { BackupStatus } from "../../../docker/index.js";
+import { stateId } from "../../../model/index.js";
 
 export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): string {
   if (Dump) return "none (dump)";
   return Pause === 0 ? "none" : `${(Pause / 1e9).toFixed(2)}s`;
 }
 
-export function unconfirmedText(name: string, cause = "the volume was replaced or emptied"): string {
+export function unconfirmedText(name: string, cause = "the volume was replaced, emptied or rolled back"): string {
+  if (name === stateId)
+    return (
+      "the manager's disk was cloned or rolled back, so a restore does not use its new backups. " +
+      `Run 'skep backup off' on a clone, and 'skep backup run --accept ${stateId}' on the swarm that you keep`
+    );
   return (
     `${cause}, so a restore still uses the backup from before that change. ` +
     `Run 'skep backup restore ${shellQuote(name)}' to recover the earlier data, ` +

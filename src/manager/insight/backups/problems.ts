@@ -40,13 +40,13 @@ export const volumeBackupKinds = {
     },
   },
   "backup-unconfirmed": {
-    about: "A volume was replaced or emptied, so a restore still uses its earlier data.",
+    about: "A volume was replaced, emptied or rolled back, so a restore still uses its earlier data.",
     find({ Name }, swarm) {
       const plan = plansOf(swarm).get(Name);
       if (plan?.pattern === undefined || !hasUnconfirmedData(plan) || plan.record.loss) return undefined;
       return {
         severity: "warning",
-        message: `Volume ${Name} no longer holds the same data set as its latest backup. It was replaced or emptied, so its new backups are stored separately.`,
+        message: `Volume ${Name} no longer holds the same data set as its latest backup. It was replaced, emptied or rolled back, so its new backups are stored separately.`,
         remedies: [
           `'skep backup restore ${shellQuote(Name)}' to restore the earlier data`,
           `'skep backup run --accept ${shellQuote(Name)}' to continue with the new data`,
@@ -79,10 +79,11 @@ export const swarmBackupKinds = {
     },
   },
   "backup-of-state-failed": {
-    about: "The last backup of the swarm's state failed, or is two hours overdue.",
+    about:
+      "The last backup of the swarm's state failed, is two hours overdue, or is unconfirmed because the manager's disk was cloned or rolled back.",
     find(_, swarm) {
       const plan = plansOf(swarm).get(stateId);
-      return late(plan, swarm) ?? failed(plan);
+      return late(plan, swarm) ?? failed(plan) ?? diverged(plan);
     },
   },
   "backup-check-failed": {
@@ -140,6 +141,16 @@ function failed(plan: BackupPlan | undefined): ProblemReport | undefined {
     message: `The backup of ${subjectOf(plan.id)} failed. ${lastText(plan)}`,
     remedies: [seeError, `'skep backup run ${shellQuote(plan.id)}' to try again now`],
     sinceMs: millis(plan.record.failure.at),
+  };
+}
+
+function diverged(plan: BackupPlan | undefined): ProblemReport | undefined {
+  if (plan === undefined || !hasUnconfirmedData(plan)) return undefined;
+  return {
+    severity: "failure",
+    message:
+      "The target has backups that this swarm does not remember making, so its manager's disk was cloned or rolled back. A restore does not use its new backups.",
+    remedies: ["'skep backup off' on a clone", `'skep backup run --accept ${stateId}' on the swarm that you keep`],
   };
 }
 
