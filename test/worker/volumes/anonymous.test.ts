@@ -15,7 +15,7 @@ const dayMs = 24 * 3_600_000;
 /** A node whose volumes each have one text for their files. */
 function aNode() {
   const clock = new VirtualClock();
-  const host = { jumpMs: 0, isFull: false };
+  const host = { jumpMs: 0, isFull: false, freeBytes: 0 };
   const volumes = new Map<string, EngineVolume>();
   const contents = new Map<string, { readonly text: string; readonly usage: CopyUsage }>();
   const containers = new Map<string, Container>();
@@ -54,6 +54,7 @@ function aNode() {
     volumeFiles: {
       setAsideWithLinks: async ({ name }, aside) =>
         void contents.set(aside.name, contents.get(name) ?? expect.unreachable()),
+      room: async () => ({ bytes: host.freeBytes, files: 0 }),
       removeLinks: async ({ name }) => void contents.delete(name),
       merge: async ({ name }) => contents.delete(name),
       async setAside(volume, aside) {
@@ -160,11 +161,13 @@ test("a node with too many copies drops those that were in use for the shortest 
 });
 
 test.each([
-  [2 ** 30, ["import"]],
-  [2 ** 30 + 1, []],
-])("a run that wrote %i bytes leaves %j", async (bytes, kept) => {
+  [1, 0, ["import"]],
+  [10, 40, ["import"]],
+  [10, 39, []],
+])("a run that wrote %i GiB, with %i GiB free, leaves %j", async (written, free, kept) => {
   const node = aNode();
-  await node.ran("import", { bytes });
+  node.host.freeBytes = free * 2 ** 30;
+  await node.ran("import", { bytes: written * 2 ** 30 });
   await node.remove("import", true);
   expect(node.kept()).toEqual(kept);
 });

@@ -43,16 +43,15 @@ const glanceMs = 500;
 const tickMs = 20;
 /** A volume's name is the name of a folder, and a backup appends to it. */
 const groupLengthMax = 120;
-/**
- * The end of a run must free the disk of its large scratch files.
- * @limit Volumes: bytes that a `service run` can leave in a set-aside copy of an anonymous volume
- */
+/** @limit Volumes: writes of a `service run` to an anonymous volume that are set aside even if the disk is nearly full */
 const runBytesMax = 1024 * 1024 * 1024;
+/** Larger writes may be scratch files, for which the next runs need the space again. */
+const spareRuns = 4;
 
 export interface AnonymousKeeperModules extends EngineModules {
   readonly metrics: Metrics;
   readonly files: HostFiles;
-  readonly volumeFiles: Pick<VolumeFiles, "setAside" | "setAsideWithLinks" | "removeLinks" | "merge">;
+  readonly volumeFiles: Pick<VolumeFiles, "setAside" | "setAsideWithLinks" | "removeLinks" | "merge" | "room">;
   readonly marks?: VolumeMarks | undefined;
 }
 
@@ -96,7 +95,7 @@ export class AnonymousKeeper {
       const [volume] = upper ? await this.#modules.engine.describeVolumes(signal, upper) : [mounted];
       const usage = volume && isPlainAndUnshared(volume) ? await this.#measure(volume.mountpoint, signal) : undefined;
       if (volume === undefined || usage === undefined || !(usage.isPartial || wasWritten(usage, anonymous))) continue;
-      if (isRun && usage.bytes > runBytesMax) continue;
+      if (isRun && !(await this.#canSpare(volume, usage))) continue;
       await this.#turns.run(
         0,
         () => this.#keep({ container, anonymous, mount, volume, usage, isRun }, stays, signal),
@@ -208,6 +207,12 @@ export class AnonymousKeeper {
     if (times.length === 0) return false;
     const usage = await this.#measure(volume.mountpoint, signal);
     return usage !== undefined && (usage.isPartial || millis(usage.lastChange) >= Math.min(...times));
+  }
+
+  async #canSpare(volume: EngineVolume, { bytes }: CopyUsage): Promise<boolean> {
+    if (bytes <= runBytesMax) return true;
+    const free = await this.#modules.volumeFiles.room(volume);
+    return free === undefined || free.bytes >= spareRuns * bytes;
   }
 
   async #measure(folder: string, signal: AbortSignal, withinMs = measureMs): Promise<CopyUsage | undefined> {
