@@ -7,6 +7,7 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
+import { decodeNames, encodeNames } from "../../../src/worker/project-files/host/name-list.js";
 import { PathRecords, type SyncRecord } from "../../../src/worker/project-files/host/records.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
 import type { SyncRequest } from "../../../src/worker/project-files/storage.js";
@@ -157,6 +158,14 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     node.write({ page: "1" });
     await node.sync(files);
     expect(node.texts()).toEqual(files);
+  });
+
+  test("thousands of deletions fit into the label, and beyond that the shortest names do", () => {
+    const names = Array.from({ length: 50_000 }, (_, at) => `f/plugins/shop/part-${at % 97}/class-${at}.php`);
+    expect(decodeNames(encodeNames(names.slice(0, 3_000)))).toEqual(names.slice(0, 3_000).sort());
+    const list = encodeNames([...names, "f/setup.php"]);
+    expect(list).toMatch(/^[\w-]{1,16384}$/);
+    expect(decodeNames(list)).toContain("f/setup.php");
   });
 
   test("a deleted file stays deleted if only a parent without project files moves", async () => {

@@ -2,14 +2,11 @@
 // for a new one, and bring back an installer that the application has deleted.
 
 import { dirname } from "node:path";
-import { tryParseJson } from "../../../base/index.js";
 import { sentRootName, withParents } from "../../../model/index.js";
 import type { Entries, Entry } from "./entries.js";
+import { decodeNames, encodeNames } from "./name-list.js";
 import { birthOf, PathRecords, type SyncRecord } from "./records.js";
 import { Tree, visitByDirectory } from "./tree.js";
-
-/** @limit Stacks: bytes in the names of the deleted project files and directories that a move or a backup records */
-const listBytesMax = 4_096;
 
 export class Deletions {
   readonly #records: PathRecords<{ readonly birth: string; readonly names: readonly string[] }>;
@@ -18,7 +15,7 @@ export class Deletions {
     this.#records = new PathRecords(recordsDirectory);
   }
 
-  /** Lists the outermost deleted entries as JSON, also those of nested mounts. Returns undefined if there are none. */
+  /** Lists the outermost deleted entries, also those of nested mounts. Returns undefined if there are none. */
   async export(path: string, synced: PathRecords<SyncRecord>): Promise<string | undefined> {
     const record = await synced.read(path);
     const isSynced = record?.birth === (await birthOf(path));
@@ -29,15 +26,12 @@ export class Deletions {
       for (const name of await deletedSinceSync(child, nested))
         names.add(sentRootName + pathOf(child, name).slice(path.length));
     }
-    let bytes = 0;
-    const listed = [...names].filter((name) => (bytes += Buffer.byteLength(JSON.stringify(name)) + 1) < listBytesMax);
-    return listed.length > 0 ? JSON.stringify(listed) : undefined;
+    return names.size > 0 ? encodeNames([...names]) : undefined;
   }
 
   /** The list applies once `staging` has been renamed to `path`, which keeps its birth time. */
   async import(path: string, staging: string, list: string): Promise<void> {
-    const names = [tryParseJson(list)].flat().filter((name): name is string => typeof name === "string");
-    await this.#records.write(path, { birth: await birthOf(staging), names });
+    await this.#records.write(path, { birth: await birthOf(staging), names: decodeNames(list) });
   }
 
   /** Returns the wanted entries that were deleted before this directory, or a parent, was moved or backed up. */
