@@ -45,6 +45,6 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "a rolled-back server", { ti
     await skep("backup run --accept rows @state");
     await inTask("echo damaged > /d/f");
     await skep("backup restore --yes rows");
-    expect((await inTask("cat /d/f")).stdout).toBe("current\n");
+    expect((await skep("service exec db cat /d/f")).stdout).toBe("current\n");
   });
 });
