@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { wallTime } from "../../src/base/index.js";
 import { Image } from "../../src/gen/skep/v1/images.js";
 import { ContainerStatus } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
@@ -306,6 +307,23 @@ describe("a node that rejoins under a new id", () => {
     w.copy("again", 1);
     await w.node("again", { hostname: "n3" });
     expect([w.where("db1"), w.row().stale]).toEqual(["again", []]);
+  });
+
+  test("is not mistaken for a host that was lost before a restore", async () => {
+    const w = await homesFixture({ level: 8, keepsData: true });
+    await w.start();
+    await w.service("db");
+    const lostCopy = { at: wallTime(1), searchedUntil: wallTime(w.clock.now()) };
+    w.copy("n3", 100);
+    await w.home("n3", { hostname: "n3", lostCopy });
+    await w.clock.advance(1_000);
+    w.copy("again", 100);
+    await w.node("again", { hostname: "n3" });
+    await w.clock.advance(15_000);
+    await w.node("n3", down);
+    await w.add("db1");
+    await w.clock.advance(15_000);
+    expect([w.where("db1"), w.row().abandoned, w.warnings]).toEqual(["again", [], []]);
   });
 
   test("is not the home without the volume, or under another hostname", async () => {

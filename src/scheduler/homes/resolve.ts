@@ -224,7 +224,7 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
   }
   const home = lastWritten(copies);
   if (home === undefined) return undefined;
-  const moved = withHome(view, row, home);
+  const moved = { ...withHome(view, row, home), abandoned: row.abandoned.filter(({ nodeId }) => nodeId !== home.id) };
   const former = view.table("node").get(row.home)?.status;
   if (former === undefined || former.hasLeft || former.addr === home.status?.addr)
     return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };

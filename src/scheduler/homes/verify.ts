@@ -20,6 +20,7 @@ import {
 } from "../../model/index.js";
 import { boundVolumesOf, nameKey, nodeNameById, specOf, type View } from "../../store/index.js";
 import { type RowUpdate, withStale } from "./record.js";
+import { isNewerNamesake } from "./rejoin.js";
 
 const namesMax = 5;
 
@@ -117,6 +118,9 @@ export function withOlderCopy(
   if (lost === undefined) return { row: dated };
   const settled = { ...dated, abandoned: dated.abandoned.filter((each) => each !== lost) };
   if (copy === undefined) return { row: settled };
+  // The node may be the home's own host after a rejoin, which could not become the home with a stale copy.
+  const node = view.table("node").get(nodeId);
+  if (node && isNewerNamesake(view, row, node)) return { row: dated };
   // A program may give a new file an old modification time. A deletion matters only if a backup has undone it.
   const times = [usage?.lastWrite, usage?.lastChange, millis(lost.at) > 0 ? usage?.lastDirectoryChange : undefined];
   const skewMs = (writtenMs ?? 0) - millis(usage?.lastWrite);
