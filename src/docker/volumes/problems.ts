@@ -89,6 +89,10 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
   const { To, Count, Message, Requested } = Failure;
   const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot be moved`;
   const stays = Home ? ` The data stays on ${Home.Hostname}.` : "";
+  const remedy =
+    isBindFolder(Name) && !To
+      ? `'skep volume move ${shellQuote(Name)} NODE' to move it`
+      : "fix the cause, and Skep retries automatically";
   return {
     Kind: "failed move",
     Message: `${what}${To && Count > 1 ? ` ${Count} times` : ""}: ${Message}.${stays}`,
@@ -97,6 +101,6 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
           `'skep volume move ${shellQuote(Name)} NODE' to try again`,
           `'skep volume dismiss ${shellQuote(Name)}' to dismiss this problem`,
         ]
-      : ["fix the cause, and Skep retries automatically", "undo the drain or the constraint"],
+      : [remedy, "undo the drain or the constraint"],
   };
 };

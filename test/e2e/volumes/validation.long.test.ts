@@ -136,7 +136,7 @@ onRealHosts(
         return text.includes("cannot be moved") ? text : undefined;
       });
       await project.run("skep node update --availability active h1; skep node update --availability pause h2");
-      expect(status).toContain("'skep volume convert /srv/mqtt/log'");
+      for (const name of ["log", "data"]) expect(status).toContain(`'skep volume move /srv/mqtt/${name} NODE'`);
       expect(text + status).not.toMatch(/together with|(remove|fix) the cause|fix the error/);
     });
 
