@@ -108,7 +108,8 @@ export class Demo {
     const script = isBuilt ? ["scripts/run.mjs", "scripts/demo.ts"] : ["run", "demo", "--"];
     this.#child = spawn(isBuilt ? process.execPath : "npm", [...script, ...args], {
       detached: true,
-      env: { ...process.env, DOCKER_HOST: dockerHost, TMPDIR: folder },
+      // From Node 22 on, npm itself would leave a cache in TMPDIR.
+      env: { ...process.env, DOCKER_HOST: dockerHost, TMPDIR: folder, NODE_DISABLE_COMPILE_CACHE: "1" },
       stdio: ["ignore", "pipe", "pipe"],
     });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
