@@ -217,6 +217,18 @@ describe("a person's intervention holds", () => {
     await release(web("c"), "--auto=2");
   });
 
+  test("a forced update, which sorts the mounts, is no hotfix", async () => {
+    const { release, deploy, ok } = await startShop();
+    const file = web("a", "tmpfs: [/tmp, /run]");
+    await release(file, "--auto=1");
+    await ok("service update --force shop_web");
+    const tasks = (await ok("service ps -q shop_web")).out;
+    expect((await release(file, "--auto=2")).err).toBe("");
+    expect((await ok("service ps -q shop_web")).out).toBe(tasks);
+    await ok("service update --mount-rm /run shop_web");
+    expect((await deploy(file, "--auto=3")).err).toContain("someone changed shop_web (mounts)");
+  });
+
   test("a deploy without --auto names the hotfix that it drops, and not the one that the file has", async () => {
     const { env, release, ok } = await startShop();
     await release(web("a", "secrets: [key]"));

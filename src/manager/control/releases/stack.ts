@@ -2,8 +2,8 @@
 
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { Release, ReleasedService } from "../../../gen/skep/v1/releases.js";
-import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isJob, isMetadataLabel, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
+import type { Mount, ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { deepEqual, isJob, isMetadataLabel, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
 import { releasesOf, revisionOf, type View } from "../../../store/index.js";
 import { withCurrentNetworks } from "../projects/networks.js";
 import { specChanges } from "../spec-changes.js";
@@ -99,12 +99,13 @@ export class Stack {
 
   /** New content of an external secret or config is no difference, because no rollback undoes it. */
   changesBetween(released: ServiceSpec, spec: ServiceSpec): readonly string[] {
-    const changes = releaseChanges(released, spec);
-    if (!changes.includes("secrets") && !changes.includes("configs")) return changes;
-    return releaseChanges(
-      restoredSpec(this.view, released, undefined, false),
-      restoredSpec(this.view, spec, undefined, false),
-    );
+    let changes = releaseChanges(released, spec);
+    if (changes.includes("secrets") || changes.includes("configs"))
+      changes = releaseChanges(
+        restoredSpec(this.view, released, undefined, false),
+        restoredSpec(this.view, spec, undefined, false),
+      );
+    return changes.filter((part) => part !== "mounts" || !deepEqual(sortedMounts(released), sortedMounts(spec)));
   }
 
   /** The last good release and those after it. After a failed deploy, a service may have its spec from any of them. */
@@ -153,6 +154,11 @@ export function releaseChanges(before: ServiceSpec, after: ServiceSpec): readonl
   return specChanges(withoutToolLabels(before), withoutToolLabels(after)).filter(
     (part) => part !== "forced" && part !== "registry credentials",
   );
+}
+
+/** `docker service update` reorders the mounts, even without a flag that changes one. */
+function sortedMounts({ task }: ServiceSpec): readonly Mount[] | undefined {
+  return task?.container?.mounts.toSorted((a, b) => (a.target < b.target ? -1 : 1));
 }
 
 /** Leaves out the labels that repeat the image, name the CLI, describe the file and hold the pull policy. */
