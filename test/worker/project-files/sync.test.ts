@@ -1,5 +1,6 @@
 // Project files are synced into a directory that tasks write.
 
+import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
@@ -160,12 +161,30 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     expect(node.texts()).toEqual(files);
   });
 
-  test("thousands of deletions fit into the label, and beyond that the shortest names do", () => {
+  test("thousands of deletions fit into the label, and beyond that their directories do", () => {
     const names = Array.from({ length: 50_000 }, (_, at) => `f/plugins/shop/part-${at % 97}/class-${at}.php`);
     expect(decodeNames(encodeNames(names.slice(0, 3_000)))).toEqual(names.slice(0, 3_000).sort());
     const list = encodeNames([...names, "f/setup.php"]);
-    expect(list).toMatch(/^[\w-]{1,16384}$/);
-    expect(decodeNames(list)).toContain("f/setup.php");
+    expect(decodeNames(list)).toEqual([...names.slice(0, 97).map(dirname).sort(), "f/setup.php"]);
+  });
+
+  test.each(["", "lib/"])("more deletions in '%s' than fit into the label survive a move", async (directory) => {
+    const names = Array.from({ length: 400 }, () => directory + randomBytes(64).toString("hex"));
+    const kept = { page: "1", "lib/kept": "1" };
+    const files = { ...kept, ...Object.fromEntries(names.map((name) => [name, "1"])) };
+    const from = newNode();
+    const to = newNode();
+    await from.sync(files);
+    for (const name of names) fs.rmSync(join(from.path, name));
+    const list = (await from.directories.exportDeletions(from.path)) ?? "[]";
+    expect(decodeNames(list)).toHaveLength(1);
+    writeTree(`${to.path}.staging`, kept);
+    await to.directories.importDeletions(to.path, `${to.path}.staging`, list);
+    fs.renameSync(`${to.path}.staging`, to.path);
+    await to.sync(files);
+    expect(to.texts()).toEqual(kept);
+    await to.sync({ ...files, "lib/new": "1" });
+    expect(to.texts()).toEqual({ ...kept, "lib/new": "1" });
   });
 
   test("a deleted file stays deleted if only a parent without project files moves", async () => {
