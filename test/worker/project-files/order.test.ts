@@ -94,6 +94,18 @@ describe.runIf(process.platform === "linux")("nested mounts", () => {
     await fc.assert(property, { seed: 1, numRuns: 18 });
   });
 
+  test.each([
+    ["was empty", {}, web],
+    ["has a file of the host", { own: "1" }, db],
+  ])("do not decide who owns the files in an existing directory that %s", async (_, files, { uid }) => {
+    const { at, sync, directories } = newNode();
+    fs.mkdirSync(at("app"), { recursive: true });
+    writeTree(at("app"), files);
+    await directories.create(at("app/var/data"), db, false, "db");
+    await sync("app", "app", { ...web, role: isRoot ? "reader" : "writer" });
+    expect(["app/index", "app/var/data"].map((name) => fs.statSync(at(name)).uid)).toEqual([uid, db.uid]);
+  });
+
   test("leave a parent that a deploy may fill, until somebody else puts a file there", async () => {
     const { at, starts, directories } = newNode();
     await starts.init();

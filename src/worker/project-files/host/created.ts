@@ -72,7 +72,10 @@ export class CreatedDirectories {
 
   /** Whether the directory exists only to hold other mounts. */
   async isOnlyParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
-    if ((await this.#read(path))?.use !== "parent") return false;
+    return (await this.#read(path))?.use === "parent" && this.holdsOnlyMounts(path, isSynced);
+  }
+
+  async holdsOnlyMounts(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     for await (const { name } of await opendir(path)) {
       if (name.startsWith(temporaryPrefix)) continue;
       const child = join(path, name);

@@ -92,11 +92,12 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return record !== undefined && record.birth === (await birthOf(path));
   }
 
-  /** Whether the path exists only because a task with another mount of its tree started first. */
+  /** Whether the path exists, or has content, only because a task with another mount of its tree started first. */
   async #isFromOtherMount(path: string): Promise<boolean> {
     if (await this.#created.isUnclaimed(path)) return true;
     for (const parent of withParents(path).slice(1)) if (await this.#isSynced(parent)) return true;
-    return false;
+    if ((await birthOf(path)) === "" || (await onThread("isMissingOrEmpty", path))) return false;
+    return this.#created.holdsOnlyMounts(path, (child) => this.#isSynced(child));
   }
 
   /** False: the path needs a merge. */
