@@ -93,6 +93,19 @@ const renames = (service: Project["services"][number], flags = ""): Story => [
   command("deploy", `${deployLine}${flags}`, [0, 1], { project: { services: [service] }, is: "add --prune" }),
 ];
 
+const findsUpload = (writer: string, codes: [number, number]): Story => [
+  view(`${writer} /uploads/upload mode=644`),
+  command("run", "skep service run shop_db test -f /uploads/upload", codes),
+];
+
+/** `web` has version 2 of the file. */
+function besideWeb(name: string, was: number, is: number, mode = ""): Ran {
+  const facts = (number: number) => `web /app.json content=2, ${name} /app.json content=${number}`;
+  const web = aService("web", { mounts: [`./app.json:/app.json${mode}`] });
+  return view(facts(was), facts(is), { project: { services: [web, db] } });
+}
+
+const stop = command("stop", "skep stack stop shop && skep stack start shop");
 const restart = command("restart", "skep compose -p shop restart db");
 const refused = command("huge reservation", deployLine, [1, 1]);
 const twoReleases = [deploy, view(version(1)), deploy, view(version(2))];
@@ -143,6 +156,14 @@ const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonl
     planted: {
       "a run starts to fail": [command("run", "", [0, 1], readOnly)],
       "a run's exit code is lost": [command("run", "", [3, 0])],
+    },
+  },
+  {
+    entry: "recently written",
+    fixes: [findsUpload("db", [1, 0])],
+    planted: {
+      "a run no longer sees the file": findsUpload("db", [0, 1]),
+      "a run sees another service's file": findsUpload("web", [1, 0]),
     },
   },
   {
@@ -218,6 +239,16 @@ const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonl
         view(file(2), file(1), { workflow: { place: "server" } }),
       ],
       "a deploy keeps the old files": [restart, view(file(1)), deploy, view(file(2), file(1))],
+    },
+  },
+  {
+    entry: "restarted orphan",
+    fixes: [[stop, besideWeb("old", 1, 2)]],
+    planted: {
+      "an orphan gets an older file": [stop, besideWeb("old", 2, 1)],
+      "an orphan's file changes without a restart": [deploy, besideWeb("old", 1, 2)],
+      "an orphan's read-only copy changes": [stop, besideWeb("old", 1, 2, ":ro")],
+      "the file of a declared service changes": [stop, besideWeb("db", 1, 2)],
     },
   },
   {

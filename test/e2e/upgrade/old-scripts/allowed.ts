@@ -53,6 +53,14 @@ export const allowed: readonly Allowed[] = [
       difference.was.output.includes("Read-only file system"),
   },
   {
+    wrongResult: "A run did not see a file that its service had recently written to the image's VOLUME.",
+    covers: (difference) => {
+      const [, service, path] = /service run (\S+) test -f (\S+)$/.exec(difference.step.line) ?? [];
+      const key = `${service?.slice(difference.step.stack.length + 1)} ${path} mode`;
+      return nowSucceeds(difference) && valueIn(lastView(difference.earlier), key) !== "absent";
+    },
+  },
+  {
     wrongResult:
       "Two services that shared only a read-only file through volumes_from stayed pending for lack of one node.",
     covers: (difference) => {
@@ -125,6 +133,18 @@ export const allowed: readonly Allowed[] = [
           ["restart", "start", "run", "compose run", "scale", "update"].includes(step.kind),
         ) &&
         seen.is === valueIn(lastView(earlier), keyOf(seen))
+      );
+    },
+  },
+  {
+    wrongResult: "A restarted orphan put its old version of a shared file back.",
+    covers: ({ step, seen, is, earlier }) => {
+      if (seen?.attribute !== "content" || serviceOf(step, seen.service)) return false;
+      const sharesIt = ({ name, mounts }: Service) =>
+        mounts.includes(`.${seen.subject}:${seen.subject}`) &&
+        valueIn(is.facts, keyOf({ ...seen, service: name })) === seen.is;
+      return (
+        earlier.some((each) => each.step.kind === "stop") && step.context?.project.services.some(sharesIt) === true
       );
     },
   },
