@@ -39,15 +39,20 @@ describe(...needs(["git"], "npm install --global of a git repository"), () => {
   });
 
   onRealHosts(...needs(rentalPrograms, "on a laptop"), () => {
-    test("sets up a server without Docker, and deploys a Compose file", { timeout: 600_000 }, async () => {
+    test("sets up a server without Docker, deploys a Compose file, and starts over", { timeout: 600_000 }, async () => {
       await using hosts = await startHosts(1, { images: [] });
       const rental = await Rental.start(hosts, {}, installation);
       const { address } = hosts.host(1);
       await rental.mirror.publish({ ...web("1"), name: "nginx:latest" });
       writeFileSync(join(rental.project, "compose.yaml"), "services: {web: {image: nginx, ports: ['8080:80']}}");
-      await rental.type(`skep swarm init ssh://root@${address}`);
-      await rental.type("skep compose up -d --wait");
-      expect(await rental.type(`curl http://${address}:8080`)).toContain("web 1 on");
+      const setUp = async () => {
+        await rental.type(`skep swarm init ssh://root@${address}`);
+        await rental.type("skep compose up -d --wait");
+        expect(await rental.type(`curl http://${address}:8080`)).toContain("web 1 on");
+      };
+      await setUp();
+      await rental.type(`skep -H ssh://root@${address} swarm leave --force`);
+      await setUp();
     });
   });
 });
