@@ -85,13 +85,6 @@ describe.skipIf(!hasRelease(lastRelease))(
         expect(ran.flatMap(({ was }) => was.facts)).toContain("web task version=1");
       });
 
-      test("each default table keeps its columns and its JSON, and mistakes still fail", async () => {
-        const isAsMeant = ({ step, was }: Ran) =>
-          (was.code !== 0) === (step.kind === "mistake") &&
-          (step.reads !== "table" || /^[A-Z]+.* \| [A-Z]/.test(was.facts.join()));
-        expect((await run("tour", tour)).filter((ran) => !isAsMeant(ran))).toEqual([]);
-      });
-
       test.skipIf(isRecording)("after an upgrade, an unchanged deploy replaces no container", async () => {
         const server = await serverOf(lastRelease, 1, "upgraded");
         const deploys = seeds
@@ -110,6 +103,16 @@ describe.skipIf(!hasRelease(lastRelease))(
         expect(await Promise.all(deploys.map(deploy)), "with the new CLI").toEqual(before);
         await server.installDaemon(programOf(nextRelease));
         expect(await Promise.all(deploys.map(deploy)), "with the new daemon").toEqual(before);
+      });
+
+      // It follows the seeds, whose sites would add a column. Their stored images remain, and give `image ls` its rows.
+      test("each default table keeps its columns and its JSON, and mistakes still fail", {
+        concurrent: false,
+      }, async () => {
+        const isAsMeant = ({ step, was }: Ran) =>
+          (was.code !== 0) === (step.kind === "mistake") &&
+          (step.reads !== "table" || /^[A-Z]+.* \| [A-Z]/.test(was.facts.join()));
+        expect((await run("tour", tour)).filter((ran) => !isAsMeant(ran))).toEqual([]);
       });
     });
   },
