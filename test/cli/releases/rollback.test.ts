@@ -66,6 +66,17 @@ test("each further rollback goes further back, and --to also goes forward", asyn
   }
 });
 
+test.each(["/tmp", "/tmp, /run"])(
+  "a restart does not keep a rollback from going back, with mounts at %s",
+  async (paths) => {
+    const { release, ok, image } = await startShop();
+    for (const name of ["a", "b"]) await release([`web: {image: ${name}, tmpfs: [${paths}]}`]);
+    await ok("service update --force shop_web");
+    await ok("stack rollback shop");
+    expect(image("web")).toBe("a");
+  },
+);
+
 // https://github.com/helm/helm/issues/3668, https://github.com/helm/helm/issues/5237
 test("the last good release and its secret outlive any number of failed releases", async () => {
   const { cluster, env, release, deploy, ok, pass, history, image, secret } = await startShop();
