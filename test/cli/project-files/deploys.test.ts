@@ -11,6 +11,7 @@ import { unpack } from "../../../src/cli/project-files/archive.js";
 import { bytesOf } from "../../../src/cli/project-files/content.js";
 import { isSameEntries, readEntries } from "../../../src/cli/project-files/entries.js";
 import type { StackBuild } from "../../../src/compose/index.js";
+import { MountType } from "../../../src/gen/skep/v1/specs.js";
 import { sentFilesOf } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
 import { needs } from "../../support/programs.js";
@@ -201,6 +202,36 @@ describe(...needs(["git"], "a deploy"), () => {
     share(`${checkout}/data`);
     await ok(checkout, "deploy --send-untracked .");
     expect([await sentAt("/data"), await sentAt("/app.db")]).toEqual([undefined, undefined]);
+  });
+
+  describe("while the node does not respond", () => {
+    test("keeps the files of a copy that becomes writable", async () => {
+      const { ok, sentAt, remount, host } = await start("./www:/www:ro");
+      const project = repository({ "www/page": "1" });
+      await ok(project);
+      host.killDaemon();
+      remount("./www:/www");
+      await ok(project, "deploy --detach");
+      expect(await sentAt("/www")).toBe("page:1");
+    });
+
+    test.each([
+      ["an upload", true, MountType.BIND],
+      ["nothing", false, MountType.IMAGE],
+    ])("keeps a read-only directory until the node says that it has %s", async (_, isWritten, type) => {
+      const { ok, mountAt, remount, host, cluster, taskWrites } = await start("./www:/www");
+      const project = repository({ "www/page": "1" });
+      await ok(project);
+      if (isWritten) await taskWrites("shop_web", "/www");
+      host.killDaemon();
+      remount("./www:/www:ro");
+      await ok(project, "deploy --detach");
+      expect(mountAt("/www").type).toBe(MountType.BIND);
+      host.startDaemon();
+      await cluster.advance(30_000);
+      await ok(project);
+      expect(mountAt("/www").type).toBe(type);
+    });
   });
 
   test("without Git refuses the empty directory of a submodule", async () => {

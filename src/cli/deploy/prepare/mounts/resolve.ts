@@ -53,9 +53,10 @@ function resolveReadOnly(state: PathState): MountPlan {
   if (path.present?.Type === "image") return copy("an earlier deploy sent it");
   if (state.isPreview) return copy("a preview gets its own files");
   const isSomewhere = found.some(({ Having }) => Having > 0);
-  if (path.present && !isSomewhere) return copy("no task has written it");
   // A copy would hide what tasks have written beside the project files.
-  if (isSynced(path)) return synced("tasks have written there");
+  if (isSynced(path) && isSomewhere) return synced("tasks have written there");
+  if (isSynced(path) && found.some(({ Unknown }) => Unknown > 0)) return synced(noResponse);
+  if (path.present && !isSomewhere) return copy("no task has written it");
   if (local === "nothing") return bind("the checkout has no files there");
   if (state.isRequested) return copy("--send-untracked names it");
   if (isSomewhere && found.some(({ Written }) => Written))
@@ -83,8 +84,11 @@ function resolveWritable(state: PathState): MountPlan {
   const other = found.flatMap(({ Stacks }) => Stacks).find((name) => name !== state.stack);
   if (other !== undefined) return leftBehind(`${path.source} has the files of the stack ${other}. ${readOnlyFix}`);
   if (found.some(({ Laid }) => Laid)) return synced("an earlier deploy sent it");
-  if (found.every(({ Having }) => Having === 0))
-    return isUnknown(state) ? leftBehind(noResponse) : synced("a node lacks it, and tasks may write it");
+  if (found.every(({ Having }) => Having === 0)) {
+    if (!isUnknown(state)) return synced("a node lacks it, and tasks may write it");
+    // Tasks that have sent files must not get an empty directory instead. A sync overwrites none of the node's files.
+    return path.present ? synced("an earlier deploy sent it") : leftBehind(noResponse);
+  }
   if (state.isAuto && path.source !== path.path && local === "directory" && !state.isOnNode)
     return synced("tasks write the directory of an earlier checkout");
   // Live data must never become project files, because a rollback would revert it.
