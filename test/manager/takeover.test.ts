@@ -72,13 +72,13 @@ const loops: Readonly<Record<string, (modules: MemoryStore) => Loop>> = {
 
 /** Counts the rows that are read between two turns at most, and the rows in all, until no more turns are needed. */
 async function mostReads(begin: () => void): Promise<{ readonly most: number; readonly all: number }> {
-  let most = await countReads(async () => {
+  let most = await countReads(m.store, async () => {
     begin();
     await clock.settle();
   });
   let all = most;
   for (let quietMs = 0; quietMs < 1_500; ) {
-    const read = await countReads(async () => {
+    const read = await countReads(m.store, async () => {
       if (turns.isDue) return turns.one();
       quietMs += 250;
       await clock.advance(250);

@@ -67,7 +67,7 @@ describe("a service of 20,000 slots", () => {
   test("is created and scaled up with bounded work per event", async () => {
     await m.writer.update((tx) => tx.put("cluster", aCluster()));
     lead();
-    const made = await countReads(async () => {
+    const made = await countReads(m.store, async () => {
       await m.writer.update((tx) => putService(tx, aService({ id: "web", ...options })));
       await m.clock.advance(1_000);
     });
@@ -79,7 +79,7 @@ describe("a service of 20,000 slots", () => {
     await fill();
     lead();
     await m.clock.advance(1_000);
-    const begun = await countReads(async () => {
+    const begun = await countReads(m.store, async () => {
       await m.writer.update((tx) => putRevision(tx, "web", aServiceSpec({ ...options, image: "image:2" })));
       await m.clock.advance(1_000);
     });
@@ -91,7 +91,7 @@ describe("a service of 20,000 slots", () => {
     const read: Record<string, number> = {};
     for (const { name, of, state } of events) {
       const task = tasks().find(of) ?? expect.unreachable();
-      read[name] = await countReads(async () => {
+      read[name] = await countReads(m.store, async () => {
         await m.writer.update((tx) => (state === undefined ? tx.delete("task", task.id) : setState(tx, task, state)));
         await m.clock.advance(200);
       });

@@ -136,7 +136,7 @@ describe.each(Object.keys(loops))("the %s", (name) => {
     const read: Record<string, number> = {};
     for (const [at, { name: event, happen }] of events.entries()) {
       const number = Object.keys(loops).indexOf(name) * events.length + at;
-      read[event] = await countReads(async () => {
+      read[event] = await countReads(m.store, async () => {
         await m.writer.update((tx) => happen(tx, number));
         await m.clock.advance(eventMs);
       });
@@ -146,7 +146,7 @@ describe.each(Object.keys(loops))("the %s", (name) => {
 });
 
 test("the check detects a loop that reads every row", async () => {
-  const read = await countReads(async () => {
+  const read = await countReads(m.store, async () => {
     for (const task of m.store.table("task").all()) if (task.id === "") throw new Error("no id");
   });
   expect(read).toBeGreaterThanOrEqual(services * tasksOfEach);
@@ -161,3 +161,14 @@ function made(id: string, serviceId: string, slot: number, state: TaskState): Ta
   const task = newTask({ id, serviceId, revision: 1, slot, now: wallTime(m.clock.now()) });
   return { ...task, status: task.status && { ...task.status, state } };
 }
+
+test("the check counts a transaction's own rows, but not those of another store", async () => {
+  const own = memoryStore();
+  const writeAndRead = () =>
+    own.writer.update((tx) => {
+      for (let slot = 1; slot <= 10; slot += 1) tx.put("task", aTask({ serviceId: "web", slot }));
+      for (let round = 0; round < 100; round += 1) tx.table("task").by("service", "web");
+    });
+  expect(await countReads(own.store, writeAndRead)).toBeGreaterThanOrEqual(1_000);
+  expect(await countReads(m.store, writeAndRead)).toBe(0);
+});

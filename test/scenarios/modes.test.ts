@@ -557,14 +557,14 @@ describe("the loops read only the rows that an event concerns", () => {
     await cluster(nodes);
     await create({ mode: global });
     const before = o.store.version;
-    expect(await countReads(labelled)).toBeLessThan(nodes / 2);
+    expect(await countReads(o.store, labelled)).toBeLessThan(nodes / 2);
     expect(o.store.version - before).toBe(1);
   });
 
   test("a node that joins", async () => {
     await cluster(nodes);
     await create({ mode: global });
-    expect(await countReads(() => putNode({ id: "new" }))).toBeLessThan(nodes / 2);
+    expect(await countReads(o.store, () => putNode({ id: "new" }))).toBeLessThan(nodes / 2);
     expect(replicas(o, "web")).toHaveLength(nodes + 1);
   });
 
@@ -572,8 +572,8 @@ describe("the loops read only the rows that an event concerns", () => {
     const readsAmong = async (count: number): Promise<number> => {
       await cluster(count);
       await create({ mode: global });
-      const looking = await countReads(async () => void tasksOf(o, "web"));
-      return (await countReads(failed)) - looking;
+      const looking = await countReads(o.store, async () => void tasksOf(o, "web"));
+      return (await countReads(o.store, failed)) - looking;
     };
     const amongFew = await readsAmong(10);
     await o.end();

@@ -1,14 +1,26 @@
-// Counts the rows that are read from stores in memory, by id, from an index or from a table.
+// Counts the rows that are read from a store in memory, by id, from an index or from a table.
 
+import { tableNames, type View } from "../../src/store/index.js";
 import { Table } from "../../src/store/table.js";
 
 type Method = (this: unknown, ...values: readonly unknown[]) => unknown;
 
-/** Counts the rows that are read, including the store's own reads for its writes. */
-export async function countReads(happen: () => Promise<void>): Promise<number> {
+/**
+ * Includes the store's own reads for its writes. Other stores do not count, because test files share a process, and a
+ * cluster of an earlier file may still be running.
+ */
+export async function countReads(store: View, happen: () => Promise<void>): Promise<number> {
+  const tables = new Set<unknown>(tableNames.map((name) => store.table(name)));
   let read = 0;
+  // A transaction indexes its writes in private tables, which it reads in the same microtask as the store's.
+  let isCounting = false;
   const restore = (["get", "all", "by", "byPrefix"] as const).map((name) =>
-    wrap(name, (result) => {
+    wrap(name, (result, table) => {
+      if (!isCounting) {
+        if (!tables.has(table)) return result;
+        isCounting = true;
+        queueMicrotask(() => (isCounting = false));
+      }
       if (name !== "get") return counted(result as Iterable<unknown>);
       read += 1;
       return result;
@@ -29,12 +41,12 @@ export async function countReads(happen: () => Promise<void>): Promise<number> {
 }
 
 /** Passes the answers of every table through `seen`, until the returned function is called. */
-function wrap(name: "get" | "all" | "by" | "byPrefix", seen: (result: unknown) => unknown): () => void {
+function wrap(name: "get" | "all" | "by" | "byPrefix", seen: (result: unknown, table: unknown) => unknown): () => void {
   const property = Object.getOwnPropertyDescriptor(Table.prototype, name);
   if (property === undefined) throw new Error(`a table has no ${name}`);
   const method = property.value as Method;
   const value: Method = function (...values) {
-    return seen(method.apply(this, [...values]));
+    return seen(method.apply(this, [...values]), this);
   };
   Object.defineProperty(Table.prototype, name, { ...property, value });
   return () => void Object.defineProperty(Table.prototype, name, property);

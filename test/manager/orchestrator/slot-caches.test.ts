@@ -91,7 +91,7 @@ test("only the changed slots of a large service are read again", async () => {
       tx.put("task", aTask({ id: `t${slot}`, serviceId: "web", slot, nodeId: "n1" }));
   });
   const seen = () =>
-    countReads(async () => {
+    countReads(m.store, async () => {
       await m.writer.update((tx) => {
         const context = readCaches(tx, "web");
         if (context) expect(caches.of(tx, context).cache.slotProgress().length).toBe(1_000);
