@@ -28,7 +28,8 @@ function newNode() {
   const records = join(top, "records");
   writeTree(outside, { a: "of the host" });
   let count = 0;
-  const directories = new HostSyncedDirectories(records, silentLog);
+  const warnings: unknown[] = [];
+  const directories = new HostSyncedDirectories(records, { ...silentLog, warn: (_, fields) => warnings.push(fields) });
   const syncFrom = (source: string, more: Partial<SyncRequest> = {}) =>
     directories.sync({ source, path, user, hasOlderTasks: false, async *otherVersions() {}, ...more });
   /** A text is a single file. */
@@ -42,6 +43,7 @@ function newNode() {
     path,
     outside,
     records,
+    warnings,
     directories,
     copyOf,
     syncFrom,
@@ -154,6 +156,7 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
       await node.sync({ ...files, added });
       expect(node.texts()).toEqual({ page: "1", "lib/a": "1", added });
     }
+    expect(node.warnings).toEqual([]);
     // The list belongs to that directory, and not to a later one at its path.
     fs.renameSync(node.path, `${node.path}.aside`);
     node.write({ page: "1" });
@@ -183,6 +186,7 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     fs.renameSync(`${to.path}.staging`, to.path);
     await to.sync(files);
     expect(to.texts()).toEqual(kept);
+    expect(to.warnings).toEqual([{ path: to.path, count: 400 }]);
     await to.sync({ ...files, "lib/new": "1" });
     expect(to.texts()).toEqual({ ...kept, "lib/new": "1" });
   });

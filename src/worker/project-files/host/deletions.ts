@@ -2,6 +2,7 @@
 // for a new one, and bring back an installer that the application has deleted.
 
 import { dirname } from "node:path";
+import type { Log } from "../../../base/index.js";
 import { sentRootName, withParents } from "../../../model/index.js";
 import type { Entries, Entry } from "./entries.js";
 import { decodeNames, encodeNames } from "./name-list.js";
@@ -10,8 +11,10 @@ import { Tree, visitByDirectory } from "./tree.js";
 
 export class Deletions {
   readonly #records: PathRecords<{ readonly birth: string; readonly names: readonly string[] }>;
+  readonly #log: Log;
 
-  constructor(recordsDirectory: string) {
+  constructor(recordsDirectory: string, log: Log) {
+    this.#log = log;
     this.#records = new PathRecords(recordsDirectory);
   }
 
@@ -41,7 +44,14 @@ export class Deletions {
       for (const name of await this.#imported(parent)) deleted.add(pathOf(parent, name));
     if (deleted.size === 0) return new Map();
     const listed = [...wanted].filter(([name]) => withParents(pathOf(path, name)).some((each) => deleted.has(each)));
-    return missingIn(tree, listed);
+    const missing = await missingIn(tree, listed);
+    const assumed = [...missing.keys()].filter(
+      (name) => !missing.has(dirname(name)) && !deleted.has(pathOf(path, name)),
+    );
+    if (assumed.length > 0)
+      // @log Tasks had deleted too many project files for a move or a backup to record each. If the project has gained files since then, check that `path` has them.
+      this.#log.warn("missing project files treated as deleted", { path, count: assumed.length });
+    return missing;
   }
 
   prune(): Promise<void> {

@@ -33,7 +33,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   constructor(recordsDirectory: string, log: Log) {
     this.#records = new PathRecords(recordsDirectory);
     this.#created = new CreatedDirectories(join(recordsDirectory, "created"));
-    this.#deletions = new Deletions(join(recordsDirectory, "deleted"));
+    this.#deletions = new Deletions(join(recordsDirectory, "deleted"), log);
     this.#first = new FirstSync(this.#records, dirname(recordsDirectory));
     this.#log = log;
   }
