@@ -49,7 +49,7 @@ export class Deletions {
       (name) => !missing.has(dirname(name)) && !deleted.has(pathOf(path, name)),
     );
     if (assumed.length > 0)
-      // @log Tasks had deleted too many project files for a move or a backup to record each. If the project has gained files since then, check that `path` has them.
+      // @log Above about 2,000 deletions, a move or a backup records only their directories. Check that `path` has the project's newest files.
       this.#log.warn("missing project files treated as deleted", { path, count: assumed.length });
     return missing;
   }
