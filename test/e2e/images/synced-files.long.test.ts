@@ -109,6 +109,29 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       expect(await sh("site_web", "cat /html/index.html /etc/default.conf")).toBe("page2");
     });
 
+    test("mounts keep their files if :ro changes while their node's daemon is down", async () => {
+      const web = (volumes: string) =>
+        service("web", volumes, 'user: "1234"').replace(
+          "deploy: {",
+          "$& placement: { constraints: [node.hostname==h2] },",
+        );
+      const { laptop, run } = await projectOf("away", web("./www:/www, ./conf:/conf:ro"), {
+        "www/page": "p",
+        "conf/app": "c",
+      });
+      await run("deploy");
+      await sh("away_web", "printf u > /www/upload");
+      await laptop.add({ "compose.yaml": `services:\n${web("./www:/www:ro, ./conf:/conf")}` });
+      await swarm.h(2).killDaemon();
+      try {
+        await run("deploy --detach");
+      } finally {
+        await swarm.h(2).startDaemon();
+      }
+      const seen = () => sh("away_web", "touch /conf/new; cat /www/page /www/upload /conf/app");
+      await expect.poll(seen).toBe("puc");
+    });
+
     test("without Git a single file arrives, and a later deploy fills the empty directory", async () => {
       const { run } = await projectOf("old", service("web", "./a.conf:/a.conf, ./conf:/conf"), {
         "a.conf": "a",
