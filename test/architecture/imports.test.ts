@@ -66,6 +66,16 @@ describe("a planted violation is found", () => {
       says: /cli may not import api/,
     },
     {
+      title: "the deploy path importing a command",
+      tree: { "cli/deploy/a.ts": 'import type { x } from "../commands/stack/b.js";' },
+      says: /cli\/deploy\/a\.ts imports cli\/commands\/stack\/b\.ts: cli\/deploy may not use a command/,
+    },
+    {
+      title: "the deploy path importing a command through another file",
+      tree: { "cli/deploy/a.ts": 'import { x } from "../b.js";', "cli/b.ts": 'import { y } from "./commands/c.js";' },
+      says: /cli\/b\.ts imports cli\/commands\/c\.ts: cli\/deploy may not use a command/,
+    },
+    {
       title: "a multi-line import past the index",
       tree: { "worker/a.ts": 'import {\n  x,\n  type Y,\n} from "../engine/bounds.js";' },
       says: /worker\/a\.ts imports engine\/bounds\.ts: areas are entered through their index/,

@@ -138,9 +138,9 @@ const wordsOnly = "the match only shapes another message";
 /** The only files that may compare a message with a literal, each with its reason. */
 export const messageReaders: Readonly<Record<string, string>> = {
   "base/errors.ts": foreignText,
-  "cli/commands/service/explain-text.ts": wordsOnly,
   "cli/commands/service/run-session.ts": foreignText,
   "cli/errors.ts": foreignText,
+  "cli/explain/explain-text.ts": wordsOnly,
   "cli/images/docker-cli.ts": foreignText,
   "daemon/storage/free-space.ts": foreignText,
   "engine/docker/engine.ts": foreignText,
@@ -165,7 +165,11 @@ const OUTSIDE_GLOBALS =
 
 /** All violations in a tree, in the order of the files. */
 export function violations(files: readonly SourceFile[]): Violation[] {
-  return [...files.flatMap((file) => rules.flatMap((rule) => rule(file))), ...circles(files)];
+  return [
+    ...files.flatMap((file) => rules.flatMap((rule) => rule(file))),
+    ...circles(files),
+    ...commandsInDeploys(files),
+  ];
 }
 
 const rules: readonly ((file: SourceFile) => Violation[])[] = [
@@ -327,6 +331,19 @@ function circles(files: readonly SourceFile[]): Violation[] {
     ...inCircles(areas).map((area) => `${area} imports itself over other areas: no circles between areas`),
     ...inCircles(imports).map((path) => `${path} imports itself over other files: no circles between files`),
   ];
+}
+
+/** Commands call the deploy path. It never calls back, not even through the files that it imports. */
+function commandsInDeploys(files: readonly SourceFile[]): Violation[] {
+  const imports = graphOf(files, (file) => [file.path, file.imports.map(({ target }) => target)]);
+  const used = new Set([...imports.keys()].filter((path) => path.startsWith("cli/deploy/")));
+  const found: Violation[] = [];
+  for (const path of used)
+    for (const target of imports.get(path) ?? []) {
+      if (target.startsWith("cli/commands/")) found.push(`${path} imports ${target}: cli/deploy may not use a command`);
+      else if (target.startsWith("cli/")) used.add(target);
+    }
+  return found;
 }
 
 function graphOf(files: readonly SourceFile[], edgesOf: (file: SourceFile) => [string, readonly string[]]): Graph {

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { plain } from "../../src/cli/colour.js";
-import { explanationText } from "../../src/cli/commands/service/explain-text.js";
+import { explanationText } from "../../src/cli/explain/explain-text.js";
 import { renderListing } from "../../src/cli/format.js";
 import type { Explanation } from "../../src/docker/index.js";
 import { apiFixture } from "../api/fixture.js";

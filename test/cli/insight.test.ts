@@ -1,8 +1,8 @@
 // The output of `service explain` and `service plan`, and their calls to the daemon.
 
 import { describe, expect, it } from "vitest";
-import { updateLines } from "../../src/cli/commands/service/explain-text.js";
 import { statusText } from "../../src/cli/commands/system/status.js";
+import { updateLines } from "../../src/cli/explain/explain-text.js";
 import { runCli } from "../../src/cli/index.js";
 import type { Explanation, Plan } from "../../src/docker/index.js";
 import { answer, daemon, type FakeIoOptions, fakeIo } from "./support/io.js";

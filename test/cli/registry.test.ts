@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { registryAuth } from "../../src/cli/commands/service/registry-login.js";
+import { registryAuth } from "../../src/cli/registry/login.js";
 import { fakeIo } from "./support/io.js";
 
 const sentFor = async (files: Readonly<Record<string, string>>, env = {}) => {

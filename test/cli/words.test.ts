@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { familiarImage, taggedImage } from "../../src/cli/commands/images/names.js";
 import { portRanges } from "../../src/cli/commands/ports.js";
+import { familiarImage, taggedImage } from "../../src/cli/registry/image-names.js";
 import { alignTable } from "../../src/cli/table.js";
 import { compareNatural, ellipsis, humanDuration } from "../../src/cli/words.js";
 

@@ -2,8 +2,8 @@
 // then does. All on virtual time, with the real output of the command line.
 
 import { describe, expect, test } from "vitest";
-import { explanationText } from "../../src/cli/commands/service/explain-text.js";
-import { planText } from "../../src/cli/commands/service/plan-text.js";
+import { explanationText } from "../../src/cli/explain/explain-text.js";
+import { planText } from "../../src/cli/explain/plan-text.js";
 import type { ServiceSpec } from "../../src/gen/skep/v1/specs.js";
 import { explain, plan } from "../../src/manager/insight/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";

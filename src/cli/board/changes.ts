@@ -5,14 +5,14 @@ import { type DrainPlan, isJob, type Node, type Plan, type Service } from "../..
 import { type Client, segment } from "../client.js";
 import { plain } from "../colour.js";
 import type { CommandContext } from "../command.js";
-import { familiarImage } from "../commands/images/names.js";
 import { readHistory } from "../commands/jobs/history.js";
-import { nodePlanLines } from "../commands/node/plan.js";
-import { planText } from "../commands/service/plan-text.js";
 import { parseReplicas, scaledMode } from "../commands/service/scale.js";
 import type { UpdateValues } from "../commands/service/update-flags.js";
 import { sendUpdate, updateRequest } from "../commands/service/update-request.js";
 import { CliError } from "../errors.js";
+import { nodePlanLines } from "../explain/node-plan.js";
+import { planText } from "../explain/plan-text.js";
+import { familiarImage } from "../registry/image-names.js";
 
 export const changeKinds = ["scale", "image", "restart", "rollback", "promote", "run", "drain", "activate"] as const;
 

@@ -2,7 +2,7 @@
 
 import { groupBy } from "../../base/index.js";
 import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.js";
-import { familiarImage } from "../commands/images/names.js";
+import { familiarImage } from "../registry/image-names.js";
 import { parseTimeMs } from "../words.js";
 import type { Board, BoardEvent, Health } from "./board.js";
 import { liveState, nodeHealth, taskHealth } from "./health.js";

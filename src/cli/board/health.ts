@@ -2,14 +2,7 @@
 
 import type { NodeOverview, ProblemObject, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.js";
 import { plain } from "../colour.js";
-import {
-  failureLine,
-  headline,
-  noteLine,
-  shortageLine,
-  updateLines,
-  waitLines,
-} from "../commands/service/explain-text.js";
+import { failureLine, headline, noteLine, shortageLine, updateLines, waitLines } from "../explain/explain-text.js";
 import { type Health, severityHealth, type Tables } from "./board.js";
 import { hasEnded, isDesired } from "./select.js";
 import { volumeHealth, volumeState } from "./volumes.js";

@@ -9,8 +9,8 @@ import { text, toggle } from "../flags/basic.js";
 import { filter } from "../flags/filter.js";
 import type { FlagValues } from "../flags/flag.js";
 import { type Listing, renderListing } from "../format.js";
+import { familiarImage } from "../registry/image-names.js";
 import { capitalize, compareNatural, ellipsis, humanDuration, parseTimeMs, shortId } from "../words.js";
-import { familiarImage } from "./images/names.js";
 import { portText } from "./ports.js";
 
 export const taskFlags = {

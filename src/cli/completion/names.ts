@@ -10,9 +10,9 @@ import {
   type VolumeRecord,
 } from "../../docker/index.js";
 import type { Client } from "../client.js";
-import { familiarImage } from "../commands/images/names.js";
 import type { NamedKind } from "../flags/flag.js";
 import type { Io } from "../io.js";
+import { familiarImage } from "../registry/image-names.js";
 import type { Candidate } from "./place.js";
 
 /** If the daemon has not answered by then, nothing is offered. */

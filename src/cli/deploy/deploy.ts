@@ -2,9 +2,9 @@
 // `create` and `run` of `skep compose` differ only in their request. Start here, and at remove.ts for removals.
 
 import type { CommandContext } from "../command.js";
-import { unlessSkipped } from "../commands/releases/auto.js";
 import { CliError } from "../errors.js";
 import { warn } from "../io.js";
+import { unlessSkipped } from "../releases/auto.js";
 import { type Applied, applyPlan, untilSurplusStops } from "./apply/apply.js";
 import { uncheckedImagesError } from "./decide/images.js";
 import { withResolvableLinks } from "./decide/links.js";

@@ -1,10 +1,10 @@
 // `compose down` and `rm` from start to end: read the swarm, decide and apply.
 import type { CommandContext } from "../command.js";
-import { confirm } from "../commands/confirm.js";
-import { removePreview } from "../commands/previews.js";
-import { StackLock } from "../commands/releases/lock.js";
+import { confirm } from "../confirm.js";
 import { CliError, DaemonError } from "../errors.js";
 import { warn } from "../io.js";
+import { removePreview } from "../previews.js";
+import { StackLock } from "../releases/lock.js";
 import { applyPlan } from "./apply/apply.js";
 import type { Outline } from "./decide/keys.js";
 import { operationsOf, type ProjectPlan } from "./decide/operations.js";

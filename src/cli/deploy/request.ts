@@ -1,6 +1,7 @@
 // What a command line asks for. The commands fill these in, and every later stage reads them.
-import type { buildFlags, changeFlags, releaseFlags } from "../commands/stack/deploy-flags.js";
+
 import type { FlagValues } from "../flags/flag.js";
+import type { buildFlags, changeFlags, releaseFlags } from "./flags.js";
 
 export interface DeployRequest {
   /** `up`, `create` and `run` are those of `skep compose`. */

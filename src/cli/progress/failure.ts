@@ -4,8 +4,8 @@
 import { groupBy, listSome, plural } from "../../base/index.js";
 import type { Convergence, Explanation } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
-import { briefOf } from "../commands/service/explain-text.js";
 import { CliError, ignoreCliError } from "../errors.js";
+import { briefOf } from "../explain/explain-text.js";
 
 /** Failure causes printed after a failed deploy. */
 const causeLinesMax = 4;

@@ -2,7 +2,7 @@
 
 import type { Convergence, Explanation } from "../../docker/index.js";
 import { paintFor } from "../colour.js";
-import { briefOf, explanationText, healthcheckText } from "../commands/service/explain-text.js";
+import { briefOf, explanationText, healthcheckText } from "../explain/explain-text.js";
 import type { Io } from "../io.js";
 import type { ProgressView } from "./render.js";
 

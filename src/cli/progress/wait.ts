@@ -4,8 +4,8 @@
 import { escapeControls } from "../../base/index.js";
 import { type Convergence, isJob, stallLimitMs } from "../../docker/index.js";
 import type { CommandContext } from "../command.js";
-import { failureText } from "../commands/service/explain-text.js";
 import { CliError, ConnectionError, DaemonError } from "../errors.js";
+import { failureText } from "../explain/explain-text.js";
 import { untilInterrupted } from "../interrupt.js";
 import type { Io } from "../io.js";
 import { humanDuration } from "../words.js";

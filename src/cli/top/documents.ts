@@ -6,7 +6,7 @@ import type { LogEntry } from "../board/log.js";
 import { listProblems } from "../board/problems.js";
 import { byName, nodeNameOf, taskNameOf } from "../board/select.js";
 import { backupText, volumeHealth, volumeState } from "../board/volumes.js";
-import { helpLines } from "../commands/service/explain-text.js";
+import { helpLines } from "../explain/explain-text.js";
 import { alignTable } from "../table.js";
 import { shortId } from "../words.js";
 import { backupBlocks } from "./backups.js";

@@ -9,7 +9,7 @@ import { followLog, type LogEntry } from "../board/log.js";
 import type { CommandContext } from "../command.js";
 import { historyText, readHistory } from "../commands/jobs/history.js";
 import { stackHistoryText } from "../commands/releases/history.js";
-import { readStackHistory } from "../commands/releases/path.js";
+import { readStackHistory } from "../releases/path.js";
 import type { Loaded, Subject } from "./state.js";
 
 const historyEveryMs = 5_000;

@@ -8,7 +8,7 @@ import { fullestDiskOf, percentText } from "../board/node-use.js";
 import { changingText, listProblems } from "../board/problems.js";
 import { plain } from "../colour.js";
 import { entrances } from "../commands/ports.js";
-import { explanationText } from "../commands/service/explain-text.js";
+import { explanationText } from "../explain/explain-text.js";
 import { documentLines, eventLine, problemLines } from "./documents.js";
 import { bytesText, requestLines, usageLines } from "./figures.js";
 import { hintLine } from "./help.js";

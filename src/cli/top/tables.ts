@@ -15,8 +15,8 @@ import {
   taskNameOf,
   taskTag,
 } from "../board/select.js";
-import { familiarImage } from "../commands/images/names.js";
-import { stateText } from "../commands/releases/words.js";
+import { familiarImage } from "../registry/image-names.js";
+import { stateText } from "../releases/words.js";
 import { compareNatural } from "../words.js";
 import { ageText } from "./figures.js";
 import { mark } from "./paint.js";

@@ -3,7 +3,7 @@
 import type { Identity, PayloadVersion, ServiceRevision, ServiceSpec } from "../../docker/index.js";
 import type { BoardUpdate } from "../board/board.js";
 import type { LogEntry } from "../board/log.js";
-import type { ChangedValues } from "../commands/service/change-lines.js";
+import type { ChangedValues } from "../explain/change-lines.js";
 
 /** What the user of the pages may do. */
 export interface Access {

@@ -10,9 +10,9 @@ import {
   registryServer,
 } from "../../base/index.js";
 import { type Client, segment } from "../../cli/client.js";
-import { registryAuth } from "../../cli/commands/service/registry-login.js";
 import { DaemonError } from "../../cli/errors.js";
 import type { Io } from "../../cli/io.js";
+import { registryAuth } from "../../cli/registry/login.js";
 import { withRepeatedNotice } from "../../cli/slow-notice.js";
 import type { AuthConfig, RegistryLogin } from "../../docker/index.js";
 import { explain } from "./objects.js";

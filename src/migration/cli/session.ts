@@ -1,7 +1,7 @@
 // What `move start`, `back` and `status` share: the migration that has begun, and the run over many groups.
 
 import { listSome, mapAtMost } from "../../base/index.js";
-import { confirm } from "../../cli/commands/confirm.js";
+import { confirm } from "../../cli/confirm.js";
 import { CliError, ConnectionError, needsNewerManagers } from "../../cli/errors.js";
 import type { Io } from "../../cli/io.js";
 import { isParked, type MigrationStatus } from "../docker/index.js";

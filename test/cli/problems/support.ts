@@ -5,9 +5,9 @@ import { type Collect, silentLog, silentMetrics } from "../../../src/base/index.
 import { applyUpdate, emptyBoard } from "../../../src/cli/board/board.js";
 import { listProblems } from "../../../src/cli/board/problems.js";
 import { plain } from "../../../src/cli/colour.js";
-import { explanationText } from "../../../src/cli/commands/service/explain-text.js";
 import { statusText } from "../../../src/cli/commands/system/status.js";
 import { daemon, swarmFindings } from "../../../src/cli/doctor/rules/swarm.js";
+import { explanationText } from "../../../src/cli/explain/explain-text.js";
 import { pageLines } from "../../../src/cli/top/screen.js";
 import { firstState } from "../../../src/cli/top/state.js";
 import { plainText } from "../../../src/cli/top/text.js";

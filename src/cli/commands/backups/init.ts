@@ -8,11 +8,11 @@ import type { BackupList, BackupSetup, BackupSetupLine, BackupTargetUse } from "
 import { parseBackupTarget, recoveryKeyBytes, recoveryKeyText, type SetupStep } from "../../../model/index.js";
 import { splitLines } from "../../board/lines.js";
 import { type CommandContext, noArguments, oneArgument, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { type Io, warn } from "../../io.js";
 import { fileFailure } from "../../text-file.js";
-import { confirm } from "../confirm.js";
 import { ByteProgress } from "../volumes/progress.js";
 import { readRecoveryKey, readTargetEnv } from "./keys.js";
 

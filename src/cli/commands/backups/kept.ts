@@ -2,11 +2,11 @@
 import type { KeptGeneration } from "../../../docker/index.js";
 import { snapshotTime } from "../../../model/index.js";
 import { type CommandContext, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
-import { confirm } from "../confirm.js";
 import { dataIdOf } from "../volumes/data-id.js";
 import { humanSize } from "../volumes/words.js";
 import { askTarget, backupPath } from "./target-request.js";

@@ -3,9 +3,9 @@
 import type { ArchiveOutcome, RestorePlan } from "../../../docker/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError } from "../../errors.js";
 import { type Io, warn } from "../../io.js";
-import { confirm } from "../confirm.js";
 import { ConnectionLost } from "../volumes/archive-stream.js";
 import { previousDataText } from "../volumes/words.js";
 import { snapshotText } from "./snapshot-flags.js";

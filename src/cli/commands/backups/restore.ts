@@ -2,11 +2,11 @@
 import type { RestorePlan } from "../../../docker/index.js";
 import type { Query } from "../../client.js";
 import { type CommandContext, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { warn } from "../../io.js";
-import { confirm } from "../confirm.js";
 import { dataIdOf } from "../volumes/data-id.js";
 import { nodeFlag } from "../volumes/flags.js";
 import { waitForRestoredTasks } from "../volumes/restored-tasks.js";

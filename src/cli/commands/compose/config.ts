@@ -20,10 +20,10 @@ import { closureOf } from "../../deploy/decide/keys.js";
 import { ImageSources } from "../../deploy/prepare/image-sources.js";
 import { configHash } from "../../deploy/read/metadata.js";
 import { CliError } from "../../errors.js";
+import { hasDigest } from "../../registry/image-names.js";
+import { reasonText } from "../../registry/unchecked-image.js";
 import { alignTable } from "../../table.js";
 import { cliVersion } from "../../version.js";
-import { hasDigest } from "../images/names.js";
-import { reasonText } from "../service/unchecked-image.js";
 import type { ComposeCall, configFlags, versionFlags } from "./flags.js";
 import { loadWith } from "./project.js";
 

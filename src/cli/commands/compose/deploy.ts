@@ -11,8 +11,8 @@ import { defaultsForPart } from "../../deploy/read/defaults.js";
 import { readForRelease } from "../../deploy/release.js";
 import type { DeployRequest } from "../../deploy/request.js";
 import { CliError } from "../../errors.js";
-import { asPreview } from "../previews.js";
-import { hasLevel7 } from "../service/label-flags.js";
+import { hasLevel7 } from "../../flags/labels.js";
+import { asPreview } from "../../previews.js";
 import type { ComposeCall, upFlags } from "./flags.js";
 import { type ReadProject, readProject } from "./project.js";
 

@@ -3,7 +3,7 @@
 import { makeRemovalPlan, removeFromProject } from "../../deploy/remove.js";
 import type { RemovalRequest } from "../../deploy/request.js";
 import { ignoreCliError } from "../../errors.js";
-import { unlessSkipped } from "../releases/auto.js";
+import { unlessSkipped } from "../../releases/auto.js";
 import { printDryRun } from "./deploy.js";
 import type { ComposeCall, downFlags, rmFlags } from "./flags.js";
 import { untagBuilds } from "./images.js";

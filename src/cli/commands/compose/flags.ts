@@ -1,5 +1,6 @@
 // The flags of `skep compose`. Where Docker Compose has a flag, it has the same name here.
 import type { Invocation } from "../../command.js";
+import { buildFlags, changeFlags, expiresFlag, releaseFlags } from "../../deploy/flags.js";
 import { fileFlags } from "../../deploy/read/files.js";
 import { int, list, oneOf, parseBool, text, toggle, uint } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
@@ -7,7 +8,6 @@ import { type FlagTable, flag } from "../../flags/flag.js";
 import { listFormat } from "../../flags/shared.js";
 import { commandFlags } from "../service/exec.js";
 import { logFlags } from "../service/logs.js";
-import { buildFlags, changeFlags, expiresFlag, releaseFlags } from "../stack/deploy-flags.js";
 
 export type ComposeCall<F extends FlagTable = Record<never, never>> = Invocation<F & typeof projectFlags>;
 

@@ -19,12 +19,12 @@ import { tagOf } from "../../deploy/prepare/current-builds.js";
 import { taggedImageOf } from "../../deploy/prepare/image-choice.js";
 import { ImageSources } from "../../deploy/prepare/image-sources.js";
 import { listMembers } from "../../deploy/read/members.js";
+import { changeRecord, currentBuildOf, readRecord } from "../../deploy/record.js";
 import { CliError } from "../../errors.js";
-import { pinToDigest } from "../service/registry.js";
-import { lookupFix, reasonText } from "../service/unchecked-image.js";
+import { pinToDigest } from "../../registry/digest.js";
+import { lookupFix, reasonText } from "../../registry/unchecked-image.js";
 import type { ComposeCall, imageBuildFlags, pullFlags, pushFlags } from "./flags.js";
 import { readProject, withoutWarnings, withValues } from "./project.js";
-import { changeRecord, currentBuildOf, readRecord } from "./record.js";
 
 export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
   const { flags, client, io } = call;

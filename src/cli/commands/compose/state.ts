@@ -11,6 +11,7 @@ import { withForceUpdate } from "../../deploy/decide/specs.js";
 import { hasFinished, hasStarted, isRepeatable } from "../../deploy/decide/started.js";
 import { listMembers, listStackObjects, objectName } from "../../deploy/read/members.js";
 import { hasOlderNodes } from "../../deploy/read/versions.js";
+import { type ProjectRecord, readRecord } from "../../deploy/record.js";
 import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
 import { warn } from "../../io.js";
 import { allInOrder } from "../../parallel.js";
@@ -18,7 +19,6 @@ import { ConvergencePoller } from "../../progress/convergence.js";
 import { membersOf, send, stopInOrder } from "../stack/state.js";
 import { type ComposeCall, type killFlags, type restartFlags, type startFlags, type stopFlags } from "./flags.js";
 import { findProject, type ProjectOutline } from "./project.js";
-import { type ProjectRecord, readRecord } from "./record.js";
 import { withStopTimeout } from "./timeout.js";
 
 export async function stop(given: ComposeCall<typeof stopFlags>): Promise<void> {

@@ -1,11 +1,11 @@
 // `skep image push`
 import { escapeControls, parseImage } from "../../../base/index.js";
 import { oneArgument, verb } from "../../command.js";
+import { buildHostFlag } from "../../deploy/flags.js";
 import { checkStackName } from "../../deploy/read/files.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { text } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
-import { buildHostFlag } from "../stack/deploy-flags.js";
 
 export const push = verb({
   name: "push",

@@ -2,9 +2,9 @@
 import type { Network } from "../../../docker/index.js";
 import { type Client, segment, unlessNotFound } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { forEach, ignoreCliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { confirm } from "../confirm.js";
 
 const ingressWarning =
   "WARNING! Before removing the routing-mesh network, make sure all the nodes in your swarm run the same docker engine version. " +

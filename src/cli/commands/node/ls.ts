@@ -2,12 +2,12 @@
 import { type ClusterInfo, type Info, managerErrorOf, type Node } from "../../../docker/index.js";
 import { filtersParam } from "../../client.js";
 import { noArguments, verb } from "../../command.js";
+import { networkWarningLine } from "../../explain/node-warnings.js";
 import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { capitalize, compareNatural } from "../../words.js";
-import { networkWarningLine } from "./warnings.js";
 
 export const ls = verb({
   name: "ls",

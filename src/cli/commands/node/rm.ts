@@ -2,8 +2,8 @@
 import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
 import { forEach } from "../../errors.js";
+import { removalNotes } from "../../explain/node-plan.js";
 import { toggle } from "../../flags/basic.js";
-import { removalNotes } from "./plan.js";
 
 export const rm = verb({
   name: "rm",

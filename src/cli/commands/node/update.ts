@@ -12,13 +12,13 @@ import { segment } from "../../client.js";
 import { plain } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
+import { changeLines } from "../../explain/change-lines.js";
+import { dataNotes, fetchNodePlan, nodePlanLines } from "../../explain/node-plan.js";
 import { list, oneOf, toggle } from "../../flags/basic.js";
 import { type Flag, type FlagValues, flag } from "../../flags/flag.js";
 import { keyValues } from "../../flags/pairs.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { availabilities } from "../../flags/swarm.js";
-import { changeLines } from "../service/change-lines.js";
-import { dataNotes, fetchNodePlan, nodePlanLines } from "./plan.js";
 
 const flags = {
   allow: accessKinds(`Allow tasks on the node to use these kinds of host access (${allowances.join(", ")}, all)`),

@@ -3,7 +3,7 @@
 import { oneArgument, verb } from "../../command.js";
 import { checkStackName } from "../../deploy/read/files.js";
 import { needsNewerManagers } from "../../errors.js";
-import { stackPath } from "./path.js";
+import { stackPath } from "../../releases/path.js";
 
 export const cancel = verb({
   name: "cancel",

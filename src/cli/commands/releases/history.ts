@@ -8,9 +8,9 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
+import { readStackHistory } from "../../releases/path.js";
+import { changedText, commitText, historyNotes, messageText, stateText } from "../../releases/words.js";
 import { ellipsis, humanDuration, parseTimeMs } from "../../words.js";
-import { readStackHistory } from "./path.js";
-import { changedText, commitText, historyNotes, messageText, stateText } from "./words.js";
 
 const shownServicesMax = 4;
 const shownMessageMax = 50;

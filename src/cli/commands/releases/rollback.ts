@@ -8,12 +8,12 @@ import { toggle, uint } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
 import { words } from "../../flags/words.js";
-import { followRollback, printRollback } from "./follow.js";
-import { stackPath } from "./path.js";
-import { messageFlag } from "./source.js";
-import { stateLines } from "./state.js";
-import { whenUnlocked } from "./when-unlocked.js";
-import { holdText } from "./words.js";
+import { followRollback, printRollback } from "../../releases/follow.js";
+import { stackPath } from "../../releases/path.js";
+import { messageFlag } from "../../releases/source.js";
+import { stateLines } from "../../releases/state.js";
+import { whenUnlocked } from "../../releases/when-unlocked.js";
+import { holdText } from "../../releases/words.js";
 
 export const rollback = verb({
   name: "rollback",

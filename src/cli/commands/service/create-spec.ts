@@ -25,6 +25,7 @@ import {
   ulimits,
 } from "../../flags/checks.js";
 import type { FlagValues } from "../../flags/flag.js";
+import { withLabelFlags } from "../../flags/labels.js";
 import { mounts } from "../../flags/mount.js";
 import { keyValues, sortedRecord } from "../../flags/pairs.js";
 import { ports } from "../../flags/publish.js";
@@ -35,7 +36,6 @@ import { hostEntry } from "./container-lists.js";
 import { commonFlags, genericResourceCheck } from "./flags.js";
 import { genericResources } from "./generic-resources.js";
 import { accessCreateFlags } from "./host-access.js";
-import { withLabelFlags } from "./label-flags.js";
 import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";

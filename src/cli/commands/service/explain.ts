@@ -6,9 +6,9 @@ import { segment } from "../../client.js";
 import { paintFor } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
 import { CliError, isNotFound } from "../../errors.js";
+import { explanationText } from "../../explain/explain-text.js";
 import { inspectFormat } from "../../flags/shared.js";
 import { renderOne } from "../render-one.js";
-import { explanationText } from "./explain-text.js";
 
 export const explain = verb({
   name: "explain",

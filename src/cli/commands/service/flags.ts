@@ -2,10 +2,10 @@
 // values.
 import { float, int, list, oneOf, text, toggle, uint } from "../../flags/basic.js";
 import { checkPair, command, credentialSpec } from "../../flags/checks.js";
+import { labelFlags } from "../../flags/labels.js";
 import { bytes, decimal, duration, positiveDuration } from "../../flags/quantities.js";
 import { detach, quietProgress } from "../../flags/shared.js";
 import { fieldFlags, skepFlags } from "./container-fields.js";
-import { labelFlags } from "./label-flags.js";
 import { swapFlags } from "./swap.js";
 
 export function commonFlags(creating: boolean) {

@@ -6,8 +6,8 @@ import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
+import { familiarImage } from "../../registry/image-names.js";
 import { compareNatural, shortId } from "../../words.js";
-import { familiarImage } from "../images/names.js";
 import { portRanges } from "../ports.js";
 
 export const ls = verb({

@@ -5,11 +5,11 @@ import type { Plan, PlanRequest } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import { paintFor } from "../../colour.js";
 import { oneArgument, verb } from "../../command.js";
+import { planText } from "../../explain/plan-text.js";
 import { inspectFormat } from "../../flags/shared.js";
 import type { Io } from "../../io.js";
 import { renderOne } from "../render-one.js";
 import { withNotFoundError } from "./explain.js";
-import { planText } from "./plan-text.js";
 import { updateFlags } from "./update-flags.js";
 import { updateRequest } from "./update-request.js";
 

@@ -15,13 +15,13 @@ import type {
 } from "../../../docker/index.js";
 import { capabilitiesToUpdate } from "../../../docker/index.js";
 import { CliError } from "../../errors.js";
+import { withLabelFlags } from "../../flags/labels.js";
 import { keyValues } from "../../flags/pairs.js";
 import { withoutZeros } from "../../flags/zeros.js";
 import { plainFields, withoutEmptyFields } from "./container-fields.js";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.js";
 import { logDriver } from "./create-spec.js";
 import { genericResources } from "./generic-resources.js";
-import { withLabelFlags } from "./label-flags.js";
 import { inGoFieldOrder } from "./order.js";
 import { privilegesOf } from "./references.js";
 import { healthcheckFromFlags, nonEmpty, restartPolicyFromFlags, updateConfigFromFlags } from "./rollout.js";

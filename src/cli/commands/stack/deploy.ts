@@ -1,6 +1,7 @@
 // `skep stack deploy`
 import { verb } from "../../command.js";
 import { deployStack, requireCheckedImages } from "../../deploy/deploy.js";
+import { buildFlags, changeFlags, expiresFlag, releaseFlags } from "../../deploy/flags.js";
 import { deployedDefaults } from "../../deploy/read/defaults.js";
 import { fileFlags, readStack } from "../../deploy/read/files.js";
 import { readForRelease } from "../../deploy/release.js";
@@ -9,9 +10,8 @@ import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
+import { asPreview } from "../../previews.js";
 import { humanDuration } from "../../words.js";
-import { asPreview } from "../previews.js";
-import { buildFlags, changeFlags, expiresFlag, releaseFlags } from "./deploy-flags.js";
 
 export const deploy = verb({
   name: "deploy",

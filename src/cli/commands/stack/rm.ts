@@ -5,9 +5,9 @@ import { listOtherObjects } from "../../deploy/read/removal-snapshot.js";
 import { whileLocked } from "../../deploy/remove.js";
 import { CliError, forEach } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { removePreview } from "../previews.js";
-import { autoFlag, unlessSkipped } from "../releases/auto.js";
-import type { StackLock } from "../releases/lock.js";
+import { removePreview } from "../../previews.js";
+import { autoFlag, unlessSkipped } from "../../releases/auto.js";
+import type { StackLock } from "../../releases/lock.js";
 
 export const rm = verb({
   name: "rm",

@@ -10,9 +10,9 @@ import { listStackObjects } from "../../deploy/read/members.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import { stackPath } from "../../releases/path.js";
+import { whenUnlocked } from "../../releases/when-unlocked.js";
 import { withSlowNotice } from "../../slow-notice.js";
-import { stackPath } from "../releases/path.js";
-import { whenUnlocked } from "../releases/when-unlocked.js";
 
 type Action = "stop" | "start" | "restart";
 type Member = ServiceRelease & { readonly service: Service };

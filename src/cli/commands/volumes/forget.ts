@@ -2,9 +2,9 @@
 import type { VolumeRecord } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { someArguments, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError, forEach, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
-import { confirm } from "../confirm.js";
 import { dataIdOf } from "./data-id.js";
 
 export const forget = verb({

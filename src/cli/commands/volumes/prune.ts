@@ -2,6 +2,7 @@
 import type { SwarmVolumeCopy, VolumeRemoval } from "../../../docker/index.js";
 import { filtersParam } from "../../client.js";
 import { noArguments, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
@@ -9,7 +10,6 @@ import { warn } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { alignTable } from "../../table.js";
 import { compareNatural } from "../../words.js";
-import { confirm } from "../confirm.js";
 import { nodeFlag, withNode } from "./flags.js";
 import { copySizeText, humanSize, lastWriteText } from "./words.js";
 

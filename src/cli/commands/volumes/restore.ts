@@ -2,13 +2,13 @@
 import type { ArchiveOutcome, ArchiveStatus, VolumeRecord } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { type CommandContext, oneArgument, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
 import { text, toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { type Io, warn } from "../../io.js";
 import { fileErrorText } from "../../text-file.js";
 import { Uploader } from "../../upload.js";
-import { confirm } from "../confirm.js";
 import { checkArchive } from "./archive-check.js";
 import { ConnectionLost, followArchive } from "./archive-stream.js";
 import { dataIdOf } from "./data-id.js";

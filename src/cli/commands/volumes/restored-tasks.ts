@@ -4,11 +4,11 @@ import { escapeControls } from "../../../base/index.js";
 import { type Convergence, isJob } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
+import { fetchVolumeRecords } from "../../explain/node-plan.js";
 import { untilInterrupted } from "../../interrupt.js";
 import { warn } from "../../io.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
-import { fetchVolumeRecords } from "../node/plan.js";
 
 /** @limit Backups: timeout for a service to start after a restore, unless a task is within its own startup timeout */
 const startMaxMs = 5 * 60_000;

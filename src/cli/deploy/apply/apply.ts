@@ -1,11 +1,11 @@
 // The executor: applies the operations of a plan, and decides nothing.
 import { groupBy } from "../../../base/index.js";
 import type { CommandContext } from "../../command.js";
-import { changeRecord } from "../../commands/compose/record.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { operationsOf, type ProjectPlan, type ServiceOperation, serviceOperations } from "../decide/operations.js";
 import { withPayloadIds } from "../decide/specs.js";
 import { hasStarted } from "../decide/started.js";
+import { changeRecord } from "../record.js";
 import type { DeployRequest } from "../request.js";
 import { Deployment } from "./deployment.js";
 import { removeAll, removeStack, removeVolumes, untilServicesStop, untilStopped } from "./removal.js";

@@ -5,13 +5,13 @@ import { containerNameOf, type Node, stateProgress, type Task } from "../../../d
 import { hooksTimeoutMs, isPreStopError } from "../../../model/index.js";
 import type { Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { pruneVolumes } from "../../commands/stack/prune-volumes.js";
 import { CliError, forEach, isNotFound } from "../../errors.js";
 import { type Io, warn } from "../../io.js";
 import { retryDuringOutage, shortPollMs } from "../../progress/wait.js";
 import { withSlowNotice } from "../../slow-notice.js";
 import { compareNatural } from "../../words.js";
 import { byName, listStackObjects, objectName } from "../read/members.js";
+import { pruneVolumes } from "./prune-volumes.js";
 
 interface Removed {
   readonly kind: string;

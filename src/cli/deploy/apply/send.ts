@@ -8,8 +8,8 @@ import {
 } from "../../../docker/index.js";
 import type { Client, Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { stackPath } from "../../commands/releases/path.js";
 import { hasCode } from "../../errors.js";
+import { stackPath } from "../../releases/path.js";
 import { recreateCause } from "../decide/draft.js";
 import { type ServiceOperation } from "../decide/operations.js";
 import { wholeSpecPrefix, withClientLabel } from "../decide/specs.js";

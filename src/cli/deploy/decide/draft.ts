@@ -11,7 +11,7 @@ import {
   withTemplate,
 } from "../../../docker/index.js";
 import { sidecarLabel } from "../../../model/index.js";
-import { manualScaleOf } from "../../commands/releases/manual.js";
+import { manualScaleOf } from "../../releases/manual.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import { type Candidate, type Resources } from "./facts.js";

@@ -1,8 +1,8 @@
 // What the decisions of a deploy are based on. `read/` and `prepare/` find it out.
 import type { StackNetwork, StackPayload, StackService } from "../../../compose/index.js";
 import type { Network, Payload, Service, SwarmVolumeList } from "../../../docker/index.js";
-import type { ProjectRecord } from "../../commands/compose/record.js";
 import type { ChosenImage } from "../prepare/image-choice.js";
+import type { ProjectRecord } from "../record.js";
 import type { Role } from "./select.js";
 
 /** A list that the deploy has no use for is empty. */

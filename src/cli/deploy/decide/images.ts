@@ -2,8 +2,8 @@
 
 import { imageOf, isJob, modelOf, type ServiceSpec, stackImageLabel } from "../../../docker/index.js";
 import { writtenDataOf } from "../../../model/index.js";
-import { hasDigest } from "../../commands/images/names.js";
-import { lookupFix, uncheckedText } from "../../commands/service/unchecked-image.js";
+import { hasDigest } from "../../registry/image-names.js";
+import { lookupFix, uncheckedText } from "../../registry/unchecked-image.js";
 import { namesImage } from "../prepare/image-choice.js";
 import { type Trial } from "./draft.js";
 

@@ -2,7 +2,7 @@
 
 import { plural } from "../../../base/index.js";
 import type { Service } from "../../../docker/index.js";
-import { helpLines } from "../../commands/service/explain-text.js";
+import { helpLines } from "../../explain/explain-text.js";
 import { objectName } from "../read/members.js";
 import { type Trial } from "./draft.js";
 

@@ -2,9 +2,9 @@
 
 import type { StackNetwork, StackVolume } from "../../../compose/index.js";
 import type { Service, ServiceSpec } from "../../../docker/index.js";
-import type { RecordChange } from "../../commands/compose/record.js";
 import type { PlannedMount } from "../prepare/mounts/describe.js";
 import type { StackObject } from "../read/removal-snapshot.js";
+import type { RecordChange } from "../record.js";
 import type { Trial } from "./draft.js";
 import { type PayloadChange } from "./facts.js";
 

@@ -2,7 +2,7 @@
 
 import { mountsOf, type Service, type ServiceSpec, withContainer } from "../../../docker/index.js";
 import { renewedLabel, sidecarLabel } from "../../../model/index.js";
-import { manualScaleOf } from "../../commands/releases/manual.js";
+import { manualScaleOf } from "../../releases/manual.js";
 import type { Prepared } from "../prepare/prepare.js";
 import type { Answers } from "../prepare/questions.js";
 import { objectName } from "../read/members.js";

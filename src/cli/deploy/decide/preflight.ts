@@ -1,6 +1,6 @@
 // What can be said about a deploy before anything is built or uploaded. Pure.
 
-import { resolveImageModes } from "../../commands/stack/deploy-flags.js";
+import { resolveImageModes } from "../flags.js";
 import { defaultsOf } from "../read/defaults.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import { type Snapshot } from "./facts.js";

@@ -13,11 +13,11 @@ import {
   withTemplate,
 } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
-import type { buildFlags } from "../../commands/stack/deploy-flags.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import type { FlagValues } from "../../flags/flag.js";
 import type { DockerCli } from "../../images/index.js";
 import { type Io, warn } from "../../io.js";
+import type { buildFlags } from "../flags.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
 

@@ -11,11 +11,11 @@ import {
   withTemplate,
 } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
-import { currentBuildOf } from "../../commands/compose/record.js";
-import { hasDigest } from "../../commands/images/names.js";
 import { ignoreCliError } from "../../errors.js";
+import { hasDigest } from "../../registry/image-names.js";
 import { type Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
+import { currentBuildOf } from "../record.js";
 import type { DeployRequest } from "../request.js";
 import { engineNamesOf } from "./builds.js";
 

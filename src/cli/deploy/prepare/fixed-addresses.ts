@@ -3,7 +3,7 @@ import type { Stack, StackService } from "../../../compose/index.js";
 import { type Identity, type Service, type ServiceSpec, withTemplate } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { hasLevel7 } from "../../commands/service/label-flags.js";
+import { hasLevel7 } from "../../flags/labels.js";
 import { warn } from "../../io.js";
 
 export async function withUsableAddresses<S extends Stack>(

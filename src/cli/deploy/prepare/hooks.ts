@@ -2,12 +2,12 @@
 
 import { withContainer } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
-import { readRecord } from "../../commands/compose/record.js";
 import { warn } from "../../io.js";
 import type { Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
 import { hasOlderNodes } from "../read/versions.js";
+import { readRecord } from "../record.js";
 
 const fields = [
   ["post_start", "PostStart"],

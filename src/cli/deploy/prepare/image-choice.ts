@@ -4,9 +4,9 @@ import type { PullPolicy, StackService } from "../../../compose/index.js";
 import { imageOf, isJob, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
 import { pullLabel, pullPolicyOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
-import { hasDigest, taggedImage } from "../../commands/images/names.js";
-import { pinToDigest, unpinnedWarning } from "../../commands/service/registry.js";
-import { isLocalImage, lookupFix, reasonText, type UncheckedImage } from "../../commands/service/unchecked-image.js";
+import { pinToDigest, unpinnedWarning } from "../../registry/digest.js";
+import { hasDigest, taggedImage } from "../../registry/image-names.js";
+import { isLocalImage, lookupFix, reasonText, type UncheckedImage } from "../../registry/unchecked-image.js";
 import { type FailedLookUp, type ImageFlags, ImageSources, type LookUp } from "./image-sources.js";
 
 export interface ChosenImage {

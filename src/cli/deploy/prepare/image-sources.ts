@@ -3,9 +3,9 @@ import { getOrInsert, parseImage } from "../../../base/index.js";
 import type { DistributionInspect, RegistryLogin } from "../../../docker/index.js";
 import { type ImagePresence, type RegistryFault, registryFaultOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
-import { queryRegistry } from "../../commands/service/registry.js";
-import { isShortLived, registryAuth } from "../../commands/service/registry-login.js";
 import { CliError, ignoreCliError } from "../../errors.js";
+import { queryRegistry } from "../../registry/digest.js";
+import { isShortLived, registryAuth } from "../../registry/login.js";
 import { withSlowNotice } from "../../slow-notice.js";
 
 export interface ImageFlags {

@@ -3,7 +3,7 @@ import type { Defaults } from "../../../compose/index.js";
 import type { Service } from "../../../docker/index.js";
 import { defaultsLabel } from "../../../model/index.js";
 import type { Client } from "../../client.js";
-import { type ProjectRecord, readRecord } from "../../commands/compose/record.js";
+import { type ProjectRecord, readRecord } from "../record.js";
 import { listMembers } from "./members.js";
 
 /** `record` counts only for a stack without services. */

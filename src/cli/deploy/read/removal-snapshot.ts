@@ -2,10 +2,10 @@
 import type { Convergence, Service, ServiceRelease } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { findConfig, type ProjectRecord, readRecord } from "../../commands/compose/record.js";
-import { readStackHistory } from "../../commands/releases/path.js";
 import { allInOrder } from "../../parallel.js";
 import { ConvergencePoller } from "../../progress/convergence.js";
+import { readStackHistory } from "../../releases/path.js";
+import { findConfig, type ProjectRecord, readRecord } from "../record.js";
 import type { RemovalRequest } from "../request.js";
 import { byName, listMembers, listStackObjects, objectName } from "./members.js";
 

@@ -14,9 +14,8 @@ import {
 } from "../../../docker/index.js";
 import { defaultsLabel } from "../../../model/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../client.js";
-import { readRecord } from "../../commands/compose/record.js";
-import { hasLevel7 } from "../../commands/service/label-flags.js";
 import { ignoreCliError } from "../../errors.js";
+import { hasLevel7 } from "../../flags/labels.js";
 import { allInOrder, requestsAtOnce } from "../../parallel.js";
 import { type ComposeContainer, type Snapshot } from "../decide/facts.js";
 import { hasGroupLabels, needsDataNodes } from "../decide/groups.js";
@@ -24,6 +23,7 @@ import { addedContainerNames } from "../decide/handover.js";
 import { type Selection, select } from "../decide/select.js";
 import { payloadKey } from "../decide/specs.js";
 import { addedExternalVolumes, mayDifferFromVolumes } from "../decide/volumes.js";
+import { readRecord } from "../record.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import type { ReadStack } from "./files.js";
 import { listMembers, objectName } from "./members.js";

@@ -3,7 +3,7 @@
 import { escapeControls, listSome, mapAtMost, plural } from "../../../base/index.js";
 import type { Client } from "../../../cli/client.js";
 import { verb } from "../../../cli/command.js";
-import { confirm } from "../../../cli/commands/confirm.js";
+import { confirm } from "../../../cli/confirm.js";
 import { CliError } from "../../../cli/errors.js";
 import { toggle } from "../../../cli/flags/basic.js";
 import type { Io } from "../../../cli/io.js";

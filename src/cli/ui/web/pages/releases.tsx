@@ -2,7 +2,7 @@
 
 import type { StackHistory, StackRelease } from "../../../../docker/index.js";
 import type { Board, Health } from "../../../board/board.js";
-import { changedText, commitText, historyNotes, messageText } from "../../../commands/releases/words.js";
+import { changedText, commitText, historyNotes, messageText } from "../../../releases/words.js";
 import { capitalize, parseTimeMs } from "../../../words.js";
 import { ago } from "../format.js";
 import { Failure, Status } from "../parts/basics.js";

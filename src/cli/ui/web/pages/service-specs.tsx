@@ -2,7 +2,7 @@
 
 import type { ServiceOverview, ServiceSpec } from "../../../../docker/index.js";
 import type { Board } from "../../../board/board.js";
-import { familiarImage } from "../../../commands/images/names.js";
+import { familiarImage } from "../../../registry/image-names.js";
 import { parseTimeMs } from "../../../words.js";
 import type { ServiceDetails } from "../../messages.js";
 import { ago, bytes, cores } from "../format.js";

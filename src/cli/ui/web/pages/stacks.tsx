@@ -6,7 +6,7 @@ import type { Board } from "../../../board/board.js";
 import { serviceHealth } from "../../../board/health.js";
 import { byName, groupByStack, isStopped, type Stack } from "../../../board/select.js";
 import { entrances } from "../../../commands/ports.js";
-import { stateText } from "../../../commands/releases/words.js";
+import { stateText } from "../../../releases/words.js";
 import { capitalize } from "../../../words.js";
 import { replicas } from "../format.js";
 import { Empty, Mark, PageHead, Section } from "../parts/basics.js";

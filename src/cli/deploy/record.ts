@@ -1,8 +1,8 @@
 // The client of a project's record: what the managers remember between commands. docs/internals/project-record.md
 // describes it.
 
-import { shortestImageName } from "../../../base/index.js";
-import type { ServiceOutline } from "../../../compose/index.js";
+import { shortestImageName } from "../../base/index.js";
+import type { ServiceOutline } from "../../compose/index.js";
 import {
   type ImageBuild,
   imageOf,
@@ -15,12 +15,12 @@ import {
   stackImageLabel,
   withContainer,
   withTemplate,
-} from "../../../docker/index.js";
-import { projectLabel } from "../../../model/index.js";
-import type { Client } from "../../client.js";
-import { listStackObjects } from "../../deploy/read/members.js";
-import { hasCode } from "../../errors.js";
+} from "../../docker/index.js";
+import { projectLabel } from "../../model/index.js";
+import type { Client } from "../client.js";
+import { hasCode } from "../errors.js";
 import { stackPath } from "../releases/path.js";
+import { listStackObjects } from "./read/members.js";
 import { changeLabel, recordIn } from "./record-label.js";
 
 export interface ProjectRecord

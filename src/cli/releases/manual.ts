@@ -1,10 +1,10 @@
 // Protects the manual changes that the leader cannot compare with a deploy, because it has neither the files nor Git.
 
-import { escapeControls, plural } from "../../../base/index.js";
-import type { StackLockResponse } from "../../../docker/index.js";
-import { type Candidate, type PayloadChange } from "../../deploy/decide/facts.js";
-import { CliError } from "../../errors.js";
-import type { Io } from "../../io.js";
+import { escapeControls, plural } from "../../base/index.js";
+import type { StackLockResponse } from "../../docker/index.js";
+import { type Candidate, type PayloadChange } from "../deploy/decide/facts.js";
+import { CliError } from "../errors.js";
+import type { Io } from "../io.js";
 import { containsCommit } from "./source.js";
 
 /** Fails unless the checkout contains the commit that a user has deployed, such as a hotfix that was never pushed. */

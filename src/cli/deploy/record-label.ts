@@ -1,7 +1,7 @@
 // A project's record under a leader that does not store one. The client keeps the builds and the answers in the label of
 // the project's config, from which a newer leader takes them over. @compat 0.7
 
-import { isStoredImage } from "../../../base/index.js";
+import { isStoredImage } from "../../base/index.js";
 import {
   type ImageBuild,
   type Payload,
@@ -9,7 +9,7 @@ import {
   type StackRecord,
   type StackRecordRequest,
   stackLabel,
-} from "../../../docker/index.js";
+} from "../../docker/index.js";
 import {
   defaultsLabel,
   formatProjectLabel,
@@ -18,10 +18,10 @@ import {
   projectConfigData,
   projectConfigName,
   projectLabel,
-} from "../../../model/index.js";
-import type { Client } from "../../client.js";
-import { DaemonError, hasCode } from "../../errors.js";
-import { hasDigest } from "../images/names.js";
+} from "../../model/index.js";
+import type { Client } from "../client.js";
+import { DaemonError, hasCode } from "../errors.js";
+import { hasDigest } from "../registry/image-names.js";
 
 const writeTries = 5;
 

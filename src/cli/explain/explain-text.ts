@@ -1,5 +1,5 @@
 // Turns an explanation into sentences: how many tasks run, why others wait, what failed, and what would help.
-import { escapeControls, listSome, plural } from "../../../base/index.js";
+import { escapeControls, listSome, plural } from "../../base/index.js";
 import {
   countFailing,
   type ExplainedFailure,
@@ -11,13 +11,13 @@ import {
   type SiteRoute,
   type TaskOutput,
   type UpdateExplanation,
-} from "../../../docker/index.js";
-import type { Paint } from "../../colour.js";
-import { problemLine } from "../../problems.js";
-import { humanDuration, parseTimeMs } from "../../words.js";
-import { networkWarningLine } from "../node/warnings.js";
+} from "../../docker/index.js";
+import type { Paint } from "../colour.js";
+import { problemLine } from "../problems.js";
+import { humanDuration, parseTimeMs } from "../words.js";
 import { dataLines } from "./data-text.js";
 import { nodeTable } from "./node-table.js";
+import { networkWarningLine } from "./node-warnings.js";
 
 export function explanationText(answer: Explanation, paint: Paint): string {
   const explanation = escapeTexts(answer);

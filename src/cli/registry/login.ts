@@ -7,11 +7,11 @@ import {
   encodeAuthConfig,
   messageOf,
   registryServer,
-} from "../../../base/index.js";
-import type { AuthConfig } from "../../../docker/index.js";
-import { dockerConfigFolder } from "../../context.js";
-import type { Io } from "../../io.js";
-import { fileErrorText, readTextFile } from "../../text-file.js";
+} from "../../base/index.js";
+import type { AuthConfig } from "../../docker/index.js";
+import { dockerConfigFolder } from "../context.js";
+import type { Io } from "../io.js";
+import { fileErrorText, readTextFile } from "../text-file.js";
 
 interface DockerConfig {
   readonly auths?: Readonly<Record<string, AuthConfig | null>> | null;

@@ -1,9 +1,9 @@
 // Turns a plan into text: the changes, how many tasks they replace and in which order, where tasks go, and what a
 // failure does.
-import { plural } from "../../../base/index.js";
-import type { NodeRoom, Plan, PlannedRollout } from "../../../docker/index.js";
-import type { Paint } from "../../colour.js";
-import { showDuration } from "../../flags/quantities.js";
+import { plural } from "../../base/index.js";
+import type { NodeRoom, Plan, PlannedRollout } from "../../docker/index.js";
+import type { Paint } from "../colour.js";
+import { showDuration } from "../flags/quantities.js";
 import { changeLines } from "./change-lines.js";
 import { stepLines } from "./data-text.js";
 import { helpLines, waitLines } from "./explain-text.js";

@@ -1,10 +1,10 @@
 // Asks the registry for an image's digest, which replaces the tag in the spec.
-import { type DistributionInspect, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
-import { isPlatform } from "../../../model/index.js";
-import { type Client, segment } from "../../client.js";
-import type { CommandContext } from "../../command.js";
-import { CliError } from "../../errors.js";
-import { hasDigest, taggedImage } from "../images/names.js";
+import { type DistributionInspect, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
+import { isPlatform } from "../../model/index.js";
+import { type Client, segment } from "../client.js";
+import type { CommandContext } from "../command.js";
+import { CliError } from "../errors.js";
+import { hasDigest, taggedImage } from "./image-names.js";
 
 export interface RegistryOptions {
   readonly resolves: boolean;

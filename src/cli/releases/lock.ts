@@ -1,16 +1,11 @@
 // Holds the lock of a stack during a deploy, so that two deploys never interleave.
 
-import type {
-  DeployEndRequest,
-  DeployStartRequest,
-  StackLockRequest,
-  StackLockResponse,
-} from "../../../docker/index.js";
-import { lockLeaseMs, releaseTextMax } from "../../../model/index.js";
-import type { Client } from "../../client.js";
-import type { CommandContext } from "../../command.js";
-import { CliError, hasCode, ignoreCliError } from "../../errors.js";
-import type { Io } from "../../io.js";
+import type { DeployEndRequest, DeployStartRequest, StackLockRequest, StackLockResponse } from "../../docker/index.js";
+import { lockLeaseMs, releaseTextMax } from "../../model/index.js";
+import type { Client } from "../client.js";
+import type { CommandContext } from "../command.js";
+import { CliError, hasCode, ignoreCliError } from "../errors.js";
+import type { Io } from "../io.js";
 import { Skipped } from "./auto.js";
 import { HeldError } from "./manual.js";
 import { stackPath } from "./path.js";

@@ -10,7 +10,7 @@ import {
 import { anonymousCopyLabels, isBindFolder, namesVolume, stackIn } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import { CliError, hasCode } from "../../errors.js";
-import { stackPath } from "../releases/path.js";
+import { stackPath } from "../../releases/path.js";
 
 /**
  * `only`: the named volumes that the Compose file declares as the stack's own. Undefined: all that have the stack's

@@ -1,14 +1,14 @@
 // Prints a rollback that the leader carries out, and waits for its result.
 
-import { escapeControls } from "../../../base/index.js";
-import type { StackRelease, StackRollback } from "../../../docker/index.js";
-import type { CommandContext } from "../../command.js";
-import { CliError } from "../../errors.js";
-import { untilInterrupted } from "../../interrupt.js";
-import type { Io } from "../../io.js";
-import { ConvergencePoller } from "../../progress/convergence.js";
-import { ProgressView } from "../../progress/render.js";
-import { retryDuringOutage } from "../../progress/wait.js";
+import { escapeControls } from "../../base/index.js";
+import type { StackRelease, StackRollback } from "../../docker/index.js";
+import type { CommandContext } from "../command.js";
+import { CliError } from "../errors.js";
+import { untilInterrupted } from "../interrupt.js";
+import type { Io } from "../io.js";
+import { ConvergencePoller } from "../progress/convergence.js";
+import { ProgressView } from "../progress/render.js";
+import { retryDuringOutage } from "../progress/wait.js";
 import { readStackHistory } from "./path.js";
 import { serviceText, siteLines } from "./state.js";
 
