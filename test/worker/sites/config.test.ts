@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { parseBuild } from "../../../src/worker/sites/build.js";
+import { connectionLimit } from "../../../src/worker/sites/capacity.js";
 import { configFile, proxyFiles } from "../../../src/worker/sites/config.js";
 import { checkedSites } from "../../../src/worker/sites/site-checks.js";
 import { route, site } from "./support.js";
@@ -91,4 +92,15 @@ test("no text of a site reaches the configuration, or adds a line or a field to 
     expect(files.get("redirects.map")).toMatch(/^([zq.]+ https:[zq./]+\|\n)?$/);
   }
   expect(accepted).toBeGreaterThan(100);
+});
+
+test.each([
+  [460, 1_048_576, 256],
+  [960, 1_048_576, 853],
+  [1_960, 1_048_576, 3_520],
+  [3_800, 1_048_576, 50_000],
+  [3_800, Number.NaN, 50_000],
+  [3_800, 1_024, 137],
+])("a host with %i MiB and %d open files accepts %i clients", (mebibytes, filesMax, clients) => {
+  expect(connectionLimit(mebibytes * 1024 * 1024, filesMax)).toBe(clients);
 });

@@ -1,20 +1,17 @@
 // Runs the host's `haproxy`, and finds its processes.
 
 import { readdir, readFile, readlink, stat } from "node:fs/promises";
-import { availableParallelism } from "node:os";
+import { availableParallelism, totalmem } from "node:os";
 import { basename, join } from "node:path";
 import { deletedCodeOf, findPrograms, pathFolders, runProgram, withUsualPriority } from "../../../base/host/index.js";
 import { type Build, parseBuild } from "../build.js";
+import { connectionLimit } from "../capacity.js";
 import { configFile, folderVariable, type ProxyFacts } from "../config.js";
 
 /** The longest start. A thousand certificates take seconds. */
 const startMs = 120_000;
-/** @limit Sites: open connections of clients on one node */
-const connectionsMax = 50_000;
 /** Each process that still has a websocket keeps its threads. */
 const threadsMax = 8;
-/** Files that a process needs beside its connections. */
-const spareFiles = 200;
 /** Otherwise glibc returns freed buffers to the kernel at once, and the next requests pay page faults for them. */
 const keepsBuffers = { MALLOC_TRIM_THRESHOLD_: String(32 * 1024 * 1024) };
 const installText = "install it with 'apt-get install haproxy' or 'dnf install haproxy'";
@@ -53,8 +50,7 @@ export async function findProgram(folders: readonly string[], signal: AbortSigna
     stamp,
     ...build,
     threads: Math.min(threadsMax, availableParallelism()),
-    // A request has four sockets, and may also have pipes.
-    connectionsMax: Math.min(connectionsMax, Math.floor((filesMax - spareFiles) / 6) || connectionsMax),
+    connectionsMax: connectionLimit(Math.min(totalmem(), process.constrainedMemory() || Infinity), filesMax),
   };
 }
 
