@@ -10,6 +10,8 @@ export interface CheckFacts {
   readonly token: string;
   readonly thumbprint: string;
   readonly nodeAddresses: ReadonlySet<string>;
+  /** The hostnames of the Down nodes, by address. */
+  readonly downNodes: ReadonlyMap<string, string>;
 }
 
 /** Addresses per domain name that the leader checks before ordering a certificate. */
@@ -56,12 +58,33 @@ export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, sig
   const sightings = await sight(acme, (await acme.resolve(facts.name, signal)) ?? [], facts, signal);
   const redirecting = addressesWith(sightings, "redirect").filter((address) => !isIpv6(address));
   if (redirecting.length > 0) return { ...fault, fault: "dns", advice: redirectAdvice(facts.name, redirecting) };
+  const dead = deadRecords(sightings, fault, facts);
+  if (dead.length > 0) return { ...fault, fault: "dns", advice: deadRecordAdvice(facts, dead) };
   // An authority prefers IPv6, which the leader may lack. Let's Encrypt names the address that it has tried.
   const isIpv4Tried = sightings.some(({ address }) => !isIpv6(address) && fault.message.includes(address));
   const stale = sightings.flatMap(({ address, server }) => (isIpv6(address) && server !== "swarm" ? address : []));
   return stale.length === 0 || isIpv4Tried
     ? fault
     : { ...fault, fault: "dns", advice: recordAdvice(facts.name, stale) };
+}
+
+/**
+ * The A records without a response, beside one that reaches the swarm. The leader's own attempt proves nothing without
+ * hairpin NAT, so the node must be Down, or the authority must have named the address.
+ */
+function deadRecords(sightings: readonly Sighting[], { message }: Fault, { downNodes }: CheckFacts): readonly string[] {
+  if (addressesWith(sightings, "swarm").every(isIpv6)) return [];
+  const named: readonly string[] = message.match(/\d+(\.\d+){3}/g) ?? [];
+  return addressesWith(sightings, "silent").filter(
+    (address) => !isIpv6(address) && (downNodes.has(address) || named.includes(address)),
+  );
+}
+
+function deadRecordAdvice({ name, downNodes }: CheckFacts, addresses: readonly string[]): string {
+  const records = addresses.map((each) =>
+    downNodes.has(each) ? `${each} (node ${downNodes.get(each)} is down)` : each,
+  );
+  return `Delete the A record ${listSome(records, 3)} of ${name}, or make it respond on port 80: the certificate authority validates from several locations, and each tries only one address.`;
 }
 
 function recordAdvice(name: string, addresses: readonly string[]): string {

@@ -36,6 +36,12 @@ export function faultOf(error: unknown): Fault {
 }
 
 function faultOfProblem({ type, detail, status, retryAfterMs }: AuthorityProblem): Fault {
+  // ZeroSSL reports a failed challenge as `"error": {}`.
+  if (status === undefined && type === "" && detail === "")
+    return {
+      fault: "dns",
+      message: "the certificate authority could not validate the domain name, and gave no reason",
+    };
   const says = plain(detail || type || `status ${status}`);
   if (type === "rateLimited" || status === 429)
     return {

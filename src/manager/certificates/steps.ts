@@ -7,6 +7,7 @@ import type {
   IssuedCertificate,
   SiteCertificate,
 } from "../../gen/skep/v1/certificates.js";
+import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { AcmeConfig } from "../../gen/skep/v1/specs.js";
 import { checkTokenPrefix } from "../../model/index.js";
 import { accountBindingOf, coversName, type NamedBundle, type View } from "../../store/index.js";
@@ -61,9 +62,15 @@ export async function failedWith(name: string, error: unknown, context: StepCont
 }
 
 function checkFacts(name: string, { view, random, account }: StepContext): CheckFacts {
-  const nodeAddresses = new Set([...view.table("node").all()].flatMap(({ status }) => status?.addr ?? []));
+  const nodes = [...view.table("node").all()];
+  const nodeAddresses = new Set(nodes.flatMap(({ status }) => status?.addr ?? []));
+  const downNodes = new Map(
+    nodes.flatMap(({ id, status, description }) =>
+      status?.state === NodeState.DOWN ? [[status.addr, description?.hostname ?? id] as const] : [],
+    ),
+  );
   const token = checkTokenPrefix + newId(random);
-  return { name, token, thumbprint: account.thumbprint, nodeAddresses };
+  return { name, token, thumbprint: account.thumbprint, nodeAddresses, downNodes };
 }
 
 export async function advanceOrder(

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from "vitest";
-import { Cluster, Node } from "../../../src/gen/skep/v1/objects.js";
+import { Cluster, Node, NodeState } from "../../../src/gen/skep/v1/objects.js";
+import { problemIn } from "../../../src/manager/certificates/answers.js";
 import { AuthorityError, CertificateIssuer } from "../../../src/manager/certificates/index.js";
 import { Certificates } from "../../../src/manager/control/certificates/certificates.js";
 import { lookAgainAtSites } from "../../../src/manager/control/certificates/look-again.js";
@@ -15,6 +16,7 @@ const hour = 3_600_000;
 const day = 86_400_000;
 const shop = "shop.test";
 const nodeAddress = "10.0.0.1";
+const downAddress = "10.0.0.9";
 let leading = new AbortController();
 afterEach(() => leading.abort());
 
@@ -38,6 +40,8 @@ async function start() {
   await memory.writer.update((tx) => {
     tx.put("cluster", aCluster());
     tx.put("node", Node.fromPartial({ id: "n1", status: { addr: nodeAddress } }));
+    const status = { addr: downAddress, state: NodeState.DOWN };
+    tx.put("node", Node.fromPartial({ id: "n9", description: { hostname: "h9" }, status }));
   });
   await addSite(shop);
   run();
@@ -184,8 +188,27 @@ describe("the leader's own check", () => {
     [{ [nodeAddress]: "swarm", "2001:db8::1": "silent" }, "2001:db8::1: 404", "Delete the AAAA record 2001:db8::1"],
     [{ "192.0.2.1": "silent", "2001:db8::1": "silent" }, "192.0.2.1: 404", "Point the A and AAAA records"],
     [{ "192.0.2.1": "redirect", "2001:db8::1": "silent" }, "2001:db8::1: 526", "If it is your CDN"],
+    [
+      { [nodeAddress]: "swarm", [downAddress]: "silent" },
+      "timeout",
+      "A record 10.0.0.9 (node h9 is down) of shop.test",
+    ],
+    [{ [nodeAddress]: "swarm", "192.0.2.1": "silent" }, "192.0.2.1: timeout", "Delete the A record 192.0.2.1 of"],
+    [{ [nodeAddress]: "swarm", "192.0.2.1": "silent" }, "192.0.2.10: 404", "Point the A and AAAA records"],
   ])("names the cause for %j", async (servers, detail, remedy) => {
     expect((await pointAt(servers, detail)).state().failure?.remedy).toContain(remedy);
+  });
+
+  test("searches for the cause of a challenge that fails with an empty error, as at ZeroSSL", async () => {
+    const { authority, pass, state } = await start();
+    authority.failedChallenges.set(shop, problemIn({}));
+    authority.records.set(shop, ["192.0.2.1"]);
+    authority.servers.set("192.0.2.1", "redirect");
+    await pass(minute);
+    expect(state().failure).toMatchObject({
+      reason: "the certificate authority could not validate the domain name, and gave no reason",
+      remedy: expect.stringContaining("If it is your CDN"),
+    });
   });
 
   test("looks again at a deploy, and past the cache of the host's resolver", async () => {
