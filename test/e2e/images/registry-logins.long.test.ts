@@ -1,4 +1,4 @@
-// The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of release 0.6.
+// The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of release 0.7.
 
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { type RunOptions, run } from "../support/process.js";
-import { hasRelease, releasedProgram, sixthRelease } from "../support/release.js";
+import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
 import { join as joinSwarm, setHeartbeat } from "../support/swarm.js";
 
 const registry = "127.0.0.1:5000";
@@ -20,11 +20,11 @@ const registries = new Map<string, number | undefined>();
 /** Everything that the client has printed. */
 let printed = "";
 
-describe.skipIf(!hasRelease(sixthRelease))(
+describe.skipIf(!hasRelease(seventhRelease))(
   ...needs(["docker-registry", "htpasswd"], "the swarm's login to a registry"),
   () => {
     beforeAll(async () => {
-      const old = releasedProgram(sixthRelease);
+      const old = releasedProgram(seventhRelease);
       hosts = await startHosts(3, { images: [busybox] });
       hosts.host(3).daemon.program = old;
       await startRegistries();

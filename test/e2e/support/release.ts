@@ -21,6 +21,8 @@ export const fifthRelease = "02451098";
 export const sixthRelease = "e4d4c45b";
 /** The release with stored format 7. */
 export const seventhRelease = "a81e8b05";
+/** The release with stored format 8. */
+export const eighthRelease = "e0a68b79";
 /** The release whose scripts the checkout must run. `SKEP_LAST_RELEASE` names another commit. */
 export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? seventhRelease;
 

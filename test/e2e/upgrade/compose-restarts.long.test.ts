@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { projectShell } from "../support/compose/shell.js";
 import { startHosts } from "../support/index.js";
-import { hasRelease, releasedProgram, seventhRelease, sixthRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const file = `
@@ -14,11 +14,10 @@ services:
     init: true
     command: sleep 9999
     volumes: ["data:/data"]
-    labels: {skep.unhealthy: keep} # Compose's default needs 0.7.
     deploy: {placement: {constraints: [node.role==worker]}}
 volumes: {data: {}}`;
 
-for (const release of [sixthRelease, seventhRelease])
+for (const release of [seventhRelease, eighthRelease])
   test.runIf(hasRelease(release))(`a worker of ${release} restarts a service with its data`, async () => {
     await using hosts = await startHosts(2);
     hosts.host(2).daemon.program = releasedProgram(release);
@@ -26,9 +25,11 @@ for (const release of [sixthRelease, seventhRelease])
     await setHeartbeat(hosts.host(1), "4s");
     const sh = projectShell(hosts, file);
     await sh("skep compose up --wait --wait-timeout 60; skep compose exec -T db touch /data/row");
+    // A worker of 0.7 creates a new container.
+    const kept = release === seventhRelease ? "" : "/tmp/own\n";
     for (const script of ["skep compose restart", "skep compose stop; skep compose start"]) {
       await sh(`skep compose exec -T db touch /tmp/own; ${script}`);
-      expect(await sh("skep compose exec -T db find /data /tmp -type f"), script).toBe("/data/row\n");
+      expect(await sh("skep compose exec -T db find /data /tmp -type f"), script).toBe(`/data/row\n${kept}`);
       expect(await hosts.host(2).containers()).toHaveLength(1);
     }
   });

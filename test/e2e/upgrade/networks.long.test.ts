@@ -1,5 +1,5 @@
-// A swarm of 0.2 is upgraded to 0.4, 0.6 and this release, while a client sends requests through its overlay networks. The
-// tests share one cluster and build on one another.
+// A swarm of 0.2 is upgraded to 0.4, 0.6, 0.8 and this release, while a client sends requests through its overlay
+// networks. The tests share one cluster and build on one another.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { skepProgram } from "../support/daemon.js";
@@ -7,7 +7,14 @@ import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { type LoadReport, loadImage } from "../support/load/image.js";
 import { containerProcesses, inside, type Place, placeOf } from "../support/overlay.js";
 import { docker, page, soon, taskOn } from "../support/plain-containers.js";
-import { fourthRelease, hasRelease, releasedProgram, secondRelease, sixthRelease } from "../support/release.js";
+import {
+  eighthRelease,
+  fourthRelease,
+  hasRelease,
+  releasedProgram,
+  secondRelease,
+  sixthRelease,
+} from "../support/release.js";
 import { replaceDaemon, startSwarm } from "../support/swarm.js";
 
 const timeout = 240_000;
@@ -24,7 +31,7 @@ describe.skipIf(!hasRelease(secondRelease))(`overlay networks of ${secondRelease
 
   beforeAll(async () => {
     const old = releasedProgram(secondRelease);
-    between = [fourthRelease, sixthRelease].map(releasedProgram);
+    between = [fourthRelease, sixthRelease, eighthRelease].map(releasedProgram);
     hosts = await startHosts(3, { images: [loadImage] });
     [h1, h2, h3] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     for (const { daemon } of hosts.all) daemon.program = old;
