@@ -2,7 +2,7 @@
 
 import { listSome } from "../base/index.js";
 import type { SessionState } from "../gen/skep/v1/dispatcher.js";
-import { legacyIsTooOld, nodeName } from "../model/index.js";
+import { nodeName } from "../model/index.js";
 import { oldestRunningLevel, tooOldText, type View } from "../store/index.js";
 
 const namesShownMax = 10;
@@ -14,16 +14,13 @@ const namesShownMax = 10;
 export function tooOldManagersIn(state: SessionState | undefined): string | undefined {
   if (state === undefined || (state.level ?? 0) >= oldestRunningLevel) return undefined;
   return (
-    "the swarm has managers of Skep 0.5 or older, which cannot run beside 0.8: " +
-    "upgrade all nodes to 0.6 or 0.7 first, and install that release on this node too"
+    "the swarm has managers of Skep 0.6 or older, which cannot run beside 0.9: " +
+    "upgrade all nodes to 0.7 or 0.8 first, and install that release on this node too"
   );
 }
 
 /** A warning about the nodes that the leader refuses for their release. */
 export function tooOldNodesIn(view: View): readonly string[] {
-  // @compat 0.6: below format 7, only the message is stored.
-  const names = [...view.table("node").all()]
-    .filter(({ status }) => status && (status.isTooOld ?? legacyIsTooOld(status)))
-    .map(nodeName);
+  const names = [...view.table("node").all()].filter(({ status }) => status?.isTooOld).map(nodeName);
   return names.length === 0 ? [] : [`The leader refuses ${listSome(names.sort(), namesShownMax)}: ${tooOldText}.`];
 }

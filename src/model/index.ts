@@ -62,7 +62,6 @@ export {
   hasLostPath,
   lostAddressIn,
   lostAddressOf,
-  lostAddressText,
   lostPathWarning,
   lostPeersOf,
   lostSitesText,
@@ -79,9 +78,8 @@ export { type Allowance, allowances, allowancesOf, notAllowed } from "./nodes/al
 export * from "./nodes/disk-limit.js";
 export { duplicateError, duplicateFix } from "./nodes/duplicate.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.js";
-export { clockSkewMinMs, diskFaultOf, diskFaultPrefix, hasDiskFault, storedDiskFault } from "./nodes/faults.js";
+export { clockSkewMinMs, diskFaultOf, hasDiskFault } from "./nodes/faults.js";
 export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./nodes/heartbeat.js";
-export { legacyIsRestarting, legacyIsTooOld } from "./nodes/legacy-status.js";
 export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./nodes/mass-failure.js";
 export { withRemovedNode } from "./nodes/removed.js";
 export * from "./nodes/requests.js";

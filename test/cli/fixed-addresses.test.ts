@@ -111,10 +111,3 @@ test("the simulator allows an immediate handover only from a service, and only o
     violations("shop_a", "taskId"),
   ]).toEqual([0, 1, 1]);
 });
-
-test("beside an older manager, the file deploys as before, with a warning", async () => {
-  const skep = commandLineOf(await SimCluster.start({ hosts: 1, areManagersHosts: true, level: 6 }));
-  const text = `services: {a: {image: a, networks: {default: {ipv4_address: 172.30.1.9}}}}\nnetworks: {default: ${ownNetwork}}`;
-  const result = await skep("stack deploy --resolve-image=never shop", { files: { "compose.yaml": text } });
-  expect(result).toMatchObject({ exit: 0, err: expect.stringContaining("ipv4_address is ignored for shop_a") });
-});

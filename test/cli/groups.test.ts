@@ -244,17 +244,6 @@ describe("a sidecar", () => {
     expect(running("app")).toMatchObject([{ networkMode: "none" }]);
   });
 
-  test("gets no node of 0.6", async () => {
-    const { cluster, attempt } = await start({ hosts: 1 });
-    cluster.host("w1").level = 6;
-    cluster.host("w1").killDaemon();
-    cluster.host("w1").startDaemon();
-    await cluster.advance(5_000);
-    const { exit, out } = await attempt({ vpn: {}, app }, "deploy --timeout 15s");
-    expect([exit, cluster.containers()]).toEqual([1, []]);
-    expect(out).toContain("Skep is too old");
-  });
-
   test("of a deployer joins neither another stack nor a service with more permissions", async () => {
     const { cluster, deploy } = await start({ hosts: 1 });
     await deploy({ vpn: { network_mode: "host" }, web: {} });
@@ -364,15 +353,14 @@ describe("a group", () => {
     expect((await skep("service explain s_a")).out).not.toContain("split");
   });
 
-  test("is not implied by a directory that may be on NFS, nor while a manager runs 0.6", async () => {
-    const groupsIn = async (file: Services, options: SimClusterOptions = {}) => {
-      const { skep, deploy } = await start(options);
+  test("is not implied by a directory that may be on NFS", async () => {
+    const groupsIn = async (file: Services) => {
+      const { skep, deploy } = await start();
       await deploy(file);
       return (await skep("service ls -q --filter label=skep.group")).out;
     };
     expect(await groupsIn({ a: { volumes: ["/mnt/x:/d"] }, b: { volumes: ["/mnt/x:/d"] } })).toBe("");
     expect(await groupsIn({ a: on("w1"), b: { volumes_from: ["a"], ...on("w2") } })).toBe("");
-    expect(await groupsIn(chain({ volumes_from: ["db:ro"] }), { hosts: 0, areManagersHosts: true, level: 6 })).toBe("");
   });
 });
 

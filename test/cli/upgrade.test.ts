@@ -19,8 +19,7 @@ type Host = ReturnType<typeof hostOf>;
 function swarmOf(names: string, after: (name: string) => void = () => {}) {
   const hosts: Record<string, Host> = Object.fromEntries(names.split(" ").map((name) => [name, hostOf(name)]));
   const hostNamed = (name: string) => hosts[name] as Host;
-  const network = { encryption: "auto", problems: [] as object[] };
-  const swarm = { network, leader: "m1", release: "2.0.0", installed: [] as string[], host: hostNamed, upgrade };
+  const swarm = { leader: "m1", release: "2.0.0", installed: [] as string[], host: hostNamed, upgrade };
   const nodeOf = ({ name, isManager, isDown }: Host) => ({
     ID: name,
     Spec: { Role: isManager ? "manager" : "worker" },
@@ -33,15 +32,14 @@ function swarmOf(names: string, after: (name: string) => void = () => {}) {
   const respond = (host: Host, path: string): unknown => {
     if (path === "/nodes") return Object.values(hosts).map(nodeOf);
     if (path.startsWith("/nodes/")) return nodeOf(swarm.host(path.slice(7)));
-    if (path === "/info")
-      return { Swarm: { NodeID: host.id, Cluster: { Spec: { TrafficEncryption: network.encryption } } } };
+    if (path === "/info") return { Swarm: { NodeID: host.id } };
     if (path !== "/skep/v1/status") return [];
     const Node = { NodeID: host.id, Version: host.version, State: "active", IsConnected: host.isConnected, Engine: {} };
     return {
       Node,
       Swarm: { Leader: {}, Raft: { AppliedIndex: 9 - host.lag } },
       Warnings: [],
-      Problems: network.problems,
+      Problems: [],
     };
   };
   const run = (host: Host, name = ""): string => {
@@ -83,8 +81,8 @@ describe("swarm upgrade", () => {
       const { code, out } = await swarm.upgrade(flags.trim());
       const renamed = out
         .replace(/\bm(?=\d)/g, "h")
-        .replaceAll("1.0.0", "0.7.0")
-        .replaceAll("2.0.0", "0.8.0");
+        .replaceAll("1.0.0", "0.8.0")
+        .replaceAll("2.0.0", "0.9.0");
       expect([code, missingLines(shown, renamed)], renamed).toEqual([0, []]);
     }
     expect(swarm.installed).toHaveLength(3);
@@ -112,19 +110,6 @@ describe("swarm upgrade", () => {
     const { code, err } = await swarm.upgrade();
     expect([code, /Upgrade all nodes to (\S+)/.exec(err)?.[1]]).toEqual([step ? 1 : 0, step]);
     expect(swarm.installed.includes("m3")).toBe(!step);
-  });
-
-  it.each([
-    ["0.6.0", "always", "traffic-readable", true],
-    ["0.6.0", "always", "disk-pressure", false],
-    ["0.6.0", "auto", "traffic-readable", false],
-    ["0.7.0", "always", "traffic-readable", false],
-  ])("from %s, with the encryption %s and the problem %s, is refused: %s", async (version, mode, Kind, isRefused) => {
-    const swarm = swarmOf("m1 w1");
-    swarm.host("w1").version = version;
-    Object.assign(swarm.network, { encryption: mode, problems: [{ Kind, Message: "" }] });
-    const { err } = await swarm.upgrade("--yes");
-    expect([err.includes("would block that traffic"), swarm.installed.length]).toEqual([isRefused, isRefused ? 0 : 2]);
   });
 
   it("follows a change of the leader", async () => {

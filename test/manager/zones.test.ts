@@ -13,7 +13,7 @@ import { aCluster, aNode, memoryStore } from "../support/memory.js";
 type RoundTrip = (a: number, b: number) => number | undefined;
 
 /** Node 0 leads. All nodes share a network. */
-async function start(count: number, roundTrip: RoundTrip, level: number = newestLevel) {
+async function start(count: number, roundTrip: RoundTrip) {
   const memory = memoryStore();
   const { store, writer, clock } = memory;
   const put = (number: number, dataPathAddr = `host-${number}`) =>
@@ -24,7 +24,7 @@ async function start(count: number, roundTrip: RoundTrip, level: number = newest
       tx.put("node", { ...node, ...tx.table("node").get(id), description: node.description });
       tx.put("address", Address.fromPartial({ id: `n/${id}`, networkId: "n", owner: { $case: "nodeId", value: id } }));
     });
-  await writer.update((tx) => tx.put("cluster", { ...aCluster(), level }));
+  await writer.update((tx) => tx.put("cluster", { ...aCluster(), level: newestLevel }));
   for (let number = 0; number < count; number++) await put(number);
   const firstVersion = store.version;
   const call = async ({ id }: Node, { value }: { value: LatencyRequest }) => {
@@ -124,8 +124,4 @@ test.each([
 test("lost probes separate no nodes", async () => {
   expect((await start(3, () => undefined)).sizes()).toEqual([3]);
   expect((await start(3, (...ends) => (ends.includes(0) ? 80 : undefined))).sizes()).toEqual([1, 2]);
-});
-
-test("nothing is measured while a manager runs 0.6", async () => {
-  expect((await start(2, inRacks(2), 6)).requests).toBe(0);
 });

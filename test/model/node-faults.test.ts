@@ -2,14 +2,7 @@ import { expect, test } from "vitest";
 import { silentLog, silentMetrics } from "../../src/base/index.js";
 import { Node, NodeState } from "../../src/gen/skep/v1/objects.js";
 import { withDiskFault } from "../../src/manager/dispatcher/presence.js";
-import {
-  diskFaultOf,
-  hasDiskFault,
-  lostPathWarning,
-  lostSitesText,
-  networkFaultsIn,
-  portConflictWarning,
-} from "../../src/model/index.js";
+import { diskFaultOf, hasDiskFault, lostPathWarning, networkFaultsIn } from "../../src/model/index.js";
 import { Warnings } from "../../src/worker/network/index.js";
 
 test("a network warning keeps its cause, whatever its wording and length", () => {
@@ -24,23 +17,10 @@ test("a network warning keeps its cause, whatever its wording and length", () =>
 });
 
 test.each([
-  [lostPathWarning("10.0.0.2", 4789), { lostPeer: "10.0.0.2" }],
-  [portConflictWarning("80/tcp", "0.0.0.0"), { conflictingPort: "80/tcp" }],
-  [`${lostSitesText}a.test time out`, { isProxyBlocked: true }],
-])("%s: the wording is the one that 0.5 and 0.6 send and match", (text, cause) => {
-  expect(networkFaultsIn({ texts: [text], notices: [], causes: [] })).toEqual([{ text, ...cause }]);
-});
-
-test.each([
   { message: "", suspended: false, shown: "/data is full" },
   { message: "restarting", suspended: true, shown: undefined },
-])("a disk fault beside $message is read from its field, or from the message in format 6", ({ shown, ...before }) => {
+])("a disk fault beside $message is read from its field", ({ shown, ...before }) => {
   const result = withDiskFault({ state: NodeState.READY, ...before }, "/data is full");
-  for (const status of [
-    { ...result, message: "reworded" },
-    { ...result, diskFault: undefined },
-  ]) {
-    const node = Node.fromPartial({ status });
-    expect([hasDiskFault(node), diskFaultOf(node)]).toEqual([true, shown]);
-  }
+  const node = Node.fromPartial({ status: { ...result, message: "reworded" } });
+  expect([hasDiskFault(node), diskFaultOf(node)]).toEqual([true, shown]);
 });

@@ -10,7 +10,6 @@ import { SimCluster } from "../../src/sim/cluster/index.js";
 import { addressOf } from "../../src/sim/cluster/network.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { newestLevel } from "../../src/store/index.js";
-import { AgentSession } from "../../src/worker/agent/session.js";
 import { Tasks } from "../../src/worker/tasks/tasks.js";
 
 const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => at + 1);
@@ -99,25 +98,6 @@ test("a host that moved returns at once, and the previous host is then the dupli
   await cluster.eventually("it has a session", () => moved.isConnected, 200);
   earlier.startDaemon();
   await cluster.eventually("the other is refused", () => earlier.isDuplicate, 200);
-});
-
-test("a clone that runs 0.6 gets no session while the original restarts, or later while it is off", async () => {
-  const cluster = await SimCluster.start({ hosts: 1, isSilent: true });
-  const original = cluster.host("w1");
-  await cluster.eventually("it has its session", () => original.isConnected);
-  const clone = await cluster.clone("w1");
-  const send = Object.getOwnPropertyDescriptor(AgentSession.prototype, "send")?.value as AgentSession["send"];
-  vi.spyOn(AgentSession.prototype, "send").mockImplementation(function (this: AgentSession, message) {
-    if (message.$case !== "open" || message.value.description?.level !== 6) return send.call(this, message);
-    send.call(this, { $case: "open", value: { ...message.value, instanceId: undefined, isRebooted: undefined } });
-  });
-  await cluster.do(original.stopDaemon());
-  clone.level = 6;
-  clone.startDaemon();
-  cluster.clock.after(10_000, () => original.startDaemon());
-  cluster.clock.after(20_000, () => original.powerOff());
-  await cluster.throughout("it is refused", () => !clone.isConnected, 90_000);
-  expect(cluster.node("w1").status?.duplicate?.addr).toBe(addressOf(clone.name));
 });
 
 test("a manager's clone cannot take its place in Raft", async () => {

@@ -9,7 +9,6 @@ import {
   type ImageIntake,
   imagePlatformsMax,
   layerBytesMax,
-  loginAuthFor,
   managesStack,
   parseConstraints,
   satisfiesAll,
@@ -21,7 +20,6 @@ import { printable, readBody } from "../decode/body.js";
 import { decodeOffset, decodePiece } from "../decode/exec.js";
 import { encodeImages } from "../encode/image.js";
 import { type ApiResponse, jsonText } from "../http.js";
-import { seesHost } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
 import { leaderPart } from "../to-leader.js";
@@ -71,12 +69,7 @@ async function presence(call: LeaderCall): Promise<ApiResponse> {
   const image = readBody(call.request, "PresenceRequest").text("Image");
   if (parseImage(image) === undefined)
     throw invalid(`Image: invalid reference format: ${JSON.stringify(printable(image))}`);
-  const found = await leaderPart(call, "nodeImages").find(image);
-  // @compat 0.6: a deployer's lookup there lacks the swarm's login, so its failure does not show that no node can pull.
-  const hasOldManager = (call.control.view.cluster?.level ?? 0) < 7;
-  const mayPull =
-    hasOldManager && !seesHost(call.rights) && loginAuthFor(call.control.view.table("login"), image) !== undefined;
-  return json({ Presence: found === "absent" && mayPull ? "unknown" : found });
+  return json({ Presence: await leaderPart(call, "nodeImages").find(image) });
 }
 
 async function input(call: LeaderCall): Promise<ApiResponse> {

@@ -1,7 +1,6 @@
 // A flag of `service create` and `service update` for each `skep.` label. The daemon checks the values.
 
 import { type ServiceSpec, skepLabels } from "../../docker/index.js";
-import { placementGroup } from "../../model/index.js";
 import type { Client } from "../client.js";
 import { CliError, hasCode } from "../errors.js";
 import { type FlagTable, flag } from "./flag.js";
@@ -47,19 +46,13 @@ export async function requireKnownLabels(
 
 interface KnownLabel {
   readonly Name: string;
-  readonly NeedsUpgrade?: boolean;
 }
 
-export function knownLabels(client: Client): Promise<readonly KnownLabel[]> {
+function knownLabels(client: Client): Promise<readonly KnownLabel[]> {
   return client.get<readonly KnownLabel[]>("/skep/v1/labels").catch((error: unknown) => {
     if (!hasCode(error, "unknown-route")) throw error;
     return [];
   });
-}
-
-/** Whether every manager runs 0.7 or later. The label came with that version. @compat 0.6 */
-export async function hasLevel7(client: Client): Promise<boolean> {
-  return (await knownLabels(client)).some(({ Name, NeedsUpgrade }) => Name === placementGroup.name && !NeedsUpgrade);
 }
 
 /** The labels of the service or of its container after these flags. An empty value removes the label. */

@@ -46,8 +46,6 @@ export interface StackService {
   readonly pullPolicy?: PullPolicy | undefined;
   /** A spec with the build of its tag that the service gets, in place of the one that it runs. */
   readonly currentBuild?: ServiceSpec;
-  /** Whether the file itself has the label `skep.group`. */
-  readonly asksForGroup?: boolean;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
   /** Its image is built again, because the user has removed it from the engine. */

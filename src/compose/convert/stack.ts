@@ -1,6 +1,6 @@
 // Turns a merged Compose file into the objects of a swarm, in Docker's JSON.
 
-import { placementGroup, TemplateChecker } from "../../model/index.js";
+import { TemplateChecker } from "../../model/index.js";
 import { commandLine, type Project } from "../load.js";
 import { mergedPlaceText, Warnings } from "../messages.js";
 import { normalize } from "../read/normalize.js";
@@ -183,7 +183,6 @@ async function convertServices(scope: Scope, leavesBridge: boolean): Promise<Rea
       key,
       origin: mergedPlaceText(service.place),
       pullPolicy: convertPullPolicy(service),
-      ...(service.at("deploy").at("labels").at(placementGroup.name).exists && { asksForGroup: true }),
       spec: await convertService(key, role, scope),
       dependencies,
       ...(scope.defaults === "compose" && {

@@ -35,13 +35,12 @@ export class Claims {
   /** Whether another host may be running as this node. */
   isContested(peer: SessionPeer, open: AgentOpen): boolean {
     if (peer.isLeader) return false;
-    return this.#rivalOf(peer, open) !== undefined || this.#isTooEarly(peer, open) || this.#wasRefused(peer, open);
+    return this.#rivalOf(peer, open) !== undefined || this.#isTooEarly(peer, open);
   }
 
   /** Decides a contested claim. Rejects with the signal's reason. */
   async decide(peer: SessionPeer, open: AgentOpen, signal: AbortSignal): Promise<ClaimResult> {
     const { clock, liveness } = this.#modules;
-    if (this.#wasRefused(peer, open)) return "duplicate";
     const untilMs = clock.monotonic() + responseMs;
     // A node that has only rebooted must not go Down while its dead session is tested.
     if (!this.#isTooEarly(peer, open)) liveness.recordActivity(peer.nodeId, clock.monotonic());
@@ -55,7 +54,7 @@ export class Claims {
     return "undecided";
   }
 
-  /** The node's session, if another daemon has it. The address tells older agents and memory snapshots apart. */
+  /** The node's session, if another daemon has it. The address tells memory snapshots apart. */
   #rivalOf({ nodeId, address }: SessionPeer, { instanceId }: AgentOpen): Session | undefined {
     const session = this.#modules.sessionOf(nodeId);
     if (session === undefined || session.isOver) return undefined;
@@ -70,19 +69,8 @@ export class Claims {
   #isTooEarly({ nodeId, address }: SessionPeer, open: AgentOpen): boolean {
     const { store, liveness, clock } = this.#modules;
     const node = store.table("node").get(nodeId);
-    if (node?.status?.state !== NodeState.READY) return false;
-    // @compat 0.6: its agent does not report a reboot, but a snapshot from before an upgrade has an older version.
-    const isOlder = (open.description?.level || Number.POSITIVE_INFINITY) < (node.description?.level ?? 0);
-    if (!open.isRebooted && !isOlder) return false;
+    if (!open.isRebooted || node?.status?.state !== NodeState.READY) return false;
     return hasMoved(node, address, open) && !liveness.isOverdue(nodeId, clock.monotonic());
-  }
-
-  /** Whether the host is a listed duplicate. @compat 0.6: its agent forgets a refusal, and keeps claiming the node. */
-  #wasRefused({ nodeId, address }: SessionPeer, open: AgentOpen): boolean {
-    const { store, liveness } = this.#modules;
-    if (open.instanceId !== undefined || !liveness.duplicates.has(nodeId, address)) return false;
-    const node = store.table("node").get(nodeId);
-    return node !== undefined && hasMoved(node, address, open);
   }
 
   /** Only a round trip is proof, because a heartbeat may be the last packet of a dead host. */

@@ -2,7 +2,6 @@
 
 import type { DiskSpace, EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
-import { legacyIsRestarting } from "../../model/index.js";
 import { ClockOffsets } from "./clock-offsets.js";
 import { Duplicates } from "./duplicates.js";
 import {
@@ -69,10 +68,9 @@ export class Liveness {
     if (status?.duplicate) this.duplicates.note(node.id, status.duplicate.addr, now.ms);
     if (this.#nodes.has(node.id) || status?.state !== NodeState.READY) return;
     const graceMs = this.#reconnectGraceMs(periodMs);
-    const presence =
-      (status.isRestarting ?? legacyIsRestarting(status))
-        ? restartingFromStatus(status, now, graceMs, periodMs)
-        : expected(now.ms, graceMs);
+    const presence = status.isRestarting
+      ? restartingFromStatus(status, now, graceMs, periodMs)
+      : expected(now.ms, graceMs);
     this.#nodes.set(node.id, presence);
   }
 

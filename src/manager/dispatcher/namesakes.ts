@@ -2,7 +2,7 @@
 
 import { millis } from "../../base/index.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
-import { mayWrite, type View } from "../../store/index.js";
+import { type View } from "../../store/index.js";
 
 /** Older nodes with the same hostname that a node is known to differ from. */
 const namesakesMax = 32;
@@ -15,7 +15,7 @@ export function namesakesAfterBeat(view: View, nodeId: string): readonly Node[] 
   const nodes = view.table("node");
   const heard = nodes.get(nodeId);
   const [volume] = view.table("volume").by("home", nodeId);
-  if (!heard?.description || !volume || !mayWrite(view, "node.namesakes")) return [];
+  if (!heard?.description || !volume) return [];
   return [...nodes.by("hostname", heard.description.hostname)].flatMap((node) => {
     const ids = node.namesakes?.ids ?? [];
     const isNews = millis(node.meta?.createdAt) > millis(heard.meta?.createdAt) && !ids.includes(nodeId);

@@ -3,7 +3,7 @@
 import { wallTime } from "../../base/index.js";
 import { type Node, type NodeDescription, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual, diskBounds } from "../../model/index.js";
-import { asStored, type LoopModules, mayWrite, type View } from "../../store/index.js";
+import { asStored, type LoopModules, type View } from "../../store/index.js";
 import { withClockOffset } from "./clock-offsets.js";
 import { withDiskPressure } from "./disk-pressure.js";
 import type { Liveness } from "./liveness.js";
@@ -86,20 +86,13 @@ export class NodeRows {
 
   #status(view: View, node: Node, condition: NodeCondition | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
-    // @compat 0.6
-    const storable =
-      condition?.diskFault && !mayWrite(view, "node.status.diskFault")
-        ? { ...condition, diskFault: undefined }
-        : condition;
-    const evaluated = storable ? withCondition(node.status, storable, now) : node.status;
+    const evaluated = condition ? withCondition(node.status, condition, now) : node.status;
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;
     const bounds = diskBounds(view.cluster?.spec?.diskLimit);
     const { diskSpaces, duplicates } = this.#modules.liveness;
     const measured = timed && withDiskPressure(timed, diskSpaces.get(node.id), bounds, now);
-    // @compat 0.6
-    const status =
-      measured && mayWrite(view, "node.status.duplicate") ? duplicates.appliedTo(node.id, measured, now) : measured;
+    const status = measured && duplicates.appliedTo(node.id, measured, now);
     return status && addr !== undefined && addr !== status.addr ? { ...status, addr } : status;
   }
 

@@ -3,7 +3,7 @@
 import { millis, truncate, type WallTime } from "../../base/index.js";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
 import { type DiskFault, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
-import { deepEqual, diskFaultPrefix, slackMsOf, storedDiskFault } from "../../model/index.js";
+import { deepEqual, slackMsOf } from "../../model/index.js";
 import { tooOldText } from "../../store/index.js";
 
 /**
@@ -109,7 +109,7 @@ export function restartingFromStatus(
     dueMs,
     message: status.message,
     limitMs,
-    diskFault: storedDiskFault(status),
+    diskFault: status.diskFault,
   };
 }
 
@@ -201,7 +201,7 @@ export function withDiskFault(condition: NodeCondition, fault: string | undefine
   // The message that an earlier leader stored for a restart may already name the fault.
   if (!fault || condition.state !== NodeState.READY || condition.diskFault) return condition;
   const diskFault = { message: truncate(fault, faultLengthMax), isOnlyReason: !condition.suspended };
-  const text = diskFaultPrefix + diskFault.message;
+  const text = `disk unusable: ${diskFault.message}`;
   const message = condition.suspended ? `${condition.message}; ${text}` : text;
   return { ...condition, message, suspended: true, diskFault };
 }

@@ -57,10 +57,11 @@ export const superseded = refusal(
 );
 
 /** The refusal of a host while another one runs as its node. */
-export function duplicateRefusal(nodeId: string, { instanceId }: AgentOpen, view: View): Refusal {
-  // @compat 0.6: its agent knows no such refusal, and keeps trying.
-  const kind = instanceId === undefined ? RefusalKind.SUPERSEDED : RefusalKind.DUPLICATE;
-  return refusal(kind, duplicateError(nodeId, view.table("node").get(nodeId)?.status?.addr ?? "another address"));
+export function duplicateRefusal(nodeId: string, view: View): Refusal {
+  return refusal(
+    RefusalKind.DUPLICATE,
+    duplicateError(nodeId, view.table("node").get(nodeId)?.status?.addr ?? "another address"),
+  );
 }
 
 export const undecided = refusal(

@@ -149,7 +149,7 @@ export class Sessions {
     try {
       if (this.#streams > sessionsMax) throw tooMany();
       const open = await this.#readOpen(messages);
-      let refusal = open.isDuplicate ? await this.#noteDuplicate(peer, open) : this.#refusalFor(peer, open);
+      let refusal = open.isDuplicate ? await this.#noteDuplicate(peer) : this.#refusalFor(peer, open);
       if (!refusal && this.#claims.isContested(peer, open)) refusal = await this.#refusalOfClaim(peer, open, signal);
       if (refusal === tooOld) await this.#noteTooOld(peer.nodeId, open);
       if (refusal) yield { message: { $case: "refusal", value: refusal } };
@@ -195,20 +195,18 @@ export class Sessions {
     const result = await this.#claims.decide(peer, open, signal);
     if (result === "granted") return this.#refusalFor(peer, open);
     if (result === "undecided") return undecided;
-    // @compat 0.6: its agent does not report that it is a duplicate.
-    if (open.instanceId === undefined) return this.#noteDuplicate(peer, open);
     // The problem waits for the host's report, because this claim may be a late message of a daemon that has ended.
-    return duplicateRefusal(peer.nodeId, open, this.#modules.store);
+    return duplicateRefusal(peer.nodeId, this.#modules.store);
   }
 
-  async #noteDuplicate({ nodeId, address }: SessionPeer, open: AgentOpen): Promise<Refusal> {
+  async #noteDuplicate({ nodeId, address }: SessionPeer): Promise<Refusal> {
     const { liveness, clock, store, rows } = this.#modules;
     if (this.#isClosed) return notLeading;
     // @log The host at `address` has the files of a running node. `skep system status` there shows the fix.
     this.#rejectionLog.warn("duplicate of a node refused", { node: nodeId, address });
     liveness.duplicates.note(nodeId, address, clock.monotonic());
     await rows.write(nodeId);
-    return duplicateRefusal(nodeId, open, store);
+    return duplicateRefusal(nodeId, store);
   }
 
   /** Notes a refused agent. Its node keeps its tasks while it keeps trying, so that no second copy starts. */

@@ -41,11 +41,8 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
   const { task, node } = best;
   const name = taskName(service, task);
   const nodeName = node.description?.hostname || node.id;
-  const isTooOld = command.copy && !agentCan(node, "copyFiles");
   const lacksTool = (command.detaches || command.copy?.path === "") && !agentCan(node, "composeTools");
-  const blocker =
-    unusableReason(node) ??
-    (lacksTool ? "which needs Skep 0.8 or newer for this" : isTooOld && "which needs Skep 0.7 or newer to copy files");
+  const blocker = unusableReason(node) ?? (lacksTool && "which needs Skep 0.8 or newer for this");
   if (blocker) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${blocker}`);
   return {
     taskId: task.id,

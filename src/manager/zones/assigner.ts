@@ -4,7 +4,7 @@ import { millis } from "../../base/index.js";
 import type { Latency } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { type NodeCaller, nodeName, outsideAddressesOf, overlayHostOf, zoneOf } from "../../model/index.js";
-import { LeaderLoop, type LoopModules, mayWrite, type RowChange } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, type RowChange } from "../../store/index.js";
 import { chooseZone, isNear, referencesOf, zoneIndexOf } from "./decide.js";
 
 /** Changes are batched for this long, because each round reads every node. */
@@ -52,8 +52,6 @@ export class ZoneAssigner extends LeaderLoop<ZoneModules> {
 
   async work(signal: AbortSignal): Promise<number | void> {
     const { store, clock, self } = this.modules;
-    // @compat 0.6
-    if (!mayWrite(store, "node.zoneIndex")) return;
     const all = [...store.table("node").all()];
     const nodes = all.filter(isMeasurable);
     const references = referencesOf(nodes, self.nodeId);

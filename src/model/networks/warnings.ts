@@ -7,7 +7,6 @@ import {
   type OverlayWarnings,
   type WarningCause,
 } from "../../gen/skep/v1/objects.js";
-import { legacyWarningCause } from "../nodes/legacy-status.js";
 import { overlayHostOf } from "./addressing.js";
 
 /** The last report of a node that is down no longer counts. */
@@ -23,7 +22,7 @@ export function networkFaults({ description, status }: Node): readonly NetworkFa
 }
 
 export function networkFaultsIn(warnings: OverlayWarnings | undefined): readonly NetworkFault[] {
-  return warnings?.texts.map((text, at) => ({ ...(warnings.causes[at] ?? legacyWarningCause(text)), text })) ?? [];
+  return warnings?.texts.map((text, at) => ({ ...warnings.causes[at], text })) ?? [];
 }
 
 export const notProbedText = "that was not tried yet";
@@ -59,9 +58,6 @@ export function hasLostPath(a: Node, b: Node): boolean {
   const lacks = (from: Node, to: Node) => lostPeersOf(from).includes(overlayHostOf(to));
   return lacks(a, b) || lacks(b, a);
 }
-
-/** Introduces the address that a node's host lacks. Older managers match this wording. @compat 0.6 */
-export const lostAddressText = "no network device has the data-path address ";
 
 /** The address that the node has in the swarm, if its host does not have it. */
 export function lostAddressOf(node: Node): string | undefined {

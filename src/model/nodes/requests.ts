@@ -17,7 +17,7 @@ export const nodeRequests = {
   listCopies: { answer: "copies" },
   listLayers: { answer: "layers", feature: "lifecycle" },
   listPaths: { answer: "paths" },
-  measureLatency: { answer: "latency", feature: "measureLatency" },
+  measureLatency: { answer: "latency" },
   pruneVolumes: { answer: "volumesPruned" },
   readAccessLog: { answer: "accessLog" },
   signalTasks: { answer: "signalled", feature: "lifecycle" },

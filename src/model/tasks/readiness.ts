@@ -74,7 +74,7 @@ export function evaluateReadiness(task: Task, { spec, provenPorts, isSiteDown }:
 
 function evidenceOf(closed: ClosedPorts, provenPorts: readonly number[]): Starting["evidence"] {
   // Some entrypoints run a temporary server on loopback while they migrate.
-  if (isBusy(closed)) return undefined;
+  if (closed.activity?.isBusy) return undefined;
   if (closed.isTlsOnly) return "tls-only";
   if (isOnLoopback(closed)) return "loopback";
   const isProven = (socket: string): boolean => provenPorts.some((port) => socket === `${port}/tcp`);
@@ -82,11 +82,6 @@ function evidenceOf(closed: ClosedPorts, provenPorts: readonly number[]): Starti
   // Any port but the old one may be a side port, such as SSH, which opens before a migration.
   const isUnconnected = closed.activity?.serverPorts.length === 0;
   return closed.listening.some((socket) => isProven(socket) || isUnconnected) ? "changed-port" : undefined;
-}
-
-function isBusy({ activity, idleSeconds }: ClosedPorts): boolean {
-  // @compat 0.6: its agents report only `idleSeconds`.
-  return activity?.isBusy ?? (idleSeconds !== undefined && idleSeconds * 1000 < shortTimeoutMs);
 }
 
 /** A task that falls idle only after its timeout has already been left to the user. */

@@ -144,20 +144,7 @@ export function waitDetailsOf({ cause, volume, fitsElsewhere }: DataWait): WaitD
 export function storedDataWait({ reason, queriedVolume, missingDirectory }: TaskWait): DataWait | undefined {
   if (queriedVolume !== undefined) return { cause: "asking", volume: queriedVolume, reason };
   if (missingDirectory !== undefined) return { cause: "folder", volume: missingDirectory, reason };
-  return legacyDataWait(reason);
-}
-
-/** Below format 7, only the reason is stored. "being asked" and "folder" are an older leader's words. @compat 0.6 */
-function legacyDataWait(reason: string): DataWait | undefined {
-  const lookUp =
-    /^waiting for its data \((?:(?:checking .+?|.+ being asked) for \w+ (.+)\)$|\w+ (.+) may be on a node that has not)/;
-  const [, asked, unanswered] = lookUp.exec(reason) ?? [];
-  const volume = asked ?? unanswered;
-  if (volume !== undefined) return { cause: "asking", volume, reason };
-  const path = /^waiting for its data \((?:directory|folder) (.+) (had content on|is on a network file system)/.exec(
-    reason,
-  )?.[1];
-  return path === undefined ? undefined : { cause: "folder", volume: path, reason };
+  return undefined;
 }
 
 /** A reason names at most this many nodes. */

@@ -102,7 +102,7 @@ export function guardsText(part: { readonly guards: readonly HeldGuard[] } | und
 const noRows: Protections = { get: () => undefined, all: () => [] };
 
 /** Returns the container's ports that have a protected route. */
-export function protectedPortsOf(view: View, service: Service): readonly number[] {
+function protectedPortsOf(view: View, service: Service): readonly number[] {
   const spec = specOf(view, service);
   const rows = isProtectedByLabels(view) ? noRows : view.table("protection");
   return routesOf(spec).flatMap((route) => (guardsAt(rows, spec, route).length > 0 ? route.port : []));

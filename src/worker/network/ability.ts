@@ -2,7 +2,7 @@
 
 import { isIpv6, parseCidr } from "../../base/index.js";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
-import { lostAddressText, ownAddressesMax, privateRangeOf, subnet6Text } from "../../model/index.js";
+import { ownAddressesMax, privateRangeOf, subnet6Text } from "../../model/index.js";
 import type { DataPath } from "./kernel.js";
 
 /** The maximum number of routes that a host reports. A host with more routes is a router. */
@@ -41,7 +41,9 @@ export function abilityOf(dataPath: DataPath, host: HostNetwork): OverlayAbility
     own: { addresses: [...new Set([...first, ...others])].slice(0, ownAddressesMax) },
   };
   if (dataPathAddr === "") return { ...able, missing: `this node has no route to ${dataPath.towards || "a manager"}` };
-  return !link && dataPathAddr === dataPath.inUse ? { ...able, missing: lostAddressText + dataPathAddr } : able;
+  return !link && dataPathAddr === dataPath.inUse
+    ? { ...able, missing: `no network device has the data-path address ${dataPathAddr}` }
+    : able;
 }
 
 /**

@@ -3,9 +3,9 @@
 
 import { sleep } from "../../base/index.js";
 import type { Container } from "../../engine/index.js";
-import { type ClosedPorts, type StartActivity, TaskState } from "../../gen/skep/v1/objects.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
 import { PortConfig, PortProtocol } from "../../gen/skep/v1/specs.js";
-import { deepEqual, idleAfterMs } from "../../model/index.js";
+import { deepEqual } from "../../model/index.js";
 import { ActivityWatch } from "../listeners/activity.js";
 import { closedPorts, serverPortsIn } from "../listeners/sockets.js";
 import { speaksOnlyTls } from "../probe/tls-only.js";
@@ -85,7 +85,7 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
         if (watch !== own || task.waits.aborted) return;
         const ageMs = firstAgeMs + nowMs - startMs;
         const activity = watcher.observe({ ageMs, stats, serverPorts: serverPortsIn(lists), isPaused: isPaused() });
-        report({ ...closed, activity, ...legacyActivity(activity) });
+        report({ ...closed, activity });
         reportAtMs = nowMs + reportEveryMs;
       }
       // A server logs each check for TLS.
@@ -114,8 +114,3 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
     },
   };
 };
-
-/** An older leader fails an idle task, so a connected task must not look idle. @compat 0.6 */
-function legacyActivity({ idleFromSeconds }: StartActivity): Pick<ClosedPorts, "idleSeconds"> {
-  return { idleSeconds: idleFromSeconds === undefined ? 0 : idleAfterMs / 1000 };
-}

@@ -26,7 +26,9 @@ test.each([
 test("a port conflict does not concern a service without that port", async () => {
   const { change, views } = await healthySwarm();
   const texts = [portConflictWarning("8080/tcp", "0.0.0.0")];
-  await change((scene) => describeWorker(scene, { overlay: { warnings: { texts } } }));
+  await change((scene) =>
+    describeWorker(scene, { overlay: { warnings: { texts, causes: [{ conflictingPort: "8080/tcp" }] } } }),
+  );
   const { status, explain } = await views();
   expect([status.includes("8080"), explain.includes("8080")]).toEqual([true, false]);
 });

@@ -225,7 +225,7 @@ test("from 10,000 tasks on, readers cause no scan, and a scan in the background 
 
 test("a path that `always` blocks names the node that cannot encrypt", async () => {
   const { change, list } = await healthySwarm();
-  const warnings = (peer: string) => ({ texts: [lostPathWarning(peer, 4790)] });
+  const warnings = (peer: string) => ({ texts: [lostPathWarning(peer, 4790)], causes: [{ lostPeer: peer }] });
   await change((scene) =>
     describeNodes(scene, "203.0.113", (peer) => ({ wireguardKey: "", warnings: warnings(peer) })),
   );

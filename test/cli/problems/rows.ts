@@ -104,8 +104,9 @@ export const rows = {
   "disk-unusable": {
     says: "h2 cannot accept new tasks, because Skep's directory /var/lib/skep is full.",
     cause(scene) {
-      const message = "disk unusable: Skep's directory /var/lib/skep is full";
-      changeWorker(scene, { status: { state: NodeState.READY, suspended: true, message } });
+      const diskFault = { message: "Skep's directory /var/lib/skep is full", isOnlyReason: true };
+      const message = `disk unusable: ${diskFault.message}`;
+      changeWorker(scene, { status: { state: NodeState.READY, suspended: true, diskFault, message } });
     },
   },
   "disk-pressure": {
@@ -146,7 +147,8 @@ export const rows = {
       const [web] = scene.tx.table("service").all();
       const change: DeepPartial<Service> = { ...web, endpoint: { ports: [{ publishedPort: 5000 }] } };
       scene.tx.put("service", Service.fromPartial(change));
-      describeWorker(scene, { overlay: { warnings: { texts: [portConflictWarning("5000/tcp", "0.0.0.0")] } } });
+      const texts = [portConflictWarning("5000/tcp", "0.0.0.0")];
+      describeWorker(scene, { overlay: { warnings: { texts, causes: [{ conflictingPort: "5000/tcp" }] } } });
     },
   },
   "no-overlay": {

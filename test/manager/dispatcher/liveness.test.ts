@@ -234,7 +234,7 @@ describe("a new leader", () => {
   ])("keeps a restart that began $name", ({ sinceMs, lostMs }) => {
     const liveness = new Liveness();
     const message = "daemon restarting since 1970-01-01T00:01:30.000Z";
-    const status = { state: NodeState.READY, suspended: true, message, since: wallTime(sinceMs) };
+    const status = { state: NodeState.READY, suspended: true, isRestarting: true, message, since: wallTime(sinceMs) };
     liveness.expect(aNode({ id: "a", node: { status } }), now, periodMs);
     expect(liveness.condition("a", 1_000)?.message).toBe(message);
     expect(lostAt(liveness, every(250, 1_000, 60_000))).toEqual({ a: lostMs });

@@ -9,14 +9,16 @@ import { aNode, memoryStore } from "../../support/memory.js";
 
 test("only the service's own ports count, and only if the program keeps its clients", async () => {
   const { writer } = memoryStore();
-  const reports: Record<string, readonly string[]> = {
-    h1: [portConflictWarning("53/udp", "::"), portConflictWarning("53/tcp", "::")],
-    h2: [portConflictWarning("53/udp", "0.0.0.0")],
-    old: ["published port 53/udp on 0.0.0.0 is held by another program"],
+  const reports: Record<string, readonly (string | undefined)[]> = {
+    h1: ["53/udp", "53/tcp"],
+    h2: ["53/udp"],
+    h3: [undefined],
   };
   await writer.update((tx) => {
-    for (const [hostname, texts] of Object.entries(reports)) {
-      const description = { hostname, overlay: { warnings: { texts } } };
+    for (const [hostname, held] of Object.entries(reports)) {
+      const texts = held.map(() => portConflictWarning("53/udp", "::"));
+      const causes = held.map((conflictingPort) => ({ conflictingPort }));
+      const description = { hostname, overlay: { warnings: { texts, causes } } };
       tx.put("node", Node.fromPartial({ ...aNode({ id: hostname }), description }));
     }
   });

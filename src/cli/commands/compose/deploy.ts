@@ -11,7 +11,6 @@ import { defaultsForPart } from "../../deploy/read/defaults.js";
 import { readForRelease } from "../../deploy/release.js";
 import type { DeployRequest } from "../../deploy/request.js";
 import { CliError } from "../../errors.js";
-import { hasLevel7 } from "../../flags/labels.js";
 import { asPreview } from "../../previews.js";
 import type { ComposeCall, upFlags } from "./flags.js";
 import { type ReadProject, readProject } from "./project.js";
@@ -34,9 +33,6 @@ export async function deployProject(
     (onName) => readProject(call, { targets, overrides, onName, ...part }),
     call,
   );
-  // An older leader would start the services. @compat 0.6
-  if (command === "create" && !(await hasLevel7(client)))
-    throw new CliError("creating services without starting them needs a newer Skep version on every manager");
   const request = {
     ...asked,
     prunes: flags["remove-orphans"] ?? project.isSet("COMPOSE_REMOVE_ORPHANS"),

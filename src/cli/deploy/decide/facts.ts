@@ -19,8 +19,6 @@ export interface Snapshot {
   readonly composeContainers: readonly ComposeContainer[];
   /** The services of all Compose projects. */
   readonly composeServices: readonly Service[];
-  /** False: a manager runs 0.6, which knows no groups. @compat 0.6 */
-  readonly isLevel7: boolean;
 }
 
 export interface ComposeContainer {

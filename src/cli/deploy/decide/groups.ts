@@ -1,25 +1,17 @@
 // Fits the groups that the conversion has found to the swarm as it is. Pure.
 
 import type { StackService } from "../../../compose/index.js";
-import { modelOf, type Service, type ServiceSpec, type SwarmVolume, withContainer } from "../../../docker/index.js";
+import { modelOf, type Service, type ServiceSpec, type SwarmVolume } from "../../../docker/index.js";
 import {
   type ExpectedMember,
   expectedMembersLabel,
   parseExpectedMembers,
-  placementGroup,
-  sidecarLabel,
-  volumesFrom,
   writtenDataOf,
 } from "../../../model/index.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import { type Snapshot } from "./facts.js";
 import type { Selection } from "./select.js";
-import { withoutLabels } from "./specs.js";
-
-export function hasGroupLabels(services: readonly StackService[]): boolean {
-  return services.some(({ spec }) => spec.Labels?.[placementGroup.name] ?? spec.Labels?.[expectedMembersLabel]);
-}
 
 /** Whether the deploy creates a service whose group may already have data on a node. */
 export function needsDataNodes(selection: Selection, request: DeployRequest, members: readonly Service[]): boolean {
@@ -41,10 +33,10 @@ export function withDataNodes(
   services: readonly StackService[],
   selection: Selection,
   request: DeployRequest,
-  { members, volumes, isLevel7 }: Snapshot,
+  { members, volumes }: Snapshot,
   directoryNodes: ReadonlyMap<string, string> = new Map(),
 ): readonly StackService[] {
-  if (!isLevel7 || !followsData(selection, request)) return services;
+  if (!followsData(selection, request)) return services;
   const present = new Map(members.map(({ Spec }) => [Spec.Name, Spec]));
   const nodes = new Map(volumes.Volumes.map((volume) => [volume.Name, nodeOf(volume)]));
   const holders = new Map<string | undefined, ExpectedMember>();
@@ -73,23 +65,4 @@ const expectedOf = ({ Labels }: ServiceSpec) => parseExpectedMembers(Labels?.[ex
 function nodeOf({ Home, Copies }: SwarmVolume): string | undefined {
   const local = Copies.filter(({ Role }) => Role === "local");
   return Home?.ID ?? (local.length === 1 ? local[0]?.Node.ID : undefined);
-}
-
-/** Until all managers know groups, a file deploys as it did before. @compat 0.6 */
-export function withoutGroups(given: readonly StackService[]) {
-  const warnings: string[] = [];
-  const services = given.map((service) => {
-    const dropped = [expectedMembersLabel, ...(service.asksForGroup ? [] : [placementGroup.name])];
-    const spec = withoutLabels(service.spec, dropped);
-    const {
-      [volumesFrom.name]: sources,
-      [sidecarLabel.name]: sidecar = "",
-      ...Labels
-    } = spec.TaskTemplate.ContainerSpec?.Labels ?? {};
-    // A shared namespace is never dropped, so the leader refuses it.
-    if (sources === undefined || sidecarLabel.parse(sidecar)?.options.length) return { ...service, spec };
-    warnings.push(`${service.name} gets no anonymous volumes from volumes_from until every manager is upgraded`);
-    return { ...service, spec: withContainer(spec, { Labels }) };
-  });
-  return { services, warnings };
 }

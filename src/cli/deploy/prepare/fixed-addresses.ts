@@ -3,7 +3,6 @@ import type { Stack, StackService } from "../../../compose/index.js";
 import { type Identity, type Service, type ServiceSpec, withTemplate } from "../../../docker/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { hasLevel7 } from "../../flags/labels.js";
 import { warn } from "../../io.js";
 
 export async function withUsableAddresses<S extends Stack>(
@@ -25,7 +24,6 @@ export async function withUsableAddresses<S extends Stack>(
 }
 
 async function obstacle(client: Client): Promise<string | undefined> {
-  if (!(await hasLevel7(client))) return "it needs a newer Skep version on every manager";
   const { Role, Grants } = await client.get<Identity>("/skep/v1/access/whoami");
   return Role === "deployer" && !Grants.includes("network-options") ? "it needs the grant network-options" : undefined;
 }

@@ -15,10 +15,9 @@ import {
 import { defaultsLabel } from "../../../model/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../client.js";
 import { ignoreCliError } from "../../errors.js";
-import { hasLevel7 } from "../../flags/labels.js";
 import { allInOrder, requestsAtOnce } from "../../parallel.js";
 import { type ComposeContainer, type Snapshot } from "../decide/facts.js";
-import { hasGroupLabels, needsDataNodes } from "../decide/groups.js";
+import { needsDataNodes } from "../decide/groups.js";
 import { addedContainerNames } from "../decide/handover.js";
 import { type Selection, select } from "../decide/select.js";
 import { payloadKey } from "../decide/specs.js";
@@ -32,12 +31,11 @@ import { listMembers, objectName } from "./members.js";
 export async function readSnapshot(file: ReadStack, request: DeployRequest, client: Client): Promise<Snapshot> {
   const { name, services } = file;
   const hasVolumeOptions = services.some(({ spec }) => mountsOf(spec).some((each) => each.VolumeOptions?.DriverConfig));
-  const [members, record, networks, payloads, isLevel7, listed] = await allInOrder([
+  const [members, record, networks, payloads, listed] = await allInOrder([
     listMembers(name, client),
     isCompose(request) ? readRecord(name, client, file.source?.DirectoryID) : undefined,
     client.get<readonly Network[]>("/networks"),
     findPayloads(file.payloads, client),
-    hasGroupLabels(services) ? hasLevel7(client) : true,
     file.unusedVolumes?.length
       ? listVolumes(client)
       : hasVolumeOptions
@@ -55,7 +53,7 @@ export async function readSnapshot(file: ReadStack, request: DeployRequest, clie
       ? client.get<Service[]>("/services", { query: { filters: filtersParam({ label: [defaultsLabel] }) } })
       : [],
   ]);
-  return { members, record: stackRecord, networks, payloads, volumes, composeContainers, composeServices, isLevel7 };
+  return { members, record: stackRecord, networks, payloads, volumes, composeContainers, composeServices };
 }
 
 async function findPayloads(payloads: readonly StackPayload[], client: Client): Promise<Snapshot["payloads"]> {

@@ -967,10 +967,7 @@ export interface NetworkService {
   readonly isSticky?:
     | boolean
     | undefined;
-  /**
-   * Takes the place of `hidden` behind a password or an address list. Release 0.4 would open these ports to all users
-   * of its host.
-   */
+  /** Up to 0.8, a leader sends this in place of `hidden` behind a password or an address list. */
   readonly guardedHidden?:
     | HiddenPorts
     | undefined;

@@ -879,7 +879,7 @@ export interface ClosedPorts {
   readonly isTlsOnly?:
     | boolean
     | undefined;
-  /** For nodes of 0.6: how long the container has been idle, up to 90 s. */
+  /** From agents up to 0.8, for a leader of 0.6: how long the container has been idle, up to 90 s. */
   readonly idleSeconds?:
     | number
     | undefined;

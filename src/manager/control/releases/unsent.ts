@@ -4,7 +4,7 @@
 import { millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { isJob, stackOf } from "../../../model/index.js";
-import { lastGoodRevisionOf, mayWrite, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
+import { lastGoodRevisionOf, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
 
 /** @limit Stacks: time after a failed deploy in which its user's `service rollback` undoes only that deploy */
 const followUpMs = 600_000;
@@ -19,7 +19,7 @@ interface FailedDeploy {
 export function recordUnsent(tx: Transaction, name: string, { author, release }: FailedDeploy, nowMs: number): void {
   const releases = releasesOf(tx, name);
   const [newest] = releases;
-  if (newest === undefined || !mayWrite(tx, "release.unsent")) return;
+  if (newest === undefined) return;
   const changed = new Set(releases.find(({ number }) => number === release)?.changed);
   const names = newest.services.map((each) => each.name).filter((each) => !changed.has(each));
   tx.put("release", { ...newest, unsent: { names, version: tx.version, author, failedAt: wallTime(nowMs) } });

@@ -28,7 +28,6 @@ import {
   mayWrite,
   nameKey,
   nodeLevel,
-  oldestRunningLevel,
   requireWritable,
   rowsForChange,
   startedTasksOf,
@@ -103,8 +102,8 @@ export function unnamedLosses(view: View, before: ServiceSpec, after?: ServiceSp
     const node = view.table("node").get(task.nodeId);
     for (const path of task.status?.container?.anonymousVolumes?.paths ?? []) {
       const volume = unnamedVolumesOf(task).find((each) => each.path === path);
-      // The status that an unsupported release has stored does not tell which volumes were written.
-      const isOld = !node || nodeLevel(node) < oldestRunningLevel;
+      // A status from before format 6 does not tell which volumes were written.
+      const isOld = !node || nodeLevel(node) < 6;
       if (isDisposable(path) || !(volume ? volume.isWritten && !followed.has(volume.name) : isOld)) continue;
       const place = `They stay${node ? ` on ${nodeName(node)}` : ""} for ${anonymousKeptDays} days, as a set-aside copy in 'skep volume ls'`;
       const why = volume?.hasImageFiles ? ", because the image has its own files there" : "";

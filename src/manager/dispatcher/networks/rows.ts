@@ -45,7 +45,6 @@ import {
   isIncompletePod,
   openPortsOf,
   previewOf,
-  protectedPortsOf,
   specOf,
   taskSpecOf,
   type View,
@@ -86,13 +85,11 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
   );
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
   const sticky = hidden && httpSticky.of(specOf(view, service)) === "true" && { isSticky: true };
-  // @compat 0.6: it opens `hidden` ports to a proxy process left over from 0.4.
-  const routed = hidden && (protectedPortsOf(view, service).length > 0 ? { guardedHidden: hidden } : { hidden });
   const sockets = state === "rules" && { hasNoSockets: true };
   return {
     row: {
       $case: "service",
-      value: { id, name, aliases: [], vip, ports, ...kept, ...sockets, ...sticky, ...routed },
+      value: { id, name, aliases: [], vip, ports, ...kept, ...sockets, ...sticky, ...(hidden && { hidden }) },
     },
   };
 }

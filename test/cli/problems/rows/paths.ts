@@ -30,7 +30,10 @@ export const rows: Rows = {
     says: "and they are all behind NAT.",
     cause: (scene) =>
       describeNodes(scene, "192.168.1", (peer) => ({
-        warnings: { texts: [lostPathWarning(peer, 4790), `${lostSitesText}a.test get no response`] },
+        warnings: {
+          texts: [lostPathWarning(peer, 4790), `${lostSitesText}a.test get no response`],
+          causes: [{ lostPeer: peer }, { isProxyBlocked: true }],
+        },
       })),
   },
 };

@@ -11,7 +11,6 @@ import { installPackage } from "../../../machines/send-package.js";
 import { waitUntilClear } from "../../../machines/wait.js";
 import { alignTable } from "../../../table.js";
 import { comeBack } from "./come-back.js";
-import { refuseBlockedTraffic } from "./encryption.js";
 import type { UpgradeFlags } from "./flags.js";
 import { inUpgradeOrder, losesQuorum } from "./order.js";
 import { runsBuild, surveyNodes, type Target } from "./survey.js";
@@ -38,7 +37,6 @@ export async function upgradeSwarm(flags: UpgradeFlags, { client, io }: CommandC
   io.stdout.write(planText(targets));
   if (due.length === 0) return io.stdout.write(`Nothing to upgrade.${skipped}\n`);
 
-  await refuseBlockedTraffic(due, client);
   const pausing = due.filter(({ node }) => losesQuorum(node, nodes));
   const warnings = warningsOf(due, pausing);
   for (const warning of warnings) io.stdout.write(`WARNING: ${warning}\n`);
