@@ -57,5 +57,16 @@ export interface RemovalRequest {
   readonly rmi: "all" | "local" | undefined;
 }
 
+export interface StartRequest {
+  readonly command: "compose" | "stack";
+  readonly verb: "start" | "restart";
+  /** The keys of the named services. Empty: all. */
+  readonly targets: readonly string[];
+  readonly noDeps?: boolean | undefined;
+  readonly until: DeployRequest["until"];
+  readonly timeoutMs: number | undefined;
+  readonly isQuiet: boolean;
+}
+
 export const isCompose = ({ command }: DeployRequest): boolean => command !== "stack deploy";
 export const pruneFlagOf = (request: DeployRequest): string => (isCompose(request) ? "--remove-orphans" : "--prune");

@@ -1,6 +1,14 @@
 // What the decisions of a deploy are based on. `read/` and `prepare/` find it out.
 import type { StackNetwork, StackPayload, StackService } from "../../../compose/index.js";
-import type { Network, Payload, Service, SwarmVolumeList } from "../../../docker/index.js";
+import type {
+  Convergence,
+  Network,
+  Payload,
+  Service,
+  StackHistory,
+  SwarmVolumeList,
+  Task,
+} from "../../../docker/index.js";
 import type { ChosenImage } from "../prepare/image-choice.js";
 import type { ProjectRecord } from "../record.js";
 import type { Role } from "./select.js";
@@ -19,6 +27,17 @@ export interface Snapshot {
   readonly composeContainers: readonly ComposeContainer[];
   /** The services of all Compose projects. */
   readonly composeServices: readonly Service[];
+}
+
+/** What a start is based on. */
+export interface ProjectState {
+  readonly members: readonly Service[];
+  readonly history: StackHistory;
+  /** From the file, or else from the record of the last deploy. */
+  readonly declared: ProjectRecord["services"];
+  /** By service ID. This and the tasks are empty if no decision depends on them. */
+  readonly convergences: ReadonlyMap<string, Convergence>;
+  readonly tasks: readonly Task[];
 }
 
 export interface ComposeContainer {

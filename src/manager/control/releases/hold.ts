@@ -1,8 +1,9 @@
 // Finds what a person has done to a stack, and what an automatic deploy would undo. Pure.
 
 import { humanDuration, listSome, millis } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { Release, ReleaseOrigin } from "../../../gen/skep/v1/releases.js";
-import { isStopped, payloadKinds, referencesOf } from "../../../model/index.js";
+import { isJob, isStopped, payloadKinds, referencesOf } from "../../../model/index.js";
 import { previewOf } from "../../../store/index.js";
 import { isMinor, memberOf, type Stack } from "./stack.js";
 
@@ -124,8 +125,14 @@ function driftHold(stack: Stack): Hold | undefined {
 function stopHold(stack: Stack): Hold | undefined {
   const fix = `Run 'skep stack start ${stack.name}', or deploy once without --auto`;
   if (stack.isStopped) return { kind: "stop", reason: "it is stopped", fix };
+  // A start skips the migration of a failed release, and the next deploy must be able to fix it.
+  const isMigration = (service: Service): boolean =>
+    isJob(stack.specOf(service)) &&
+    (stack.releases[0]?.services ?? []).some(({ after }) => after.includes(service.name));
   const names = [...stack.services.values()].flatMap((service) =>
-    isStopped(service) && !memberOf(stack.releases[0], service.name)?.isOrphan ? service.name : [],
+    isStopped(service) && !memberOf(stack.releases[0], service.name)?.isOrphan && !isMigration(service)
+      ? service.name
+      : [],
   );
   return names.length === 0 ? undefined : { kind: "stop", reason: `someone stopped ${listSome(names, namedMax)}`, fix };
 }

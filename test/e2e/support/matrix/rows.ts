@@ -97,12 +97,11 @@ export const keepsOwnFiles: Readonly<Record<string, boolean>> = {
   "edited mounts": false,
   restart: true,
   crash: true,
+  "failed pre_start": true,
   run: true,
   "stop and start": true,
   "daemon restart": true,
   reboot: true,
-  // Until the next deploy, `stack start` would retry the failed step.
-  "failed pre_start": true,
   deploy: false,
   scale: false,
 };

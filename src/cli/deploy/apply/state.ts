@@ -1,0 +1,99 @@
+// Applies the plans of `start`, `restart` and `stop`.
+
+import { isJob, type Task } from "../../../docker/index.js";
+import type { CommandContext } from "../../command.js";
+import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
+import { warn } from "../../io.js";
+import { allInOrder } from "../../parallel.js";
+import { stackPath } from "../../releases/path.js";
+import { whenUnlocked } from "../../releases/when-unlocked.js";
+import { withSlowNotice } from "../../slow-notice.js";
+import { precededBy } from "../decide/keys.js";
+import { withForceUpdate } from "../decide/specs.js";
+import type { StartOperation, StartPlan } from "../decide/start.js";
+import { hasStarted } from "../decide/started.js";
+import type { StopWave } from "../decide/stop.js";
+import { objectName } from "../read/members.js";
+import type { StartRequest } from "../request.js";
+import { Deployment } from "./deployment.js";
+import { mayRun, untilStopped } from "./removal.js";
+import { updateService } from "./send.js";
+
+/** Starts or restarts the services, and waits as a deploy does. */
+export async function applyStart(plan: StartPlan, request: StartRequest, context: CommandContext): Promise<void> {
+  const { name: stack } = plan;
+  const { client, io } = context;
+  const { verb, until, timeoutMs, isQuiet } = request;
+  const run = (changes: readonly StartOperation[]) => {
+    const send = (operation: StartOperation) => sendOperation(stack, operation, request, context);
+    const suffices = until === "started" ? hasStarted : undefined;
+    return new Deployment({ stack, changes, verb, send, suffices, timeoutMs, isQuiet, detaches: false }, context).run();
+  };
+  await allInOrder(
+    plan.held.map((service) => {
+      if (!service.Stopped) io.stdout.write(`Starting service ${objectName(service)}\n`);
+      return client.post(`/skep/v1/services/${service.ID}/signal`, { query: { action: "start" } });
+    }),
+  );
+  if (plan.operations.length > 0 || (request.command === "stack" && plan.failures.length === 0))
+    await run(plan.operations);
+  for (const orphan of plan.orphans) {
+    try {
+      await changeStack("start", stack, [orphan.name], context);
+    } catch (error) {
+      if (!(error instanceof DaemonError && error.status === 400)) throw error;
+      warn([`${orphan.name} stays stopped: ${error.message}`], io);
+      continue;
+    }
+    await run([orphan]);
+  }
+  if (plan.failures.length > 0) throw new CliError(plan.failures.join("\n"));
+}
+
+async function sendOperation(
+  stack: string,
+  { name, action, present, spec }: StartOperation,
+  { command, verb }: StartRequest,
+  context: CommandContext,
+): Promise<string> {
+  const { client, io } = context;
+  if (action === "keep" && !present.Stopped) return present.ID;
+  const line = `${verb === "start" ? "Starting" : "Restarting"} service ${name}\n`;
+  if (command === "stack" && verb === "restart") {
+    await changeStack(verb, stack, [name], context);
+    io.stdout.write(line);
+    return present.ID;
+  }
+  // The update also ends the stop, and a step must not run twice.
+  const isRetry = action === "update" && precededBy(spec) !== undefined;
+  if (present.Stopped && !isRetry) await changeStack("start", stack, [name], context);
+  io.stdout.write(line);
+  if (action === "update")
+    await (isJob(spec)
+      ? updateService(present.ID, { body: withForceUpdate(spec) }, client)
+      : client.post(`/skep/v1/services/${present.ID}/restart`, { query: { inPlace: true } }));
+  return present.ID;
+}
+
+export async function applyStop(stack: string, waves: readonly StopWave[], context: CommandContext): Promise<void> {
+  const { io } = context;
+  for (const { services, isWhole } of waves) {
+    const names = services.map(({ Name }) => Name);
+    const ids = new Set(services.map(({ ID }) => ID));
+    await changeStack("stop", stack, isWhole ? [] : names, context);
+    for (const name of names) io.stdout.write(`Stopping service ${name}\n`);
+    const isAwaited = (task: Task): boolean => mayRun(task) && (isWhole || ids.has(task.ServiceID ?? ""));
+    await withSlowNotice(`the tasks of ${stack} to stop`, untilStopped(stack, context, isAwaited), io);
+  }
+}
+
+/** `Services`: their names. Empty: all. */
+export async function changeStack(
+  action: "stop" | "start" | "restart",
+  stack: string,
+  Services: readonly string[],
+  { client, io }: CommandContext,
+): Promise<void> {
+  const request = () => client.post(stackPath(stack, action), { body: { Services } });
+  await whenUnlocked(stack, request, undefined, io).catch(needsNewerManagers(`stack ${action}`));
+}

@@ -1,0 +1,54 @@
+// `start`, `restart` and `stop` from start to end: read the stack, decide and apply. The commands of `skep compose` and
+// `skep stack` differ only in their request.
+
+import type { CommandContext } from "../command.js";
+import { CliError } from "../errors.js";
+import { warn } from "../io.js";
+import { allInOrder } from "../parallel.js";
+import { StoppedMeanwhile } from "./apply/deployment.js";
+import { applyStart, applyStop, changeStack } from "./apply/state.js";
+import { chooseMembers, type Outline } from "./decide/keys.js";
+import { planStart, type StartPlan } from "./decide/start.js";
+import { planStop } from "./decide/stop.js";
+import { listMembers, objectName } from "./read/members.js";
+import { readHistory, readState } from "./read/state.js";
+import type { StartRequest } from "./request.js";
+
+export async function startServices(project: Outline, request: StartRequest, context: CommandContext): Promise<void> {
+  const makePlan = async () => planStart(project, request, await readState(project, request, context));
+  const plan = await makePlan();
+  const [refusal] = plan.refusals;
+  if (refusal !== undefined) throw new CliError(refusal);
+  warn(plan.warnings, context.io);
+  if (request.until === "submitted") {
+    await startAtOnce(plan, [], context);
+    if (plan.failures.length > 0) throw new CliError(plan.failures.join("\n"));
+    return;
+  }
+  await applyStart(plan, request, context).catch(async (error: unknown) => {
+    // A service that stayed stopped after a failure would raise no alarm. One whose step has failed has its problem.
+    if (request.command === "stack" && request.verb === "start" && !(error instanceof StoppedMeanwhile)) {
+      const rest = plan.gated.length > 0 ? await makePlan() : plan;
+      await startAtOnce(rest, rest.gated, context);
+    }
+    throw error;
+  });
+}
+
+async function startAtOnce({ name, operations }: StartPlan, except: readonly string[], context: CommandContext) {
+  const names = operations.map((each) => each.name).filter((each) => !except.includes(each));
+  if (names.length > 0) await changeStack("start", name, names, context);
+}
+
+/** `keys`: as on the command line of `skep compose`. Undefined: the whole stack. */
+export async function stopServices(
+  project: Outline,
+  keys: readonly string[] | undefined,
+  context: CommandContext,
+): Promise<void> {
+  const { name } = project;
+  const [members, history] = await allInOrder([listMembers(name, context.client), readHistory(name, context)]);
+  if (keys === undefined && members.length === 0) throw new CliError(`nothing found in stack: ${name}`);
+  const only = keys && chooseMembers(project, members, keys).map(objectName);
+  await applyStop(name, planStop(history, only), context);
+}
