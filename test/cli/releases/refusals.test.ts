@@ -62,6 +62,23 @@ test("after a refused deploy, a rollback of the stack stays on the last good rel
   expect(images()).toEqual(["web:2"]);
 });
 
+test.each([
+  ["its own user's", "ci", 0, "web:3"],
+  ["another user's", "admin", 0, "web:2"],
+  ["a much later", "ci", 10 * minuteMs + 1_000, "web:2"],
+] as const)("after a held push, %s rollback of the stack", async (_, user, waitMs, image) => {
+  const admin = await afterTwoReleases();
+  const users = { admin, ci: await admin.deployer("ci", ["shop"]) };
+  await admin.deployed("shop", fileOf("image: 'web:3'"));
+  await admin.ok("stack stop shop");
+  expect((await users.ci.deploy("--auto 3 shop", fileOf("image: 'web:4'"))).err).toContain("is held");
+  await admin.ok("stack start shop");
+  await admin.cluster.advance(waitMs);
+  const { out } = await users[user].ok("stack rollback --plan shop");
+  await users[user].ok("stack rollback shop");
+  expect([admin.images(), out.includes("changes nothing")]).toEqual([[image], image === "web:3"]);
+});
+
 test("a held job's rollback keeps a person's rollback, and the hold", async () => {
   const { deployer, ok, images } = await afterTwoReleases();
   const ci = await deployer("ci", ["shop"]);
