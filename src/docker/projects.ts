@@ -19,6 +19,8 @@ export interface StackRecord {
   readonly ExternalVolumes: readonly string[];
   /** The targets of the secrets and configs that the services had when `down` or `rm` removed them. */
   readonly RemovedFiles?: readonly { readonly Service: string; readonly Target: string }[];
+  /** The images of those services, as the Compose file named them. */
+  readonly RemovedImages?: readonly { readonly Service: string; readonly Tag: string }[];
   /** With `?directory=`: another project that was deployed from that directory, and has data under this path. */
   readonly FormerProject?: { readonly Name: string; readonly Directory: string };
 }

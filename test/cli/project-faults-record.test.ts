@@ -132,7 +132,11 @@ test("-p NAME restart SERVICE leaves a stopped dependent stopped", async () => {
 
 describe("a project that is named after its directory", () => {
   // The simulator's checks take a service's first mount for a named volume.
-  const file = "services: {db: {image: db, volumes: [{type: tmpfs, target: /t}, './data:/data']}}";
+  const fileOf = (image: string, more = "") =>
+    `services: {db: {image: '${image}', volumes: [{type: tmpfs, target: /t}, './data:/data']}${more}}`;
+  const file = fileOf("db");
+  /** Another application, or a release of the same one that the record does not describe. */
+  const otherFile = fileOf("other");
 
   async function afterDown(directory: string) {
     const swarm = await startSwarm();
@@ -147,7 +151,7 @@ describe("a project that is named after its directory", () => {
 
   test("does not hand its data to an unrelated project in a directory with the same name", async () => {
     const { save, skep, ok, paths, root } = await afterDown("crm/docker");
-    save({ "wiki/docker/compose.yaml": file });
+    save({ "wiki/docker/compose.yaml": otherFile });
     expect([(await skep("compose -f wiki/docker/compose.yaml up -d")).exit, paths()]).toEqual([1, []]);
     await ok("compose -f wiki/docker/compose.yaml -p wiki up -d");
     expect(paths()).toEqual([`${root}/wiki/docker/data`]);
@@ -155,17 +159,33 @@ describe("a project that is named after its directory", () => {
 
   test("keeps its data through release directories, but not for another project", async () => {
     const { save, skep, ok, paths, data } = await afterDown("crm-1/docker");
+    let builds = 0;
     const compose = (parent: string) => {
-      save({ [`${parent}/docker/compose.yaml`]: file });
+      save({ [`${parent}/docker/compose.yaml`]: fileOf(`app${(builds += 1)}`) });
       return `compose -f ${parent}/docker/compose.yaml`;
     };
     for (const release of ["v2.0.1", "20270101T1200Z", "fe449d23", "tmp.XqZrT"]) {
-      await ok(`${compose(`crm-${release}`)} up --wait`);
+      const command = compose(`crm-${release}`);
+      await ok(`${command} up --wait`);
       expect(paths()).toEqual([data]);
-      await ok(`${compose(`crm-${release}`)} down`);
+      await ok(`${command} down`);
     }
     for (const other of ["wiki-1", "crm2-1", "crm-1-staging"])
       expect([(await skep(`${compose(other)} up -d`)).exit, paths()]).toEqual([1, []]);
+  });
+
+  test.each([
+    ["the same file", file, true],
+    ["another tag", fileOf("db:2"), true],
+    ["another image", otherFile, false],
+    ["another service", fileOf("db", ", wiki: {image: wiki}"), false],
+    ["another volume", `${file}\nvolumes: {pages: {}}`, false],
+  ])("after down in blue, green with %s", async (_, text, isSame) => {
+    const { save, skep, paths, data } = await afterDown("blue/shop");
+    save({ "green/shop/compose.yaml": text });
+    const { exit, err } = await skep("compose -f green/shop/compose.yaml up --wait");
+    expect([exit, paths()]).toEqual(isSame ? [0, [data]] : [1, []]);
+    expect(err).toContain(isSame ? "WARNING" : "may hold another project");
   });
 
   test.each([
@@ -173,7 +193,7 @@ describe("a project that is named after its directory", () => {
     ["crm.production", "crm.staging", 1],
   ])("after %s, up in %s exits with %i", async (first, second, code) => {
     const { save, skep } = await afterDown(`${first}/app`);
-    save({ [`${second}/app/compose.yaml`]: file });
+    save({ [`${second}/app/compose.yaml`]: otherFile });
     expect((await skep(`compose -f ${second}/app/compose.yaml up -d`)).exit).toBe(code);
   });
 

@@ -1,6 +1,6 @@
 // /skep/v1/stacks/{id}/record: what a project remembers between commands. Docker has no such calls.
 
-import { type StackRecord, toJson } from "../../docker/index.js";
+import { type StackRecord, stackImageLabel, toJson } from "../../docker/index.js";
 import { Project } from "../../gen/skep/v1/projects.js";
 import { canRenewVolumes, formerProjectsOf, nextBuildsOf, projectOf, Stack } from "../../manager/control/index.js";
 import { managesStack } from "../../model/index.js";
@@ -35,22 +35,31 @@ async function read(call: LeaderCall): Promise<ApiResponse> {
     toJson({
       ...record,
       CanRenewVolumes: canRenewVolumes(view),
-      RemovedFiles: removedFilesOf(new Stack(view, id)),
+      ...describeRemoved(new Stack(view, id)),
       ...(FormerProject && { FormerProject }),
     } satisfies StackRecord),
   );
 }
 
-function removedFilesOf(stack: Stack): NonNullable<StackRecord["RemovedFiles"]> {
+/** Describes the services that `down` or `rm` has removed, from their last releases. */
+function describeRemoved(stack: Stack): Pick<StackRecord, "RemovedFiles" | "RemovedImages"> {
   // A later release may have deployed only some of the services.
   const newest = new Map(
     stack.releases.toReversed().flatMap(({ services }) => services.map((each) => [each.name, each] as const)),
   );
-  return [...newest].flatMap(([Service, member]) => {
-    if (!stack.isDown(Service)) return [];
-    const { secrets = [], configs = [] } = stack.specOf(member).task?.container ?? {};
-    return [...secrets, ...configs].flatMap(({ file }) => (file ? { Service, Target: file.name } : []));
-  });
+  const removed = [...newest].flatMap(([Service, member]) =>
+    stack.isDown(Service) ? { Service, spec: stack.specOf(member) } : [],
+  );
+  return {
+    RemovedFiles: removed.flatMap(({ Service, spec }) => {
+      const { secrets = [], configs = [] } = spec.task?.container ?? {};
+      return [...secrets, ...configs].flatMap(({ file }) => (file ? { Service, Target: file.name } : []));
+    }),
+    RemovedImages: removed.map(({ Service, spec }) => ({
+      Service,
+      Tag: spec.annotations?.labels[stackImageLabel] ?? "",
+    })),
+  };
 }
 
 async function change({ control, request, id }: LeaderCall): Promise<ApiResponse> {

@@ -24,7 +24,10 @@ import { listStackObjects } from "./read/members.js";
 import { changeLabel, recordIn } from "./record-label.js";
 
 export interface ProjectRecord
-  extends Pick<StackRecord, "Builds" | "Images" | "FormerProject" | "CanRenewVolumes" | "RemovedFiles"> {
+  extends Pick<
+    StackRecord,
+    "Builds" | "Images" | "FormerProject" | "CanRenewVolumes" | "RemovedFiles" | "RemovedImages"
+  > {
   /** The absolute paths whose untracked files the user has agreed to send. */
   readonly sent: readonly string[];
   /** The unsent files and unsupported keys that the user has accepted. */

@@ -1,22 +1,26 @@
 // Keeps a project that is named after its directory from opening another project's data, and from starting empty after
 // that directory is renamed. A user who names the project has said which one it is. Pure.
 
-import { escapeControls, listSome } from "../../../base/index.js";
-import type { StackSource } from "../../../docker/index.js";
+import { escapeControls, listSome, parseImage } from "../../../base/index.js";
+import { type StackSource, stackImageLabel } from "../../../docker/index.js";
+import { deepEqual } from "../../../model/index.js";
 import type { KeptDirectory } from "../prepare/mounts/kept-directories.js";
 import type { ReadStack } from "../read/files.js";
+import type { ProjectRecord } from "../record.js";
 import { type Snapshot } from "./facts.js";
 
 /** `inherited`: the directories of an earlier checkout that the deploy would mount in place of its own. */
 export function identityRefusal(
-  { name, source, isNamedAfterDirectory }: ReadStack,
+  file: ReadStack,
   { record, members }: Snapshot,
   inherited: readonly KeptDirectory[],
 ): string | undefined {
+  const { name, source, isNamedAfterDirectory } = file;
   if (!isNamedAfterDirectory || source === undefined || record === undefined) return undefined;
   const isRunning = members.length > 0;
   const paths = inherited.map(({ From }) => From);
-  if (paths.length > 0 && record.source && !isSameProject(record.source, source, isRunning))
+  const continues = () => isRunning || hasRecordedParts(file, record);
+  if (paths.length > 0 && record.source && !isSameProject(record.source, source, continues))
     return refusal(
       `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(paths, 3)}. This directory may hold another project with the same name.`,
       `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name}.`,
@@ -30,17 +34,37 @@ export function identityRefusal(
 }
 
 /**
- * Without Git, a project is the same if it runs, because the deploy updates its services in place, or if both
- * directories look like its releases. That guess only spares a refusal, and the deploy still names the data it keeps.
+ * Without Git, a project is the same if the deploy `continues` its services, or if both directories look like its
+ * releases. Either way, the deploy warns about the data that it keeps.
  */
-function isSameProject(earlier: StackSource, source: StackSource, isRunning: boolean): boolean {
+function isSameProject(earlier: StackSource, source: StackSource, continues: () => boolean): boolean {
   if (earlier.Directory === source.Directory) return true;
   if (earlier.DirectoryID !== "" && earlier.DirectoryID === source.DirectoryID) return true;
   if (earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id))) return true;
   // It takes both the origin and the first commit to tell repositories apart: a shallow clone may come from a mirror.
   const known = Math.min(earlier.RepositoryIDs.length, source.RepositoryIDs.length);
   if (known >= 2) return false;
-  return (known === 0 && isRunning) || withoutRelease(earlier.Directory) === withoutRelease(source.Directory);
+  return (known === 0 && continues()) || withoutRelease(earlier.Directory) === withoutRelease(source.Directory);
+}
+
+/** Whether the file has the services, volumes and images of a project that is down. A release may change the tags. */
+function hasRecordedParts({ outline, services }: ReadStack, record: ProjectRecord): boolean {
+  const ownVolumes = outline.volumes.flatMap(({ name, isExternal }) => (isExternal ? [] : name));
+  const tags = new Map(services.map(({ name, spec }) => [name, spec.Labels?.[stackImageLabel]]));
+  const returning = (record.RemovedImages ?? []).filter(({ Service }) => tags.has(Service));
+  return (
+    isSameSet(outline.services.keys(), record.services.keys()) &&
+    isSameSet(ownVolumes, record.ownVolumes ?? []) &&
+    returning.length > 0 &&
+    returning.every(({ Service, Tag }) => repositoryOf(Tag) === repositoryOf(tags.get(Service) ?? ""))
+  );
+}
+
+const isSameSet = (a: Iterable<string>, b: Iterable<string>): boolean => deepEqual([...a].sort(), [...b].sort());
+
+function repositoryOf(image: string): string {
+  const reference = parseImage(image);
+  return reference ? `${reference.domain}/${reference.path}` : image;
 }
 
 /** Masks versions, dates, commit hashes and the names that `mktemp` makes. */
