@@ -5,7 +5,7 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
-import { avoidsHttp2, hasFilter } from "../../../src/worker/sites/build.js";
+import { hasFilter } from "../../../src/worker/sites/build.js";
 import { needs, programPath } from "../../support/programs.js";
 import { installedBuild } from "../../worker/sites/host/support.js";
 import { skepProgram } from "../support/daemon.js";
@@ -64,7 +64,9 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
     onTestFailed(() => console.error(door.daemon.log(40), manager.daemon.log(40)));
     const page = await openChat();
     expect(await page.textContent("h1")).toBe("Shop");
-    const protocol = avoidsHttp2(await installedBuild()) ? "http/1.1" : "h2";
+    // The known limits name the versions that prefer HTTP/1.1.
+    const { stdout: banner } = await door.exec([programPath("haproxy"), "-v"]);
+    const protocol = / version (2\.4\.|2\.9\.[0-7]\b|3\.0\.0\b)/.test(banner) ? "http/1.1" : "h2";
     expect(await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol")).toBe(protocol);
     await page.evaluate(`new Promise((resolve, reject) => {
       window.got = [];
