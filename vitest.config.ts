@@ -86,7 +86,7 @@ const inProcess = {
   // Node imports the files itself. Vite needs much longer to transform them, and turns each use of an import into a call.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--import", "./test/support/typescript.mjs", "--enable-source-maps"],
-  setupFiles: ["test/support/many-listeners.ts", "test/support/instant-imports.ts"],
+  setupFiles: ["test/support/many-listeners.ts", "test/support/instant-imports.ts", "test/support/fast-check.ts"],
   testTimeout: hangsMs,
   hookTimeout: hangsMs,
   // For answers that come over a real socket.

@@ -1,6 +1,7 @@
 // Runs jobs in parallel lanes. Each result is stored under its commit, so an interrupted run resumes.
 
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import {
   closeSync,
   existsSync,
@@ -97,10 +98,12 @@ async function runJob({ name, command, env }: Job, directory: string, signal: Ab
   const log = openSync(join(directory, "output.log"), "w");
   // A variable left in the caller's shell could select another checkout, engine or size.
   const inherited = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^(SKEP|SIM)_/.test(key)));
+  const SIM_SEED_OFFSET = String(randomInt(1, 1e9));
+  writeFileSync(log, `To draw the same inputs again, set SIM_SEED_OFFSET=${SIM_SEED_OFFSET}\n`);
   const startedMs = performance.now();
   // timeout passes a signal on to its whole process group, including the one that it gets if the runner is killed.
   const child = spawn("setpriv", ["--pdeathsig=TERM", "timeout", "--kill-after=30", jobTimeout, ...command], {
-    env: { ...inherited, SKEP_REAL_HOSTS: "required", SKEP_LOGS: join(directory, "logs"), ...env },
+    env: { ...inherited, SKEP_REAL_HOSTS: "required", SKEP_LOGS: join(directory, "logs"), SIM_SEED_OFFSET, ...env },
     stdio: ["ignore", log, log],
     // Linux divides CPU time among sessions. In a shared one, a job with high-priority daemons would starve the others.
     detached: true,

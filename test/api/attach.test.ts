@@ -57,10 +57,7 @@ test.each([
 test("large numbers keep their digits, and any JSON keeps its text", () => {
   const large = '"Memory":9223372036854775807';
   expect(rewritten(parseJson(`{"HostConfig":{"NetworkMode":"n1",${large}}}`) as JsonObject)).toContain(large);
-  fc.assert(
-    fc.property(fc.json({ maxDepth: 4 }), (text) => printJson(parseJson(text)) === text),
-    { seed: 1 },
-  );
+  fc.assert(fc.property(fc.json({ maxDepth: 4 }), (text) => printJson(parseJson(text)) === text));
 });
 
 test.each(["default", "host", "container:db", 7])("the network mode %s needs no manager", (NetworkMode) => {

@@ -6,6 +6,7 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import { afterEach, expect, test, vi } from "vitest";
 import { Query } from "../../src/api/decode/query.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 import { drawInput } from "./fuzz/inputs.js";
 import { FuzzedSwarm, type Reply } from "./fuzz/swarm.js";
 
@@ -37,7 +38,7 @@ test("seeded requests read only documented parameters, and get documented answer
   const faults = new Set<string>();
   const answered = new Set<string>();
   for (let seed = 1; seed <= 8; seed++) {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const swarm = await FuzzedSwarm.start(seed);
     for (let count = 1; count <= 600; count++) {
       const input = drawInput(random, (kind) => swarm.known(kind));

@@ -12,7 +12,7 @@ import {
 } from "../../src/base/index.js";
 import { parseStoredIpv4, parseSubnet } from "../../src/model/index.js";
 
-const seeded = { seed: 1, numRuns: 5_000 };
+const runs = { numRuns: 5_000 };
 
 test.each(["10.1", "010.0.0.1", "0x7f.0.0.1", "999.2.3.4", "1", ":1::", "00001::", "::01.2.3.4", "1:2:3:4:5:6:7::8"])(
   "%s is not an address, as in Go",
@@ -24,7 +24,7 @@ test("the parser accepts the same addresses as Node", () => {
   const texts = fc.array(group, { maxLength: 10, size: "max" }).map((groups) => groups.join(":"));
   fc.assert(
     fc.property(texts, (text) => isAddress(text) === (isIP(text) !== 0)),
-    seeded,
+    runs,
   );
 });
 
@@ -36,7 +36,7 @@ test("an IPv6 address is printed as a URL prints it, and is read back", () => {
       expect(`[${ipv6Text(address)}]`).toBe(new URL(`http://[${parts.join(":")}]`).hostname);
       expect(parseIpv6(ipv6Text(address))).toBe(address);
     }),
-    { ...seeded, numRuns: 500 },
+    { ...runs, numRuns: 500 },
   );
 });
 

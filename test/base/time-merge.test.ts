@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { MergedStream, secondsAfter, TimeMerge } from "../../src/base/index.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 
 const options = { windowMs: 100, expectMs: 1_000, bytesOf: () => 1 };
 const lines = (...times: number[]) => times.map((time) => ({ timestamp: String(time).padStart(6, "0") }));
@@ -61,7 +62,7 @@ describe("lines of several sources", () => {
   });
 
   test("are all emitted in each source's order, and sorted if they all arrived at once", () => {
-    const random = new SeededRandom(7);
+    const random = new SeededRandom(freshSeed(7));
     for (let round = 0; round < 200; round += 1) {
       const merge = new TimeMerge(options);
       const all: number[] = [];

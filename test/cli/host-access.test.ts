@@ -190,5 +190,5 @@ test("any text for --device and --gpus gives a value or a plain error", () => {
       }
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 1_000 });
+  fc.assert(property, { numRuns: 1_000 });
 });

@@ -26,7 +26,7 @@ const text = fc.string({ unit: fc.constantFrom(..."ab1 \t\n'\"\\$`!*?~;&|<>(){}[
 describe("a program on a host", () => {
   for (const shell of ["bash", "zsh", "fish"] as const) {
     it(...needs([shell], `gets its arguments unchanged through ${shell}`), () => {
-      const words = fc.sample(text, { seed: 1, numRuns: 300 });
+      const words = fc.sample(text, { numRuns: 300 });
       const { stdout } = spawnSync(programPath(shell), ["-c", shellLine(["/usr/bin/printf", "%s\\0", ...words])]);
       expect(stdout.toString().split("\0").slice(0, -1)).toEqual(words);
     });
@@ -60,7 +60,7 @@ describe("a program on a host", () => {
 describe("an ssh address", () => {
   it("never gives ssh an option or a character of the shell, and survives being written", () => {
     let accepted = 0;
-    for (const rest of fc.sample(text, { seed: 2, numRuns: 3000 })) {
+    for (const rest of fc.sample(text, { numRuns: 3000 })) {
       let target;
       try {
         ({ target } = parseSshUrl(`ssh://${rest}`));

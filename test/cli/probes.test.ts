@@ -7,6 +7,7 @@ import { probeTarget } from "../../src/model/tasks/probe.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import type { ProbeResult } from "../../src/worker/index.js";
+import { freshSeed } from "../support/seeds.js";
 import { commandLineOf } from "./support/cluster.js";
 
 const passed: ProbeResult = { kind: "passed" };
@@ -39,7 +40,7 @@ test.each([
 });
 
 test("no accepted probe can add a word or a line to its request", () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const parts = ["/", "a", "80", " ", "\r", "\n", "\t", "\0", "é", "#", "?", "@", ":", "%20"];
   const texts = Array.from({ length: 5_000 }, () =>
     [1, 2, 3].reduce((text) => text + parts[Math.floor(random.next() * parts.length)], "http://:8"),

@@ -8,6 +8,7 @@ import { parsePorts } from "../../src/cli/commands/service/port-forward.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { specOf } from "../../src/store/index.js";
 import { batchDelayMs } from "../../src/worker/agent/reporter.js";
+import { freshSeed } from "../support/seeds.js";
 import { startShop } from "./releases/support.js";
 import { answer, fakeIo } from "./support/io.js";
 
@@ -167,7 +168,7 @@ test("the ports of a port-forward are valid or refused", () => {
     { local: 1, port: 2 },
     { local: 0, port: 80 },
   ]);
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   for (let round = 0; round < 2_000; round++) {
     const input = [1, 2, 3]
       .map(() => random.pick(["", "0", "80", "65536", ":", "-", "/udp", "e1", "\n", "0.0.0.0:"]))

@@ -60,7 +60,6 @@ describe("braces", () => {
       fc.asyncProperty(texts, async (parts) => {
         expect(await received(parts.join(""), "compose")).toBe(parts.join(""));
       }),
-      { seed: 1 },
     );
   });
 

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { ComposeError } from "../../src/compose/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 import { type FileSet, load } from "./support.js";
 
 const count = Number(process.env["SKEP_FUZZ_COUNT"] ?? 200);
@@ -39,7 +40,7 @@ const pieces = [
 ];
 
 function filesOf(seed: number): FileSet {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const below = (bound: number): number => random.uint32() % bound;
   const keys = (): string => [...new Set([0, 1].map(() => `    ${serviceKeys[below(serviceKeys.length)]}\n`))].join("");
   const texts = [

@@ -21,6 +21,7 @@ import {
   putRevision,
   putService,
 } from "../support/memory.js";
+import { freshSeed } from "../support/seeds.js";
 import { ManualTurns } from "../support/turns.js";
 
 const seeds = Array.from({ length: 60 }, (_, seed) => seed + 1);
@@ -37,7 +38,7 @@ interface Taken {
  * learns of no change meanwhile.
  */
 async function takeOver(seed: number, { dropsEvents = false } = {}): Promise<Taken> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const clock = new VirtualClock();
   const turns = new ManualTurns(clock);
   const m = memoryStore(clock, seed, { turnSteps: 1 + random.int(3), nextTurn: turns.nextTurn });

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { Login } from "../../src/gen/skep/v1/login.js";
 import { loginAuthFor, loginId } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 
 const tableOf = (...ids: string[]) => new Map(ids.map((id) => [id, Login.fromPartial({ id, username: id })]));
 
@@ -33,7 +34,7 @@ test.each([
 });
 
 test("every accepted id stays the same at logout, and matches its images (seed 1)", () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const pieces = ["https://", "docker.io", "index.", "a", "B", ".", "/", ":", "5", "@", "v1", " "];
   const piece = () => pieces[Math.floor(random.next() * pieces.length)];
   const ids = Array.from({ length: 2_000 }, (_, at) => Array.from({ length: at % 6 }, piece).join("")).flatMap(

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
 import { line } from "../support/raft-member.js";
 import { aSwarm, type Swarm } from "../support/raft-swarm.js";
+import { freshSeed } from "../support/seeds.js";
 
 /** Member 1 leads in this term. */
 const term = 2;
@@ -39,7 +40,7 @@ test.each([
 
 test.each([1, 2, 3])("the leader stays when each member runs a tenth of the time, seed %i", async (seed) => {
   const swarm = await threeMembers();
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   for (const life of swarm.processes.values()) {
     for (let atMs = 0; atMs < 60_000; atMs += 1 + random.int(150)) {
       swarm.clock.after(atMs, () => life.pause());

@@ -5,6 +5,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
 import { aSwarm } from "../support/raft-swarm.js";
+import { freshSeed } from "../support/seeds.js";
 
 const failoversEach = 8;
 
@@ -17,7 +18,7 @@ interface Machine {
 
 /** The time from the leader's death until its successor has acknowledged a write. */
 async function failoverMs(seed: number, { syncMsMax, linkMsMax, noticedMsMax }: Machine): Promise<number> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const swarm = aSwarm({ delayMs: () => 0.1 + random.next() * linkMsMax });
   await swarm.start(3);
   await swarm.clock.advance(random.int(300));

@@ -6,6 +6,7 @@ import { failureOf, parseComplaint } from "../../src/restic/failures.js";
 import { parseSnapshots } from "../../src/restic/tags.js";
 import { type AbortReason, usualPatience, Watchdog } from "../../src/restic/watchdog.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 
 const repository = managerRepository({ url: "s3:s/b", env: { AWS_ACCESS_KEY_ID: "KEYID" } }, "state", "password");
 const retry = (reason: string): string => `Save(<data/1a>) returned error, retrying after 1.2s: ${reason}`;
@@ -28,7 +29,7 @@ test("the list of snapshots leaves out foreign and malformed entries", () => {
   expect(parseSnapshots(JSON.stringify([own, { ...own, tags: null }]))).toMatchObject([
     { kind: "dump", generation: 3 },
   ]);
-  const random = new SeededRandom(39);
+  const random = new SeededRandom(freshSeed(39));
   const values = [
     null,
     -1,

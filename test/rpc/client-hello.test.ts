@@ -73,7 +73,7 @@ describe("a ClientHello", () => {
       for (const [at, byte] of all) damaged[at] = byte;
       offeredProtocols(damaged);
     });
-    fc.assert(read, { seed: 1, numRuns: 5_000 });
+    fc.assert(read, { numRuns: 5_000 });
   });
 
   test("is reported once it is complete, and can be read again", async () => {

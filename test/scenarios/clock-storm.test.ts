@@ -6,6 +6,7 @@ import { NodeAvailability, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { aCluster, aNode, aService, aServiceSpec, putRevision, putService } from "../support/memory.js";
 import { type Orchestration, orchestration } from "../support/orchestration.js";
+import { freshSeed } from "../support/seeds.js";
 
 const seeds = Array.from({ length: 20 }, (_, seed) => seed + 1);
 const nodesTotal = 4;
@@ -16,7 +17,7 @@ const minute = 60_000;
 
 describe("random changes of wall clocks and leaders", () => {
   test.each(seeds)("R-308 never runs more in a slot than its order allows: seed %i", async (seed) => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const o = orchestration();
     o.agents.behaviorOf = (task) => {
       const own = random.fork(task.id);

@@ -9,6 +9,7 @@ import { isWithin } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { type ServerOptions, startServer } from "../cli/volumes/server.js";
 import { newFolder, writeTree } from "../support/project-files.js";
+import { freshSeed } from "../support/seeds.js";
 
 const seeds = Number(process.env["SIM_SEEDS"] ?? 6);
 const stepsPerSeed = 10;
@@ -38,7 +39,7 @@ const toggleReadOnly = (_: string, member: Member) => (member.isReadOnly = !memb
 
 /** Returns the broken promises. `laptop`: the real folder of the checkouts, if the node has none. */
 async function play(seed: number, options: ServerOptions = {}, laptop?: string): Promise<readonly string[]> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const pick = <T>(items: readonly T[]): T => random.pick(items) ?? expect.unreachable();
   const server = await startServer(options);
   const roles = ["db", "web"];

@@ -7,6 +7,7 @@ import { LostPaths } from "../../src/scheduler/decide/lost-paths.js";
 import { NodeInfo } from "../../src/scheduler/decide/node-info.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 
 type Pair = readonly [string, string];
 
@@ -29,7 +30,7 @@ async function cutCluster(hosts: number, pairs: readonly Pair[], replicas = 1): 
 
 /** Cuts random paths, and updates the service. Returns a node that has lost its way to the service. */
 async function lostVisitor(seed: number): Promise<string | undefined> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const names = ["w1", "w2", "w3", "w4"].slice(0, 2 + random.int(3));
   const all = names.flatMap((a, at) => names.slice(at + 1).map((b): Pair => [a, b]));
   const pairs = all.filter(() => random.next() < 0.6);

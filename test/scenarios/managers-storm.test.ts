@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { NodeRole } from "../../src/gen/skep/v1/specs.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { type Machine, ManagersSwarm } from "../support/managers.js";
+import { freshSeed } from "../support/seeds.js";
 
 const steps = 25;
 const names = ["m1", "m2", "m3", "m4", "m5"];
@@ -45,7 +46,7 @@ class Storm {
 
   constructor(swarm: ManagersSwarm, seed: number) {
     this.#swarm = swarm;
-    this.random = new SeededRandom(seed);
+    this.random = new SeededRandom(freshSeed(seed));
   }
 
   get broken(): readonly string[] {

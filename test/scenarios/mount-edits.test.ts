@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { isWithin } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { startBlog } from "../cli/volumes/blog.js";
+import { freshSeed } from "../support/seeds.js";
 
 const targets = ["/www", "/www", "/www/up", "/www/up/img", "/www/unused", "/data"];
 const directories = ["/www", "/www/up", "/www/up/img", "/data"];
@@ -27,7 +28,7 @@ const pathsIn = (output: string, pattern: RegExp) => [...output.matchAll(pattern
 const warnedPaths = (output: string) => pathsIn(output, /files that it wrote at ([\w/]+)/g);
 
 async function firstViolation(seed: number): Promise<string | undefined> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const pick = <T>(items: readonly T[]): T => random.pick(items) ?? expect.unreachable();
   const { cluster, deploy, containersOf } = await startBlog();
   const image = pick(["blog:2", "plain:1"]);

@@ -9,6 +9,7 @@ import { SeededRandom } from "../../src/sim/index.js";
 import { specOf } from "../../src/store/index.js";
 import { aCluster, aNode, aService, aServiceSpec, putRevision, putService, stateName } from "../support/memory.js";
 import { type Orchestration, orchestration, tasksOf } from "../support/orchestration.js";
+import { freshSeed } from "../support/seeds.js";
 
 const seeds = Array.from({ length: 20 }, (_, seed) => seed + 1);
 const nodesTotal = 5;
@@ -16,7 +17,7 @@ const stepsTotal = 60;
 
 describe("random changes to services and hosts", () => {
   test.each(seeds)("end in convergence, and no stop-first slot ever runs twice: seed %i", async (seed) => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const o = orchestration();
     o.agents.behaviorOf = (task) => {
       const own = random.fork(task.id);

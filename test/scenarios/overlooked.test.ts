@@ -10,6 +10,7 @@ import { SeededRandom } from "../../src/sim/index.js";
 import { specOf } from "../../src/store/index.js";
 import { aCluster, aNode, aService, aServiceSpec, putRevision, putService, stateName } from "../support/memory.js";
 import { type Orchestration, orchestration, replicas, spread, tasksOf } from "../support/orchestration.js";
+import { freshSeed } from "../support/seeds.js";
 
 const seeds = Array.from({ length: 15 }, (_, seed) => seed + 1);
 const stepsTotal = 40;
@@ -18,7 +19,7 @@ const hour = 3_600_000;
 
 describe("after random changes to services of all modes", () => {
   test.each(seeds)("the store is quiet, and a new leader has nothing to do: seed %i", async (seed) => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const o = orchestration();
     o.agents.behaviorOf = (task) => {
       const own = random.fork(task.id);

@@ -9,6 +9,7 @@ import { convergenceWithWarnings } from "../../src/manager/insight/volumes/anony
 import { isWanted, stateOf, trafficNoteOf } from "../../src/model/index.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 
 const route = { "skep.http": "http://a.test:3000" };
 const quick = { stopGraceMs: 500, restartDelayMs: 100, monitorMs: 1_000, order: "START_FIRST" } as const;
@@ -147,7 +148,7 @@ async function withCanary(labels: Record<string, string>) {
   const { cluster, first, service, served } = site;
   await cluster.do(cluster.user.setImage("web", "app:2"));
   await cluster.eventually("the canary serves", () => served()?.canary?.share === 0.1);
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const send = (isCanary: boolean, requests: number, share: number): void => {
     const errors = Array.from({ length: requests }, () => random.chance(share)).filter(Boolean).length;
     first.proxy.count(service().id, isCanary, requests, errors);

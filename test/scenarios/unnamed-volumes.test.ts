@@ -3,10 +3,11 @@ import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
 import { type App, startBlog } from "../cli/volumes/blog.js";
 import type { PlantedBugs } from "../cli/volumes/image-volumes.js";
+import { freshSeed } from "../support/seeds.js";
 
 /** Returns what broke the promise, with the steps that led there. With every fourth seed, no task writes. */
 async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | undefined> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
   const { cluster, deploy, write, seen, skep } = await startBlog(bugs);
   const current = (): string => [...cluster.store.table("service").all()][0]?.name ?? "";

@@ -17,6 +17,7 @@ import {
   type ServiceOptions,
 } from "../support/memory.js";
 import { type Orchestration, orchestration, tasksOf } from "../support/orchestration.js";
+import { freshSeed } from "../support/seeds.js";
 
 const replicas = 25;
 let o: Orchestration;
@@ -99,7 +100,7 @@ function unevenly(
   seed: number,
   fails: (task: Task, random: SeededRandom) => TaskBehavior["ends"] = () => undefined,
 ): void {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const upTo = (ms: number): number => Math.floor(random.next() * ms);
   o.agents.behaviorOf = (task) => {
     const ends = fails(task, random);

@@ -8,6 +8,7 @@ import { Scheduler } from "../../src/scheduler/index.js";
 import { assign } from "../../src/scheduler/write.js";
 import { SeededRandom } from "../../src/sim/random.js";
 import { aNode, aService, aServiceSpec, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.js";
+import { freshSeed } from "../support/seeds.js";
 
 const withLabel = "skep.affinity";
 const away = "skep.anti-affinity";
@@ -219,7 +220,7 @@ describe("the labels", () => {
   });
 
   test("any text is refused, or gives terms that read the same when they are written again", () => {
-    const random = new SeededRandom(1);
+    const random = new SeededRandom(freshSeed(1));
     const parts = ["db", "/", ",", "@", "node.labels.", "engine.labels.", " ", "\n", "_", "é", "."];
     for (let n = 0; n < 2_000; n++) {
       const terms = affinity.parse(Array.from({ length: random.int(7) }, () => random.pick(parts)).join(""));

@@ -68,6 +68,16 @@ describe.runIf(process.platform === "linux")("the runner", () => {
     return Object.fromEntries(results.map(({ name, hasPassed }) => [name, hasPassed]));
   }
 
+  test("gives each job its own seeds, and logs them", async () => {
+    vi.stubEnv("SIM_SEED_OFFSET", "0");
+    await run(["a", "b"].map((name) => job(name, "echo $SIM_SEED_OFFSET >> offsets")));
+    const offsets = readFileSync(join(work, "offsets"), "utf8").trim().split("\n");
+    expect(new Set(["0", ...offsets]).size).toBe(3);
+    const logs = readdirSync(work, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith("output.log"));
+    const logged = logs.map((path) => /SIM_SEED_OFFSET=(\d+)/.exec(readFileSync(join(work, path), "utf8"))?.[1]);
+    expect(new Set(logged)).toEqual(new Set(offsets));
+  });
+
   test("resumes with the interrupted job, and retries no failure", async () => {
     const stop = new AbortController();
     const jobs = [job("a"), job("b", "echo why; false"), job("c", "[ -e was ] || { : > was; sleep 999; }"), job("d")];
@@ -77,7 +87,7 @@ describe.runIf(process.platform === "linux")("the runner", () => {
     expect(await first).toEqual({ a: true, b: false });
     expect(await run(jobs)).toEqual({ a: true, b: false, c: true, d: true });
     expect(started()).toBe("abccd");
-    expect(readFileSync(join(work, "runs/one/b/output.log"), "utf8")).toBe("why\n");
+    expect(readFileSync(join(work, "runs/one/b/output.log"), "utf8")).toMatch(/^To draw .*\nwhy\n$/);
   });
 
   test("uses another commit's results only to start the longest job first", async () => {

@@ -11,6 +11,7 @@ import { addressOf } from "../../src/sim/cluster/network.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { newestLevel } from "../../src/store/index.js";
 import { Tasks } from "../../src/worker/tasks/tasks.js";
+import { freshSeed } from "../support/seeds.js";
 
 const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => at + 1);
 const lostWrites = "no task starts on fewer writes than were confirmed";
@@ -49,7 +50,7 @@ const events = {
 type EventName = keyof typeof events;
 
 async function bootClones(event: EventName, managers = 1, seed = 1): Promise<void> {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const home = managers > 1 && random.chance(0.5) ? "m2" : "w1";
   const cluster = await withDatabase(home, managers, seed);
   const before = cluster.running("db");

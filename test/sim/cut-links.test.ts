@@ -6,6 +6,7 @@ import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { EndpointIndex } from "../../src/worker/network/endpoint-index.js";
 import { NetworkRows } from "../../src/worker/network/rows.js";
+import { freshSeed } from "../support/seeds.js";
 
 interface Cut {
   readonly from: string;
@@ -95,7 +96,7 @@ test.each(seeds.flatMap((seed) => [1, 3].map((managers) => ({ seed, managers }))
   "random cuts of 1 to 120 s break no connection: seed $seed, $managers managers",
   async ({ seed, managers }) => {
     const cluster = await shop(managers, seed);
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const names = cluster.hosts.map(({ name }) => name);
     const links = names.flatMap((from) => names.flatMap((to) => (from === to ? [] : { from, to })));
     for (const longestMs of [20_000, 120_000]) {

@@ -35,5 +35,5 @@ test("every container sees the project's data", async () => {
       if (written.size > 0) expect([...new Set([...written, ...mounts.map(({ tree }) => tree)])]).toHaveLength(1);
     }
   });
-  await fc.assert(property, { seed: 1, numRuns: Number(process.env["SIM_SEEDS"] ?? 6), endOnFailure: true });
+  await fc.assert(property, { numRuns: Number(process.env["SIM_SEEDS"] ?? 6), endOnFailure: true });
 });

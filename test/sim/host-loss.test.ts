@@ -11,6 +11,7 @@ import { MemoryRestic } from "../../src/restic/index.js";
 import { groupVolumes } from "../../src/sim/cluster/checks/recovery.js";
 import { SeededRandom } from "../../src/sim/random.js";
 import { type BackedUpGroup, rows, startGroup, uploads } from "../support/backed-up-group.js";
+import { freshSeed } from "../support/seeds.js";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -19,7 +20,7 @@ afterEach(() => {
 const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 4) }, (_, at) => at + 1);
 
 test.each(seeds)("a group survives the loss of its home, with seed %i", async (seed) => {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const w = await startGroup({ seed, managers: 3 });
   const { cluster, skep } = w;
   await skep("backup run", { interruptAtMs: 100 + random.int(3_500) });

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
 import { checkLinearizable, type Operation } from "../../src/sim/linearizable.js";
 import { type RegisterInput, type RegisterOutput, registers } from "../../src/sim/register.js";
+import { freshSeed } from "../support/seeds.js";
 
 type Call = Operation<RegisterInput, RegisterOutput>;
 
@@ -158,7 +159,7 @@ describe("random histories", () => {
   test("the checker agrees with a brute-force search on short valid and corrupted histories", () => {
     const said = { good: 0, bad: 0 };
     for (let seed = 1; seed <= 1500; seed++) {
-      const random = new SeededRandom(seed);
+      const random = new SeededRandom(freshSeed(seed));
       const calls = randomHistory(random, 6, 3).map((call) => {
         const isSpoilt = call.returned && call.input.kind === "read" && random.chance(0.5);
         return isSpoilt ? { ...call, returned: { at: call.returned.at, output: String(random.int(3)) } } : call;

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { newId, sleep } from "../../src/base/index.js";
 import { loadCommands } from "../../src/cli/commands/load.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
+import { freshSeed } from "../support/seeds.js";
 
 describe("virtual clock", () => {
   test("stands still while a module is imported", async () => {
@@ -31,7 +32,7 @@ describe("virtual clock", () => {
 
   test("keeps the order of a thousand random timers, a third of them cancelled", async () => {
     const clock = new VirtualClock();
-    const random = new SeededRandom(7);
+    const random = new SeededRandom(freshSeed(7));
     const seen: number[] = [];
     const expected: [number, number][] = [];
     for (let n = 0; n < 6000; n++) {
@@ -115,7 +116,7 @@ describe("seeded random", () => {
   });
 
   test("spreads evenly", () => {
-    const random = new SeededRandom(3);
+    const random = new SeededRandom(freshSeed(3));
     const ones = Array<number>(10).fill(0);
     for (let n = 0; n < 100_000; n++) {
       const at = random.int(10);

@@ -7,6 +7,7 @@ import { TaskState } from "../../src/gen/skep/v1/objects.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { Store, type Transaction, type Writer } from "../../src/store/index.js";
 import { aNode, aService, aTask, putService } from "../support/memory.js";
+import { freshSeed } from "../support/seeds.js";
 
 interface Member {
   readonly store: Store;
@@ -75,7 +76,7 @@ describe("the same entries make the same state, to the byte", () => {
   test.each([1, 2, 3])(
     "with any leader and any clocks, from a snapshot or from the first entry (seed %i)",
     async (seed) => {
-      const random = new SeededRandom(seed);
+      const random = new SeededRandom(freshSeed(seed));
       const members = aGroup(3);
       for (let term = 1; term <= 6; term++) {
         const leader = members[term % members.length]?.store;

@@ -23,5 +23,5 @@ test("the index finds the overlapping paths after each change, in the store and 
       for (const view of [store, draft]) expect(new Set(index.overlapping(view as View, asked))).toEqual(expected);
     }
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });

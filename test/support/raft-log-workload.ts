@@ -8,6 +8,7 @@ import { type LoadedLog, RaftLog } from "../../src/raft/log/log.js";
 import type { Batch } from "../../src/raft/log/records.js";
 import { noopSealer } from "../../src/raft/sealer.js";
 import { SeededRandom, SimDisk, type Survival } from "../../src/sim/index.js";
+import { freshSeed } from "./seeds.js";
 
 export interface WorkloadOptions {
   readonly seed: number;
@@ -73,7 +74,7 @@ class Workload {
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
-    this.#random = new SeededRandom(options.seed);
+    this.#random = new SeededRandom(freshSeed(options.seed));
   }
 
   async run(): Promise<WorkloadResult> {

@@ -30,5 +30,5 @@ test("a count for some ports leaves out the clients of other ports", () => {
 test("other lines in a list of sockets change nothing", () => {
   const list = listOf("00000000:0050 00000000:0000 0A", "0B01000A:0050 FB01000A:9C40 01");
   const isOne = (before: string, after: string): boolean => clientConnections(`${before}\n${list}${after}`) === 1;
-  fc.assert(fc.property(fc.string(), fc.string(), isOne), { seed: 1 });
+  fc.assert(fc.property(fc.string(), fc.string(), isOne));
 });

@@ -88,5 +88,5 @@ test("any answer of an engine gives a sample that the leader can decode", () => 
     const usage = TaskUsage.fromPartial((stats && usageBetween("t", zero, stats)) ?? {});
     expect(TaskUsage.decode(TaskUsage.encode(usage).finish())).toEqual({ ...usage, taskId: "t" });
   };
-  fc.assert(fc.property(fc.oneof(fc.double(), fc.jsonValue()), decodes), { seed: 1 });
+  fc.assert(fc.property(fc.oneof(fc.double(), fc.jsonValue()), decodes));
 });

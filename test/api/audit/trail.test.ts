@@ -13,6 +13,7 @@ import { recordsAfter } from "../../../src/manager/control/index.js";
 import type { Execs } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { UnknownOutcome } from "../../../src/store/index.js";
+import { freshSeed } from "../../support/seeds.js";
 import { serviceBody } from "../fixture.js";
 import { Managers } from "../managers.js";
 import { addUser, filtered, linesOf, trailOf, write } from "./support.js";
@@ -318,7 +319,7 @@ describe("reading", () => {
   ])("refuses %s", (query, text) => expect(trailOf(swarm, query)).rejects.toThrow(text));
 
   test("answers any query with records or with 400", async () => {
-    const random = new SeededRandom(1);
+    const random = new SeededRandom(freshSeed(1));
     const pick = (from: readonly string[]) => from[Math.floor(random.next() * from.length)] ?? "";
     const values = ["", "0", "1", "-1", "1e9", "9".repeat(15), "9".repeat(40), "1.5", "%", "{}", '{"user":1}', "null"];
     for (let at = 0; at < 300; at++) {

@@ -3,6 +3,7 @@
 import process from "node:process";
 import { messageOf } from "../../../src/base/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 import { planted } from "./examples.js";
 import { drawInput, type Input } from "./inputs.js";
 import { FuzzedSwarm, type Reply } from "./swarm.js";
@@ -19,7 +20,7 @@ export class Campaign {
 
   /** A seed ends at its first fault. */
   async run(seed: number): Promise<void> {
-    const random = new SeededRandom(seed).fork("inputs");
+    const random = new SeededRandom(freshSeed(seed)).fork("inputs");
     const swarm = await FuzzedSwarm.start(seed);
     for (let count = 1; count <= inputsPerSeed; count++) {
       const input = drawInput(random, (kind) => swarm.known(kind));

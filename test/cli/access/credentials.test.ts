@@ -32,7 +32,6 @@ describe("SKEP_ACCESS", () => {
     };
     const changes = fc.array(fc.tuple(place, fc.nat(255)), { maxLength: 100, size: "max" });
     fc.assert(fc.property(fc.oneof(place, fc.constant(archive.length)), changes, isHandled), {
-      seed: 1,
       numRuns: 1000,
     });
   });

@@ -5,6 +5,7 @@ import { parseEnvFile } from "../../../src/cli/commands/backups/env-file.js";
 import { readTargetEnv } from "../../../src/cli/commands/backups/keys.js";
 import { CliError } from "../../../src/cli/errors.js";
 import { SeededRandom } from "../../../src/sim/random.js";
+import { freshSeed } from "../../support/seeds.js";
 import { fakeIo } from "../support/io.js";
 
 test("a file is read as people save it, and nothing is expanded", async () => {
@@ -25,7 +26,7 @@ test("a file is read as people save it, and nothing is expanded", async () => {
 });
 
 test("any text gives variables, or an error that names a line and quotes nothing", () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const pieces = ["secret", "=", '"', "'", "\\", "#", " ", "\n", "\r", "export ", "__proto__", "A=", "\0"];
   let refused = 0;
   for (let count = 0; count < 3_000; count++) {

@@ -118,5 +118,5 @@ test("lines stay whole wherever the chunks end", async () => {
     for await (const some of splitLines(chunks([bytes.subarray(0, at), bytes.subarray(at)]))) read.push(...some);
     expect(read).toEqual(lines);
   });
-  await fc.assert(property, { seed: 1 });
+  await fc.assert(property);
 });

@@ -7,6 +7,7 @@ import { expect, test } from "vitest";
 import { extractTree, packTree } from "../../../src/cli/commands/compose/cp-archive.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { newFolder, writeTree } from "../../support/project-files.js";
+import { freshSeed } from "../../support/seeds.js";
 
 function archiveOf(headers: readonly tar.Headers[]): Promise<Buffer> {
   const pack = tar.pack();
@@ -41,7 +42,7 @@ test("a truncated archive leaves the old file, and a whole one drops setuid", as
 });
 
 test("no archive changes anything outside its destination", async () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const one = <T>(items: readonly T[]): T => random.pick(items) as T;
   const outcomes = new Set<string>();
   const base = newFolder();

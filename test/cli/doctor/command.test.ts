@@ -216,5 +216,5 @@ test("no output of a host makes its readers throw", () => {
     readSystem({ stdout: outputOf({ ...parts, [name]: damaged }), folders: ["/"], startedMs: 0, endedMs: 0 });
     iptablesRules(`-A FORWARD ${damaged}\n-A ${damaged}`);
   });
-  fc.assert(property, { seed: 27, numRuns: 300 });
+  fc.assert(property, { numRuns: 300 });
 });

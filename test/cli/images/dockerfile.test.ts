@@ -30,6 +30,6 @@ test("no text makes the reader fail, or a name grow without a bound", () => {
     fc.array(pieces, { size: "large" }),
     (parts) => typeof imagesOf(parts.join("")) === "string",
   );
-  fc.assert(reads, { seed: 1, numRuns: 300 });
+  fc.assert(reads, { numRuns: 300 });
   expect(imagesOf(`ARG A=a\n${"ARG A=$A$A\n".repeat(100)}FROM $A`)).toHaveLength(4096);
 });

@@ -59,7 +59,7 @@ test("a damaged manifest gives the right layers or a named error", async () => {
     );
     if (!(result instanceof SourceLost)) expect(result).toMatchObject({ layers: [base, app].map(digestOf) });
   });
-  await fc.assert(reads, { seed: 1, numRuns: 60 });
+  await fc.assert(reads, { numRuns: 60 });
 });
 
 test("a damaged memory keeps only its sound entries, so it names no other program and no other path", () => {
@@ -73,7 +73,7 @@ test("a damaged memory keeps only its sound entries, so it names no other progra
       0,
     ]);
   });
-  fc.assert(keeps, { seed: 1 });
+  fc.assert(keeps);
 });
 
 test("a build removes the folder of a killed build, and keeps that of a running build", async () => {

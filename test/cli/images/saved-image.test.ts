@@ -50,5 +50,5 @@ test("a damaged or cut archive is read, or refused with a message", async () => 
       (error) => expect(error).toBeInstanceOf(CliError),
     );
   });
-  await fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });

@@ -111,7 +111,7 @@ test("any keys give a screen that fits, and apply nothing without a plan", async
     ).toHaveLength(size.rows);
     expect(press(state, "y", board, size).effect).toBeUndefined();
   };
-  fc.assert(fc.property(keys, sizes, fits), { seed: 1, numRuns: 300 });
+  fc.assert(fc.property(keys, sizes, fits), { numRuns: 300 });
 });
 
 test("the first page shows the worst sites in 80 columns, and w shows all with their faults", async () => {

@@ -22,7 +22,7 @@ test("a fitted line has the exact width and no control character", () => {
     expect(text).not.toMatch(/[\p{Cc}\p{Cs}\u202e\u2028]/u);
     expect(stringWidth(text)).toBe(width);
   };
-  fc.assert(fc.property(fc.array(texts), fc.nat(80), fits), { seed: 1 });
+  fc.assert(fc.property(fc.array(texts), fc.nat(80), fits));
 });
 
 test("wrapping loses only blanks", () => {
@@ -30,7 +30,7 @@ test("wrapping loses only blanks", () => {
     const lines = wrap(text, width).map((line) => plainText(fit(line, width)));
     expect(lines.join("").replaceAll(" ", "")).toBe(plainText(fit([span(text)], 1_000)).replaceAll(" ", ""));
   };
-  fc.assert(fc.property(texts, fc.integer({ min: 4, max: 80 }), keeps), { seed: 1 });
+  fc.assert(fc.property(texts, fc.integer({ min: 4, max: 80 }), keeps));
 });
 
 test.each([

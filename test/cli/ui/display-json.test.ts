@@ -17,5 +17,5 @@ test("invisible characters in keys and values become signs, and all other text s
     const [text = "", shown = ""] = [0, 1].map((at) => parts.map((part) => part[at]).join(""));
     expect(JSON.parse(displayJson({ [text]: text }))).toEqual({ [shown]: shown });
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  fc.assert(property, { numRuns: 500 });
 });

@@ -8,6 +8,7 @@ import { loadPems, type Pems, storePems } from "../../../src/daemon/identity/fil
 import { type IdentityModules, loadIdentity } from "../../../src/daemon/identity/index.js";
 import { SeededRandom, SimDisk, VirtualClock } from "../../../src/sim/index.js";
 import { pki, type TestSwarm, testSwarm } from "../../support/pki.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const before: Pems = { root: "root 1", certificate: "certificate 1", key: "key 1" };
 const after: Pems = { root: "root 2", certificate: "certificate 2", key: "key 2" };
@@ -34,7 +35,7 @@ describe("the files of an identity", () => {
       const outcomes = new Set<string>();
       for (let at = 1; ; at += 1) {
         const disk = new SimDisk();
-        const random = new SeededRandom(at);
+        const random = new SeededRandom(freshSeed(at));
         await storePems(disk, before);
         disk.crashAfter(at);
         const stored = await storePems(disk.mount(), after).then(

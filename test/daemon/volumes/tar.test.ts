@@ -52,7 +52,7 @@ test("an archive returns its metadata, and any truncation or changed byte is ref
       expect(() => checked(bad, pieceBytes)).toThrow("the archive is truncated or damaged");
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  fc.assert(property, { numRuns: 200 });
 });
 
 test("another program's archive is taken as unverified, unless it stops after a file that ends with zeros", async () => {

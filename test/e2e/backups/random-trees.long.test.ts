@@ -4,6 +4,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { needs } from "../../support/programs.js";
+import { freshSeed } from "../../support/seeds.js";
 import { printTree, treePrograms } from "../../support/volume-tree.js";
 import { BackupSwarm, mountVolumeDisk } from "../support/backup-swarm.js";
 import { busybox } from "../support/index.js";
@@ -29,7 +30,7 @@ const print = `(${printTree.replace(/.*has holes.*/, "")}) | cat -v`;
 
 /** A script that makes a tree, and fills the disk from inside or outside that tree. */
 function treeScript(seed: number): string {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const below = (end: number): number => Math.floor(random.next() * end);
   const folders = ["."];
   const files = ["first"];
@@ -67,7 +68,7 @@ function treeScript(seed: number): string {
 
 /** A script that changes some entries without needing much room. The bulk stays. */
 function changeScript(seed: number): string {
-  const random = new SeededRandom(-seed);
+  const random = new SeededRandom(freshSeed(-seed));
   const changes = [
     'touch -r "$f" ../stamp; echo x | dd of="$f" conv=notrunc status=none; touch -r ../stamp "$f"',
     'echo more >> "$f"',

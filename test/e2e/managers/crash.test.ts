@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePort } from "../../../scripts/free-ports.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually } from "../support/index.js";
 
@@ -21,7 +22,7 @@ const names = Array.from({ length: 12 }, (_, at) => `svc-${at}`);
  */
 type Possible = Set<number | undefined>;
 
-const random = new SeededRandom(Number(process.env["SKEP_CRASH_SEED"] ?? Date.now() % 1_000_000));
+const random = new SeededRandom(freshSeed(Number(process.env["SKEP_CRASH_SEED"] ?? Date.now() % 1_000_000)));
 const possible = new Map<string, Possible>(names.map((name) => [name, new Set([undefined])]));
 let folder = "";
 let http: DockerHttp;

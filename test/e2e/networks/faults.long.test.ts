@@ -3,6 +3,7 @@
 
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/random.js";
+import { freshSeed } from "../../support/seeds.js";
 import { eventually, type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { kernelFacts, storedFacts } from "../support/kernel-facts.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -72,7 +73,7 @@ onRealHosts("the tables in the kernels", () => {
     await deploy(hosts);
     await untilEqual(hosts, "the start", {});
     const { fixed } = await kernelFacts(hosts.host(1));
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     for (let done = 0; done < faultsTotal; done += 10) {
       const faults = await tenFaults(hosts, random);
       await untilEqual(hosts, faults.join("\n"), { fixed, mayRest: true });

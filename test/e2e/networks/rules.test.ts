@@ -10,6 +10,7 @@ import { firewallText } from "../../../src/worker/network/firewall.js";
 import { parseList } from "../../../src/worker/network/iproute.js";
 import { parseListed } from "../../../src/worker/network/nft.js";
 import { setSysctls } from "../../../src/worker/network/sysctls.js";
+import { freshSeed } from "../../support/seeds.js";
 import { run } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
@@ -18,7 +19,7 @@ const ports = ["tcp/1", "tcp/2", "udp/1", "sctp/65535"];
 
 onRealHosts("the balancer's rules", () => {
   test("change from any set of frontends to any other set, and leave no map behind (seeded)", async () => {
-    const random = new SeededRandom(64);
+    const random = new SeededRandom(freshSeed(64));
     const drawn = (frontend: string) =>
       ["10.0.1.11", "10.0.1.12", "10.0.1.13", "10.0.1.14"]
         .filter(() => random.int(2) === 0)

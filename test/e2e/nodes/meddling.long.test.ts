@@ -3,6 +3,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 import { eventually, type Host, type Hosts, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { scaled } from "../support/scale.js";
@@ -10,7 +11,7 @@ import { allContainers, serviceContainers, startSwarm, untilRunning } from "../s
 
 const rounds = scaled({ release: 5, soak: 30 });
 const seed = Number(process.env["SKEP_MEDDLING_SEED"] ?? Date.now() % 1_000_000);
-const random = new SeededRandom(seed);
+const random = new SeededRandom(freshSeed(seed));
 const withinMs = 90_000;
 
 let hosts: Hosts;

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { needs } from "../../support/programs.js";
+import { freshSeed } from "../../support/seeds.js";
 import { operations, perform } from "../support/matrix/operations.js";
 import { keepsOwnFiles } from "../support/matrix/rows.js";
 import { Shop } from "../support/matrix/shop.js";
@@ -27,7 +28,7 @@ onRealHosts(...needs(["git", "restic", "weed", "rsync"], "the operations matrix"
   });
 
   test(`holds in the order of seed ${seed}`, { timeout: 1_200_000 }, async () => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const drawn = Object.keys(operations).map((name) => ({ name, place: random.next() }));
     const shuffled = drawn.sort((a, b) => a.place - b.place).map(({ name }) => name);
     const shop = await Shop.start();

@@ -55,6 +55,6 @@ test("agrees with a plain set, whatever is taken and released", () => {
       expect(tested.free).toBe(free.size);
       expect(tested.next(from, always)).toBe(sorted.find((address) => address > from) ?? sorted[0]);
     }),
-    { seed: 1, numRuns: 200 },
+    { numRuns: 200 },
   );
 });

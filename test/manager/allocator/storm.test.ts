@@ -9,6 +9,7 @@ import { Allocator } from "../../../src/manager/allocator/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import type { Transaction } from "../../../src/store/index.js";
 import { aNode, aService, aTask, memoryStore, putService } from "../../support/memory.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const restMs = 30_000;
 /** The usable addresses of a /28: all except the network's own, the gateway's and the last. */
@@ -17,7 +18,7 @@ const networkIds = ["a", "b"];
 const nodeIds = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
 
 test.each([1, 2, 3, 4, 5, 6])("R-1103 R-1104 R-1105 addresses in a storm (seed %i)", async (seed) => {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   /** In these runs, nodes join and leave, too. */
   const isGrowing = seed % 2 === 0;
   const pick = <T>(items: readonly T[]): T | undefined => items[Math.floor(random.next() * items.length)];

@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import { decide, type History } from "../../../src/manager/autoscaler/decide.js";
 import { SeededRandom } from "../../../src/sim/random.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const min = 1;
 const max = 100;
@@ -58,7 +59,7 @@ function kubernetes(): Scaler {
 
 /** Both scalers see the same load, with 10 % of noise. A replica reports no more than its capacity. */
 function run(curve: (typeof curves)[string], seed: number, scaler: Scaler) {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const size = 1 + 7 * random.next();
   const offsetS = stepS * random.int(12);
   let readyAtS = Array.from({ length: Math.ceil(curve.at(offsetS, size)) }, () => 0);

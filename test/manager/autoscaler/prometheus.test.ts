@@ -5,6 +5,7 @@ import { httpGet } from "../../../src/manager/autoscaler/host/index.js";
 import { QueryResults, resultIn } from "../../../src/manager/autoscaler/prometheus.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const { signal } = new AbortController();
 const answer = (resultType: string, result: unknown) =>
@@ -30,7 +31,7 @@ describe("an answer", () => {
   });
 
   test("with damaged characters gives a number of 0 or more, or a failure", () => {
-    const random = new SeededRandom(1);
+    const random = new SeededRandom(freshSeed(1));
     const parts = answer("vector", [series("12")]).split(/(?=[[\]{}",:])/);
     for (let round = 0; round < 2_000; round++) {
       const body = parts.map((part) => (random.chance(0.03) ? random.pick([...parts, "null", ""]) : part)).join("");

@@ -17,6 +17,7 @@ import { aCluster, memoryStore } from "../../support/memory.js";
 import { pki } from "../../support/pki.js";
 import { has, needs } from "../../support/programs.js";
 import { ecKey, opensslCertificate, serverCertificate } from "../../support/roots.js";
+import { freshSeed } from "../../support/seeds.js";
 
 if (has("openssl")) {
   const folder = mkdtempSync(join(tmpdir(), "skep-roots-"));
@@ -132,7 +133,7 @@ if (has("openssl")) {
   });
 
   test("in any order of rotations, reports and renewals, every node trusts every other node (CA6)", () => {
-    const random = new SeededRandom(7);
+    const random = new SeededRandom(freshSeed(7));
     const pick = <T>(items: readonly T[]) => items[Math.floor(random.next() * items.length)] as T;
     const plain = { ...pki, issuerOf: (pem: string) => ({ subject: Buffer.of(), publicKey: Buffer.from(pem) }) };
     const nodes = [1, 2, 3].map(() => ({ roots: first.certificate, issuer: first.certificate }));

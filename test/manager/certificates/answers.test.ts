@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { derAsPem, renewalIdOf } from "../../../src/base/index.js";
 import { answerOf, problemIn, repeatAfterMs, windowIn } from "../../../src/manager/certificates/answers.js";
 
-const seeded = { seed: 1, numRuns: 300 };
+const runs = { numRuns: 300 };
 
 test("no answer breaks the readers, or is repeated without end", () => {
   const time = fc.oneof(fc.jsonValue(), fc.date());
@@ -21,7 +21,7 @@ test("no answer breaks the readers, or is repeated without end", () => {
       waitedMs += repeatAfterMs(problem, { tries, waitedMs, mayLag: true }) ?? Number.NaN;
     }
   });
-  fc.assert(property, seeded);
+  fc.assert(property, runs);
 });
 
 test("a certificate's id keeps the leading zero of its serial number, and damage never throws", () => {
@@ -31,5 +31,5 @@ test("a certificate's id keeps the leading zero of its serial number, and damage
   const idOf = (bytes: Uint8Array) => renewalIdOf(derAsPem("CERTIFICATE", bytes));
   expect(idOf(der)).toBe("aYhba4dGQEHhs3uEe6CuLN4ByNQ.AIdlQyE");
   const isSafe = (at: number, byte: number) => /^[\w-]*\.[\w-]*$/.test(idOf(der.with(at, byte)) ?? ".");
-  fc.assert(fc.property(fc.nat(der.length - 1), fc.nat(255), isSafe), seeded);
+  fc.assert(fc.property(fc.nat(der.length - 1), fc.nat(255), isSafe), runs);
 });

@@ -15,6 +15,7 @@ import { networkDigest, networkRowHash, networkRowKey } from "../../../src/model
 import { SeededRandom } from "../../../src/sim/index.js";
 import { specOf, type Transaction } from "../../../src/store/index.js";
 import { aNode, aService, aTask, putService } from "../../support/memory.js";
+import { freshSeed } from "../../support/seeds.js";
 import { aLeader, aStore, FakeAgent, type Leader } from "./support.js";
 
 const ends: (() => Promise<void>)[] = [];
@@ -319,7 +320,7 @@ function expected(leader: Leader, nodeId: string): Record<string, string[]> {
 test.each([1, 2, 3, 4])(
   "every agent ends up with the store's rows after any sequence of events (seed %i)",
   async (seed) => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
     const nodeIds = ["n1", "n2", "n3", "n4"];
     const leader = await aSwarm(...nodeIds);

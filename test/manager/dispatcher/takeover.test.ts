@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { aCluster, aNode, memoryStore } from "../../support/memory.js";
+import { freshSeed } from "../../support/seeds.js";
 import { ManualTurns } from "../../support/turns.js";
 import { aLeader, FakeAgent } from "./support.js";
 
@@ -15,7 +16,7 @@ const settledMs = 120_000;
 test.each(seeds)(
   "a takeover ends in the right state while nodes join, leave and are removed: seed %i",
   async (seed) => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const clock = new VirtualClock();
     const turns = new ManualTurns(clock);
     const m = memoryStore(clock, seed, { turnSteps: 1 + random.int(2), nextTurn: turns.nextTurn });

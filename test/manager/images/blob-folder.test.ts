@@ -90,5 +90,5 @@ test("any JSON is a config, or is refused with a message", () => {
       }
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  fc.assert(property, { numRuns: 500 });
 });

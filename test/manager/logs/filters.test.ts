@@ -67,7 +67,7 @@ test("a search equals grep -F and tail", async () => {
     const found = (await search(texts, wanted, tail)).flatMap(({ lines }) => lines.map(({ data }) => data.toString()));
     expect(found).toEqual(tail === 0 ? [] : texts.filter((each) => each.includes(wanted)).slice(-tail));
   });
-  await fc.assert(agrees, { seed: 1 });
+  await fc.assert(agrees);
 });
 
 test("a search shows that it is alive, and refuses to hold too much", async () => {

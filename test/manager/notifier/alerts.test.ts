@@ -3,6 +3,7 @@ import { Alert } from "../../../src/gen/skep/v1/notifications.js";
 import { AlertTimer, afterDelivery, unsent } from "../../../src/manager/notifier/alerts.js";
 import { webhookBody, webhookUrlIn } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const alert = (id: string, more: Partial<Alert> = {}) =>
   Alert.fromPartial({ id, severity: "warning", message: id, ...more });
@@ -60,7 +61,7 @@ test("users' text mentions nobody, hides no link and adds no line", () => {
     "@",
     "x",
   ];
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   for (let round = 0; round < 300; round++) {
     const message = Array.from({ length: 6 }, () => parts[Math.floor(random.next() * parts.length)]).join("");
     const body = JSON.parse(webhookBody("swarm", [alert("a", { message, remedy: message })]));

@@ -20,6 +20,7 @@ import {
   putService,
 } from "../../support/memory.js";
 import { countReads } from "../../support/reads.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const seeds = Array.from({ length: 10 }, (_, seed) => seed + 1);
 const nodes = ["n1", "n2", "n3"];
@@ -62,7 +63,7 @@ function shown(cache: SlotCache): unknown {
 
 describe("after any change", () => {
   test.each(seeds)("a slot cache matches the store: seed %i", async (seed) => {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const { m, caches } = await aStore({ cacheMinTasks: 0 });
     for (let step = 0; step < 60; step++) {
       const writes: Promise<unknown>[] = [];

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { type ErrorRateAssessment, evaluateAnswers } from "../../../src/manager/traffic/error-test.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 
 interface Load {
   readonly perLook: number;
@@ -11,7 +12,7 @@ interface Load {
 
 /** The assessment of each look, until the canary is condemned. */
 function assessments(seed: number, looks: number, { perLook, weight, errors }: Load): readonly ErrorRateAssessment[] {
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(freshSeed(seed));
   const counts = { stable: { requests: 0, errors: 0 }, canary: { requests: 0, errors: 0 } };
   const all: ErrorRateAssessment[] = [];
   for (let look = 0; look < looks && all.at(-1) !== "worse"; look++) {

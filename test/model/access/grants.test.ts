@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { SwarmError } from "../../../src/base/index.js";
 import { type Grant, grantKinds, isGranted, rootGrants, validateGrants } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const contained = [
   "previews=20",
@@ -86,7 +87,7 @@ describe("grants", () => {
   });
 
   it("accepts or refuses any text with an error for users", () => {
-    const random = new SeededRandom(1);
+    const random = new SeededRandom(freshSeed(1));
     const pieces = [...grantKinds.keys(), "=", "=", "/", "/", ".", "..", ":ro", "*", "a", "1", "\n", "{{", "http://"];
     for (let round = 0; round < 5_000; round++) {
       const grant = Array.from({ length: 1 + (round % 6) }, () => pieces[Math.floor(random.next() * pieces.length)]);

@@ -3,6 +3,7 @@ import { parseAt } from "../../../src/cli/commands/backups/snapshot-flags.js";
 import { CliError } from "../../../src/cli/errors.js";
 import { type BackupSnapshot, chooseSnapshot, type SnapshotChoice } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const snapshot = (id: string, timeMs: number, more: Partial<BackupSnapshot> = {}) =>
   ({ id, timeMs, bytes: 1, isUnconfirmed: false, ...more }) as BackupSnapshot;
@@ -44,7 +45,7 @@ test.each(["", "7", "-1h", "monday 1", "2026-02-30", "2026-01-02T25:00:00Z", "99
 );
 
 test("any text for --at gives a time or the one error", () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const parts = [
     "2026-01-02",
     "0000-13-99",

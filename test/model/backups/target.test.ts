@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { isKind } from "../../../src/base/index.js";
 import { parseBackupTarget } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const s3 = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "hunter2" };
 const pem = "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n-----END OPENSSH PRIVATE KEY-----\n";
@@ -57,7 +58,7 @@ test.each<[string, Record<string, string>, string]>([
 });
 
 test("a mutated address is refused, or is a target that parses to itself", () => {
-  const random = new SeededRandom(39);
+  const random = new SeededRandom(freshSeed(39));
   const letters = [..." /:@.-[]\n\0'\"$%a0é".split(""), "local:", "//"];
   for (let count = 0; count < 2_000; count++) {
     const [text, env] = random.pick(good) ?? ["", {}];

@@ -75,7 +75,7 @@ test("days and months match as a calendar says", () => {
     expect(dueAfter(timetable(`0 0 ${days.join()} ${months.join()} *`), fromMs)).toBe(dueMs);
   };
   const property = fc.property(some(1, 3), some(28, 31), some(1, 5), fc.integer({ min: 1, max: 500 }), matchesCalendar);
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  fc.assert(property, { numRuns: 300 });
   expect(dueTimes(timetable("0 0 1,30 * *"), "2027-02-01T00:00", 2)).toEqual(["2027-03-01T00:00", "2027-03-30T00:00"]);
 });
 
@@ -113,7 +113,7 @@ test("any text is refused, or is a pattern whose due times advance", () => {
     const dueMs = dueAfter({ pattern, timeZone: "Europe/Berlin" }, 1.8e12);
     expect(dueMs > 1.8e12 && Number.isFinite(dueMs)).toBe(true);
   };
-  fc.assert(fc.property(text, advances), { seed: 1, numRuns: 1000 });
+  fc.assert(fc.property(text, advances), { numRuns: 1000 });
 });
 
 test("only names of time zones are accepted", () => {

@@ -24,7 +24,7 @@ test("any text is either no subnet, or a subnet that reads back the same", () =>
     const subnet = parseSubnet6(`${text}/${prefix}`);
     if (subnet) expect(parseSubnet6(subnet6Text(subnet))).toEqual(subnet);
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  fc.assert(property, { numRuns: 500 });
 });
 
 test.each([

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { isGranted, namesOverlap, parseRoutes, parseSiteNames, validateGrants } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const secure = { path: "", isH2c: false, isPlain: false };
 
@@ -45,7 +46,7 @@ test("a name that redirects has no port", () => {
 });
 
 test("only plain characters pass, whatever the text is", () => {
-  const random = new SeededRandom(7);
+  const random = new SeededRandom(freshSeed(7));
   const pieces = [..."ab1.-/:*, \n\0\"'#%{}\\$_~ü。／℀".split(""), "..", "http://", "/h2c", ":80", "xn--"];
   let accepted = 0;
   for (let round = 0; round < 20_000; round++) {

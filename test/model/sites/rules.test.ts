@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { parseAccessLine, parseAllowed, parseHeaders, parsePasswords } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 import { users } from "../../worker/sites/support.js";
 
 test("a file of passwords may come from Windows, but not be costly or weak", () => {
@@ -24,7 +25,7 @@ test.each([
     /^[ -~]$/,
   ],
 ])("a mutation of %j is refused, or gives only plain texts", (sample, parse, plain) => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const pieces = "a1 \n\r\0\t'\"\\#$%:,/é\u2028";
   const texts = (value: unknown): unknown[] =>
     typeof value === "object" ? Object.values(value ?? {}).flatMap(texts) : [value];

@@ -8,8 +8,9 @@ import { MemoryLog } from "../../../src/raft/core/memory-log.js";
 import { majority, quorumIndex, voteResult } from "../../../src/raft/core/quorum.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { entries } from "../../support/raft-cores.js";
+import { freshSeed } from "../../support/seeds.js";
 
-const random = new SeededRandom(20);
+const random = new SeededRandom(freshSeed(20));
 
 /** Calls `expect` only if the two differ, because the call costs more than the case itself. */
 function agree(real: unknown, dumb: unknown): void {

@@ -6,9 +6,10 @@ import { LogDamagedError, NewerFormatError, noopSealer, type Sealer, WrongKeyErr
 import { encodeHeader } from "../../../src/raft/log/header.js";
 import { type LoadedLog, RaftLog } from "../../../src/raft/log/log.js";
 import { SeededRandom, SimDisk } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const none = { index: 0, term: 0 };
-const random = new SeededRandom(3);
+const random = new SeededRandom(freshSeed(3));
 const entry = (index: number, length = 40): Entry => ({ index, term: 1, kind: 0, data: Buffer.alloc(length, index) });
 
 function aLog(disk: SimDisk, sealer: Sealer = noopSealer): RaftLog {

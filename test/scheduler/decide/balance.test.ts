@@ -8,6 +8,7 @@ import { planRebalance } from "../../../src/manager/rebalancer/index.js";
 import { newUpdateStatus } from "../../../src/model/index.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { aNode, aService, aTask, memoryStore, putService, type ServiceOptions } from "../../support/memory.js";
+import { freshSeed } from "../../support/seeds.js";
 
 interface Given extends ServiceOptions {
   readonly on: readonly string[];
@@ -110,7 +111,7 @@ const draw = (random: SeededRandom, nodes: readonly string[], max: number) =>
 
 test("a service needs no more moves than the best of all even spreads", async () => {
   for (let seed = 1; seed <= 40; seed++) {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const nodes = Array.from({ length: 2 + random.int(11) }, (_, n) => `n${n}`);
     const on = draw(random, nodes, 30);
     const countsOf = (all: readonly string[]) =>
@@ -126,7 +127,7 @@ test("plans come to an end under any rules", async () => {
   const nodes = ["a1", "a2", "b1", "b2", "c1"];
   const names = ["x", "y", "z"];
   for (let seed = 1; seed <= 60; seed++) {
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(freshSeed(seed));
     const rule = () => [
       `skep.${random.pick(["affinity", "anti-affinity"])}${random.pick(["", ".preferred"])}`,
       `${random.pick(names)}${random.pick(["", "@node.labels.zone"])}`,

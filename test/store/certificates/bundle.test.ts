@@ -100,7 +100,7 @@ describe(...needs(["openssl"], "own certificates"), () => {
           expect(error).toBeInstanceOf(TextError);
         }
       });
-      fc.assert(property, { seed: 1, numRuns: 300 });
+      fc.assert(property, { numRuns: 300 });
     });
   });
 

@@ -16,7 +16,7 @@ import {
 import { queryOf, read } from "./dns-support.js";
 
 const none = { nameservers: [], search: [], options: [] };
-const seeded = { seed: 24, numRuns: 1_000 };
+const runs = { numRuns: 1_000 };
 
 describe("resolv.conf", () => {
   test.each([
@@ -58,7 +58,7 @@ describe("resolv.conf", () => {
         text,
       ]);
     });
-    fc.assert(property, seeded);
+    fc.assert(property, runs);
   });
 });
 
@@ -96,7 +96,7 @@ describe("the engine's settings", () => {
         true,
       );
     });
-    fc.assert(property, seeded);
+    fc.assert(property, runs);
   });
 
   test.each([

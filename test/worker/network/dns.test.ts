@@ -273,7 +273,7 @@ describe("an answer", () => {
         codes.add(code);
       },
     );
-    await fc.assert(property, { seed: 24, numRuns: 5_000 });
+    await fc.assert(property, { numRuns: 5_000 });
     expect(codes).toEqual(new Set([0, 1]));
   });
 });

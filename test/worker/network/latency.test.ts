@@ -8,6 +8,7 @@ import { SeededRandom, VirtualClock } from "../../../src/sim/index.js";
 import { watchSilence } from "../../../src/worker/network/host/silence.js";
 import { type LatencyModules, measureLatency } from "../../../src/worker/network/latency.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
+import { freshSeed } from "../../support/seeds.js";
 import { aHead } from "./support.js";
 
 const host = "10.30.0.2";
@@ -36,7 +37,7 @@ function measure(probe: () => Latency | undefined, sockets = "") {
 
 /** Counts the measurements, of 100, that prove more than 10 ms. Each probe also waits in an exponential queue. */
 async function countDistant(pathMs: number, queueMs: number): Promise<number> {
-  const random = new SeededRandom(queueMs);
+  const random = new SeededRandom(freshSeed(queueMs));
   let count = 0;
   for (let round = 0; round < 100; round++) {
     const latency = await measure(() => exactly(pathMs - queueMs * Math.log(1 - random.next())));

@@ -6,12 +6,13 @@ import { SeededRandom } from "../../../src/sim/index.js";
 import { isSkipped, output } from "../../../src/worker/network/host/programs.js";
 import { joinZone, leaveZone } from "../../../src/worker/network/host-firewall/firewalld.js";
 import { lacksAlias, parseVxlanSettings } from "../../../src/worker/network/vxlan-settings.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const devices = [{ ifname: 'a "fan-map" b', mtu: 1450, flags: ["UP"], up: true, master: null, rate: -1.5e30 }];
 const json = JSON.stringify(devices);
 
 test("stray words between the fields of JSON change nothing (seeded)", () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   for (let round = 0; round < 200; round += 1) {
     const stray = () => random.pick(["", "", "fan-map ", " fan-map", "gbp df_unset\t"]);
     const text = json.replace(/[{,:](?=")/g, (mark) => mark + stray());

@@ -135,7 +135,7 @@ describe("the ports in the engine", () => {
       }
       expect(defaultGatewayIn(text, true) ?? "0.0.0.0").toMatch(/^\d+(\.\d+){3}$/);
     });
-    fc.assert(check, { seed: 24, numRuns: 300 });
+    fc.assert(check, { numRuns: 300 });
   });
 });
 

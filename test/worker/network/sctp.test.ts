@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { hasSctpServer } from "../../../src/worker/network/sctp.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const endpoints = ` ENDPT     SOCK   STY SST HBKT LPORT   UID INODE LADDRS
 ffff88017e0a0200 ffff880299f7fa00 2   10  29   3868      0 21723 192.0.2.1 192.0.2.2 
@@ -21,7 +22,7 @@ test.each([
 });
 
 test("no part of a list names a port that the whole lacks (seeded)", () => {
-  const random = new SeededRandom(132);
+  const random = new SeededRandom(freshSeed(132));
   for (let round = 0; round < 500; round += 1) {
     const part = endpoints.slice(random.int(endpoints.length), random.int(endpoints.length));
     expect(hasSctpServer(part, "0.0.0.0", 1000)).toBe(false);

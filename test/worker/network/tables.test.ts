@@ -12,6 +12,7 @@ import { tablesOf } from "../../../src/worker/network/listings.js";
 import { ruleMark } from "../../../src/worker/network/nft.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { noTables as nothing, wantedTables, withUnknown } from "../../../src/worker/network/tables.js";
+import { freshSeed } from "../../support/seeds.js";
 import { aHead, aRow, aWhole, FakeKernel, own } from "./support.js";
 
 const port = { local: own, udpPort: 4789, mtu: 1450, isAttached: true };
@@ -98,7 +99,7 @@ describe("changes", () => {
   });
 
   test("lead from any tables to any others (seeded)", async () => {
-    const random = new SeededRandom(4097);
+    const random = new SeededRandom(freshSeed(4097));
     const draw = (below: number): number => random.int(below);
     const drawn = (): Tables => {
       const networks = new Map<number, NetworkTable>();

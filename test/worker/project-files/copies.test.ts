@@ -168,5 +168,5 @@ test("a damaged archive is unpacked or refused, and writes nowhere else", async 
     const path = await node.provide("a").catch(() => undefined);
     expect([readdirSync(node.outer), readdirSync(node.folder).length]).toEqual([["sent"], path ? 1 : 0]);
   });
-  await fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });

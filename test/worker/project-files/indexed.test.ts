@@ -130,7 +130,7 @@ test("an entry has the bytes that tar-stream gave it in 0.7, and is read back fr
       expect(String(Buffer.concat(parts.map((each) => each.bytes)))).toBe(String(content));
     },
   );
-  await fc.assert(property, { seed: 1, numRuns: 400 });
+  await fc.assert(property, { numRuns: 400 });
 });
 
 test("a damaged archive yields no more bytes than it has, or fails with the reader's own error", async () => {
@@ -151,7 +151,7 @@ test("a damaged archive yields no more bytes than it has, or fails with the read
     }
     expect(total).toBeLessThanOrEqual(Math.min(length, 1_024));
   });
-  await fc.assert(property, { seed: 1, numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 });
 
 test("files of any size pass through the reused buffers, and one that changes meanwhile stops the upload", async () => {
@@ -190,7 +190,7 @@ test("after any changes, each copy has exactly its version's files, and its inde
       }
     },
   );
-  await fc.assert(property, { seed: 1, numRuns: 8 });
+  await fc.assert(property, { numRuns: 8 });
 });
 
 test("a one-line change moves only that file, and an edit on the node does not reach the next copy", async () => {
@@ -237,7 +237,7 @@ test("an image of up to 2 GiB stays within 200 layers and twice its size, howeve
       }
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 4 });
+  fc.assert(property, { numRuns: 4 });
 });
 
 const root = { name: "", type: "directory" };

@@ -66,7 +66,7 @@ describe.runIf(process.platform === "linux")("nested mounts", () => {
       const found = Object.keys(expected).map((name) => [name, fs.statSync(at(name))] as const);
       expect(Object.fromEntries(found.map(([name, { uid, mode }]) => [name, [uid, mode & 0o777]]))).toEqual(expected);
     });
-    await fc.assert(property, { seed: 1, numRuns: 12 });
+    await fc.assert(property, { numRuns: 12 });
   });
 
   test("of several non-root users belong to the oldest task, in any order of starts and after restarts", async () => {
@@ -91,7 +91,7 @@ describe.runIf(process.platform === "linux")("nested mounts", () => {
         expect(uids).toEqual([0, 0, inner === 0 ? 1 : 0].map((rank) => user(rank).uid));
       }
     });
-    await fc.assert(property, { seed: 1, numRuns: 18 });
+    await fc.assert(property, { numRuns: 18 });
   });
 
   test.each([

@@ -37,7 +37,7 @@ test("garbage in place of /etc/passwd gives no user, and leaves no container", a
     const ids = await users.resolve({ image: "a", user: "", name: "check" }, new AbortController().signal);
     expect([ids, containers.size]).toEqual([undefined, 0]);
   });
-  await fc.assert(property, { seed: 1 });
+  await fc.assert(property);
 });
 
 const userOf = (service: string, uid: number, { isJob = false, writes = true } = {}): User => ({
@@ -51,9 +51,6 @@ test("the non-root service that writes a directory owns it, in any order of star
   const php = userOf("php", 33);
   const users = [php, userOf("nginx", 101, { writes: false }), userOf("cron", 0), userOf("step", 7, { isJob: true })];
   const starts = fc.shuffledSubarray([...users, ...users], { minLength: 2 * users.length });
-  fc.assert(
-    fc.property(starts, (order) => order.reduce((owner, user) => nextOwner(owner, user)) === php),
-    { seed: 1 },
-  );
+  fc.assert(fc.property(starts, (order) => order.reduce((owner, user) => nextOwner(owner, user)) === php));
   expect([userOf("php", 82), userOf("worker", 82)].map((user) => nextOwner(php, user).uid)).toEqual([82, 33]);
 });

@@ -363,7 +363,7 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
         sent.push(next.files);
       }
     });
-    await fc.assert(property, { seed: 1, numRuns: 25 });
+    await fc.assert(property, { numRuns: 25 });
   });
 });
 

@@ -4,6 +4,7 @@ import { parseBuild } from "../../../src/worker/sites/build.js";
 import { connectionLimit } from "../../../src/worker/sites/capacity.js";
 import { configFile, proxyFiles } from "../../../src/worker/sites/config.js";
 import { checkedSites } from "../../../src/worker/sites/site-checks.js";
+import { freshSeed } from "../../support/seeds.js";
 import { route, site } from "./support.js";
 
 const addresses = { listen: ["0.0.0.0"], httpPort: 80, httpsPort: 443, balancer: "192.0.2.2", source: "192.0.2.1" };
@@ -56,7 +57,7 @@ test.each([
 });
 
 test("no text of a site reaches the configuration, or adds a line or a field to a map", () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(freshSeed(1));
   const pieces = [
     "zq",
     "zq",

@@ -46,6 +46,5 @@ test("a table of any text makes no local path shared", () => {
       fc.string(),
       check,
     ),
-    { seed: 1 },
   );
 });

@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { SeededRandom } from "../../../../src/sim/index.js";
 import { checkLinearizable } from "../../../../src/sim/linearizable.js";
 import { registers as model } from "../../../../src/sim/register.js";
+import { freshSeed } from "../../../support/seeds.js";
 import { eventually } from "../eventually.js";
 import { type Managers, startManagers } from "../managers.js";
 import { makeRegisters, readRegister } from "../registers.js";
@@ -68,7 +69,7 @@ class Chaos {
   constructor(managers: Managers, options: ChaosOptions) {
     this.#managers = managers;
     this.#options = options;
-    this.#random = new SeededRandom(options.seed);
+    this.#random = new SeededRandom(freshSeed(options.seed));
   }
 
   get history(): readonly RegisterOperation[] {
