@@ -6,7 +6,7 @@ import { seenBy, shell, startEngineOnDisk } from "../e4d4c45b/lib.mjs";
 import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
 import { addDataPath, addresses, run, until } from "../lib/hosts.mjs";
 import { differences, without } from "../lib/state.mjs";
-import { leads, soon, steady as steadyWithZones } from "../lib/swarm-checks.mjs";
+import { leads, soon, steadyWithoutZones, succeeds } from "../lib/swarm-checks.mjs";
 import {
   commit,
   composeProject,
@@ -23,13 +23,6 @@ import {
 const groups = manifestOf("groups");
 const shop = manifestOf("shop");
 
-/** A node shows its zone only while it has overlay networks. */
-const steady = (state) => ({ ...steadyWithZones(state), nodes: each(state.nodes, (row) => without(row, ["Zone"])) });
-const succeeds = (command) =>
-  command.then(
-    () => true,
-    () => false,
-  );
 const deploy = (hosts, name, compose, { files, flags = [] } = {}) =>
   hosts.skep(
     "m1",
@@ -213,7 +206,10 @@ await opened(3, undefined, ["m1"], async (hosts) => {
   await check("groups.backup is restored with its groups, manual changes and the projects' records", async () => {
     await hosts.skep("m1", "system", "restore", ...addresses, path.join(fixture, "groups.backup"));
     await leads(hosts);
-    const found = lost(without(steady(groups.state), ["nodes", "audit"]), steady(await read(hosts, "m1")));
+    const found = lost(
+      without(steadyWithoutZones(groups.state), ["nodes", "audit"]),
+      steadyWithoutZones(await read(hosts, "m1")),
+    );
     return [...found, ...(await Promise.all([otherPushes(hosts), otherProjects(hosts)])).flat()];
   });
 });
@@ -277,7 +273,7 @@ await opened(5, "shop.tar.gz", [], async (hosts) => {
       shop.state.images,
       Object.keys(shop.state.images).filter((name) => name.includes("/notes/files/")),
     );
-    return lost(steady({ ...shop.state, images }), steady(await read(hosts, "m1")));
+    return lost(steadyWithoutZones({ ...shop.state, images }), steadyWithoutZones(await read(hosts, "m1")));
   });
   await check("new tasks get the project files, with their owners and modes", () =>
     soon(async () =>

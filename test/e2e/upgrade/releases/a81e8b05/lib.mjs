@@ -1,4 +1,4 @@
-// What format 7 adds to ../e4d4c45b/lib.mjs, and the projects that make.mjs and check.mjs both deploy.
+// What format 7 adds to ../e4d4c45b/lib.mjs, and the projects that its check deploys.
 import fs from "node:fs";
 import path from "node:path";
 import { read as readFormat6, shell } from "../e4d4c45b/lib.mjs";

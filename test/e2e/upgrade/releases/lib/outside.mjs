@@ -44,6 +44,7 @@ export class Outside {
     return outside;
   }
   async stop() {
+    if (!this.server.listening) return;
     this.server.closeAllConnections();
     await once(this.server.close(), "close");
   }

@@ -43,6 +43,11 @@ export const steady = (state) => ({
     ),
   },
 });
+/** A node shows its zone only while it has overlay networks. */
+export const steadyWithoutZones = (state) => ({
+  ...steady(state),
+  nodes: each(state.nodes, (row) => without(row, ["Zone"])),
+});
 /** A restored swarm has one manager, and writes nothing to the target. */
 export const restored = (state) => {
   const kept = without(steady(state), ["nodes"]);
@@ -60,4 +65,10 @@ export const leads = (hosts) =>
     async () =>
       (await hosts.ask("m1", "GET", "/v1.47/nodes")).some(({ ManagerStatus }) => ManagerStatus?.Leader) &&
       (await hosts.ask("m1", "GET", "/skep/v1/problems")),
+  );
+
+export const succeeds = (command) =>
+  command.then(
+    () => true,
+    () => false,
   );
