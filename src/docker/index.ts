@@ -75,6 +75,6 @@ export type * from "./usage.js";
 export * from "./volumes/archive.js";
 export * from "./volumes/folders.js";
 export * from "./volumes/move.js";
-export { withNestedProblems } from "./volumes/problems.js";
+export { type CopyPlace, copyRemedy, withNestedProblems } from "./volumes/problems.js";
 export * from "./volumes/record.js";
 export * from "./volumes/volume.js";

@@ -131,6 +131,7 @@ export {
   isSingleWriterSlot,
   newerCopiesOn,
   onlyCopiesOn,
+  protectedVolumesOf,
   slotsWithData,
   slotWithHome,
 } from "./volumes/homes.js";

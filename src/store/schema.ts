@@ -26,7 +26,7 @@ import type { Protection } from "../gen/skep/v1/protection.js";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.js";
 
 import type { LeftFolders, MountedFolder, Volume } from "../gen/skep/v1/volume.js";
-import { groupKeyOf, isOrBecomesManager, payloadName, sidecarIn } from "../model/index.js";
+import { groupKeyOf, isOrBecomesManager, nodesToProtect, payloadName, sidecarIn } from "../model/index.js";
 
 /** Row type per table. */
 export interface Rows {
@@ -96,7 +96,7 @@ export interface Indexes {
   acmeAccount: never;
   certificate: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
-  volume: "home" | "move" | "keeper" | "newer";
+  volume: "home" | "move" | "keeper" | "protected";
   backup: never;
   journal: never;
   audit: never;
@@ -172,7 +172,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   volume: {
     home: byField((volume) => volume.home),
     move: byField((volume) => volume.move?.id ?? ""),
-    newer: byField(({ newer, abandoned }) => (newer.length + abandoned.length > 0 ? anyNewerCopy : "")),
+    protected: byField((volume) => (nodesToProtect(volume).length > 0 ? anyProtectedCopy : "")),
     keeper: byField((volume) => volume.keptAt?.service ?? ""),
   },
   backup: {},
@@ -188,7 +188,7 @@ function byField<Row>(key: (row: Row) => string): IndexRule<Row> {
 export const tableNames = Object.keys(indexRules) as readonly TableName[];
 
 /** The only key of the `newer` index of volumes. It finds those whose old copies have, or may have, newer writes. */
-export const anyNewerCopy = "newer";
+export const anyProtectedCopy = "protected";
 
 /** The only key of the `manager` index of nodes. It finds nodes that are managers, or are being promoted or demoted. */
 export const anyManager = "manager";

@@ -44,7 +44,7 @@ async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefine
   await refuseVolumesInUse(call, spares);
   const pruned = await pruneStackVolumes(requireNodeVolumes(call), stack, spares);
   await control.volumeRecords.dropCopies(
-    pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id }))),
+    pruned.flatMap(({ node, removed }) => removed.map((name) => ({ name, nodeId: node.id, mayHaveSetAside: false }))),
   );
   const removedNames = new Set(pruned.flatMap(({ removed }) => removed));
   const { Volumes } = await survey(call, { measure: false });
@@ -57,6 +57,7 @@ async function pruneVolumes(call: LeaderCall, only: readonly string[] | undefine
       const { Removed, Errors } = await removeCopies(
         call,
         onNode.flatMap(({ copy, warning }) => (warning ? [] : copy)),
+        Volumes,
       );
       const Warnings = onNode.flatMap(({ warning }) => warning ?? []);
       return {

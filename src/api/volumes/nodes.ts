@@ -1,8 +1,22 @@
 // Asks the nodes for their copies, and removes copies from nodes and rows.
 
-import type { SwarmVolumeCopy, SwarmVolumeList, VolumeRemoval } from "../../docker/index.js";
-import type { RemovedCopy } from "../../manager/control/index.js";
-import { copyName, isBindFolder, type NodeCopies, type NodeVolumes, redactOptions } from "../../model/index.js";
+import {
+  type SwarmVolume,
+  type SwarmVolumeCopy,
+  type SwarmVolumeList,
+  type VolumeRemoval,
+} from "../../docker/index.js";
+import { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  copyName,
+  isBindFolder,
+  type NodeCopies,
+  type NodeVolumes,
+  parseCopyName,
+  type RemovedCopy,
+  redactOptions,
+  withSuspects,
+} from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { seesLabelled } from "../redact/sight.js";
 import { leaderPart } from "../to-leader.js";
@@ -76,8 +90,17 @@ function nodeWarning({ node, unanswered }: NodeCopies): readonly string[] {
     : [];
 }
 
-/** Removes copies from their nodes. A bind folder stays on its node, and leaves only its row. */
-export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolumeCopy[]): Promise<VolumeRemoval> {
+/** The row from which the states of a volume's copies follow. */
+export function rowOf({ control: { view } }: LeaderCall, { Name: id }: SwarmVolume): Volume {
+  return withSuspects(view.table("volume").get(id) ?? Volume.fromPartial({ id }), view.table("node"));
+}
+
+/** Removes copies of the `surveyed` volumes from their nodes. A bind folder stays on its node, and leaves only its row. */
+export async function removeCopies(
+  call: LeaderCall,
+  copies: readonly SwarmVolumeCopy[],
+  surveyed: readonly SwarmVolume[],
+): Promise<VolumeRemoval> {
   const folders = copies.filter(({ Name }) => isBindFolder(Name));
   const volumes = copies.filter(({ Name }) => !isBindFolder(Name));
   const present = volumes.filter(({ Presence }) => Presence === "present");
@@ -85,9 +108,7 @@ export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolum
   const outcomes = await Promise.all([...nodeIds].map((nodeId) => removeOnNode(call, nodeId, present)));
   const absent = volumes.filter((copy) => copy.Presence !== "present" && isReachable(copy));
   const removed = [...outcomes.flatMap(({ Removed }) => Removed), ...absent, ...folders];
-  await call.control.volumeRecords.dropCopies(
-    removed.map(({ Name, Node }): RemovedCopy => ({ name: Name, nodeId: Node.ID })),
-  );
+  await call.control.volumeRecords.dropCopies(removalsOf(removed, surveyed));
   const silent = volumes.filter((copy) => !isReachable(copy));
   return {
     Removed: removed,
@@ -102,6 +123,18 @@ export async function removeCopies(call: LeaderCall, copies: readonly SwarmVolum
       ...silent.map(({ Name, Node }) => `${Node.Hostname}: remove ${Name}: the node is not responding`),
     ],
   };
+}
+
+function removalsOf(removed: readonly SwarmVolumeCopy[], surveyed: readonly SwarmVolume[]): readonly RemovedCopy[] {
+  const keyOf = ({ Name, Node }: SwarmVolumeCopy): string => `${Node.ID} ${parseCopyName(Name)?.volume ?? Name}`;
+  const gone = new Set(removed);
+  const left = surveyed.flatMap(({ Copies }) => Copies.filter((copy) => copy.Role === "set aside" && !gone.has(copy)));
+  const withSetAside = new Set(left.map(keyOf));
+  return removed.map((copy) => ({
+    name: copy.Name,
+    nodeId: copy.Node.ID,
+    mayHaveSetAside: withSetAside.has(keyOf(copy)),
+  }));
 }
 
 async function removeOnNode(

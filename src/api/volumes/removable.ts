@@ -2,7 +2,8 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
-import { isAnonymousCopy, isBindFolder } from "../../model/index.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import { type Copy, isAnonymousCopy, isBindFolder, namedCopyOn, setAsideCopyOn } from "../../model/index.js";
 
 /** A file system or an archive may round the times of files. */
 const mtimeToleranceMs = 1_000;
@@ -19,6 +20,7 @@ export interface RemovalRequest {
 /** The copies to remove. Refuses the whole request if one of them must stay. */
 export function copiesToRemove(
   volume: SwarmVolume,
+  row: Volume,
   { name, nodeId, force }: RemovalRequest,
 ): readonly SwarmVolumeCopy[] {
   const copies = volume.Copies.filter(({ Name, Node }) => Name === name && (nodeId === "" || Node.ID === nodeId));
@@ -40,14 +42,16 @@ export function copiesToRemove(
     );
   }
   const risk = volume.Home && !home && !force && copies.some(isOlderCopy) ? homeProblem(volume) : undefined;
-  if (!force && copies.some((copy) => isUnexamined(volume, copy)))
+  const states = force ? [] : copies.flatMap((copy) => stateOf(row, copy) ?? []);
+  if (states.some(({ state }) => state === "unexamined"))
     throw refuse(`${unexamined}. Use --force to remove it anyway`);
-  if (volume.Warning && !home && !force && copies.some(isOlderCopy))
+  // A user who removes the home's copy too asks for all the data to be deleted.
+  const causes = home ? [] : states.flatMap((each) => each.causes);
+  if (causes.some((cause) => cause !== "replica"))
     throw refuse(
-      `${volume.Warning.Message}. Run 'skep volume dismiss ${volume.Name}' to dismiss this warning, or use --force to remove the volume anyway`,
+      `${volume.Warning?.Message ?? lossText}. Run 'skep volume dismiss ${volume.Name}' to dismiss this warning, or use --force to remove the volume anyway`,
     );
-  if (!home && !force && copies.some((copy) => isSplit(volume, copy)))
-    throw refuse(`${splitText}. Use --force to remove it anyway`);
+  if (causes.length > 0) throw refuse(`${splitText}. Use --force to remove it anyway`);
   if (risk) throw refuse(`${risk}, so this may be the last copy. Use --force to remove it anyway`);
   return copies;
 }
@@ -59,15 +63,18 @@ export interface PruneResult {
 }
 
 /** `all`: also every copy of a volume that nothing uses. */
-export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
+export function copiesToPrune(volume: SwarmVolume, row: Volume, all: boolean): PruneResult {
   if (volume.Move || isBindFolder(volume.Name)) return { copies: [], kept: [] };
   const free = volume.Copies.filter(
     (copy) => isReachable(copy) && copy.Containers.length === 0 && copy.Role !== "remote",
   );
-  const mayBeNewer = volume.Newer !== undefined || free.some((copy) => isUnexamined(volume, copy));
+  // The user asks for unused data to be deleted, but may not know yet what a lost host has brought back.
+  const mayBeNewer = free
+    .flatMap((copy) => stateOf(row, copy) ?? [])
+    .some(({ state, causes }) => state === "unexamined" || causes.includes("loss"));
   if (all && !mayBeNewer && volume.Services.length === 0 && free.length === volume.Copies.length)
     return { copies: free, kept: [] };
-  const evaluated = free.filter(isSpare).map((copy) => ({ copy, reason: reasonToKeep(volume, copy) }));
+  const evaluated = free.filter(isSpare).map((copy) => ({ copy, reason: reasonToKeep(volume, row, copy) }));
   return {
     copies: evaluated.filter(({ reason }) => reason === undefined).map(({ copy }) => copy),
     kept: evaluated.flatMap(({ copy, reason }) =>
@@ -76,17 +83,19 @@ export function copiesToPrune(volume: SwarmVolume, all: boolean): PruneResult {
   };
 }
 
-function reasonToKeep(volume: SwarmVolume, copy: SwarmVolumeCopy): string | undefined {
+function reasonToKeep(volume: SwarmVolume, row: Volume, copy: SwarmVolumeCopy): string | undefined {
   if (copy.Presence !== "present" || isAnonymousCopy(copy.Name, copy.Labels)) return undefined;
   const problem = homeProblem(volume);
   if (problem !== undefined || !isOlderCopy(copy)) return problem;
-  if (isUnexamined(volume, copy)) return unexamined;
-  if (isSplit(volume, copy) && copy.Usage?.Files !== 0)
-    return `${splitText}. Run 'skep volume dismiss ${volume.Name}' to discard them`;
-  if (volume.Newer)
-    return `it may have writes that the home node lacks; run 'skep volume dismiss ${volume.Name}' to discard them`;
-  if (volume.Warning)
-    return `a task started without its data; run 'skep volume dismiss ${volume.Name}' to dismiss this warning`;
+  const { state, causes = [] } = stateOf(row, copy) ?? {};
+  const dismiss = `'skep volume dismiss ${volume.Name}'`;
+  if (state === "unexamined") return unexamined;
+  if (causes.includes("replica") && !isEmpty(copy)) return `${splitText}. Run ${dismiss} to discard them`;
+  if (causes.some((cause) => cause !== "replica"))
+    return volume.Newer
+      ? `${lossText}; run ${dismiss} to discard them`
+      : `a task started without its data; run ${dismiss} to dismiss this warning`;
+  // A program on the host may have written a superseded copy.
   const own = copy.Usage;
   const home = volume.Copies[0]?.Usage;
   if (own?.LastWrite === undefined || home === undefined) return undefined;
@@ -107,15 +116,17 @@ function homeProblem({ Home, Loss, Copies }: SwarmVolume): string | undefined {
 }
 
 const unexamined = "its node was abandoned as lost, and may have written newer data since then";
+const splitText = "a replica wrote to this copy, so it may have files that are missing on the home node";
+const lossText = "it may have writes that the home node lacks";
 
-function isUnexamined({ Abandoned = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
-  return Abandoned.some(({ ID }) => ID === Node.ID);
+/** Undefined: a staging copy, or one that the row does not know. */
+function stateOf(row: Volume, { Name, Node, Role }: SwarmVolumeCopy): Copy | undefined {
+  if (Role === "set aside") return setAsideCopyOn(row, Node.ID, Name);
+  return Name === row.id ? namedCopyOn(row, Node.ID) : undefined;
 }
 
-const splitText = "a replica wrote to this copy, so it may have files that are missing on the home node";
-
-function isSplit({ Split = [] }: SwarmVolume, { Node }: SwarmVolumeCopy): boolean {
-  return Split.some(({ ID }) => ID === Node.ID);
+function isEmpty({ Usage }: SwarmVolumeCopy): boolean {
+  return Usage?.Files === 0 && !Usage.Partial;
 }
 
 function isSpare(copy: SwarmVolumeCopy): boolean {

@@ -1,16 +1,39 @@
 // Says what is wrong with a volume, and what would help.
 
 import { humanDuration, shellQuote } from "../../base/index.js";
-import { dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
+import { copyName, dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
 import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
 
-/** Lists a volume's problems. The worst problem comes first. `hasSnapshot`: the backup target has the volume. */
-export function problemsOfVolume(record: Facts, nowMs?: number, hasSnapshot = false): readonly VolumeProblem[] {
-  return [lostHome(record, nowMs, hasSnapshot), leftBehind(record), failedMove(record)].flatMap(
+interface Circumstances {
+  readonly nowMs: number | undefined;
+  /** The backup target has the volume. */
+  readonly hasSnapshot: boolean;
+  /** The copies with writes that a failover, a restore or `volume forget` has left behind. */
+  readonly leftBehind: readonly CopyPlace[];
+}
+
+/** A name that is undefined stands for the node's set-aside copies. */
+export interface CopyPlace {
+  readonly name: string | undefined;
+  readonly hostname: string;
+}
+
+/** Lists a volume's problems. The worst problem comes first. */
+export function problemsOfVolume(record: Facts, circumstances: Circumstances): readonly VolumeProblem[] {
+  const { nowMs, hasSnapshot, leftBehind: copies } = circumstances;
+  return [lostHome(record, nowMs, hasSnapshot), leftBehind(record, copies), failedMove(record)].flatMap(
     (problem) => problem ?? [],
   );
+}
+
+/** The remedy that gets a user the files of one copy of the volume `id`. `purpose` follows the command. */
+export function copyRemedy(id: string, { name, hostname }: CopyPlace, purpose: string): string {
+  if (name !== undefined) return `'skep volume backup ${shellQuote(name)} --node ${hostname} -o FILE' ${purpose}`;
+  return isBindFolder(id)
+    ? `look for the files in ${copyName(id, "aside", "*")} on ${hostname}`
+    : `'skep volume ls --node ${hostname}' to find the set-aside copy`;
 }
 
 /** The record with a problem for each anonymous volume that is below it. */
@@ -71,15 +94,13 @@ function restores({ Name, Stale = [] }: Facts, home: VolumeNode, nowMs: number |
   return [`'skep volume restore ${shellQuote(Name)} -i FILE${node}' to restore a backup`, ...older];
 }
 
-const leftBehind: ProblemCheck = ({ Name, Warning, Home, Newer = [] }) =>
+const leftBehind = ({ Name, Warning }: Facts, copies: readonly CopyPlace[]): VolumeProblem | undefined =>
   Warning && {
     Kind: "left behind",
     Message: `${Warning.Message}.`,
     WouldHelp: [
       `'skep volume inspect ${shellQuote(Name)}' to compare the copies`,
-      ...Newer.filter(({ ID }) => ID !== Home?.ID).map(
-        ({ Hostname }) => `'skep volume backup ${shellQuote(Name)} --node ${Hostname} -o FILE' to save the old copy`,
-      ),
+      ...copies.map((copy) => copyRemedy(Name, copy, "to save the old copy")),
       `'skep volume dismiss ${shellQuote(Name)}' to dismiss this problem`,
     ],
   };

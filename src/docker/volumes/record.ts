@@ -4,7 +4,15 @@ import { millis } from "../../base/index.js";
 import type { BackupRecord } from "../../gen/skep/v1/backup_record.js";
 import { type Cluster, type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { HomeCopyState, MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
-import { isBindFolder, isCopyLost, type KnownNodes, suspectsOf } from "../../model/index.js";
+import {
+  type Cause,
+  copiesOf,
+  isBindFolder,
+  isCopyLost,
+  type KnownNodes,
+  nodesToExamine,
+  withSuspects,
+} from "../../model/index.js";
 import { timeText } from "../json/write.js";
 import { problemsOfVolume } from "./problems.js";
 import type { VolumeNode, VolumeRecord } from "./volume.js";
@@ -27,17 +35,21 @@ export function encodeVolumeRecord(
 ): VolumeRecord {
   const nodes = view.table("node");
   const { id, home, move, failure, warning } = row;
-  const abandoned = suspectsOf(row, nodes).abandoned.flatMap(({ nodeId }) =>
-    nodes.get(nodeId) ? [encodeVolumeNode(nodeId, nodes)] : [],
-  );
-  const split = row.split.filter((nodeId) => row.stale.includes(nodeId) && nodes.get(nodeId));
+  const copies = copiesOf(row).filter(({ nodeId }) => nodes.get(nodeId));
+  const encodeNodes = (ids: readonly string[]) =>
+    [...new Set(ids)].flatMap((nodeId) => (nodes.get(nodeId) ? encodeVolumeNode(nodeId, nodes) : []));
+  const nodesWith = (cause: Cause) =>
+    encodeNodes(copies.flatMap(({ nodeId, causes }) => (causes.includes(cause) ? nodeId : [])));
+  const abandoned = encodeNodes(nodesToExamine(withSuspects(row, nodes)));
+  const newer = nodesWith("loss");
+  const split = nodesWith("replica");
   const record: Omit<VolumeRecord, "Problems"> = {
     Name: id,
     ...(home !== "" && { Home: encodeVolumeNode(home, nodes, row.hostname) }),
     ...encodeLoss(row, nodes),
     ...(abandoned.length > 0 && { Abandoned: abandoned }),
-    ...(row.newer.length > 0 && { Newer: row.newer.map((nodeId) => encodeVolumeNode(nodeId, nodes)) }),
-    ...(split.length > 0 && { Split: split.map((nodeId) => encodeVolumeNode(nodeId, nodes)) }),
+    ...(newer.length > 0 && { Newer: newer }),
+    ...(split.length > 0 && { Split: split }),
     ...(row.convertedTo && { ConvertedTo: row.convertedTo }),
     ...(isBindFolder(id) && services.length === 0 && row.service !== "" && { FormerService: row.service }),
     ...(row.keptAt && { RetainedAt: row.keptAt.path }),
@@ -62,7 +74,10 @@ export function encodeVolumeRecord(
     ...(warning && { Warning: { Message: warning.message, At: timeText(warning.at) } }),
   };
   const hasSnapshot = view.cluster?.backups !== undefined && view.table("backup").get(id)?.last !== undefined;
-  return { ...record, Problems: problemsOfVolume(record, nowMs, hasSnapshot) };
+  const leftBehind = copies
+    .filter(({ causes }) => causes.includes("loss") || causes.includes("failover"))
+    .map(({ nodeId, name }) => ({ name, hostname: encodeVolumeNode(nodeId, nodes).Hostname }));
+  return { ...record, Problems: problemsOfVolume(record, { nowMs, hasSnapshot, leftBehind }) };
 }
 
 function encodeLoss(row: Volume, nodes: NodeTable): Pick<VolumeRecord, "Loss" | "Rejoined" | "Stale"> {

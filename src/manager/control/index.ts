@@ -92,7 +92,7 @@ export { NodeFacts } from "./volumes/facts.js";
 export { awaitsFirstStart } from "./volumes/first-start.js";
 export { formerFolderOf } from "./volumes/mounts.js";
 export { awaitRecentWrites } from "./volumes/recent-writes.js";
-export { type RemovedCopy, requireForgettable } from "./volumes/records.js";
+export { requireForgettable } from "./volumes/records.js";
 export { runningSuccessorOf } from "./volumes/stopped-writers.js";
 export { directoryNodeOf } from "./volumes/trees.js";
 export { canRenewVolumes, unnamedLosses } from "./volumes/unnamed.js";

@@ -12,7 +12,7 @@ import type {
 import type { ExecOffer } from "../../gen/skep/v1/exec.js";
 import { type Attachment, type Node, NodeState, type Service, type Task } from "../../gen/skep/v1/objects.js";
 import type { Project } from "../../gen/skep/v1/projects.js";
-import { deepEqual, hasStaging, isServing, newerCopyNodeIds, type SessionPeer, stackOf } from "../../model/index.js";
+import { deepEqual, hasStaging, isServing, nodesToProtect, type SessionPeer, stackOf } from "../../model/index.js";
 import {
   type LoopModules,
   lacksNode,
@@ -211,7 +211,7 @@ export class Dispatcher {
       else if (change.table === "project") this.#noteProject(change.id, change.row, change.previous);
       else if (change.table === "volume")
         for (const row of [change.row, change.previous])
-          for (const nodeId of row ? [row.home, ...newerCopyNodeIds(row)] : []) this.#sessions.of(nodeId)?.touchState();
+          for (const nodeId of row ? [row.home, ...nodesToProtect(row)] : []) this.#sessions.of(nodeId)?.touchState();
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
     if (changes.some(concernsDiskPressure)) this.#noteDiskLimit();

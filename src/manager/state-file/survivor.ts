@@ -5,7 +5,14 @@ import { millis, wallTime } from "../../base/index.js";
 import type { BackupHeader } from "../../gen/skep/v1/backup.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
-import { type BackupSnapshot, isOnNode, nodeName, orphanedStatus, withRemovedNode } from "../../model/index.js";
+import {
+  type BackupSnapshot,
+  copyTransitions,
+  isOnNode,
+  nodeName,
+  orphanedStatus,
+  withRemovedNode,
+} from "../../model/index.js";
 import type { Transaction, View, Writer } from "../../store/index.js";
 
 interface Backup {
@@ -73,5 +80,5 @@ function savedOn(tx: Transaction, row: Volume, hostname: string, lostId: string)
   const namesakes = [...tx.table("node").all()].filter((node) => nodeName(node) === hostname);
   if (namesakes.some(({ id }) => id === row.home)) return row;
   const home = namesakes[0]?.id ?? lostId;
-  return { ...row, home, hostname, copy: undefined, stale: [...row.stale.filter((id) => id !== home), row.home] };
+  return { ...copyTransitions.homeChanged(row, tx.table("node"), { by: "choice", to: home }), hostname };
 }

@@ -3,7 +3,7 @@
 
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { cleanPath } from "../access/task-socket.js";
-import { parseCopyName } from "./copies.js";
+import { parseCopyName } from "./copies/names.js";
 import { isUnnamedAt, mountAt, nameFromPath } from "./unnamed.js";
 
 /** @limit Volumes: days that the set-aside copy of an anonymous volume is retained */

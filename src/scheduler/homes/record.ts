@@ -2,12 +2,16 @@
 
 import { listSome, type WallTime } from "../../base/index.js";
 import type { Node, Task } from "../../gen/skep/v1/objects.js";
-import { Volume } from "../../gen/skep/v1/volume.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
+  copyTransitions,
   dataName,
   dataPolicyOf,
   deepEqual,
+  firstRowOf,
+  hasChosenPrefer,
   hasLocalMounts,
+  holdsData,
   isBindFolder,
   isCopyLost,
   isGlobal,
@@ -90,26 +94,23 @@ export function putRow(tx: Transaction, { row, warning: message }: RowUpdate, at
   return message === undefined ? [] : [{ volume: row.id, message }];
 }
 
-/** The row with this home. The former home keeps a stale copy, and nodes that have left the swarm are dropped. */
-export function withHome(view: View, row: Volume, node: Node): Volume {
-  const hostname = node.description?.hostname ?? "";
-  if (row.home === node.id) return { ...row, hostname };
-  return {
-    ...withStale(view, { ...row, home: node.id }, [row.home]),
-    hostname,
-    move: undefined,
-    successor: "",
-    copy: undefined,
-  };
+/** The row of data that has just got its first home. `silent`: the nodes that could not be asked for a copy. */
+export function newVolumeRow(
+  view: View,
+  { serviceName, slot }: DataUser,
+  { id, home, silent }: { readonly id: string; readonly home: Node; readonly silent: readonly string[] },
+): Volume {
+  const row = firstRowOf(view.table("node"), home.id, { id, service: serviceName, slot });
+  return copyTransitions.copyExamined(row, view.table("node"), { of: "nodes", silent });
 }
 
-export function withStale(view: View, row: Volume, more: readonly string[]): Volume {
-  const stale = [...new Set([...row.stale, ...more])].filter((id) => id !== row.home && view.table("node").get(id));
-  return { ...row, stale };
+export function withChosenHome(view: View, row: Volume, home: Node): Volume {
+  return copyTransitions.homeChanged(row, view.table("node"), { by: "choice", to: home.id });
 }
 
-export function newVolumeRow({ serviceName, slot }: DataUser, id: string): Volume {
-  return Volume.fromPartial({ id, service: serviceName, slot });
+/** The row with a copy on each of these nodes. A copy that it lists already keeps its state. */
+export function withStale(view: View, row: Volume, nodeIds: readonly string[]): Volume {
+  return copyTransitions.copyFound(row, view.table("node"), nodeIds, { state: "superseded" });
 }
 
 export function unansweredText(view: View, silent: readonly string[]): string {
@@ -137,7 +138,7 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
   const isAdopted = isFolder && adoptsFolder(view, user, node, inputs.folders.get(data.id));
   if (isFolder && !isAdopted && (holders.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);
-  const homed = { ...withHome(view, newVolumeRow(user, data.id), node), unasked, copy: optionalCopy };
+  const homed = { ...newVolumeRow(view, user, { id: data.id, home: node, silent: unasked }), copy: optionalCopy };
   const row = withSplitCopies(view, withStale(view, homed, holders));
   if (isAdopted) return { row };
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
@@ -149,10 +150,15 @@ function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInp
 
 function rowForLaterStart(start: Start, row: Volume, { blocker }: DecisionInputs): RowUpdate {
   const { view, user, data, node, task } = start;
-  if (!isBoundToHome(view, user, data, row)) return { row: withStale(view, row, [node.id]) };
-  if (row.home === "") return { row: { ...withHome(view, withOwner(start, row), node), copy: optionalCopy } };
+  if (!isBoundToHome(view, user, data, row)) {
+    // The replica may write before the leader learns of its start, and may never be seen running.
+    const isCache = hasChosenPrefer(user.spec, view.cluster) || !holdsData(data.id);
+    const state = isCache ? "superseded" : "replica";
+    return { row: copyTransitions.copyFound(row, view.table("node"), [node.id], { state }) };
+  }
+  if (row.home === "") return { row: { ...withChosenHome(view, withOwner(start, row), node), copy: optionalCopy } };
   if (row.home === node.id) {
-    const kept = withHome(view, withOwner(start, row), node);
+    const kept = withChosenHome(view, withOwner(start, row), node);
     if (!isCopyLost(row)) return { row: kept };
     const loss = `${dataName(row.id)} ${lossText(row, nodeName(node))}`;
     return { row: { ...kept, copy: optionalCopy }, warning: `${taskName(user)} started without its data: ${loss}` };
@@ -174,7 +180,9 @@ export function recordStart(tx: Transaction, taskId: string): void {
     const row = tx.table("volume").get(data.id);
     if (node === undefined || row?.successor !== task.id) continue;
     const start = { view: tx, user, data, node, task };
-    const next = isSuperseded(start, row) ? row : withHome(tx, withOwner(start, row), node);
+    const next = isSuperseded(start, row)
+      ? row
+      : copyTransitions.homeChanged(withOwner(start, row), tx.table("node"), { by: "failover", to: node.id });
     tx.put("volume", { ...next, successor: "" });
   }
   if (isWanted(task)) for (const row of rowsSplitBy(tx, task)) tx.put("volume", row);

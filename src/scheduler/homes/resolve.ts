@@ -6,7 +6,9 @@ import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
 import {
+  copyTransitions,
   dataName,
+  hasChosenPrefer,
   isBindFolder,
   isLocalVolume,
   isOnNode,
@@ -22,7 +24,7 @@ import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "
 import type { DataLocation } from "./decision.js";
 import { adoptsFolder } from "./folders.js";
 import { lastPlacedTask } from "./history.js";
-import { newVolumeRow, type RowUpdate, unansweredText, withHome, withStale } from "./record.js";
+import { newVolumeRow, type RowUpdate, unansweredText, withChosenHome, withStale } from "./record.js";
 import { isFromEarlierDisk, isNewerNamesake, rejoinedNodes } from "./rejoin.js";
 import { withSplitCopies } from "./split.js";
 import { type Answers, surveyTickMs } from "./survey.js";
@@ -120,7 +122,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   const host = stateOf(task) === TaskState.RUNNING ? view.table("node").get(task.nodeId) : undefined;
   if (isOnlyCopy && isBindFolder(id) && isBriefWaitOver && host && adoptsFolder(view, user, host, evidence.copies)) {
-    const row = withStale(view, withHome(view, newVolumeRow(user, id), host), nodeIdsOf(nodeCopies));
+    const row = withStale(view, newVolumeRow(view, user, { id, home: host, silent: [] }), nodeIdsOf(nodeCopies));
     return resolution(evidence, true, { row: withSplitCopies(view, row) });
   }
   if (!isOnlyCopy || (isBindFolder(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
@@ -132,8 +134,10 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
     const unasked = silent.filter((other) => other !== node).map((other) => other.id);
     // The slot may never have run on its required node.
     const copy = required !== undefined && ownCopy === undefined ? optionalCopy : undefined;
-    const homed = { ...withHome(view, newVolumeRow(user, id), node), unasked, copy };
-    const row = withSplitCopies(view, withStale(view, homed, nodeIdsOf(nodeCopies)));
+    const homed = { ...newVolumeRow(view, user, { id, home: node, silent: unasked }), copy };
+    const isCache = hasChosenPrefer(user.spec, view.cluster);
+    const found = isCache ? withStale(view, homed, nodeIdsOf(nodeCopies)) : withForeignCopies(view, homed, nodeCopies);
+    const row = withSplitCopies(view, found);
     const isGuess = node !== own && unasked.length > 0;
     const warning = `${dataName(id)} has its home on ${nodeName(node)}, although ${unansweredText(view, unasked)}`;
     return resolution(evidence, true, { row, warning: isGuess ? warning : undefined });
@@ -195,7 +199,8 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   const home = unasked.includes(row.home) ? lastWritten(rejoined) : lastWritten(candidates, row.home);
   const kept =
     mayStartEmpty(row) || row.copy === undefined ? { ...row, copy: { state: HomeCopyState.PRESENT, mark: "" } } : row;
-  const verified = { ...(home === undefined ? kept : withHome(view, kept, home)), isUnverified: false, unasked };
+  const homed = home === undefined ? kept : withChosenHome(view, kept, home);
+  const verified = { ...withSilent(view, homed, unasked), isUnverified: false };
   const warning = `after the restore ${dataName(row.id)} has its home on ${homeName(view, verified)}, although ${unansweredText(view, unasked)}`;
   const isGuess = verified.home !== "" && unasked.some((id) => id !== verified.home && id !== row.home);
   return resolution(evidence, true, {
@@ -208,7 +213,7 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
 function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeResolution {
   if (evidence.waitedMs < firstLookupTimeoutMs && evidence.silent.some(isResponsive))
     return resolution(evidence, false);
-  const next = { ...withCopies(view, row, evidence), unasked: [] };
+  const next = withSilent(view, withCopies(view, row, evidence), []);
   const isSame = row.unasked.length === 0 && next.stale.toSorted().join() === row.stale.toSorted().join();
   return resolution(evidence, true, isSame ? undefined : { row: next });
 }
@@ -224,14 +229,14 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
   }
   const home = lastWritten(copies);
   if (home === undefined) return undefined;
-  const moved = { ...withHome(view, row, home), abandoned: row.abandoned.filter(({ nodeId }) => nodeId !== home.id) };
-  const former = view.table("node").get(row.home)?.status;
+  const nodes = view.table("node");
+  const former = nodes.get(row.home)?.status;
   if (former === undefined || former.hasLeft || former.addr === home.status?.addr)
-    return { row: { ...moved, stale: moved.stale.filter((id) => id !== row.home) } };
+    return { row: copyTransitions.homeChanged(row, nodes, { by: "rejoin", to: home.id }) };
   // The stamps miss a very recent snapshot, so the former home may have later writes.
-  const at = nodeCopies.find(({ node }) => node === home)?.copy.usage?.lastWrite;
+  const since = nodeCopies.find(({ node }) => node === home)?.copy.usage?.lastWrite;
   const warning = `${dataName(row.id)} now has its home on the ${nodeName(home)} at ${home.status?.addr}, but the one at ${former.addr} never left the swarm. If the new host is a clone, the tasks lack the writes since its snapshot`;
-  return { row: { ...moved, abandoned: [...moved.abandoned, { nodeId: row.home, at }] }, warning };
+  return { row: copyTransitions.homeChanged(row, nodes, { by: "takeover", to: home.id, since }), warning };
 }
 
 /** Decides the home again. A copy that turns up later wins only if it was written last and no task is on the home. */
@@ -240,12 +245,16 @@ function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUp
   const unasked = row.unasked.filter((id) => !copies.has(id) && (id === row.home || view.table("node").get(id)));
   if (unasked.length === row.unasked.length || row.move !== undefined) return undefined;
   const late = nodeCopies.filter(({ node }) => row.unasked.includes(node.id));
-  const next = withStale(view, { ...row, unasked }, nodeIdsOf(late));
+  const next = withForeignCopies(view, withSilent(view, row, unasked), late);
   const otherHolder = lastWritten(late.filter(({ node }) => node.id !== row.home && !row.stale.includes(node.id)));
   const contenders = nodeCopies.filter(({ node }) => node.id === row.home || late.some((each) => each.node === node));
   const best = copies.has(row.home) ? lastWritten(contenders, row.home) : undefined;
-  if (best !== undefined && best.id !== row.home && !isUsedAtHome(view, row))
-    return { row: withHome(view, next, best) };
+  if (best !== undefined && best.id !== row.home && !isUsedAtHome(view, row)) {
+    // Tasks may have written the home's copy while the other node was away.
+    const change = { by: "takeover", to: best.id, since: undefined } as const;
+    const moved = copyTransitions.homeChanged(withSilent(view, row, unasked), view.table("node"), change);
+    return { row: withForeignCopies(view, moved, late) };
+  }
   const other = best !== undefined && best.id !== row.home ? best : otherHolder;
   if (other === undefined || row.warning === undefined) return { row: next };
   const text = `${nodeName(other)} has returned with another copy of ${dataName(row.id)}`;
@@ -259,7 +268,24 @@ function isUsedAtHome(view: View, row: Volume): boolean {
 
 /** The row with exactly the stale copies that the answers show, and those of silent nodes. */
 function withCopies(view: View, row: Volume, { copies, nodeCopies }: Evidence): Volume {
-  return withStale(view, { ...row, stale: row.stale.filter((id) => !copies.has(id)) }, nodeIdsOf(nodeCopies));
+  const gone = row.stale.filter((id) => copies.has(id) && copies.get(id) === undefined);
+  const removal = { name: row.id, mayHaveSetAside: !isBindFolder(row.id) };
+  const left = gone.reduce(
+    (next, nodeId) => copyTransitions.copyRemoved(next, view.table("node"), { ...removal, nodeId }),
+    row,
+  );
+  return withForeignCopies(view, left, nodeCopies);
+}
+
+/** Adds the copies that the nodes have reported. Skep has not made those that are new to it, so the home lacks their files. */
+function withForeignCopies(view: View, row: Volume, nodeCopies: readonly NodeCopy[]): Volume {
+  const filled = nodeCopies.filter(({ copy: { usage } }) => usage && (usage.files > 0 || usage.isPartial));
+  const next = copyTransitions.copyFound(row, view.table("node"), nodeIdsOf(filled), { state: "foreign" });
+  return withStale(view, next, nodeIdsOf(nodeCopies));
+}
+
+function withSilent(view: View, row: Volume, silent: readonly string[]): Volume {
+  return copyTransitions.copyExamined(row, view.table("node"), { of: "nodes", silent });
 }
 
 /** The newest copy with files. The favourite wins a tie, and if its last write is unknown or may be later. */

@@ -2,7 +2,7 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { hasChosenPrefer, sharedDataOf } from "../../model/index.js";
+import { copyTransitions, hasChosenPrefer, namedCopyOn, sharedDataOf } from "../../model/index.js";
 import { dataUserOf, taskSpecOf, type View } from "../../store/index.js";
 import type { DecisionInputs } from "./decision.js";
 
@@ -10,8 +10,9 @@ import type { DecisionInputs } from "./decision.js";
 export function rowsSplitBy(view: View, task: Task): readonly Volume[] {
   return splittingIdsOf(view, task).flatMap((id) => {
     const row = view.table("volume").get(id);
-    if (!row?.home || row.home === task.nodeId || row.split.includes(task.nodeId)) return [];
-    return { ...row, stale: [...new Set([...row.stale, task.nodeId])], split: [...row.split, task.nodeId] };
+    if (row === undefined || row.home === task.nodeId) return [];
+    if (namedCopyOn(row, task.nodeId)?.causes.includes("replica")) return [];
+    return copyTransitions.copyFound(row, view.table("node"), [task.nodeId], { state: "replica" });
   });
 }
 
@@ -19,7 +20,7 @@ export function rowsSplitBy(view: View, task: Task): readonly Volume[] {
 export function withSplitCopies(view: View, row: Volume): Volume {
   const hasReplica = (nodeId: string): boolean =>
     [...view.table("task").by("node", nodeId)].some((task) => splittingIdsOf(view, task).includes(row.id));
-  return { ...row, split: row.stale.filter(hasReplica) };
+  return copyTransitions.copyFound(row, view.table("node"), row.stale.filter(hasReplica), { state: "replica" });
 }
 
 /** The folders without a home that the task will write on its node's own disk. */

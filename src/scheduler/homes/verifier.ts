@@ -15,8 +15,9 @@ import {
   lossText,
   mayStartEmpty,
   type NodeCopies,
+  nodesToExamine,
   stateOf,
-  suspectsOf,
+  withSuspects,
 } from "../../model/index.js";
 import {
   boundVolumesOf,
@@ -28,9 +29,10 @@ import {
   taskSpecOf,
 } from "../../store/index.js";
 import { DiskStamps } from "./disk-stamps.js";
+import { Inventory } from "./inventory.js";
 import type { LocatorModules } from "./locator.js";
 import { type DataWarning, putRow } from "./record.js";
-import { isOutOfReach, namedIn, verifiedCopy, withOlderCopy, withoutUnaskable } from "./verify.js";
+import { isOutOfReach, namedIn, verifiedCopy, withHomeResponse, withOlderCopy } from "./verify.js";
 
 /** Rows with an open question are asked this often. */
 const tickMs = 10_000;
@@ -78,6 +80,7 @@ export class Verifier {
   readonly #used = new Map<string, string>();
   readonly #retries = new Map<string, Timer>();
   readonly #stamps = new DiskStamps();
+  readonly #inventory: Inventory;
   #mustReview = false;
   #auditedMs = 0;
   #timer: Timer | undefined;
@@ -85,10 +88,17 @@ export class Verifier {
 
   constructor(modules: LocatorModules) {
     this.#modules = modules;
+    this.#inventory = new Inventory(modules);
   }
 
   get hasWork(): boolean {
-    return this.#mustReview || this.#due.size > 0 || this.#answered.length > 0 || this.#stamps.hasWork;
+    return (
+      this.#mustReview ||
+      this.#due.size > 0 ||
+      this.#answered.length > 0 ||
+      this.#stamps.hasWork ||
+      this.#inventory.hasWork
+    );
   }
 
   /** Whether a task may rely on the row now. Otherwise the home is asked, and `onUpdate` follows. */
@@ -111,12 +121,14 @@ export class Verifier {
       for (const task of store.table("task").by("node", row.home))
         if (isWanted(task) && stateOf(task) === TaskState.RUNNING) this.#noteTask(task, undefined);
     }
+    this.#inventory.rebuild();
     this.#audit();
   }
 
   #audit(): void {
     this.#auditedMs = this.#modules.clock.monotonic();
     for (const { id } of this.#modules.store.table("volume").all()) this.#due.add(id);
+    this.#inventory.audit();
   }
 
   note(change: RowChange): void {
@@ -138,6 +150,7 @@ export class Verifier {
     if (this.#stamps.hasWork) return writer.update(this.#stamps.takeWrite());
     if (this.#mustReview) this.#review();
     this.#ask();
+    if (this.#inventory.hasWork && this.#answered.length === 0) return this.#inventory.step();
     const answered = this.#answered.splice(0, batchMax);
     if (answered.length === 0) return;
     const written = new Map<string, Volume | undefined>();
@@ -166,6 +179,7 @@ export class Verifier {
 
   stop(): void {
     this.#isStopped = true;
+    this.#inventory.stop();
     this.#timer?.cancel();
     for (const timer of this.#retries.values()) timer.cancel();
   }
@@ -183,6 +197,7 @@ export class Verifier {
     if (row === undefined || !mayStartEmpty(row)) this.#used.delete(id);
     if (row === undefined) this.#confirmed.delete(id);
     else if (!mayStartEmpty(row) && (row.copy === undefined || previous?.move) && !row.move) this.#due.add(id);
+    if (row) this.#inventory.noteRow(row);
     this.#timer ??= this.#modules.clock.after(tickMs, () => this.#tick());
   }
 
@@ -209,6 +224,7 @@ export class Verifier {
     const stateText = (each: Node | undefined) => each && `${each.status?.state} ${isResponsive(each)}`;
     if (stateText(node) === stateText(previous)) return;
     if (node === undefined || node.status?.state === NodeState.DOWN) this.#stamps.lost(id);
+    else this.#inventory.noteNode(id);
     for (const row of this.#modules.store.table("volume").all())
       if (row.home === id || row.stale.includes(id) || row.lostCopy) this.#due.add(row.id);
   }
@@ -240,8 +256,8 @@ export class Verifier {
     if (row.move) return [row.home];
     const isDated = (id: string): boolean => row.staleWrites.some(({ nodeId }) => nodeId === id);
     const undated = isOutOfReach(this.#modules.store, row) ? row.stale.filter((id) => !isDated(id)) : [];
-    const { abandoned } = suspectsOf(row, this.#modules.store.table("node"));
-    return [...new Set([row.home, ...undated, ...abandoned.map(({ nodeId }) => nodeId)])];
+    const unexamined = nodesToExamine(withSuspects(row, this.#modules.store.table("node")));
+    return [...new Set([row.home, ...undated, ...unexamined])];
   }
 
   #canAsk(row: Volume, nodeId: string): boolean {
@@ -289,8 +305,7 @@ export class Verifier {
     }
     const isRemoved = answer.removedMarks?.includes(row.copy?.mark ?? "") ?? false;
     const next = { ...row, copy: verifiedCopy(tx, row, { copy, isRemoved, wasUsed }, isNamed(row)) };
-    const staleWrites = isOutOfReach(tx, next) ? row.staleWrites : [];
-    return putRow(tx, withoutUnaskable(tx, { ...next, staleWrites }), wallTime(nowMs));
+    return putRow(tx, withHomeResponse(tx, next), wallTime(nowMs));
   }
 
   #confirm(before: Volume, confirmation: Confirmation): void {
@@ -322,7 +337,7 @@ export class Verifier {
     if (this.#isStopped || store.table("volume").size === 0) return;
     if (clock.monotonic() - this.#auditedMs >= auditMs) this.#audit();
     for (const row of store.table("volume").all())
-      if (isCopyLost(row) || row.abandoned.length > 0 || this.#used.has(row.id)) this.#due.add(row.id);
+      if (isCopyLost(row) || nodesToExamine(row).length > 0 || this.#used.has(row.id)) this.#due.add(row.id);
     this.#timer = clock.after(tickMs, () => this.#tick());
     if (this.#due.size > 0) onUpdate("");
   }

@@ -5,7 +5,10 @@ import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.js";
 import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.js";
 import {
+  copiesOf,
+  copyTransitions,
   dataName,
+  examinedSinceMs,
   hasLocalMounts,
   holdsData,
   isBindFolder,
@@ -14,12 +17,13 @@ import {
   isWanted,
   localDataOf,
   mayStartEmpty,
+  nodesToExamine,
   optionalCopy,
   stateOf,
-  suspectsOf,
+  withSuspects,
 } from "../../model/index.js";
 import { boundVolumesOf, nameKey, nodeNameById, specOf, type View } from "../../store/index.js";
-import { type RowUpdate, withStale } from "./record.js";
+import type { RowUpdate } from "./record.js";
 import { isNewerNamesake } from "./rejoin.js";
 
 const namesMax = 5;
@@ -111,41 +115,40 @@ export function withOlderCopy(
   const usage = copy?.usage;
   const writtenMs = usage?.idleMs === undefined ? usage?.lastWrite && millis(usage.lastWrite) : nowMs - usage.idleMs;
   const at = writtenMs === undefined ? undefined : wallTime(writtenMs);
-  const others = row.staleWrites.filter((each) => each.nodeId !== nodeId);
-  const staleWrites = isOutOfReach(view, row) ? [...others, { nodeId, at }] : [];
-  const dated = { ...row, ...suspectsOf(row, view.table("node")), staleWrites };
-  const lost = dated.abandoned.find((each) => each.nodeId === nodeId);
-  if (lost === undefined) return { row: dated };
-  const settled = { ...dated, abandoned: dated.abandoned.filter((each) => each !== lost) };
-  if (copy === undefined) return { row: settled };
+  const nodes = view.table("node");
+  const dated = isOutOfReach(view, row)
+    ? copyTransitions.copyExamined(row, nodes, { of: "lastWrite", nodeId, at })
+    : withSuspects(row, nodes);
+  const sinceMs = examinedSinceMs(dated, nodeId);
+  if (sinceMs === undefined) return { row: dated };
+  const examined = (isDiverged: boolean): Volume =>
+    copyTransitions.copyExamined(dated, nodes, { of: "writes", nodeId, isDiverged });
+  if (copy === undefined) return { row: examined(false) };
   // The node may be the home's own host after a rejoin, which could not become the home with a stale copy.
-  const node = view.table("node").get(nodeId);
+  const node = nodes.get(nodeId);
   if (node && isNewerNamesake(view, row, node)) return { row: dated };
   // A program may give a new file an old modification time. A deletion matters only if a backup has undone it.
-  const times = [usage?.lastWrite, usage?.lastChange, millis(lost.at) > 0 ? usage?.lastDirectoryChange : undefined];
+  const times = [usage?.lastWrite, usage?.lastChange, sinceMs > 0 ? usage?.lastDirectoryChange : undefined];
   const skewMs = (writtenMs ?? 0) - millis(usage?.lastWrite);
   const changedMs = Math.max(...times.map((time) => millis(time))) + skewMs;
-  const isNewer = changedMs > millis(lost.at);
+  const isNewer = changedMs > sinceMs;
   if (isNewer || usage === undefined || usage.isPartial)
-    return withNewerCopy(view, withStale(view, settled, [nodeId]), nodeId, isNewer && millis(lost.at) > 0);
-  return { row: copy.containers.some(({ isRunning }) => isRunning) ? dated : settled };
+    return { row: examined(true), warning: lossWarning(view, examined(true), isNewer && sinceMs > 0) };
+  return { row: copy.containers.some(({ isRunning }) => isRunning) ? dated : examined(false) };
 }
 
-/** Drops the abandoned copies that no node can be asked about. A move or a restore has set the home's own copy aside. */
-export function withoutUnaskable(view: View, row: Volume): RowUpdate {
-  const suspects = suspectsOf(row, view.table("node"));
-  const abandoned = suspects.abandoned.filter(({ nodeId }) => nodeId !== row.home && view.table("node").get(nodeId));
-  const next = { ...row, ...suspects, abandoned };
-  const isSetAside = row.abandoned.some(({ nodeId }) => nodeId === row.home);
-  return isSetAside ? withNewerCopy(view, next, row.home, false) : { row: next };
+/** The row after its home has responded. A move or a restore may have set an unexamined copy aside there. */
+export function withHomeResponse(view: View, row: Volume): RowUpdate {
+  const isInReach = !isOutOfReach(view, row);
+  const next = copyTransitions.copyExamined(row, view.table("node"), { of: "home", isInReach });
+  return { row: next, warning: nodesToExamine(row).includes(row.home) ? lossWarning(view, next, false) : undefined };
 }
 
-function withNewerCopy(view: View, row: Volume, nodeId: string, isCertain: boolean): RowUpdate {
-  const newer = [...new Set([...row.newer, nodeId])].filter((id) => view.table("node").get(id));
-  const nodes = listSome(
-    newer.map((id) => nodeNameById(view, id)),
-    namesMax,
+/** Names the copies with writes that a restore or `volume forget` has left behind. */
+export function lossWarning(view: View, row: Volume, isCertain: boolean): string {
+  const copies = copiesOf(row).filter(
+    ({ nodeId, causes }) => causes.includes("loss") && view.table("node").get(nodeId),
   );
-  const warning = `the old copy of ${dataName(row.id)} on ${nodes} ${isCertain ? "has" : "may have"} writes that the tasks do not see`;
-  return { row: { ...row, newer }, warning };
+  const nodes = listSome([...new Set(copies.map(({ nodeId }) => nodeNameById(view, nodeId)))], namesMax);
+  return `the old copy of ${dataName(row.id)} on ${nodes} ${isCertain ? "has" : "may have"} writes that the tasks do not see`;
 }

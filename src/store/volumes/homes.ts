@@ -16,10 +16,10 @@ import {
   keepsReplicasTogether,
   type LocalData,
   localDataOf,
-  newerCopyNodeIds,
+  nodesToProtect,
 } from "../../model/index.js";
 import { specOf, taskSpecOf } from "../joins.js";
-import { anyNewerCopy, slotKey } from "../schema.js";
+import { anyProtectedCopy, slotKey } from "../schema.js";
 import type { View } from "../view.js";
 
 /** The rows whose home the task must run on. Empty: the task may run anywhere. */
@@ -113,10 +113,15 @@ export function onlyCopiesOn(view: View, nodeId: string): readonly string[] {
   return rows.flatMap((row) => (isCopyLost(row) || row.copy?.isAbsent ? [] : row.id)).sort();
 }
 
-/** The data whose old copies the node must protect. */
+/** The rows that have a diverged or an unexamined copy. */
+export function protectedVolumesOf(view: View): readonly Volume[] {
+  return [...view.table("volume").by("protected", anyProtectedCopy)];
+}
+
+/** The data whose copies the node must protect from its engine's prune. */
 export function newerCopiesOn(view: View, nodeId: string): readonly string[] {
-  const rows = [...view.table("volume").by("newer", anyNewerCopy)];
-  return rows.flatMap((row) => (newerCopyNodeIds(row).includes(nodeId) ? row.id : [])).sort();
+  const rows = protectedVolumesOf(view);
+  return rows.flatMap((row) => (nodesToProtect(row).includes(nodeId) ? row.id : [])).sort();
 }
 
 /** The row's slot, or the first slot if the service no longer has that slot. */

@@ -8,8 +8,11 @@
 import type { WallTime } from "../../base/index.js";
 import { type Task, TaskState, type UnnamedVolume } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { Volume } from "../../gen/skep/v1/volume.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
+  copiesOf,
+  copyTransitions,
+  firstRowOf,
   hasOneTask,
   isOnNode,
   isPlainMount,
@@ -58,9 +61,8 @@ function rowsForKeeping(view: View, spec: ServiceSpec, task: Task | undefined): 
     const keptBy = (id: string, home: string, from: readonly string[]): readonly KeptVolume[] => {
       if (claimed.has(id)) return [];
       claimed.add(id);
-      const hostname = view.table("node").get(home)?.description?.hostname ?? "";
       const copy = from.length > 0 ? optionalCopy : undefined;
-      const next = view.table("volume").get(id) ?? Volume.fromPartial({ id, home, hostname, service, slot: 1, copy });
+      const next = view.table("volume").get(id) ?? firstRowOf(view.table("node"), home, { id, service, slot: 1, copy });
       return (next.home === home || id === ownName) && !next.keptAt && !next.move
         ? [{ ...next, keptAt: { service, stack: stackOf(spec) ?? "", path, from, isFromMount } }]
         : [];
@@ -155,8 +157,10 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
   const row = tx.table("volume").get(name);
   if (!row?.keptAt || !(row.keptAt.from.length > 0 || row.keptAt.releasedAt)) return;
   for (const id of row.keptAt.from) {
-    const { home, stale = [] } = tx.table("volume").get(id) ?? {};
-    if (home === task.nodeId && stale.length === 0 && !left.includes(id)) tx.delete("volume", id);
+    const emptied = tx.table("volume").get(id);
+    const isOnlyCopy = emptied?.home === task.nodeId && emptied.stale.length === 0;
+    if (isOnlyCopy && !copiesOf(emptied).some(({ causes }) => causes.length > 0) && !left.includes(id))
+      tx.delete("volume", id);
   }
   const { service, path } = row.keptAt;
   const message = left.includes(name)
@@ -175,7 +179,9 @@ function leftBehind(view: View, row: Volume, nodeId: string, at: WallTime): Volu
   const from = nodeNameById(view, row.home);
   const to = nodeNameById(view, nodeId);
   const message = `${row.keptAt?.service} was placed on ${to} without its data: volume ${row.id} is on ${from}`;
-  const stale = [...row.stale, row.home].filter((id) => id !== nodeId && id !== "");
-  const warning = row.home === "" ? row.warning : { message, at };
-  return { ...row, home: nodeId, hostname: to, stale, copy: optionalCopy, warning };
+  const warned = row.home === "" ? row : { ...row, warning: { message, at } };
+  return {
+    ...copyTransitions.homeChanged(warned, view.table("node"), { by: "failover", to: nodeId }),
+    copy: optionalCopy,
+  };
 }

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import { copiesToPrune, copiesToRemove } from "../../../src/api/volumes/removable.js";
 import type { SwarmVolume } from "../../../src/docker/index.js";
+import { Volume } from "../../../src/gen/skep/v1/volume.js";
 
+const row = Volume.fromPartial({ id: "data", home: "h1", stale: ["h2"] });
 const nodeOf = (Hostname: string) => ({ ID: Hostname, Hostname, State: "ready" });
 const written = (time: string | undefined) => ({
   Usage: { Size: 1, Files: 1, LastWrite: time && `2026-01-01T${time}Z` },
@@ -21,14 +23,14 @@ test.each([
   ["the copy on the home node is empty", written(undefined), written("11:00:00")],
   ["its home node h1 has no such volume", { Presence: "missing" }, {}],
 ])("prune keeps a stale copy because %s", (reason, home, stale) => {
-  expect(copiesToPrune(aVolume(home, stale), false)).toEqual({
+  expect(copiesToPrune(aVolume(home, stale), row, false)).toEqual({
     copies: [],
     kept: [`data on h2 was not removed: ${reason}`],
   });
 });
 
 test("prune takes a stale copy with the same last write, although a copy may round it", () => {
-  const { copies } = copiesToPrune(aVolume(written("10:00:00"), written("10:00:00.900")), false);
+  const { copies } = copiesToPrune(aVolume(written("10:00:00"), written("10:00:00.900")), row, false);
   expect(copies).toMatchObject([{ Role: "stale" }]);
 });
 
@@ -37,7 +39,7 @@ test.each([
   ["the volume moves", {}, { Move: { To: nodeOf("h3") } }, "is being moved"],
 ])("no command removes a copy while %s", (_, stale, fields, text) => {
   const volume = aVolume({}, stale, fields);
-  expect(copiesToPrune(volume, true).copies).toEqual([]);
+  expect(copiesToPrune(volume, row, true).copies).toEqual([]);
   for (const nodeId of ["", "h2"])
-    expect(() => copiesToRemove(volume, { name: "data", nodeId, force: true })).toThrow(text);
+    expect(() => copiesToRemove(volume, row, { name: "data", nodeId, force: true })).toThrow(text);
 });

@@ -196,7 +196,7 @@ describe("a task that started without its data", () => {
       "db: 1 of 1 task running. Nothing is waiting.
       Data (policy prefer): volume data is on w2.
       WARNING: db.1 was placed on w2 without its data: volume data is on w1, which is drained.
-      Possible fix: 'skep volume inspect data' to compare the copies, or 'skep volume dismiss data' to dismiss this problem.
+      Possible fix: 'skep volume inspect data' to compare the copies, or 'skep volume backup data --node w1 -o FILE' to save the old copy, or 'skep volume dismiss data' to dismiss this problem.
       "
     `);
     expect(await out("volume dismiss data")).toBe("data\n");

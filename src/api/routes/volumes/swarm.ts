@@ -27,7 +27,7 @@ import { Filters } from "../../filters.js";
 import { type ApiResponse, done, jsonText } from "../../http.js";
 import { atLeader, type Route } from "../../route.js";
 import { volumeFilter, volumeFilterKeys } from "../../volumes/filters.js";
-import { removeCopies, survey } from "../../volumes/nodes.js";
+import { removeCopies, rowOf, survey } from "../../volumes/nodes.js";
 import { copiesToPrune, copiesToRemove } from "../../volumes/removable.js";
 import { setHomeAside } from "../../volumes/set-aside.js";
 
@@ -74,16 +74,16 @@ async function remove(call: LeaderCall): Promise<ApiResponse> {
   const force = query.flag("force");
   const nodeId = node === "" ? "" : findNode(control.view, node).id;
   const { volume, warnings } = await find(call);
-  const copies = volume ? copiesToRemove(volume, { name, nodeId, force }) : [];
+  const copies = volume ? copiesToRemove(volume, rowOf(call, volume), { name, nodeId, force }) : [];
   if (volume && isDeployer(call.rights)) requireOwnCopies(new Deployer(control.view, call.rights), volume);
   if (copies.length === 0) {
     // A forgotten volume may have a row without any copy.
     const hasRow = nodeId === "" && control.view.table("volume").get(name) !== undefined;
-    if (hasRow) await control.volumeRecords.dropCopies([{ name, nodeId }]);
+    if (hasRow) await control.volumeRecords.dropCopies([{ name, nodeId, mayHaveSetAside: true }]);
     else if (!force) throw notFound(nodeId === "" ? name : `${name} on ${node}`, warnings);
   }
   const { left, notes } = query.flag("setAside") ? await setHomeAside(call, copies) : { left: copies, notes: [] };
-  const report = await removeCopies(call, left);
+  const report = await removeCopies(call, left, volume ? [volume] : []);
   return removal({ ...report, Warnings: [...(nodeId === "" ? warnings : []), ...notes, ...report.Warnings] });
 }
 
@@ -102,10 +102,10 @@ async function prune(call: LeaderCall): Promise<ApiResponse> {
   // A project that is down still needs its external volumes.
   const projects = all ? livingProjects(control.view) : [];
   const evaluated = Volumes.filter(({ Copies }) => Copies.some(isWanted)).map((volume) =>
-    copiesToPrune(volume, all && !projects.some((each) => isExternalVolume(each, volume.Name))),
+    copiesToPrune(volume, rowOf(call, volume), all && !projects.some((each) => isExternalVolume(each, volume.Name))),
   );
   const copies = evaluated.flatMap(({ copies }) => copies).filter(isWanted);
-  const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies);
+  const report = isDryRun ? { Removed: copies, Errors: [] } : await removeCopies(call, copies, Volumes);
   return removal({ ...report, Warnings: [...Warnings, ...evaluated.flatMap(({ kept }) => kept)] }, isDryRun);
 }
 

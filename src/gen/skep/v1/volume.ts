@@ -98,7 +98,7 @@ export interface Volume {
     | undefined;
   /** The anonymous volumes that the last task of each service had below this volume. */
   readonly anonymous: readonly AnonymousPath[];
-  /** The ids of the nodes in `stale` on which a replica has written a copy of its own. The home lacks those files. */
+  /** The ids of the nodes on which a replica has written a copy of its own. The home lacks those files. */
   readonly split: readonly string[];
   /** The named volume that has taken this folder's place. No task starts on the folder. */
   readonly convertedTo?:
@@ -114,6 +114,19 @@ export interface Volume {
     | undefined;
   /** The copies of a directory that moves have left on other nodes, the oldest first. */
   readonly oldCopies: readonly OldCopy[];
+  /** The diverged copies that `split` and `newer` cannot describe, until a user dismisses them. */
+  readonly diverged: readonly DivergedCopy[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DivergedCopy {
+  readonly nodeId: string;
+  /** The name of a set-aside copy. The volume's own name: a failover has left the copy behind. */
+  readonly name: string;
+  /** The node was in `split` when the copy was set aside. */
+  readonly isFromReplica: boolean;
+  /** The time of the failover. */
+  readonly at: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -311,6 +324,7 @@ function createBaseVolume(): Volume {
     keptAt: undefined,
     stack: undefined,
     oldCopies: [],
+    diverged: [],
   };
 }
 
@@ -390,6 +404,9 @@ export const Volume = {
     }
     for (const v of message.oldCopies) {
       OldCopy.encode(v!, writer.uint32(6562).fork()).ldelim();
+    }
+    for (const v of message.diverged) {
+      DivergedCopy.encode(v!, writer.uint32(8642).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -577,6 +594,13 @@ export const Volume = {
 
           message.oldCopies.push(OldCopy.decode(reader, reader.uint32()));
           continue;
+        case 1080:
+          if (tag !== 8642) {
+            break;
+          }
+
+          message.diverged.push(DivergedCopy.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -629,6 +653,87 @@ export const Volume = {
       : undefined;
     message.stack = object.stack ?? undefined;
     message.oldCopies = object.oldCopies?.map((e) => OldCopy.fromPartial(e)) || [];
+    message.diverged = object.diverged?.map((e) => DivergedCopy.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDivergedCopy(): DivergedCopy {
+  return { nodeId: "", name: "", isFromReplica: false, at: undefined };
+}
+
+export const DivergedCopy = {
+  encode(message: DivergedCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.isFromReplica !== false) {
+      writer.uint32(24).bool(message.isFromReplica);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(34).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DivergedCopy {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDivergedCopy() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isFromReplica = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DivergedCopy>): DivergedCopy {
+    return DivergedCopy.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DivergedCopy>): DivergedCopy {
+    const message = createBaseDivergedCopy() as any;
+    copyUnknown(object, message);
+    message.nodeId = object.nodeId ?? "";
+    message.name = object.name ?? "";
+    message.isFromReplica = object.isFromReplica ?? false;
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
     return message;
   },
 };

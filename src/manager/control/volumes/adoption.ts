@@ -2,9 +2,9 @@
 // directory may belong to the host, so it gets a home only when a user asks for its move.
 
 import type { Task } from "../../../gen/skep/v1/objects.js";
-import { Volume } from "../../../gen/skep/v1/volume.js";
-import { isLive, isOnNode, type NodeVolumes } from "../../../model/index.js";
-import { dataUserOf, nodeNameById, type Transaction, treeMountsOf, type View } from "../../../store/index.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { firstRowOf, isLive, isOnNode, type NodeVolumes } from "../../../model/index.js";
+import { dataUserOf, type Transaction, treeMountsOf, type View } from "../../../store/index.js";
 
 /** Timeout for a node to inspect the directories without a home before a move or a drain. */
 const lookTimeoutMs = 5_000;
@@ -50,7 +50,5 @@ function unhomedRowsOf(view: View, task: Task): readonly Volume[] {
   const { nodeId: home, slot } = task;
   return (user.spec.task?.isOneOff ? [] : treeMountsOf(view, user))
     .filter(({ id, isWritten }) => isWritten && !view.table("volume").get(id))
-    .map(({ id }) =>
-      Volume.fromPartial({ id, home, hostname: nodeNameById(view, home), service: user.serviceName, slot }),
-    );
+    .map(({ id }) => firstRowOf(view.table("node"), home, { id, service: user.serviceName, slot }));
 }

@@ -3,10 +3,12 @@
 import { listSome, SwarmError } from "../../../base/index.js";
 import { type Node, type Service } from "../../../gen/skep/v1/objects.js";
 import { Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { HomeCopyState, Volume } from "../../../gen/skep/v1/volume.js";
+import { HomeCopyState } from "../../../gen/skep/v1/volume.js";
 import {
   type Conversion,
   canaryCount,
+  copyTransitions,
+  firstRowOf,
   isBlankFolder,
   isCopyLost,
   isGlobal,
@@ -72,16 +74,10 @@ export function finishConversion(tx: Transaction, { folder, volume, nodeId }: Co
     putSpec(tx, service, specOf(tx, service), withVolume(specOf(tx, service), folder, volume));
   const { hostname, service, slot } = row;
   const copy = { state: HomeCopyState.PRESENT, mark: "" };
-  tx.put("volume", Volume.fromPartial({ id: volume, home: nodeId, hostname, service, slot, copy }));
-  tx.put("volume", {
-    ...row,
-    home: "",
-    stale: [nodeId, ...row.stale],
-    copy: undefined,
-    move: undefined,
-    failure: undefined,
-    convertedTo: volume,
-  });
+  const nodes = tx.table("node");
+  tx.put("volume", firstRowOf(nodes, nodeId, { id: volume, service, slot, copy }));
+  const left = copyTransitions.homeChanged(row, nodes, { by: "conversion", to: "" });
+  tx.put("volume", { ...left, hostname, failure: undefined, convertedTo: volume });
   return {
     hostname: nodeNameById(tx, nodeId),
     services: users.filter((each) => !isJob(specOf(tx, each))),

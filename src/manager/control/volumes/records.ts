@@ -3,7 +3,15 @@
 import { SwarmError } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
-import { abandonData, type Conversion, isCopyLost, newerCopyWarningOf } from "../../../model/index.js";
+import {
+  type Conversion,
+  copiesOf,
+  copyTransitions,
+  deepEqual,
+  isCopyLost,
+  parseCopyName,
+  type RemovedCopy,
+} from "../../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../write.js";
 import { type Converted, finishConversion } from "./conversion.js";
@@ -11,12 +19,6 @@ import { nodesWriting, volumeUsers } from "./users.js";
 
 /** Far fewer rows than an entry holds. */
 const rowsPerWrite = 500;
-
-/** A copy that its node no longer has. */
-export interface RemovedCopy {
-  readonly name: string;
-  readonly nodeId: string;
-}
 
 export interface ForgetOptions {
   /** Also while the home is Ready. */
@@ -37,9 +39,8 @@ export class VolumeRecords {
     await this.#writes.once(requestId, (tx) => {
       const row = requireForgettable(tx, name, options);
       if (row.home === "") return name;
-      const stale = [...new Set([...row.stale, row.home])].filter((id) => tx.table("node").get(id) !== undefined);
-      const suspects = abandonData(row, tx.table("node"), { home: "", restoredMs: 0 });
-      tx.put("volume", { ...withoutHome(row), stale, ...suspects });
+      const change = { by: "forget", to: "", restoredMs: 0, isInstalled: false } as const;
+      tx.put("volume", { ...copyTransitions.homeChanged(row, tx.table("node"), change), failure: undefined });
       return name;
     });
   }
@@ -47,7 +48,7 @@ export class VolumeRecords {
   /**
    * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
    * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
-   * It also forgets the anonymous volumes of removed services, and the split copies that no replica writes any more.
+   * It also forgets the anonymous volumes of removed services, and the diverged copies that no replica writes any more.
    * A converted folder gets its home back.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
@@ -55,8 +56,8 @@ export class VolumeRecords {
       const row = tx.table("volume").get(name);
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
       if (row.convertedTo !== undefined) {
-        const [home = "", ...stale] = row.stale;
-        tx.put("volume", { ...row, home, stale, convertedTo: undefined });
+        const back = copyTransitions.homeChanged(row, tx.table("node"), { by: "choice", to: row.stale[0] ?? "" });
+        tx.put("volume", { ...back, hostname: row.hostname, convertedTo: undefined });
         return name;
       }
       const failure = row.failure?.isRequested ? undefined : row.failure;
@@ -65,16 +66,8 @@ export class VolumeRecords {
       const anonymous = row.anonymous.filter(
         ({ service }) => [...tx.table("service").by("name", nameKey(service))].length > 0,
       );
-      const split = row.split.filter((nodeId) => isWrittenOn(tx, name, nodeId));
-      if (
-        row.warning ||
-        row.newer.length > 0 ||
-        isReplaced ||
-        split.length < row.split.length ||
-        failure !== row.failure ||
-        anonymous.length < row.anonymous.length
-      )
-        tx.put("volume", { ...row, failure, copy, anonymous, split, warning: undefined, newer: [] });
+      const next = { ...copyTransitions.dismissed(row, nodesWritingTo(tx, name)), failure, copy, anonymous };
+      if (!deepEqual(next, row)) tx.put("volume", next);
       else if (isCopyLost(row))
         throw new SwarmError("FailedPrecondition", `volume ${name} is missing: restore it, or forget it`);
       else if (failure) {
@@ -91,11 +84,10 @@ export class VolumeRecords {
 
   /** Takes copies out of their rows. */
   async dropCopies(copies: readonly RemovedCopy[]): Promise<void> {
-    // A row goes with its last copy. It stays while a stale copy remains, so that no task takes that for the data.
     for (let at = 0; at < copies.length; at += rowsPerWrite) {
       await this.#writes.step((tx) => {
         const users = volumeUsers(tx);
-        for (const copy of copies.slice(at, at + rowsPerWrite)) dropCopy(tx, copy, users.has(copy.name));
+        for (const copy of copies.slice(at, at + rowsPerWrite)) dropCopy(tx, copy, users);
       });
     }
   }
@@ -117,32 +109,22 @@ export function requireForgettable(view: View, name: string, { force, home }: Fo
   );
 }
 
-function isWrittenOn(view: View, name: string, nodeId: string): boolean {
-  return (volumeUsers(view).get(name) ?? []).some(({ service }) =>
-    nodesWriting(view, service.id, name).includes(nodeId),
-  );
+function nodesWritingTo(view: View, name: string): readonly string[] {
+  return (volumeUsers(view).get(name) ?? []).flatMap(({ service }) => nodesWriting(view, service.id, name));
 }
 
-function withoutHome(row: Volume): Volume {
-  const settled = {
-    failure: undefined,
-    warning: newerCopyWarningOf(row),
-    isUnverified: false,
-    unasked: [],
-    successor: "",
-    copy: undefined,
-  };
-  return { ...row, ...settled, home: "", hostname: "" };
-}
-
-function dropCopy(tx: Transaction, { name, nodeId }: RemovedCopy, isNamed: boolean): void {
-  const row = tx.table("volume").get(name);
+/** A row is deleted with its last copy. It stays while a stale copy remains, so that no task takes that for the data. */
+function dropCopy(tx: Transaction, copy: RemovedCopy, users: ReadonlyMap<string, unknown>): void {
+  const nodes = tx.table("node");
+  const parsed = parseCopyName(copy.name);
+  const owner = parsed?.kind === "aside" ? tx.table("volume").get(parsed.volume) : undefined;
+  const row = tx.table("volume").get(copy.name) ?? owner;
   if (row === undefined) return;
+  const isNamed = users.has(row.id);
   // A service that came meanwhile may have made the volume again.
-  const home = row.home === nodeId && !isNamed && !row.move ? "" : row.home;
-  const stale = row.stale.filter((id) => id !== nodeId && tx.table("node").get(id) !== undefined);
-  if (home === "" && stale.length === 0 && !isNamed) tx.delete("volume", name);
-  else if (home !== row.home) tx.put("volume", { ...withoutHome(row), stale });
-  else if (stale.length !== row.stale.length)
-    tx.put("volume", { ...row, stale, split: row.split.filter((id) => stale.includes(id)) });
+  if (row.home === copy.nodeId && row.id === copy.name && (isNamed || row.move)) return;
+  const next = copyTransitions.copyRemoved(row, nodes, copy);
+  const hasDiverged = copiesOf(next).some(({ nodeId, causes }) => causes.length > 0 && nodes.get(nodeId));
+  if (next.home === "" && next.stale.length === 0 && !hasDiverged && !isNamed) tx.delete("volume", row.id);
+  else if (!deepEqual(next, row)) tx.put("volume", next);
 }

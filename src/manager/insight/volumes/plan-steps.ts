@@ -4,7 +4,7 @@ import type { DataStep, PlannedData } from "../../../docker/index.js";
 import type { Service, Task } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { type Volume, VolumeMove } from "../../../gen/skep/v1/volume.js";
-import { hasLocalMounts, isBindFolder, isGlobal, localDataOf } from "../../../model/index.js";
+import { copyTransitions, hasLocalMounts, isBindFolder, isGlobal, localDataOf } from "../../../model/index.js";
 import type { PlannedPlacement } from "../../../scheduler/index.js";
 import {
   dataUserForSpec,
@@ -75,7 +75,12 @@ export class DataPlanner {
       for (const each of group.volumes) {
         this.#movedFrom.set(each.id, each.home);
         // The move in the draft makes the next trial count the volume on its target.
-        this.#draft.put("volume", { ...each, home: to.id, move: VolumeMove.fromPartial({ id: "planned", to: to.id }) });
+        const moved = copyTransitions.homeChanged(each, this.#draft.table("node"), { by: "move", to: to.id });
+        this.#draft.put("volume", {
+          ...moved,
+          copy: each.copy,
+          move: VolumeMove.fromPartial({ id: "planned", to: to.id }),
+        });
       }
       return true;
     });

@@ -1,11 +1,12 @@
 // The kinds of problems of a service's data: it is split, another stack writes it, or no backup holds it.
 
 import { listSome } from "../../../base/index.js";
-import type { VolumeRecord } from "../../../docker/index.js";
+import { type CopyPlace, copyRemedy, type VolumeRecord } from "../../../docker/index.js";
 import { type Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   backupUnsaved,
+  copiesOf,
   dataLabel,
   dataName,
   dataWriters,
@@ -112,18 +113,27 @@ export const serviceDataKinds = {
 export const splitVolumeKinds = {
   "volume-split": {
     about: "Replicas have left copies on other nodes, with files that may be missing on the home node.",
-    find({ Name, Services, Split = [] }, { view }: Rows) {
-      if (Split.length === 0) return undefined;
+    find({ Name, Services, Split }, { view }: Rows) {
+      const row = Split && view.table("volume").get(Name);
+      if (row === undefined) return undefined;
       const services = Services.flatMap((name) => [...view.table("service").by("name", nameKey(name))]);
       if (services.every((service) => hasChosenPrefer(specOf(view, service), view.cluster))) return undefined;
       const written = services.flatMap(({ id }) => nodesWriting(view, id, Name));
-      const left = Split.flatMap(({ ID, Hostname }) => (written.includes(ID) ? [] : Hostname)).sort(compareNatural);
-      if (left.length === 0) return undefined;
+      const left = copiesOf(row)
+        .filter(({ nodeId, causes }) => causes.includes("replica") && view.table("node").get(nodeId))
+        .filter(({ nodeId, name }) => name !== Name || !written.includes(nodeId))
+        .map(({ nodeId, name }) => ({ name, hostname: nodeNameById(view, nodeId) }))
+        .sort((a, b) => compareNatural(a.hostname, b.hostname));
+      const [first, ...others] = left.slice(0, namesMax);
+      if (first === undefined) return undefined;
+      const hostnames = listSome([...new Set(left.map(({ hostname }) => hostname))], namesMax);
+      const remedyFor = (copy: CopyPlace): string => copyRemedy(Name, copy, "to get the files of a copy");
       return {
         severity: "warning",
-        message: `Replicas wrote their own copies of the ${dataName(Name)} on ${listSome(left, namesMax)}. The tasks do not see those files.`,
+        message: `Replicas wrote their own copies of the ${dataName(Name)} on ${hostnames}. The tasks do not see those files.`,
         remedies: [
-          `'skep volume backup ${Name} --node ${left[0]} -o FILE' to get the files of a copy`,
+          remedyFor(first),
+          ...others.filter(({ name }) => name !== Name).map(remedyFor),
           `'skep volume dismiss ${Name}' once you no longer need the copies`,
         ],
       };

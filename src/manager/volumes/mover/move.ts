@@ -57,6 +57,8 @@ export class Move {
   readonly #copying: AbortController;
   readonly #progress = new Map<string, CopyProgress>();
   readonly #installed = new Set<string>();
+  /** The named volumes of which the target had a copy before the last pass. */
+  #present: ReadonlySet<string> = new Set();
   #isPreparing = false;
   /** How often the source or the target went down, and since when one of them is down now. */
   #outages = 0;
@@ -167,15 +169,16 @@ export class Move {
     const group = groupToMove(store, first);
     const facts = await this.#retrying(async () => {
       const responses = new Map(await askForMoves(volumes, [group], [target.id]));
-      // No later step checks what a directory would replace.
-      const silent = this.#names.some(isBindFolder) && [this.from, target.id].find((id) => !responses.get(id)?.copies);
-      if (silent)
-        throw new SwarmError("Unavailable", `node ${nodeNameById(store, silent)} did not list its directories`);
+      // No later step checks what a directory would replace, or what a volume sets aside.
+      const [kind, needed] = this.#names.some(isBindFolder) ? ["directories", [this.from]] : ["volumes", []];
+      const silent = [...needed, target.id].find((id) => !responses.get(id)?.copies);
+      if (silent) throw new SwarmError("Unavailable", `node ${nodeNameById(store, silent)} did not list its ${kind}`);
       return responses;
     });
     // The staging copy already takes some of the space, so each pass checks that itself.
     const answer = facts.get(target.id);
     if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
+    this.#present = new Set(answer?.copies?.flatMap(({ name }) => (isBindFolder(name) ? [] : name)));
     await this.#nodesUp();
     const blocker = blockerTo(store, group, target, facts);
     if (blocker !== undefined) throw aborted(blocker);
@@ -222,7 +225,7 @@ export class Move {
     if (blocker !== undefined) throw aborted(blocker);
     const lost = this.#move.isRequested ? undefined : pathBlocker(tx, group, target);
     if (lost !== undefined) throw aborted(`node ${nodeNameById(tx, target.id)} cannot take it: ${lost}`);
-    beginSwitch(tx, this.#move.id, runningSlots(group));
+    beginSwitch(tx, this.#move.id, runningSlots(group), this.#present);
   }
 
   async #pass(isFinal: boolean): Promise<void> {

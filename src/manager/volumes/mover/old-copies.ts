@@ -1,19 +1,10 @@
 // Sets aside the copies of a directory that a move has left at its path: on the former home, or on the target of a move
 // that failed. The row lists a copy before it can exist, so a new leader or a returning node finishes the work.
 
-import { millis, type WallTime } from "../../../base/index.js";
+import { type WallTime } from "../../../base/index.js";
 import type { OldCopy, Volume } from "../../../gen/skep/v1/volume.js";
-import { isCopyLost, isResponsive } from "../../../model/index.js";
+import { copyTransitions, isCopyLost, isResponsive, withoutRenames } from "../../../model/index.js";
 import { homesInTree, type Transaction, type View } from "../../../store/index.js";
-
-/** @limit Volumes: set-aside copies of a moved directory that `volume ls` lists */
-const listedMax = 16;
-
-/** The row's list after a move has left, or may leave, a copy on this node. */
-export function withOldCopy({ oldCopies, move }: Volume, nodeId: string, at: WallTime | undefined): readonly OldCopy[] {
-  if (oldCopies.some((each) => each.nodeId === nodeId && !each.isSetAside)) return oldCopies;
-  return [...oldCopies, { nodeId, suffix: asideSuffix(millis(at), move?.id ?? ""), isSetAside: false }];
-}
 
 /** The ID keeps two copies of the same second apart. */
 export function asideSuffix(atMs: number, id: string): string {
@@ -39,15 +30,17 @@ export function dueOldCopy(view: View, row: Volume): OldCopy | undefined {
 
 export function dropVoidCopies(tx: Transaction, path: string): void {
   const row = tx.table("volume").get(path);
-  if (row) tx.put("volume", { ...row, oldCopies: row.oldCopies.filter((each) => !isVoid(tx, row, each)) });
+  if (row)
+    tx.put(
+      "volume",
+      withoutRenames(row, (each) => isVoid(tx, row, each)),
+    );
 }
 
 export function recordSetAside(tx: Transaction, path: string, { nodeId, suffix }: OldCopy): void {
-  const isRenamed = (each: OldCopy): boolean => each.nodeId === nodeId && each.suffix === suffix;
   for (const row of homesInTree(tx, path)) {
-    const all = row.oldCopies.map((each) => (isRenamed(each) ? { ...each, isSetAside: true } : each));
-    const oldCopies = all.filter(({ isSetAside }, at) => !isSetAside || at >= all.length - listedMax);
-    tx.put("volume", { ...row, oldCopies, stale: row.stale.filter((id) => id !== nodeId) });
+    const renamed = { nodeId, name: row.id, suffix, mayHaveSetAside: true };
+    if (row.home !== nodeId) tx.put("volume", copyTransitions.copyRemoved(row, tx.table("node"), renamed));
   }
 }
 

@@ -1,6 +1,6 @@
 // The mover's writes. Each changes all volumes of a move together, and nothing if the move is over.
 
-import type { WallTime } from "../../../base/index.js";
+import { millis, type WallTime } from "../../../base/index.js";
 import {
   HomeCopyState,
   type MovedSlot,
@@ -9,9 +9,10 @@ import {
   type Volume,
   type VolumeMove,
 } from "../../../gen/skep/v1/volume.js";
+import { copyTransitions, type FoundCopy } from "../../../model/index.js";
 import { passSourceOn, type Transaction, type View } from "../../../store/index.js";
 import { directoriesOf, outermost } from "./directories.js";
-import { withOldCopy } from "./old-copies.js";
+import { asideSuffix } from "./old-copies.js";
 
 /** Bounds the size of a row, because the message may come from a program on a node. */
 const messageMax = 1_000;
@@ -28,15 +29,26 @@ export function beginMove(tx: Transaction, volumes: readonly Volume[], move: Vol
   for (const volume of volumes) tx.put("volume", { ...volume, move, arrival: undefined });
 }
 
-export function beginSwitch(tx: Transaction, moveId: string, running: readonly MovedSlot[]): void {
+/** `present`: the volumes of which the target has a copy, which the last pass sets aside. */
+export function beginSwitch(
+  tx: Transaction,
+  moveId: string,
+  running: readonly MovedSlot[],
+  present: ReadonlySet<string>,
+): void {
   const volumes = volumesOfMove(tx, moveId);
   const directories = outermost(directoriesOf({ volumes }));
   for (const volume of volumes) {
-    const move = volume.move && { ...volume.move, phase: MovePhase.SWITCHING, running };
+    if (volume.move === undefined) continue;
+    const move = { ...volume.move, phase: MovePhase.SWITCHING, running };
+    const found = (copy: FoundCopy) => copyTransitions.copyFound(volume, tx.table("node"), [move.to], copy);
     // The last pass puts the directory at its path on the target, and the move may still fail after that.
-    const oldCopies =
-      move && directories.includes(volume) ? withOldCopy(volume, move.to, move.startedAt) : volume.oldCopies;
-    tx.put("volume", { ...volume, move, oldCopies });
+    if (directories.includes(volume))
+      tx.put("volume", {
+        ...found({ state: "superseded", suffix: asideSuffix(millis(move.startedAt), moveId) }),
+        move,
+      });
+    else tx.put("volume", { ...(present.has(volume.id) ? found({ state: "foreign" }) : volume), move });
   }
 }
 
@@ -46,25 +58,13 @@ export function finishMove(tx: Transaction, moveId: string, to: string, at: Wall
   const directories = outermost(directoriesOf({ volumes }));
   for (const volume of volumes) {
     const { move, home: from } = volume;
-    const left = directories.includes(volume) ? withOldCopy(volume, from, at) : volume.oldCopies;
+    const suffix = directories.includes(volume) ? asideSuffix(millis(at), moveId) : undefined;
     const arrival = move?.running.length ? { move, from, at } : undefined;
     const failure = move?.undoes ?? (arrival && volume.failure);
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
-    const stale = [...volume.stale.filter((id) => id !== to && id !== volume.home), volume.home];
-    const hostname = tx.table("node").get(to)?.description?.hostname ?? "";
+    const moved = copyTransitions.homeChanged(volume, tx.table("node"), { by: "move", to, suffix });
     passSourceOn(tx, volume, to);
-    tx.put("volume", {
-      ...volume,
-      home: to,
-      hostname,
-      stale,
-      successor: "",
-      move: undefined,
-      failure,
-      arrival,
-      copy,
-      oldCopies: left.filter(({ nodeId, isSetAside }) => isSetAside || nodeId !== to),
-    });
+    tx.put("volume", { ...moved, failure, arrival, copy });
   }
 }
 
@@ -115,9 +115,10 @@ export interface FailedMove {
 export function failMove(tx: Transaction, volumes: readonly Volume[], failed: FailedMove): void {
   const { to } = failed.move;
   for (const volume of volumes) {
-    const stale = failed.installed?.has(volume.id) ? [...new Set([...volume.stale, to])] : volume.stale;
-    const failure = failureOf(volume, failed);
-    tx.put("volume", { ...volume, stale, move: undefined, failure });
+    const next = failed.installed?.has(volume.id)
+      ? copyTransitions.copyFound(volume, tx.table("node"), [to], { state: "superseded" })
+      : volume;
+    tx.put("volume", { ...next, move: undefined, failure: failureOf(volume, failed) });
   }
 }
 

@@ -2,8 +2,7 @@
 // any failure.
 
 import { newId, SwarmError } from "../../../base/index.js";
-import { Volume } from "../../../gen/skep/v1/volume.js";
-import type { Conversion } from "../../../model/index.js";
+import { type Conversion, firstRowOf } from "../../../model/index.js";
 import type { ProgressReporter } from "./events.js";
 import type { RestoreModules } from "./restore.js";
 import { requireWholeBackup } from "./whole-volume.js";
@@ -48,11 +47,11 @@ export async function convertFolder<T>(
 async function withHome<T>(
   { folder, nodeId }: Conversion,
   work: () => Promise<T>,
-  { writer, jobs }: RestoreModules,
+  { writer }: RestoreModules,
 ): Promise<T> {
   const isLent = await writer.update((tx) => {
     if (tx.table("volume").get(folder)) return false;
-    tx.put("volume", Volume.fromPartial({ id: folder, home: nodeId, hostname: jobs.nameOf(nodeId) }));
+    tx.put("volume", firstRowOf(tx.table("node"), nodeId, { id: folder }));
     return true;
   });
   return work().catch(async (error: unknown) => {

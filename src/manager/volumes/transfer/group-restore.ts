@@ -2,7 +2,7 @@
 // part of the data.
 
 import { asError, childController, groupBy, mapAtMost } from "../../../base/index.js";
-import { type ArchiveResult, isBindFolder, isWithin } from "../../../model/index.js";
+import { type ArchiveResult, copyTransitions, isBindFolder, isWithin } from "../../../model/index.js";
 import type { Transaction } from "../../../store/index.js";
 import type { ProgressReporter } from "./events.js";
 import { type Installed, Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
@@ -106,8 +106,9 @@ export class GroupRestore {
     for (const { volume, nodeId } of this.#members.map(({ order }) => order)) {
       const row = tx.table("volume").get(volume);
       if (row === undefined || row.home === nodeId) continue;
-      const staleWrites = [...row.staleWrites.filter((each) => each.nodeId !== nodeId), { nodeId, at: undefined }];
-      tx.put("volume", { ...row, stale: [...new Set([...row.stale, nodeId])], staleWrites });
+      const nodes = tx.table("node");
+      const found = copyTransitions.copyFound(row, nodes, [nodeId], { state: "superseded" });
+      tx.put("volume", copyTransitions.copyExamined(found, nodes, { of: "lastWrite", nodeId, at: undefined }));
     }
   }
 }

@@ -7,15 +7,25 @@ import { type TransferOrder, type TransferResult, TransferStep } from "../../../
 import { HomeCopyState, Volume } from "../../../gen/skep/v1/volume.js";
 import {
   type ArchiveResult,
-  abandonData,
   type BackupSnapshot,
+  copyTransitions,
+  isBindFolder,
   isCopyLost,
+  isGlobal,
   isOnNode,
   isWanted,
-  newerCopyWarningOf,
+  namedCopyOn,
   nodeName,
 } from "../../../model/index.js";
-import { nodeNameById, raiseGeneration, type Transaction, type View, type Writer } from "../../../store/index.js";
+import {
+  nodeNameById,
+  raiseGeneration,
+  specOf,
+  type Transaction,
+  type View,
+  type Writer,
+} from "../../../store/index.js";
+import { volumeUsers } from "../../control/index.js";
 import type { BackupModules } from "./backup.js";
 import type { ProgressReporter } from "./events.js";
 import { requireNoInnerWriter } from "./folder-restore.js";
@@ -65,7 +75,7 @@ export interface Staging {
   readonly requireIdMapping: (idMapping: string) => void;
 }
 
-type Filled = Awaited<ReturnType<RestoreSource["fill"]>> & Pick<TransferResult, "size">;
+type Filled = Awaited<ReturnType<RestoreSource["fill"]>> & Pick<TransferResult, "size" | "hasFiles">;
 type Restored = Pick<Filled, "warnings"> & { readonly aside: string };
 
 /** A copy that has the volume's name. No task uses it before `record` has made its node the home. */
@@ -157,7 +167,7 @@ export class Restore {
     const { labels, warnings } = await source.fill(this.#stagingOf(target, room.keptFree), reporter);
     reporter.progress("flushing");
     const { size } = await jobs.run(nodeId, { ...this.#common, step: TransferStep.COMMIT }, reporter.signal);
-    return { labels, size, warnings: [...warnings, ...room.warnings] };
+    return { labels, size, hasFiles: target.hasFiles, warnings: [...warnings, ...room.warnings] };
   }
 
   #requireSpace(target: TransferResult): void {
@@ -192,7 +202,7 @@ export class Restore {
   #followSuccessor(tx: Transaction): void {
     const row = requireReplaceable(tx, this.#order);
     if (row === undefined || row.home === this.#order.nodeId || !successorOf(tx, row.id)) return;
-    tx.put("volume", { ...this.#withHome(tx, row), copy: undefined, successor: "" });
+    tx.put("volume", { ...this.#withHome(tx, row, false), warning: row.warning });
   }
 
   /** Installs the copy. Once the node has the order, a client that leaves changes nothing: the home must follow the data. */
@@ -202,12 +212,21 @@ export class Restore {
     return installed;
   }
 
-  async #rename({ labels, size, warnings }: Filled, signal: AbortSignal): Promise<Installed> {
-    const { copier, signal: leadership } = this.#modules;
+  async #rename({ labels, size, hasFiles, warnings }: Filled, signal: AbortSignal): Promise<Installed> {
+    const { copier, writer, signal: leadership } = this.#modules;
+    if (hasFiles) await writer.update((tx) => this.#recordForeignCopy(tx));
     signal.throwIfAborted();
     this.#isInstalling = true;
     const aside = await copier.install(this.#order.nodeId, { ...this.#common, labels }, leadership);
     return { aside, warnings, record: (tx) => this.#recordHome(tx, size) };
+  }
+
+  /** Lists the files that the node is about to set aside, unless the row knows them. */
+  #recordForeignCopy(tx: Transaction): void {
+    const { volume, nodeId } = this.#order;
+    const row = tx.table("volume").get(volume);
+    if (row === undefined || isBindFolder(volume) || namedCopyOn(row, nodeId)) return;
+    tx.put("volume", copyTransitions.copyFound(row, tx.table("node"), [nodeId], { state: "foreign" }));
   }
 
   /** Gives the row a mark that no copy has, so that no task starts on the emptied volume if the restore breaks off. */
@@ -220,24 +239,32 @@ export class Restore {
   /** Makes the node the volume's home. The restored copy is the data now, whatever other nodes have. */
   #recordHome(tx: Transaction, size: Filled["size"]): void {
     const { volume: id, nodeId: home } = this.#order;
-    const row = tx.table("volume").get(id) ?? Volume.fromPartial({ id });
+    const row = tx.table("volume").get(id) ?? this.#firstRow(tx);
     if (row.home !== home) requireReplaceable(tx, this.#order);
     const copy = { state: HomeCopyState.PRESENT, mark: "" };
     // `compose down` released the files that were there before, not these.
     const keptAt = row.keptAt && { ...row.keptAt, releasedAt: undefined };
-    tx.put("volume", { ...this.#withHome(tx, row), ...verifiedFields, warning: newerCopyWarningOf(row), copy, keptAt });
+    tx.put("volume", { ...this.#withHome(tx, row, true), copy, keptAt });
     raiseGeneration(tx, id, home, { snapshot: this.#order.source.snapshot, diskBytes: size?.bytes });
   }
 
-  #withHome(view: View, row: Volume): Volume {
-    const home = this.#order.nodeId;
-    const stale = [...new Set([...row.stale, ...row.unasked, row.home])].filter((each) => each !== "" && each !== home);
-    // After a task has started without its data, the lost copy is among the stale ones.
-    const isLost = row.home !== home || row.copy?.state === HomeCopyState.MISSING || row.warning !== undefined;
+  /** Replicas give a volume no home, so any other node may have a copy of their files. */
+  #firstRow(view: View): Volume {
+    const { volume: id, nodeId } = this.#order;
+    const nodes = view.table("node");
+    const isReplicated = volumeUsers(view)
+      .get(id)
+      ?.every(({ service }) => !isGlobal(specOf(view, service)));
+    const others = [...nodes.all()].flatMap((node) => (node.id !== nodeId && node.description?.engine ? node.id : []));
+    const suspects = isReplicated && !isBindFolder(id) ? others : [];
+    return copyTransitions.copyFound(Volume.fromPartial({ id }), nodes, suspects, { state: "unexamined" });
+  }
+
+  #withHome(view: View, row: Volume, isInstalled: boolean): Volume {
+    const { nodeId: to, source } = this.#order;
     // An archive has no time, so any write may be missing in it.
-    const restoredMs = this.#order.source.snapshot?.timeMs ?? 0;
-    const suspects = isLost && abandonData(row, view.table("node"), { home, restoredMs });
-    return { ...row, home, hostname: this.#modules.jobs.nameOf(home), stale, ...suspects };
+    const restoredMs = source.snapshot?.timeMs ?? 0;
+    return copyTransitions.homeChanged(row, view.table("node"), { by: "restore", to, restoredMs, isInstalled });
   }
 }
 
@@ -274,5 +301,3 @@ export function successorOf(view: View, volume: string): Task | undefined {
   const task = view.table("task").get(view.table("volume").get(volume)?.successor ?? "");
   return task && isOnNode(task) && isWanted(task) ? task : undefined;
 }
-
-const verifiedFields = { isUnverified: false, unasked: [], successor: "" } as const;

@@ -1,0 +1,141 @@
+// Asks nodes for all their volumes, to follow the diverged copies. A node chooses the name of a copy that it sets aside,
+// and a host that joins again has its copies under another node ID.
+
+import { wallTime } from "../../base/index.js";
+import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
+import type { Node } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  type Copy,
+  copiesOf,
+  copyTransitions,
+  isBindFolder,
+  isLocalVolume,
+  isResponsive,
+  parseCopyName,
+} from "../../model/index.js";
+import { mayWrite, protectedVolumesOf, type Transaction, type View } from "../../store/index.js";
+import type { LocatorModules } from "./locator.js";
+import { type DataWarning, putRow, type RowUpdate } from "./record.js";
+import { isNewerNamesake } from "./rejoin.js";
+import { lossWarning } from "./verify.js";
+
+interface Listing {
+  readonly node: Node;
+  /** The rows when the request was sent. A transfer may have set a copy of a later row aside since. */
+  readonly rows: ReadonlySet<Volume>;
+  readonly copies: readonly VolumeCopy[];
+}
+
+export class Inventory {
+  readonly #modules: LocatorModules;
+  /** The IDs of nodes. */
+  readonly #due = new Set<string>();
+  readonly #open = new Set<string>();
+  readonly #failed = new Set<string>();
+  readonly #listings: Listing[] = [];
+  #isStopped = false;
+
+  constructor(modules: LocatorModules) {
+    this.#modules = modules;
+  }
+
+  get hasWork(): boolean {
+    return this.#due.size > 0 || this.#listings.length > 0;
+  }
+
+  /** A host may have joined again under an earlier leader. */
+  rebuild(): void {
+    const { store } = this.#modules;
+    if (followedRows(store).some((row) => hasAbsentCopy(store, row)))
+      for (const { id } of store.table("node").all()) this.#due.add(id);
+  }
+
+  /** Repeats the failed requests, and notices the set-aside copies that a user has removed at the engine. */
+  audit(): void {
+    const setAside = followedRows(this.#modules.store).flatMap((row) =>
+      divergedCopiesOf(row).flatMap(({ nodeId, name }) => (name === row.id ? [] : nodeId)),
+    );
+    for (const nodeId of [...setAside, ...this.#failed]) this.#due.add(nodeId);
+    this.#failed.clear();
+  }
+
+  noteRow(row: Volume): void {
+    for (const { nodeId, name } of divergedCopiesOf(row)) if (name === undefined) this.#due.add(nodeId);
+  }
+
+  /** The node has joined, or has returned. */
+  noteNode(nodeId: string): void {
+    if (followedRows(this.#modules.store).length > 0) this.#due.add(nodeId);
+  }
+
+  /** Sends the requests that are due, and writes one response. */
+  async step(): Promise<void> {
+    const { store, writer, warn } = this.#modules;
+    const nodes = [...this.#due].flatMap((id) => store.table("node").get(id) ?? []);
+    this.#due.clear();
+    for (const node of nodes) if (isResponsive(node) && !this.#open.has(node.id)) void this.#list(node);
+    const listing = this.#listings.shift();
+    if (listing === undefined) return;
+    this.#open.delete(listing.node.id);
+    for (const warning of await writer.update((tx) => this.#write(tx, listing))) warn(warning);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #list(node: Node): Promise<void> {
+    const { store, volumes, onUpdate } = this.#modules;
+    const rows = new Set(followedRows(store));
+    this.#open.add(node.id);
+    const [{ copies } = { copies: undefined }] = await volumes.list({ nodeIds: [node.id] });
+    if (this.#isStopped) return;
+    if (copies === undefined) {
+      this.#open.delete(node.id);
+      this.#failed.add(node.id);
+      return;
+    }
+    this.#listings.push({ node, rows, copies });
+    onUpdate("");
+  }
+
+  #write(tx: Transaction, listing: Listing): readonly DataWarning[] {
+    const now = wallTime(this.#modules.clock.now());
+    return followedRows(tx).flatMap((row) => {
+      if (listing.rows.has(row)) return putRow(tx, withListing(tx, row, listing), now);
+      this.#due.add(listing.node.id);
+      return [];
+    });
+  }
+}
+
+function withListing(view: View, row: Volume, { node, copies }: Listing): RowUpdate {
+  const nodes = view.table("node");
+  const names = copies.flatMap(({ name }) => {
+    const parsed = parseCopyName(name);
+    return parsed?.kind === "aside" && parsed.volume === row.id ? name : [];
+  });
+  const mayStore = mayWrite(view, "volume.diverged");
+  const listed = copyTransitions.copyExamined(row, nodes, { of: "names", nodeId: node.id, names, mayStore });
+  const hasCopy = copies.some(({ name, driver, options }) => name === row.id && isLocalVolume(driver, options));
+  // The locator decides whether the home's namesake, or a node of a restored swarm, has the data itself.
+  const isForeign = hasCopy && hasAbsentCopy(view, row) && !row.isUnverified && !isNewerNamesake(view, row, node);
+  const next = isForeign ? copyTransitions.copyFound(listed, nodes, [node.id], { state: "foreign" }) : listed;
+  const countOf = (each: Volume): number =>
+    copiesOf(each).filter(({ name = each.id, causes }) => name !== each.id && causes.includes("loss")).length;
+  return { row: next, warning: countOf(next) > countOf(row) ? lossWarning(view, next, false) : undefined };
+}
+
+function followedRows(view: View): readonly Volume[] {
+  return protectedVolumesOf(view).filter((row) => divergedCopiesOf(row).length > 0);
+}
+
+/** No node lists its directories, and Skep deletes none. */
+function divergedCopiesOf(row: Volume): readonly Copy[] {
+  return isBindFolder(row.id) ? [] : copiesOf(row).filter(({ causes }) => causes.some((cause) => cause !== "warning"));
+}
+
+function hasAbsentCopy(view: View, row: Volume): boolean {
+  return divergedCopiesOf(row).some(({ nodeId }) => !isResponsive(view.table("node").get(nodeId)));
+}

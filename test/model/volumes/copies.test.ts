@@ -1,0 +1,43 @@
+// The states of the copies in rows that earlier releases have stored. Such a row lists nodes, and has no `diverged`.
+
+import { expect, test } from "vitest";
+import { type DeepPartial, Volume } from "../../../src/gen/skep/v1/volume.js";
+import { type Copy, namedCopyOn, nodesToProtect, setAsideCopyOn } from "../../../src/model/index.js";
+
+const warning = { message: "something" };
+const textOf = (copy: Copy | undefined) => (copy ? [copy.state, ...copy.causes].join(" ") : "none");
+
+// The row, and the states of n2's copy under the volume's name and of its set-aside copies.
+const rows: readonly (readonly [string, DeepPartial<Volume>, string, string])[] = [
+  ["a move from n2", { home: "n1", stale: ["n2"] }, "superseded", "superseded"],
+  ["a move to n2", { home: "n2", stale: ["n1"] }, "home", "superseded"],
+  ["a replica on n2", { home: "n1", stale: ["n2"], split: ["n2"] }, "diverged replica", "diverged replica"],
+  ["a move onto that replica's copy", { home: "n2", stale: ["n1"], split: ["n2"] }, "home", "diverged replica"],
+  ["a failover from n2", { home: "n1", stale: ["n2"], warning }, "diverged warning", "diverged warning"],
+  ["a move back after that failover", { home: "n2", stale: ["n1"], warning }, "home", "diverged warning"],
+  [
+    "a restore while n2 is down",
+    { home: "n1", stale: ["n2"], abandoned: [{ nodeId: "n2" }] },
+    "unexamined",
+    "unexamined",
+  ],
+  ["a restore onto an abandoned copy", { home: "n2", abandoned: [{ nodeId: "n2" }] }, "home", "unexamined"],
+  ["a first start while n2 is down", { home: "n1", unasked: ["n2"] }, "unexamined", "unexamined"],
+  [
+    "newer writes on n2",
+    { home: "n1", stale: ["n2"], newer: ["n2"], warning },
+    "diverged loss warning",
+    "diverged loss warning",
+  ],
+  ["a move onto those writes", { home: "n2", newer: ["n2"], warning }, "home", "diverged loss warning"],
+  ["the removal of n2's named copy", { home: "n1", newer: ["n2"], warning }, "none", "diverged loss warning"],
+];
+
+test.each(rows)("after %s", (_, fields, named, setAside) => {
+  const row = Volume.decode(Volume.encode(Volume.fromPartial({ id: "data", ...fields })).finish());
+  expect([namedCopyOn(row, "n2"), setAsideCopyOn(row, "n2", "data.skep-aside-1")].map(textOf)).toEqual([
+    named,
+    setAside,
+  ]);
+  expect(nodesToProtect(row).includes("n2")).toBe(setAside !== "superseded");
+});
