@@ -5,6 +5,7 @@ import { needs, programPath } from "../../support/programs.js";
 import { DataSwarm } from "../support/data-swarm.js";
 import { asRoot, busybox, type Host } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
+import { expectReplicaCopyKept, leaveReplicaCopy } from "../support/replica-copy.js";
 import { serviceContainers } from "../support/swarm.js";
 
 const quick = "--stop-signal KILL --restart-delay 100ms --update-monitor 1ms --no-resolve-image";
@@ -67,6 +68,24 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.skep(`volume restore pruned -i ${file}`);
     expect(await s.hostOf("pruned")).toBe(home);
     expect(await startsOf("pruned")).toBe(2);
+  });
+
+  test.each(["drain", "restore"])("the files of a former replica outlive a %s onto its node", async (change) => {
+    const name = `uploads-${change}`;
+    const { home, other } = await leaveReplicaCopy(s, name);
+    if (change === "drain") await drain(home);
+    else {
+      const file = `${s.h(1).folder}/${name}.tar`;
+      await s.skep(`volume backup ${name} --mode live -o ${file}`);
+      await scaleToZero(name);
+      await s.engine(home, `volume rm ${name}`);
+      await scaleUp(name);
+      await s.skep(`volume restore ${name} -i ${file} --node ${other.name}`);
+    }
+    await untilHome(name, other);
+    const aside = await expectReplicaCopyKept(s, name, other);
+    await s.skep(`volume dismiss ${name}`);
+    expect((await s.skep(`volume prune --force --filter name=${name}`)).stdout).toContain(`${aside} on ${other.name}`);
   });
 
   test("a service without replicas keeps the volumes of all its slots from a prune", async () => {

@@ -1,0 +1,38 @@
+// A service that was scaled to two replicas and back, and the files that its second replica has left on its node.
+
+import { expect } from "vitest";
+import type { DataSwarm } from "./data-swarm.js";
+import type { Host } from "./host.js";
+import { serviceContainers } from "./swarm.js";
+
+/** The service and its volume are both called `name`. Each replica writes a file that is named after its slot. */
+export async function leaveReplicaCopy(s: DataSwarm, name: string): Promise<{ home: Host; other: Host }> {
+  const flags = "--stop-signal KILL --update-monitor 1ms --no-resolve-image --env SLOT={{.Task.Slot}}";
+  const create = `service create -q --name ${name} ${flags} --mount src=${name},dst=/d busybox sh -c`;
+  await s.skep(create, "touch /d/upload-$SLOT; exec sleep 9999");
+  const home = await s.hostOf(name);
+  const other = s.besides(home);
+  await s.skep(`service scale -d ${name}=2`);
+  await s.until("the replica has written", () => s.skep(`service exec ${name}.2 ls /d/upload-2`));
+  await s.skep(`service scale -d ${name}=1`);
+  await s.until("the replica has stopped", async () => (await serviceContainers(s.hosts, name)).length === 1);
+  return { home, other };
+}
+
+/** Runs both prunes once `host` has set the replica's copy aside. Returns the copy's name. */
+export async function expectReplicaCopyKept(s: DataSwarm, name: string, host: Host): Promise<string> {
+  const listed = async () => (await s.engine(host, "volume ls -q")).stdout.split("\n");
+  const aside = await s.until("the copy is set aside", async () =>
+    (await listed()).find((each) => each.startsWith(`${name}.skep-aside-`)),
+  );
+  expect((await s.attempt("system status")).text).toContain(`their own copies of the volume ${name} on ${host.name}`);
+  expect((await s.attempt(`volume prune --force --filter name=${name}`)).text).toContain(
+    `${aside} on ${host.name} was not removed: a replica wrote to this copy`,
+  );
+  await s.until("the copy is protected", () => s.engine(host, `inspect skep-newer-copy.${aside}`));
+  await s.until("the service runs there", async () => (await s.hostOf(name)) === host);
+  // Engines before 23 prune named volumes without being asked.
+  await s.engine(host, "volume prune -af").catch(() => s.engine(host, "volume prune -f"));
+  expect((await s.skep(`volume backup ${aside} --node ${host.name} --mode live`)).stdout).toContain("upload-2");
+  return aside;
+}

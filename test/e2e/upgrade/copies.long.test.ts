@@ -1,0 +1,54 @@
+// An earlier release sets a replica's copy aside. The new leader keeps and reports it, also beside older managers.
+
+import { expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { skepProgram } from "../support/daemon.js";
+import { DataSwarm } from "../support/data-swarm.js";
+import { asRoot, busybox } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { expectReplicaCopyKept, leaveReplicaCopy } from "../support/replica-copy.js";
+import { leaderOf } from "../support/swarm.js";
+import { install } from "./install.js";
+
+const electionsMax = 12;
+
+onRealHosts(...needs(["rsync"], "a replica's copy"), () => {
+  test.skipIf(!hasRelease(seventhRelease)).each([eighthRelease, seventhRelease])(
+    "that %s has set aside outlives the upgrade",
+    async (release) => {
+      const s = await DataSwarm.start(3, [asRoot(busybox)], releasedProgram(release));
+      try {
+        const { home, other } = await leaveReplicaCopy(s, "uploads");
+        await s.skep(`node update --availability drain ${home.name}`);
+        await s.until("the task has moved", async () => (await s.hostOf("uploads")) === other);
+        expect((await s.attempt("system status")).text).not.toContain("their own copies");
+
+        await s.skep("node promote h2 h3");
+        await s.until("all vote", async () => (await s.skep("node ls")).stdout.match(/Reachable/g)?.length === 2);
+        await install(s.h(1), skepProgram);
+        await electFirstHost(s);
+        const aside = await expectReplicaCopyKept(s, "uploads", other);
+
+        for (const host of [s.h(2), s.h(3)]) await install(host, skepProgram);
+        await s.until("the problem names the copy", async () =>
+          (await s.attempt("system status")).text.includes(aside),
+        );
+        await expectReplicaCopyKept(s, "uploads", other);
+      } finally {
+        await s.hosts.end();
+      }
+    },
+  );
+});
+
+/** Restarts each other leader. */
+async function electFirstHost(s: DataSwarm): Promise<void> {
+  for (let count = 0; count < electionsMax; count++) {
+    await s.until("all are Ready", async () => (await s.skep("node ls")).stdout.match(/Ready/g)?.length === 3);
+    const leader = await s.until("a manager leads", () => leaderOf(s.hosts, s.h(1)));
+    if (leader === s.h(1)) return;
+    await install(leader, leader.daemon.program);
+  }
+  throw new Error("h1 was not elected");
+}

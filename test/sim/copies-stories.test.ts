@@ -1,0 +1,271 @@
+// Short stories under the rules of copies.test.ts: the cases that once lost data, a planted bug in each transition, and
+// swarms that still have managers of an earlier release.
+
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { copyTransitions } from "../../src/model/index.js";
+import type { SimHost } from "../../src/sim/cluster/host.js";
+import * as act from "./copies/actions.js";
+import { keptRule, namedRule, volume, World, type WorldOptions } from "./copies/world.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+interface Scene {
+  readonly w: World;
+  /** The first home. */
+  readonly home: SimHost;
+  /** The host of the second replica, or else any other host. */
+  readonly other: SimHost;
+}
+
+async function start(replicas: number, options: WorldOptions = {}): Promise<Scene> {
+  const w = await World.start(options);
+  for (const step of [() => act.deploy(w, 1), () => act.scale(w, replicas)]) await play(w, step);
+  const home = w.home ?? expect.unreachable();
+  const others = w.hosts.filter((host) => host !== home);
+  return { w, home, other: others.find((host) => w.writersOn(host).length > 0) ?? (others[0] as SimHost) };
+}
+
+/** Checks the rules after each step. */
+async function play(w: World, ...steps: readonly (() => Promise<unknown>)[]): Promise<void> {
+  for (const step of steps) {
+    await step();
+    await w.cluster.advance(3_000);
+    await w.check();
+  }
+}
+
+async function pruneEverywhere(w: World): Promise<void> {
+  await act.prune(w);
+  for (const host of w.hosts) await act.pruneEngine(w, host);
+}
+
+const namesOn = (w: World, host: SimHost) => w.copiesOn(host).map(({ name }) => name.replace(/-\d\w+$/, ""));
+const bothCopies = [volume, `${volume}.skep-aside`];
+
+const homeChanges = {
+  "a drain": async ({ w, home, other }) => {
+    for (const host of w.hosts) if (host !== other && host !== home) await act.setAvailability(w, host, "drain");
+    await act.setAvailability(w, home, "drain");
+  },
+  "a move": ({ w, other }) => act.move(w, other),
+  "a restore": async ({ w, home, other }) => {
+    await act.lose(w, home, "off");
+    await act.restore(w, other, home.disk?.folderOf(volume)?.content);
+  },
+} satisfies Record<string, (scene: Scene) => Promise<void>>;
+
+async function setReplicaAside(change: keyof typeof homeChanges, options?: WorldOptions): Promise<Scene> {
+  const scene = await start(2, options);
+  const { w } = scene;
+  await play(
+    w,
+    () => act.scale(w, 1),
+    () => homeChanges[change](scene),
+    () => pruneEverywhere(w),
+  );
+  expect([w.home?.name, namesOn(w, scene.other)]).toEqual([scene.other.name, bothCopies]);
+  return scene;
+}
+
+describe("the copy of a replica stays, and is reported, until it is dismissed", () => {
+  test.each(["a drain", "a move", "a restore"] as const)("after %s has set it aside", async (change) => {
+    const { w, other } = await setReplicaAside(change);
+    const name = w.copiesOn(other)[1]?.name;
+    expect(w.problems().join()).toContain(`'skep volume backup ${name} --node ${other.name} -o FILE'`);
+    expect((await w.skep(`volume rm ${name}`)).err).toContain("a replica wrote to this copy");
+    await play(
+      w,
+      () => act.dismiss(w),
+      () => act.prune(w),
+    );
+    expect([w.problems(), namesOn(w, other)]).toEqual([[], [volume]]);
+  });
+
+  test.each([7, 8])("while a manager reads only format %i", async (level) => {
+    const { w, home, other } = await setReplicaAside("a move", { level });
+    expect(w.row).toMatchObject({ split: [other.nodeId], diverged: [] });
+    expect(w.problems().join()).toContain(`'skep volume ls --node ${other.name}' to find the set-aside copy`);
+    await play(
+      w,
+      () => act.move(w, home),
+      () => pruneEverywhere(w),
+      () => act.dismiss(w),
+      () => act.prune(w),
+    );
+    expect([w.problems(), namesOn(w, other)]).toEqual([[], []]);
+  });
+
+  test("and gets its name once all managers are upgraded", async () => {
+    const { w, other } = await setReplicaAside("a move", { level: 8 });
+    const manager = w.cluster.host("m1");
+    manager.level = other.level;
+    manager.killDaemon();
+    manager.startDaemon();
+    await w.cluster.advance(75_000);
+    expect(w.row).toMatchObject({ split: [], diverged: [{ name: w.copiesOn(other)[1]?.name, isFromReplica: true }] });
+  });
+
+  test("but a later set-aside copy on its node is pruned", async () => {
+    const { w, other } = await setReplicaAside("a move");
+    const before = w.copiesOn(other).map(({ name }) => name);
+    await play(w, () => act.restore(w, other));
+    expect(w.copiesOn(other)).toHaveLength(3);
+    await play(w, () => act.prune(w));
+    expect(w.copiesOn(other).map(({ name }) => name)).toEqual(before);
+  });
+
+  test("or removed", async () => {
+    const { w, other } = await setReplicaAside("a move");
+    await play(w, () => act.removeCopy(w, other, w.copiesOn(other)[1]?.name ?? "", true));
+    expect(w.problems()).toEqual([]);
+  });
+
+  test("after its host has joined as a new node", async () => {
+    const { w, other } = await start(2);
+    await play(
+      w,
+      () => act.scale(w, 1),
+      () => act.lose(w, other, "off"),
+      () => act.removeNode(w, other),
+    );
+    await play(
+      w,
+      () => act.rejoin(w, other),
+      () => act.move(w, w.hosts.at(-1) as SimHost),
+      () => pruneEverywhere(w),
+    );
+    expect(namesOn(w, w.home as SimHost)).toEqual(bothCopies);
+  });
+
+  test("if the service began with two replicas, and their tasks are long gone", async () => {
+    const w = await World.start();
+    await play(
+      w,
+      () => act.deploy(w, 2),
+      () => act.removeAll(w, undefined),
+      () => act.deploy(w, 1),
+    );
+    await play(w, () => pruneEverywhere(w));
+    expect(w.copies).toHaveLength(2);
+  });
+});
+
+test("a restore from an archive keeps the copy that a failover has left behind", async () => {
+  const { w, home } = await start(1);
+  await play(
+    w,
+    () => act.setPrefer(w, true),
+    () => act.lose(w, home, "off"),
+    () => act.bringBack(w, home),
+  );
+  await play(
+    w,
+    () => act.restore(w, w.home as SimHost),
+    () => pruneEverywhere(w),
+  );
+  expect(namesOn(w, home)).toEqual([volume]);
+});
+
+test("moves leave no problem, and a prune deletes all their copies", async () => {
+  const { w, home, other } = await start(1);
+  await play(
+    w,
+    () => act.move(w, other),
+    () => act.move(w, home),
+  );
+  expect([w.problems(), w.hosts.filter((host) => w.isProtected(host))]).toEqual([[], []]);
+  await play(w, () => act.prune(w));
+  expect(w.copies).toMatchObject([{ name: volume }]);
+});
+
+interface Planted {
+  readonly rule: string;
+  readonly plant: () => unknown;
+  readonly story: () => Promise<unknown>;
+}
+
+const { homeChanged, copyFound, copyExamined, copyRemoved, dismissed } = copyTransitions;
+const spyOn = <Name extends keyof typeof copyTransitions>(name: Name) => vi.spyOn(copyTransitions, name);
+
+const plantedBugs: Record<string, Planted> = {
+  "a change of the home that forgets the target's copy": {
+    rule: namedRule,
+    plant: () => spyOn("homeChanged").mockImplementation((...args) => ({ ...homeChanged(...args), split: [] })),
+    story: () => setReplicaAside("a drain"),
+  },
+  // `prefer` releases the writes of replicas, but not these.
+  "a failover that takes the former home's copy for superseded": {
+    rule: keptRule,
+    plant: () =>
+      spyOn("homeChanged").mockImplementation((row, nodes, change) =>
+        homeChanged({ ...row, warning: undefined }, nodes, change),
+      ),
+    async story() {
+      const { w, home } = await start(1);
+      await play(
+        w,
+        () => act.setPrefer(w, true),
+        () => act.lose(w, home, "off"),
+      );
+      await play(w, () => act.bringBack(w, home).then(() => act.prune(w)));
+    },
+  },
+  "a replica's copy that is found as superseded": {
+    rule: namedRule,
+    plant: () =>
+      spyOn("copyFound").mockImplementation((row, nodes, ids) => copyFound(row, nodes, ids, { state: "superseded" })),
+    story: () => setReplicaAside("a move"),
+  },
+  "an examination that ignores newer writes": {
+    rule: namedRule,
+    plant: () =>
+      spyOn("copyExamined").mockImplementation((row, nodes, result) =>
+        copyExamined(row, nodes, result.of === "writes" ? { ...result, isDiverged: false } : result),
+      ),
+    async story() {
+      const { w, home, other } = await start(1);
+      await play(
+        w,
+        () => act.lose(w, home, "off"),
+        () => act.restore(w, other),
+        () => act.bringBack(w, home),
+      );
+    },
+  },
+  "a removal that forgets the set-aside copies of its node": {
+    rule: namedRule,
+    plant: () =>
+      spyOn("copyRemoved").mockImplementation((row, nodes, copy) =>
+        copyRemoved(row, nodes, { ...copy, mayHaveSetAside: false }),
+      ),
+    async story() {
+      const { w, home } = await setReplicaAside("a move");
+      await play(
+        w,
+        () => act.move(w, home),
+        () => act.prune(w),
+      );
+    },
+  },
+  "a dismissal that includes the copy of a running replica": {
+    rule: namedRule,
+    plant: () => spyOn("dismissed").mockImplementation((row) => dismissed(row, [])),
+    async story() {
+      const { w } = await start(2);
+      await play(
+        w,
+        () => act.dismiss(w),
+        () => act.scale(w, 1),
+      );
+    },
+  },
+};
+
+describe.each(Object.entries(plantedBugs))("%s", (_, { rule, plant, story }) => {
+  test("does not happen", async () => void (await story()));
+
+  test("is found when it is planted", async () => {
+    plant();
+    await expect(story()).rejects.toThrow(rule);
+  });
+});

@@ -1,0 +1,199 @@
+// A simulated swarm with one service and its volume, and the two rules about the volume's writes. The rules read the
+// disks and the list of problems. Of the volume's row, they read only the home.
+
+import { scan } from "../../../src/manager/insight/problems/scan.js";
+import type { Content } from "../../../src/sim/cluster/data/disk.js";
+import type { SimHost } from "../../../src/sim/cluster/host.js";
+import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { newerCopiesOn } from "../../../src/store/index.js";
+import { type CommandOptions, commandLineOf } from "../../cli/support/cluster.js";
+import { Ledger, type Write } from "./ledger.js";
+
+export const service = "shop_web";
+export const volume = "shop_data";
+
+export const keptRule = "the last copy of a write is deleted only on request";
+export const namedRule = "a problem names the copy of a write that the tasks cannot see";
+
+const writeMs = 500;
+/** The user interrupts a command that waits for longer. */
+const patienceMs = 8_000;
+/** The leader has examined a node that answers by then. */
+const reportMs = 25_000;
+
+export interface DiskCopy {
+  readonly host: SimHost;
+  readonly name: string;
+  readonly content: Content;
+}
+
+export interface WorldOptions {
+  readonly seed?: number;
+  readonly managers?: number;
+  /** The level of the stored format, as if one manager ran an earlier release. */
+  readonly level?: number | undefined;
+}
+
+export class World {
+  readonly cluster: SimCluster;
+  readonly ledger = new Ledger();
+  /** What has happened, for the message of a failure. */
+  readonly history: string[] = [];
+  /** The tasks whose future writes the user has given up too. */
+  readonly releasedTasks = new Set<string>();
+  /** The hosts that have joined again as other nodes. */
+  readonly replacedHosts = new Set<SimHost>();
+  /** 0 also while there is no service. */
+  replicas = 0;
+  isPrefer = false;
+  readonly #skep: ReturnType<typeof commandLineOf>;
+  readonly #hostnames = new Map<SimHost, string>();
+
+  private constructor(cluster: SimCluster) {
+    this.cluster = cluster;
+    this.#skep = commandLineOf(cluster);
+  }
+
+  static async start({ seed = 1, managers = 1, level }: WorldOptions = {}): Promise<World> {
+    const format = level === undefined ? {} : { level, areManagersHosts: true };
+    const cluster = await SimCluster.start({ seed, managers, hosts: 3, hasData: true, isSilent: true, ...format });
+    // The simulator's own checks have their own seeds, and know no host that joins again.
+    Object.assign(cluster.checks, { add() {}, check() {}, written() {}, committed() {} });
+    const world = new World(cluster);
+    for (const { name, disk, nodeId } of cluster.hosts) {
+      if (disk) disk.isIdle = true;
+      if (name.startsWith("m")) await cluster.do(cluster.user.setAvailability(nodeId, "DRAIN"));
+    }
+    world.#write();
+    return world;
+  }
+
+  /** The hosts that can have a copy, also those that are off or were removed from the swarm. */
+  get hosts(): readonly SimHost[] {
+    return this.cluster.hosts.filter((host) => host.name.startsWith("w") && !this.replacedHosts.has(host));
+  }
+
+  get row() {
+    return this.cluster.managers.store?.table("volume").get(volume);
+  }
+
+  get home(): SimHost | undefined {
+    return this.hosts.find(({ nodeId }) => nodeId === this.row?.home);
+  }
+
+  get copies(): readonly DiskCopy[] {
+    return this.hosts.flatMap((host) => this.copiesOn(host));
+  }
+
+  get homeWrites(): ReadonlySet<Write> {
+    return this.ledger.writesIn(this.home?.disk?.folderOf(volume)?.content);
+  }
+
+  copiesOn(host: SimHost): readonly DiskCopy[] {
+    return host.engine.namedVolumes.describe([]).flatMap(({ name }) => {
+      const content = name.includes("staging") ? undefined : host.disk?.folderOf(name)?.content;
+      return content ? { host, name, content } : [];
+    });
+  }
+
+  /** The tasks that write on the host. */
+  writersOn({ disk }: SimHost): readonly string[] {
+    disk?.catchUp();
+    return [...(disk?.mounted ?? [])].flatMap(({ taskId, isPaused }) => (isPaused ? [] : taskId));
+  }
+
+  isReachable(host: SimHost): boolean {
+    return host.isHealthy && host.isConnected && this.cluster.store.table("node").get(host.nodeId) !== undefined;
+  }
+
+  hostnameOf(host: SimHost): string {
+    return this.#hostnames.get(host) ?? host.name;
+  }
+
+  async skep(line: string, options: CommandOptions = {}) {
+    const result = await this.#skep(line, { interruptAtMs: patienceMs, ...options });
+    const names = this.cluster.hosts.reduce((text, { nodeId, name }) => text.replace(nodeId, name), line);
+    this.history.push(`skep ${names}${result.exit === 0 ? "" : `  # ${result.err.trim().split("\n").at(-1)}`}`);
+    return result;
+  }
+
+  /** Joins a new node with the hostname of `original`, and with the given state of its disk. */
+  async joinAs(original: SimHost, copies: readonly DiskCopy[], stamp: number | undefined): Promise<void> {
+    const { cluster } = this;
+    const hostname = this.hostnameOf(original);
+    const host = await cluster.do(cluster.join(cluster.newHostName(), { engine: { hostname } }));
+    this.#hostnames.set(host, hostname);
+    Object.assign(host.disk ?? {}, { isIdle: true, stamp });
+    for (const { name, content } of copies) {
+      host.engine.namedVolumes.add(name, 0, { Labels: original.engine.namedVolumes.get(name)?.labels ?? {} });
+      Object.assign(host.disk?.folderOf(name) ?? {}, { content, mark: original.disk?.folderOf(name)?.mark ?? "" });
+    }
+    this.history.push(`# ${host.name} joins as ${hostname}`);
+  }
+
+  /** Whether the leader tells the host to protect the volume's copies from its engine's prune. */
+  isProtected({ nodeId }: SimHost): boolean {
+    return newerCopiesOn(this.cluster.store, nodeId).includes(volume);
+  }
+
+  /** The texts of the problems that are about data. */
+  problems(): readonly string[] {
+    const { store: view, clock } = this.cluster;
+    return scan({ view, managers: new Map(), nowMs: clock.now() })
+      .filter(({ kind }) => ["volume-split", "volume-left-behind", "volume-lost", "data-split"].includes(kind))
+      .map(({ message, remedies }) => [message, ...remedies].join(" "));
+  }
+
+  async check(): Promise<void> {
+    const kept = new Set(this.copies.flatMap(({ content }) => [...this.ledger.writesIn(content)]));
+    const lost = this.ledger.owed.find((write) => !kept.has(write));
+    if (lost) throw this.#violation(keptRule, lost);
+    for (let waitedMs = 0, write = this.#unnamedWrite(); write; waitedMs += 1_000, write = this.#unnamedWrite()) {
+      if (waitedMs >= reportMs) throw this.#violation(namedRule, write);
+      await this.cluster.advance(1_000);
+    }
+  }
+
+  #unnamedWrite(): Write | undefined {
+    // Without tasks, nobody misses a write. A volume that has never had a home has no row that could list its copies.
+    if (this.replicas === 0 || !this.row?.home) return undefined;
+    const problems = this.problems();
+    const isAccountedFor = ({ host, name }: DiskCopy): boolean => {
+      if (!this.isReachable(host)) return true;
+      if (name === volume && (host === this.home || this.writersOn(host).length > 0)) return true;
+      const naming = problems.filter((text) => new RegExp(`\\b${this.hostnameOf(host)}\\b`).test(text));
+      // Most problems name the home anyway.
+      return naming.some((text) => host !== this.home || text.includes("aside"));
+    };
+    const known = new Set(
+      this.copies.filter(isAccountedFor).flatMap(({ content }) => [...this.ledger.writesIn(content)]),
+    );
+    return this.ledger.owed.find((write) => !known.has(write));
+  }
+
+  #violation(rule: string, write: Write): Error {
+    const holders = this.copies.filter(({ content }) => this.ledger.writesIn(content).has(write));
+    const places = holders.map(({ host, name }) => `${name} on ${host.name}`).join(", ") || "no copy";
+    const state = JSON.stringify({ ...this.row, meta: undefined }, (_, value) =>
+      value?.length === 0 ? undefined : value,
+    );
+    const text = [`${rule}: write ${write.id} from ${write.host} is in ${places}`, ...this.history, state].join("\n");
+    return new Error(this.cluster.hosts.reduce((all, { nodeId, name }) => all.replaceAll(nodeId, name), text));
+  }
+
+  #write(): void {
+    const { ledger, cluster } = this;
+    for (const host of this.hosts) {
+      for (const taskId of this.writersOn(host)) {
+        const folder = host.disk?.folderOf(volume);
+        const slot = cluster.managers.store?.table("task").get(taskId)?.slot;
+        const isOfReplica = !this.row || (host !== this.home && (this.replicas > 1 || slot !== this.row.slot));
+        // `prefer` declares the copies of replicas to be a cache.
+        if (isOfReplica && this.isPrefer) this.releasedTasks.add(taskId);
+        const facts = { host: host.name, isOfReplica, isReleased: this.releasedTasks.has(taskId) };
+        if (folder) ledger.write(folder, facts, cluster.clock.now());
+      }
+    }
+    cluster.clock.after(writeMs, () => this.#write());
+  }
+}
