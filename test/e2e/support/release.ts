@@ -24,7 +24,7 @@ export const seventhRelease = "a81e8b05";
 /** The release with stored format 8. */
 export const eighthRelease = "e0a68b79";
 /** The release whose scripts the checkout must run. `SKEP_LAST_RELEASE` names another commit. */
-export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? seventhRelease;
+export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? eighthRelease;
 
 const folder = resolve(".cache/releases");
 

@@ -4,19 +4,17 @@
 import { afterAll, describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
 import { skepProgram } from "../support/daemon.js";
-import { hasRelease, lastRelease, releasedProgram, sixthRelease } from "../support/release.js";
+import { hasRelease, lastRelease, releasedProgram } from "../support/release.js";
 import { compare, type Ran } from "./old-scripts/compare.js";
 import { operationsOf } from "./old-scripts/operations.js";
 import { record, recordingPath, replay } from "./old-scripts/recording.js";
-import { scriptOf, usesCompose } from "./old-scripts/script.js";
+import { scriptOf } from "./old-scripts/script.js";
 import { parseSeeds, usualOperationSeeds, usualSeeds } from "./old-scripts/seeds.js";
 import { Server } from "./old-scripts/server.js";
 import type { Side, Step } from "./old-scripts/step.js";
 import { tour } from "./old-scripts/tour.js";
 
-const seeds = (parseSeeds("SKEP_SCRIPT_SEEDS") ?? usualSeeds).filter(
-  (seed) => lastRelease !== sixthRelease || !usesCompose(scriptOf(seed)),
-);
+const seeds = parseSeeds("SKEP_SCRIPT_SEEDS") ?? usualSeeds;
 const operationSeeds = parseSeeds("SKEP_OPERATION_SEEDS") ?? usualOperationSeeds;
 /** Undefined: the checkout. */
 const nextRelease = process.env["SKEP_NEXT_RELEASE"];
@@ -24,6 +22,9 @@ const isRecording = Boolean(process.env["SKEP_RECORD"]);
 
 /** The stacks of this many seeds also go through an upgrade. */
 const upgradedMax = process.env["SKEP_SCRIPT_SEEDS"] ? 8 : 3;
+
+/** A script ends where its two swarms diverge, so differences that are allowed could hide all later steps. */
+const comparedShareMin = 0.8;
 
 vi.setConfig({ maxConcurrency: 3 });
 
@@ -79,19 +80,24 @@ describe.skipIf(!hasRelease(lastRelease))(
     });
 
     describe("on one node", { concurrent: true }, () => {
+      const steps = { all: 0, compared: 0 };
+      afterAll(() => {
+        console.log(`compared ${steps.compared} of ${steps.all} steps`);
+        expect(steps.compared, "the compared steps").toBeGreaterThanOrEqual(comparedShareMin * steps.all);
+      });
+
       test.each(seeds)("seed %i: each command has the same outcome", async (seed) => {
-        const ran = await run(`seed${seed}`, scriptOf(seed));
+        const script = scriptOf(seed);
+        const ran = await run(`seed${seed}`, script);
+        steps.all += script.length;
+        steps.compared += ran.length;
         // Two hosts that could run nothing would agree too.
         expect(ran.flatMap(({ was }) => was.facts)).toContain("web task version=1");
       });
 
       test.skipIf(isRecording)("after an upgrade, an unchanged deploy replaces no container", async () => {
         const server = await serverOf(lastRelease, 1, "upgraded");
-        const deploys = seeds
-          .flatMap((seed) => scriptOf(seed).slice(0, 1))
-          // 0.7 writes its cache into such a checkout, and so changes the project files itself.
-          .filter(({ context }) => !context?.workflow.isHome)
-          .slice(0, upgradedMax);
+        const deploys = seeds.slice(0, upgradedMax).flatMap((seed) => scriptOf(seed).slice(0, 1));
         const deploy = async (step: Step) => {
           const { code, output } = await server.run(step.stack, step);
           expect(code, `${step.line}\n${output}`).toBe(0);

@@ -41,11 +41,6 @@ export function scriptOf(seed: number): readonly Step[] {
   return draft.steps;
 }
 
-/** Whether the script needs `skep compose`, which 0.6 lacks. */
-export function usesCompose(script: readonly Step[]): boolean {
-  return script.some(({ context }) => context?.workflow.usesCompose);
-}
-
 function edited(project: Project, random: SeededRandom): Project {
   let result = random.chance(0.5) ? { ...project, version: project.version + 1 } : project;
   for (let count = 0; count < editsPerRound; count++) result = editProject(result, edits, random).project;
