@@ -105,7 +105,14 @@ export const programs = {
   tar: { debian: "tar" },
   socat: { debian: "socat" },
   tcpdump: { debian: "tcpdump" },
+  "terraform-provider-docker": {
+    conda: "terraform-provider-docker=4.2.0",
+    only: "apps",
+    find: () =>
+      below(join(condaFolder("terraform-provider-docker"), providerFolder), "terraform-provider-docker_v4.2.0"),
+  },
   tmux: { debian: "tmux" },
+  tofu: { conda: "opentofu=1", file: "tofu", only: "apps" },
   traefik: { conda: "traefik=3", file: "traefik" },
   ufw: { debian: "ufw", units: ["ufw.service"] },
   unshare: { debian: "util-linux" },
@@ -118,12 +125,13 @@ export const programs = {
   zsh: { debian: "zsh" },
 };
 
+const providerFolder = "plugins/registry.terraform.io/hashicorp/docker/4.2.0";
 const importsDocker = "import importlib.util, sys; sys.exit(importlib.util.find_spec('docker') is None)";
 
 /** The path of a program of the list, or undefined if the program is not installed. */
 export function findProgram(name) {
-  const { conda, file, find } = programs[name];
-  if (conda !== undefined) return [join(condaFolder(name), "bin", file)].find(existsSync);
+  const { file, find } = programs[name];
+  if (file !== undefined) return [join(condaFolder(name), "bin", file)].find(existsSync);
   return find === undefined ? whichAll(name)[0] : find();
 }
 
