@@ -35,6 +35,8 @@ interface ClusterOptions {
   /** The paths of the routes that the leader does not know. */
   readonly lacks?: RegExp | undefined;
   readonly caller?: Caller;
+  /** A command fails when the leader dies, as its connection would. Otherwise a request may never end. */
+  readonly breaksWithLeader?: boolean;
   /** Each request waits for this. */
   readonly onRequest?: (path: string) => Promise<void>;
   /** Answers the look-up of an image, as the engine would. */
@@ -43,7 +45,7 @@ interface ClusterOptions {
 
 export function commandLineOf(
   cluster: SimCluster,
-  { isOlderLeader = false, registry, caller, onRequest, lacks }: ClusterOptions = {},
+  { isOlderLeader = false, registry, caller, onRequest, lacks, breaksWithLeader }: ClusterOptions = {},
 ) {
   const { clock } = cluster;
   const api = transportOf(cluster, isOlderLeader, caller);
@@ -69,7 +71,9 @@ export function commandLineOf(
     };
     if (interruptAtMs !== undefined) clock.after(interruptAtMs, fake.interrupt);
     const running = runCli(typeof line === "string" ? line.split(" ") : line, io);
-    const exit = await cluster.do(running, commandMaxMs);
+    const program = breaksWithLeader ? cluster.managers.leader?.program : undefined;
+    const broken = new Promise<number>((resolve) => program?.onEnd(() => resolve(1)));
+    const exit = await cluster.do(program ? Promise.race([running, broken]) : running, commandMaxMs);
     return { exit, out: fake.out(), err: fake.err() };
   };
 }

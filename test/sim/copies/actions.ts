@@ -51,10 +51,11 @@ export async function restore(w: World, host: SimHost, archive: Content = noWrit
 export async function forget(w: World): Promise<void> {
   const { home } = w;
   const isReady = w.cluster.store.table("node").get(home?.nodeId ?? "")?.status?.state === NodeState.READY;
+  const tasks = [...w.cluster.store.table("task").by("node", home?.nodeId ?? "")];
   const { exit } = await w.skep(`volume forget -y --force ${volume}`);
   if (exit !== 0 || !home || !isReady) return;
   w.ledger.release(w.ledger.writesIn(home.disk?.folderOf(volume)?.content));
-  for (const taskId of w.writersOn(home)) w.releasedTasks.add(taskId);
+  for (const { id } of tasks) w.releasedTasks.add(id);
 }
 
 /** The user gives up the writes that the tasks do not see. A replica that still runs sees its own. */
@@ -83,7 +84,11 @@ export async function removeCopy(w: World, host: SimHost, name: string, isForced
 export async function removeAll(w: World, line: string | undefined): Promise<void> {
   if ((await w.skep(`service rm ${service}`)).exit === 0) Object.assign(w, { replicas: 0, isPrefer: false });
   await w.cluster.advance(3_000);
-  if (line !== undefined) await deleting(w, () => w.skep(line, { interruptAtMs: 60_000 }));
+  if (line === undefined) return;
+  const hadRow = w.row !== undefined;
+  await deleting(w, () => w.skep(line, { interruptAtMs: 60_000 }));
+  // The whole volume is deleted, although a host that has left the swarm may still have a copy.
+  if (hadRow && w.row === undefined) w.ledger.release(w.ledger.owed);
 }
 
 /** `docker container prune` and `docker volume prune -a`. Nothing protects an idle home, or a volume without a row. */

@@ -51,7 +51,7 @@ export class World {
 
   private constructor(cluster: SimCluster) {
     this.cluster = cluster;
-    this.#skep = commandLineOf(cluster);
+    this.#skep = commandLineOf(cluster, { breaksWithLeader: true });
   }
 
   static async start({ seed = 1, managers = 1, level }: WorldOptions = {}): Promise<World> {
