@@ -28,6 +28,7 @@ import {
   smallCount,
   struct,
   text,
+  texts,
   writeOnlyText,
 } from "./fields.js";
 import { encodeBase64 } from "./json/base64.js";
@@ -80,11 +81,18 @@ const encryption = table("swarm.EncryptionConfig", {
   AutoLockManagers: flag("autoLockManagers", { shown: true, since: "1.25" }),
 });
 
+const acmeDns = table("skep.ACMEDNS", {
+  Domains: texts("domains"),
+  /** The provider and the name of the secret with its token, as in `cloudflare:dns-token`. */
+  Secret: text("secret"),
+});
+
 const acmeConfig = table("skep.ACMEConfig", {
   Directory: text("directory"),
   Email: text("email"),
   CACert: text("caCert"),
   EABSecret: omitEmptyText("eabSecret"),
+  DNS: object("dns", acmeDns),
 });
 
 export const swarmSpec = table("swarm.Spec", {

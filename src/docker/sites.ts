@@ -90,6 +90,8 @@ export interface SiteCertificate {
   readonly NotAfter?: string;
   /** Absent: Skep orders the certificate. */
   readonly Secret?: string;
+  /** The wildcard certificate that Skep orders for this site and its siblings, such as `*.example.com`. */
+  readonly Wildcard?: string;
 }
 
 /** @limit Sites: lines of one `skep site logs`, and of each second with `--follow` */

@@ -1,9 +1,31 @@
 // What users learn about the certificate of a site: its state, why it is missing, and what helps.
 
+import type { AcmeDns } from "../gen/skep/v1/specs.js";
+import { wildcardOver } from "./sites/routes.js";
+
 export const letsEncryptDirectory = "https://acme-v02.api.letsencrypt.org/directory";
 
 /** The leader checks a name with a token that begins like this. Nodes always answer such a token themselves. */
 export const checkTokenPrefix = "skep-check-";
+
+export const dnsProviderNames = ["cloudflare"] as const;
+export type DnsProviderName = (typeof dnsProviderNames)[number];
+
+/** Splits the value of `--acme-dns-secret`. Undefined: it is not PROVIDER:SECRET. */
+export function dnsSecretIn(text = ""): { readonly provider: DnsProviderName; readonly secret: string } | undefined {
+  const [, written, secret] = /^([a-z]+):([a-zA-Z0-9][\w.-]{0,254})$/.exec(text) ?? [];
+  const provider = dnsProviderNames.find((name) => name === written);
+  return provider && secret ? { provider, secret } : undefined;
+}
+
+/**
+ * Returns the name of the DNS-01 certificate that serves a site: the wildcard of its parent, or a listed domain itself.
+ * Undefined: the site is outside the listed domains.
+ */
+export function dnsCertificateName(dns: AcmeDns | undefined, name: string): string | undefined {
+  if (dns?.domains.some((domain) => name.endsWith(`.${domain}`))) return wildcardOver(name);
+  return dns?.domains.includes(name) ? name : undefined;
+}
 
 /**
  * - `dns`: the name does not point at the swarm.

@@ -34,8 +34,12 @@ export {
   certificateFor,
   certificateStateOf,
   checkOwnCertificate,
+  issuedNameOf,
   needsChallenges,
+  orderedNameOf,
+  usesDns,
 } from "./certificates/certificates.js";
+export { checkDnsToken, type DnsLogin, dnsLoginOf } from "./certificates/dns-token.js";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.js";
 export type { Transaction } from "./draft.js";
 export { ChangeTooLarge } from "./entry.js";

@@ -1,7 +1,8 @@
 // What the leader needs from its host to get certificates.
 
 import type { AcmeConfig } from "../../gen/skep/v1/specs.js";
-import type { AccountBinding, NamedBundle } from "../../store/index.js";
+import type { AccountBinding, DnsLogin, NamedBundle } from "../../store/index.js";
+import type { DnsProvider } from "./dns-provider.js";
 
 export const challengePath = "/.well-known/acme-challenge/";
 
@@ -16,6 +17,9 @@ export interface Acme {
   resolveAtSource(name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
   /** Asks port 80 of the address for a challenge of the name. Undefined: nothing answers. */
   askChallenge(address: string, name: string, token: string, signal: AbortSignal): Promise<ChallengeAnswer | undefined>;
+  /** The TXT records of a name at one name server. Undefined: it gives no clear answer. */
+  txtAt(server: string, name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
+  dnsProvider(login: DnsLogin, signal: AbortSignal): Promise<DnsProvider>;
   authority(login: Login, signal: AbortSignal): Promise<Authority>;
 }
 
@@ -49,6 +53,15 @@ export interface OpenOrder {
   readonly key: string;
   /** Whether this step accepts a pending challenge. Let's Encrypt also calls it pending while it validates. */
   readonly answers: boolean;
+  /** Absent: the challenge is HTTP-01. */
+  readonly dns?: DnsChallenge | undefined;
+}
+
+export interface DnsChallenge {
+  /** Of the account's key. */
+  readonly thumbprint: string;
+  /** Adds the TXT record, and returns whether the authority may look for it. */
+  publish(value: string): Promise<boolean>;
 }
 
 export interface RenewalWindow {

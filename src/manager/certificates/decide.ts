@@ -33,6 +33,7 @@ export function nextStep(facts: NameFacts): Step {
       order ? millis(row.meta?.updatedAt) + unusedOrderKeptMs - nowMs : 0,
       failure?.orders ? backoffMs : 0,
     );
+    if (row.dnsSecret !== undefined) return { kind: "wait", ms: Number.POSITIVE_INFINITY };
     return keptMs > 0 ? { kind: "wait", ms: keptMs } : { kind: "delete" };
   }
   const isOrdered = order?.directory === directory;

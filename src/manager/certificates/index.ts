@@ -1,5 +1,6 @@
 /**
- * Orders and renews site certificates through ACME, on the leader. Nodes respond to challenges statelessly.
+ * Orders and renews site certificates through ACME, on the leader. Nodes respond to HTTP-01 challenges
+ * statelessly, and the leader writes the records of DNS-01 challenges.
  *
  * Invariants:
  * CE1 An order and its key are stored before the CA validates or signs, so a new leader can resume the order.
@@ -7,6 +8,7 @@
  * CE3 The CA's clock determines when a certificate is due. Waits use the monotonic clock.
  * CE4 A failure never removes a certificate, and a name that is waiting never blocks another name.
  * CE5 A leader accepts a challenge once, after the nodes have started responding to it.
+ * CE6 A row says that it may have a DNS-01 record from before that is written until after it is deleted.
  *
  * Start at decide.ts; issuer.ts is the loop, steps.ts talks to the CA, and host/ performs the I/O.
  */
@@ -20,4 +22,5 @@ export {
   type OrderProgress,
   type RenewalWindow,
 } from "./acme.js";
+export { DnsError, type DnsProvider, type TxtRecord } from "./dns-provider.js";
 export { CertificateIssuer } from "./issuer.js";

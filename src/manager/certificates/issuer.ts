@@ -3,11 +3,13 @@
 
 import { Ages, messageOf, millis, type Random } from "../../base/index.js";
 import type { AcmeAccount, SiteCertificate } from "../../gen/skep/v1/certificates.js";
-import { LeaderLoop, type LoopModules, type RowChange } from "../../store/index.js";
+import { LeaderLoop, type LoopModules, type RowChange, usesDns } from "../../store/index.js";
 import type { Acme } from "./acme.js";
 import { AuthorityClock } from "./authority-clock.js";
 import { nextStep, type Step } from "./decide.js";
+import { DnsRecords } from "./dns-records.js";
 import type { Fault } from "./failures.js";
+import { Leftovers } from "./leftovers.js";
 import { offerCertificateMetrics } from "./metrics.js";
 import { type Confirmations, Pacing } from "./pacing.js";
 import { RenewalWindows } from "./renewal-windows.js";
@@ -44,6 +46,11 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   readonly #timeQuestion = this.newJobs(1);
   readonly #windows = new RenewalWindows(this.modules);
   readonly #windowQuestions = this.newJobs(concurrentQuestionsMax);
+  readonly #records = new DnsRecords(this.modules.clock);
+  readonly #leftovers = new Leftovers(this.modules);
+  /** The nodes have no part in a DNS-01 challenge. */
+  readonly #confirmations = (name: string): Confirmations =>
+    usesDns(this.modules.store, name) ? { serving: 1, waiting: 0 } : this.modules.confirmations(name);
   #askTimeAtMs = 0;
 
   override run(signal: AbortSignal): Promise<void> {
@@ -57,6 +64,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   }
 
   override onChanges(changes: readonly RowChange[]): void {
+    if (changes.some(({ table }) => table === "cluster")) this.#wanted.forget();
     for (const change of changes) if (change.table !== "service" || this.#wanted.note(change)) this.wakeup.notify();
   }
 
@@ -67,12 +75,13 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     const account = currentAccount(store, acme);
     if (account === undefined) return writer.update((tx) => putAccount(tx, acme)).then(() => this.wakeup.notify());
     const settings = settingsOf(store, acme);
-    return this.#takeSteps({ ...this.modules, acme, view: store, time: this.#time, settings, account, signal });
+    const parts = { time: this.#time, records: this.#records };
+    return this.#takeSteps({ ...this.modules, ...parts, acme, view: store, settings, account, signal });
   }
 
   /** Returns how long nothing else is due. */
   async #takeSteps(context: StepContext): Promise<number> {
-    const { store, confirmations } = this.modules;
+    const { store } = this.modules;
     const names = new Set([...this.#wanted.all, ...[...store.table("certificate").all()].map(({ id }) => id)]);
     for (const name of this.#failureAges.keys()) if (!names.has(name)) this.#failureAges.forget(name);
     this.#pacing.keepOnly(this.#wanted.all);
@@ -83,12 +92,18 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     for (const name of names) {
       if (this.#steps.has(name)) continue;
       const row = rowOf(store, name);
+      const clearMs = this.#leftovers.waitMs(row, this.#wanted.all.has(name));
+      if (clearMs <= 0) {
+        this.#steps.start(name, (signal) => this.#leftovers.clear(row, { ...context, signal }));
+        continue;
+      }
+      waitMs = Math.min(waitMs, Math.ceil(clearMs));
       const step = this.#stepOf(row, context.account);
       if (step.kind === "delete" || step.kind === "forget-failure") {
         untidy.push(name);
         continue;
       }
-      const leftMs = step.kind === "wait" ? step.ms : this.#pacing.waitMs(row, confirmations);
+      const leftMs = step.kind === "wait" ? step.ms : this.#pacing.waitMs(row, this.#confirmations);
       if (leftMs > 0) waitMs = Math.min(waitMs, Math.ceil(leftMs));
       else due.push(row);
     }
@@ -150,6 +165,10 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   }
 
   async #takeStep(row: SiteCertificate, context: StepContext): Promise<void> {
+    // The store learns of a record before the provider does (CE6).
+    const dnsSecret = row.order && usesDns(context.view, row.id) ? context.settings.dns?.secret : undefined;
+    if (dnsSecret !== undefined && dnsSecret !== row.dnsSecret)
+      return this.modules.writer.update((tx) => tx.put("certificate", { ...rowOf(tx, row.id), dnsSecret }));
     await this.#record(row, await this.#attempt(row, context), context).catch((error: unknown) => {
       this.#pacing.noteLostWrite(row.id);
       throw error;
@@ -159,8 +178,8 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   async #attempt(row: SiteCertificate, context: StepContext): Promise<Outcome> {
     try {
       if (row.order?.directory === context.settings.directory) {
-        const answers = this.#pacing.answers(row, this.modules.confirmations);
-        return this.#pacing.evaluate(row.id, await advanceOrder(row.id, row.order, answers, context));
+        const answers = this.#pacing.answers(row, this.#confirmations);
+        return this.#pacing.evaluate(row.id, await advanceOrder(row, row.order, answers, context));
       }
       const outcome = await placeOrder(row, context, () => this.#stepOf(row, context.account).kind === "order");
       return outcome.kind === "waiting" ? outcome : this.#pacing.evaluate(row.id, outcome);

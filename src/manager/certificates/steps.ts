@@ -1,4 +1,4 @@
-// Takes one step towards the certificate of a name, and returns the outcome. It writes nothing.
+// Takes one step towards the certificate of a name, and returns the outcome. It writes nothing to the store.
 
 import { newId, type Random, wallTime } from "../../base/index.js";
 import type {
@@ -9,12 +9,14 @@ import type {
 } from "../../gen/skep/v1/certificates.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { AcmeConfig } from "../../gen/skep/v1/specs.js";
-import { checkTokenPrefix } from "../../model/index.js";
-import { accountBindingOf, coversName, type NamedBundle, type View } from "../../store/index.js";
+import { checkTokenPrefix, isWildcard } from "../../model/index.js";
+import { accountBindingOf, coversName, type NamedBundle, usesDns, type View } from "../../store/index.js";
 import type { Acme, Authority } from "./acme.js";
 import type { AuthorityClock } from "./authority-clock.js";
 import { type CheckFacts, checkName, directoryFault, withCause } from "./check.js";
 import { certificateLifeMinMs, renewalTimeMs } from "./decide.js";
+import { DnsError } from "./dns-provider.js";
+import { asRecordFault, type DnsRecords, faultOfDns } from "./dns-records.js";
 import { type Fault, faultOf } from "./failures.js";
 
 export interface StepContext {
@@ -22,6 +24,7 @@ export interface StepContext {
   readonly view: View;
   readonly random: Random;
   readonly time: AuthorityClock;
+  readonly records: DnsRecords;
   readonly account: AcmeAccount;
   /** With the directory that is in effect. */
   readonly settings: AcmeConfig;
@@ -37,17 +40,28 @@ export type Outcome =
 
 /** `isDue` is asked again after the authority has told its time. */
 export async function placeOrder(row: SiteCertificate, context: StepContext, isDue: () => boolean): Promise<Outcome> {
-  const { acme, time, settings, signal } = context;
+  const { acme, time, settings } = context;
   const { directory } = settings;
   const certain = directoryFault(row.id, directory);
   if (certain) return { kind: "failed", fault: certain };
   if (row.issued) await time.set(await authorityOf(context));
   if (!isDue()) return { kind: "waiting" };
-  const fault = row.skipsCheck ? undefined : await checkName(acme, checkFacts(row.id, context), signal);
+  const fault = await preflightFault(row, context);
   if (fault) return { kind: "failed", fault };
   const replaced = row.issued?.directory === directory ? row.issued.chain : undefined;
   const url = await (await authorityOf(context)).order(row.id, replaced);
   return { kind: "ordered", order: { url, key: acme.newKey().key, directory } };
+}
+
+async function preflightFault({ id, skipsCheck }: SiteCertificate, context: StepContext): Promise<Fault | undefined> {
+  const { acme, view, records, signal } = context;
+  if (usesDns(view, id)) return skipsCheck ? undefined : records.check(id, context).then(() => undefined);
+  // A rollback can bring back a wildcard site whose domain is no longer listed.
+  if (isWildcard(id)) {
+    const advice = `Add ${id.slice(2)} to --acme-dns-domain with 'skep swarm update'.`;
+    return { fault: "refused", message: "a wildcard needs the DNS-01 challenge", advice, isCheck: true };
+  }
+  return skipsCheck ? undefined : checkName(acme, checkFacts(id, context), signal);
 }
 
 export function authorityOf({ acme, view, settings, account, signal }: StepContext): Promise<Authority> {
@@ -56,8 +70,9 @@ export function authorityOf({ acme, view, settings, account, signal }: StepConte
 
 /** Turns the error of a step into its outcome. */
 export async function failedWith(name: string, error: unknown, context: StepContext): Promise<Outcome> {
-  const fault = faultOf(error);
+  const fault = error instanceof DnsError ? faultOfDns(error) : faultOf(error);
   if (fault.fault !== "dns" && fault.fault !== "port") return { kind: "failed", fault };
+  if (usesDns(context.view, name)) return { kind: "failed", fault: asRecordFault(name, fault) };
   return { kind: "failed", fault: await withCause(context.acme, fault, checkFacts(name, context), context.signal) };
 }
 
@@ -74,14 +89,16 @@ function checkFacts(name: string, { view, random, account }: StepContext): Check
 }
 
 export async function advanceOrder(
-  name: string,
+  { id: name, skipsCheck, dnsSecret }: SiteCertificate,
   order: CertificateOrder,
   answers: boolean,
   context: StepContext,
 ): Promise<Outcome> {
-  const { time } = context;
+  const { view, time, records, account } = context;
+  const publish = (value: string) => records.publish(name, value, skipsCheck, context);
+  const dns = dnsSecret && usesDns(view, name) ? { thumbprint: account.thumbprint, publish } : undefined;
   const authority = await authorityOf(context);
-  const progress = await authority.advance({ url: order.url, name, key: order.key, answers });
+  const progress = await authority.advance({ url: order.url, name, key: order.key, answers, dns });
   if (progress.status === "waiting")
     return { kind: "waiting", isAnswered: progress.isAnswered, retryAfterMs: progress.retryAfterMs };
   if (progress.status === "gone") return { kind: "gone" };

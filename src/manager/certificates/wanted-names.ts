@@ -1,6 +1,6 @@
 // The names that need an ordered certificate. It reads all services only after a change of a service with sites.
 
-import { claimsOfRevision, type RowChange, sitesOf, type View } from "../../store/index.js";
+import { claimsOfRevision, orderedNameOf, type RowChange, sitesOf, type View } from "../../store/index.js";
 
 export class WantedNames {
   readonly #view: View;
@@ -16,7 +16,9 @@ export class WantedNames {
     const sites = sitesOf(this.#view);
     const claims = sites.flatMap((site) => [...site.claims, ...site.shadowed]);
     this.#serviceIds = new Set(claims.map(({ service }) => service.id));
-    this.#names = new Set(sites.filter(({ isTls, secret }) => isTls && !secret).map(({ name }) => name));
+    this.#names = new Set(
+      sites.filter(({ isTls, secret }) => isTls && !secret).map(({ name }) => orderedNameOf(this.#view, name)),
+    );
     return this.#names;
   }
 

@@ -3,6 +3,7 @@
 import { millis, plural, truncate } from "../../base/index.js";
 import type { Alert } from "../../gen/skep/v1/notifications.js";
 import type { ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { dnsSecretIn } from "../certificates.js";
 
 /** `notify` gets the problems. `monitor` gets a request each minute. */
 export const webhookKinds = ["notify", "monitor"] as const;
@@ -28,7 +29,11 @@ export function webhookSecretOf(spec: ClusterSpec | undefined, kind: WebhookKind
 }
 
 /** The setting that names this secret. Its flag is `--SETTING-secret`. */
-export function settingUsing(spec: ClusterSpec | undefined, secret: string): WebhookKind | "acme-eab" | undefined {
+export function settingUsing(
+  spec: ClusterSpec | undefined,
+  secret: string,
+): WebhookKind | "acme-eab" | "acme-dns" | undefined {
+  if (dnsSecretIn(spec?.acme?.dns?.secret)?.secret === secret) return "acme-dns";
   if (spec?.acme?.eabSecret === secret) return "acme-eab";
   return webhookKinds.find((kind) => webhookSecretOf(spec, kind) === secret);
 }

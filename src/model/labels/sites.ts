@@ -1,6 +1,6 @@
 // The labels `skep.http.*`, which give a service its sites.
 
-import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { EndpointMode } from "../../gen/skep/v1/specs.js";
 import type { Need } from "../access/confinement/need.js";
 import { isWildcard, parseRoutes, parseSiteNames, type Route } from "../sites/routes.js";
 import { defineLabel, type SkepLabel } from "./label.js";
@@ -18,11 +18,8 @@ export const httpRoutes: SkepLabel<readonly Route[]> = defineLabel({
   default: "none",
   help: "Serve a port of the container over HTTPS on every node (NAME[/PATH]:PORT)",
   modes: ["replicated", "global"],
-  check(routes, spec) {
-    if (spec.endpoint?.mode === EndpointMode.DNSRR) return "needs the endpoint mode vip, not dnsrr";
-    const secure = routes.filter(({ isPlain }) => !isPlain).map(({ name }) => name);
-    return uncertifiedWildcard(secure, spec);
-  },
+  check: (_, spec) =>
+    spec.endpoint?.mode === EndpointMode.DNSRR ? "needs the endpoint mode vip, not dnsrr" : undefined,
 });
 
 export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
@@ -40,7 +37,7 @@ export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
     const routed = routes.find(({ name }) => names.includes(name));
     if (routed) return `must not include ${routed.name}, which already has a route in ${httpRoutes.name}`;
     if (isWildcard(routes[0]?.name ?? "")) return `needs a first route in ${httpRoutes.name} that is not a wildcard`;
-    return routes[0]?.isPlain ? undefined : uncertifiedWildcard(names, spec);
+    return undefined;
   },
 });
 
@@ -61,11 +58,3 @@ export const httpCertificate: SkepLabel<string> = defineLabel({
 });
 
 export const httpLabels: readonly SkepLabel<unknown>[] = [httpRoutes, httpRedirects, httpCertificate];
-
-function uncertifiedWildcard(names: readonly string[], spec: ServiceSpec): string | undefined {
-  const wildcard = httpCertificate.textIn(spec) === undefined ? names.find(isWildcard) : undefined;
-  return (
-    wildcard &&
-    `needs the label ${httpCertificate.name} for ${wildcard}, because Skep cannot order a wildcard certificate`
-  );
-}

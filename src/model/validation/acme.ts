@@ -1,15 +1,20 @@
 // Checks the settings of the authority that issues the certificates of sites.
 
-import { readIssuer, rpcError } from "../../base/index.js";
-import type { AcmeConfig } from "../../gen/skep/v1/specs.js";
+import { readIssuer, rpcError, truncate } from "../../base/index.js";
+import type { AcmeConfig, AcmeDns } from "../../gen/skep/v1/specs.js";
+import { dnsProviderNames, dnsSecretIn } from "../certificates.js";
 import { certificatesIn } from "../cluster/roots.js";
+import { isWildcard, siteName } from "../sites/routes.js";
 
 /** @limit Sites: characters in `--acme-directory` or `--acme-email` */
 const acmeTextLengthMax = 254;
 /** @limit Sites: characters in `--acme-cacert` */
 const acmeRootsLengthMax = 16 * 1024;
+/** @limit Sites: domains in `--acme-dns-domain` */
+const dnsDomainsMax = 100;
 
-export function validateAcme({ directory, email, caCert }: AcmeConfig): void {
+export function validateAcme({ directory, email, caCert, dns }: AcmeConfig): void {
+  if (dns) validateDns(dns);
   if (directory !== "" && !isDirectoryUrl(directory))
     throw invalid("Directory must be a URL without a password, such as https://acme.example.com/directory");
   if (email !== "" && (email.length > acmeTextLengthMax || !/^[\w.+'=-]+@[a-z0-9-]+(\.[a-z0-9-]+)+$/i.test(email)))
@@ -19,6 +24,22 @@ export function validateAcme({ directory, email, caCert }: AcmeConfig): void {
   const roots = certificatesIn(caCert);
   if (roots.length === 0 || roots.some((root) => readIssuer(root) === undefined) || caCert.includes("PRIVATE KEY"))
     throw invalid("CACert must contain only PEM certificates");
+}
+
+function validateDns({ domains, secret }: AcmeDns): void {
+  const refusal = (text: string) => rpcError("InvalidArgument", text);
+  // The text may be the token itself, so the error does not quote it.
+  if (dnsSecretIn(secret) === undefined)
+    throw refusal(
+      `--acme-dns-secret must be PROVIDER:SECRET, such as cloudflare:dns-token; the providers are: ${dnsProviderNames.join(", ")}`,
+    );
+  if (domains.length === 0 || domains.length > dnsDomainsMax)
+    throw refusal(`--acme-dns-secret needs 1 to ${dnsDomainsMax} domains in --acme-dns-domain`);
+  const wrong = domains.find((each) => siteName(each) !== each || isWildcard(each) || !each.includes("."));
+  if (wrong !== undefined)
+    throw refusal(
+      `--acme-dns-domain must be a domain such as example.com, which includes its subdomains, not ${JSON.stringify(truncate(wrong, 80))}`,
+    );
 }
 
 function isDirectoryUrl(text: string): boolean {

@@ -6,10 +6,13 @@ import {
   type Authority,
   AuthorityError,
   type ChallengeAnswer,
+  DnsError,
+  type DnsProvider,
   type Login,
   type OpenOrder,
   type OrderProgress,
   type RenewalWindow,
+  type TxtRecord,
 } from "../../manager/certificates/index.js";
 
 interface SimOrder {
@@ -38,10 +41,18 @@ export class SimAuthority implements Acme {
   readonly requested: { readonly name: string; readonly directory: string; readonly atMs: number }[] = [];
   /** The name of each challenge that was accepted. */
   readonly answered: string[] = [];
+  /** The DNS provider's zones, and its TXT records by id. */
+  readonly zones = new Set(["example.com"]);
+  readonly txt = new Map<string, TxtRecord & { readonly name: string }>();
+  /** What the zones' name server says. */
+  nameServer: "current" | "stale" | "silent" = "current";
+  /** While it is set, the provider refuses every call with this text. */
+  dnsRefusal: string | undefined;
   windowOf: (chain: string) => RenewalWindow | undefined = () => undefined;
   readonly #orders = new Map<string, SimOrder>();
   readonly #clock: Clock;
   #keys = 0;
+  #txtIds = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -65,8 +76,32 @@ export class SimAuthority implements Acme {
     return server && { status: 200, body: server === "swarm" ? `${token}.simulated-thumbprint` : "Welcome" };
   }
 
+  async txtAt(_server: string, name: string): Promise<readonly string[] | undefined> {
+    const values = this.#txtOf(name).map(({ value }) => value);
+    return { current: values, stale: [], silent: undefined }[this.nameServer];
+  }
+
+  async dnsProvider(_login: unknown, signal: AbortSignal): Promise<DnsProvider> {
+    const later = async <T>(answer: () => T): Promise<T> => {
+      await sleep(this.#clock, requestMs, signal);
+      if (this.dnsRefusal) throw new DnsError(this.dnsRefusal, "Fix it.");
+      return answer();
+    };
+    return {
+      zone: (name) =>
+        later(() => (this.zones.has(name) ? { id: name, name, nameServers: ["ns.test"], isActive: true } : undefined)),
+      records: (_, name) => later(() => this.#txtOf(name)),
+      add: (_, name, record) =>
+        later(() => {
+          const id = String(++this.#txtIds);
+          this.txt.set(id, { ...record, id, name });
+        }),
+      remove: (_, id) => later(() => void this.txt.delete(id)),
+    };
+  }
+
   async authority({ settings: { directory } }: Login, signal: AbortSignal): Promise<Authority> {
-    const later = <T>(answer: () => T) => sleep(this.#clock, requestMs, signal).then(answer);
+    const later = <T>(answer: () => T | Promise<T>) => sleep(this.#clock, requestMs, signal).then(answer);
     return {
       time: () => later(() => this.#clock.now()),
       order: (name) => later(() => this.#order(name, directory)),
@@ -79,6 +114,10 @@ export class SimAuthority implements Acme {
     this.#orders.clear();
   }
 
+  #txtOf(name: string): readonly TxtRecord[] {
+    return [...this.txt.values()].filter((each) => each.name === name);
+  }
+
   #order(name: string, directory: string): string {
     const url = `${directory}/${this.requested.push({ name, directory, atMs: this.#clock.now() })}`;
     const refusal = this.refusals.get(name);
@@ -87,12 +126,13 @@ export class SimAuthority implements Acme {
     return url;
   }
 
-  #advance({ url, key, answers }: OpenOrder): OrderProgress {
+  async #advance({ url, key, answers, dns }: OpenOrder): Promise<OrderProgress> {
     const order = this.#orders.get(url);
     if (order === undefined) return { status: "gone" };
     if (order.progress) return order.progress;
     const { name, status } = order;
     if (status === "pending" && !answers) return { status: "waiting" };
+    if (status === "pending" && dns && !(await dns.publish(url))) return { status: "waiting" };
     if (answers) this.answered.push(name);
     const problem = this.failedChallenges.get(name);
     if (status === "validating" && problem) throw new AuthorityError(problem);

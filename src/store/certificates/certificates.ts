@@ -6,8 +6,10 @@ import {
   type CertificateState,
   certificateFaults,
   certificateRemedy,
+  dnsCertificateName,
   payloadName,
   validityAt,
+  wildcardOver,
 } from "../../model/index.js";
 import { nameKey } from "../schema.js";
 import type { View } from "../view.js";
@@ -24,13 +26,29 @@ export const acmeAccountId = "account";
 /** A new certificate may start this much after the leader's time. */
 const clockSkewMaxMs = 5 * 60_000;
 
+/** The name of the certificate that the leader orders for a site. Several sites may share a wildcard. */
+export function orderedNameOf(view: View, name: string): string {
+  return dnsCertificateName(view.cluster?.spec?.acme?.dns, name) ?? name;
+}
+
+/** The name of the certificate that a site has. After a change of `--acme-dns-domain`, it keeps its old one for a while. */
+export function issuedNameOf(view: View, name: string): string {
+  const ordered = orderedNameOf(view, name);
+  return [ordered, name, wildcardOver(name)].find((id) => view.table("certificate").get(id)?.issued) ?? ordered;
+}
+
+/** Whether the certificate of a site, or the certificate with this name, is ordered with the DNS-01 challenge. */
+export function usesDns(view: View, name: string): boolean {
+  return dnsCertificateName(view.cluster?.spec?.acme?.dns, name) !== undefined;
+}
+
 /** What nodes serve for the name, also after its end. It follows the tables `certificate` and `secret`. */
 export function certificateFor(view: View, { name, secret }: CertifiedName): CertificateBundle | undefined {
   if (secret) {
     const bundle = ownBundle(view, secret, [name]);
     return typeof bundle === "string" ? undefined : bundle;
   }
-  const issued = view.table("certificate").get(name)?.issued;
+  const issued = view.table("certificate").get(issuedNameOf(view, name))?.issued;
   if (issued === undefined) return undefined;
   const { chain, key, notBefore, notAfter } = issued;
   return { chain, key, notBeforeMs: millis(notBefore), notAfterMs: millis(notAfter) };
@@ -41,13 +59,16 @@ export function certificateStateOf(view: View, site: CertifiedName, nowMs: numbe
   const bundle = certificateFor(view, site);
   const failure = site.secret ? secretFailure(view, site.name, site.secret) : orderFailure(view, site.name);
   if (bundle === undefined) return failure ? { status: "failed", failure } : { status: "pending" };
-  const isRetried = !site.secret && view.table("certificate").get(site.name)?.failure?.waitMs === 0;
+  const isRetried =
+    !site.secret && view.table("certificate").get(orderedNameOf(view, site.name))?.failure?.waitMs === 0;
   const attempt = failure ? { failure } : isRetried && { isRetried };
   return { status: validityAt(bundle, nowMs), notAfterMs: bundle.notAfterMs, ...attempt };
 }
 
 /** Whether the nodes must answer the challenges of an ordered name. Between two orders they belong to the application. */
 export function needsChallenges(view: View, name: string): boolean {
+  // No challenge comes, but this also makes the nodes serve a self-signed certificate meanwhile.
+  if (usesDns(view, name)) return certificateFor(view, { name }) === undefined;
   const row = view.table("certificate").get(name);
   return row?.issued === undefined || row.order !== undefined;
 }
@@ -82,7 +103,7 @@ function secretFailure(view: View, name: string, secret: string): CertificateSta
 }
 
 function orderFailure(view: View, name: string): CertificateState["failure"] {
-  const failure = view.table("certificate").get(name)?.failure;
+  const failure = view.table("certificate").get(orderedNameOf(view, name))?.failure;
   const generation = view.table("acmeAccount").get(acmeAccountId)?.generation;
   if (!failure?.waitMs || failure.generation !== generation) return undefined;
   const fault = certificateFaults.find((each) => each === failure.fault) ?? "refused";

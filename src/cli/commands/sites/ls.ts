@@ -76,9 +76,10 @@ function guardsText({
 
 function certificateText(certificate: SiteRoute["Certificate"], nowMs: number): string {
   if (certificate === undefined) return "none";
-  const { Status, NotAfter, Secret } = certificate;
+  const { Status, NotAfter, Secret, Wildcard } = certificate;
+  const source = Secret ?? Wildcard;
   const left = NotAfter && Status !== "expired" && humanDuration(parseTimeMs(NotAfter) - nowMs).toLowerCase();
-  return `${Status}${left ? `, ${left} left` : ""}${Secret ? ` (${Secret})` : ""}`;
+  return `${Status}${left ? `, ${left} left` : ""}${source ? ` (${source})` : ""}`;
 }
 
 function requestsText(requests: SiteRoute["Requests"]): string {

@@ -1,9 +1,9 @@
 // The flags that choose the authority for the certificates of sites.
 import { decodePemWith } from "../../../base/index.js";
 import type { SwarmSpec } from "../../../docker/index.js";
-import { certificatesIn } from "../../../model/index.js";
+import { certificatesIn, siteName } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
-import { text } from "../../flags/basic.js";
+import { list, text } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
 import type { Io } from "../../io.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
@@ -14,10 +14,29 @@ export const acmeFlags = {
   "acme-email": text("Contact email address for the ACME account (default: none)"),
 };
 
-/** A new swarm has no secrets, so only `swarm update` has this flag. */
-export const bindingFlags = {
+/** A new swarm has no secrets, so only `swarm update` has these flags. */
+export const acmeSecretFlags = {
+  "acme-dns-domain": list(
+    'Domain whose sites get wildcard certificates through the DNS-01 challenge ("none": no domain)',
+  ),
+  "acme-dns-secret": text('DNS provider and the secret with its API token, such as cloudflare:dns-token ("" for none)'),
   "acme-eab-secret": text('Secret with the external account binding, as KEY-ID:HMAC-KEY ("" for none)'),
 };
+
+/** Returns the fields that the flags change. Either DNS flag alone can turn the challenge off. */
+export function acmeSecretFields({ ACME }: SwarmSpec, flags: FlagValues<typeof acmeSecretFlags>) {
+  const { "acme-dns-domain": listed = [], "acme-dns-secret": secret, "acme-eab-secret": EABSecret } = flags;
+  const domains = listed.flatMap((each) => each.split(",")).map((each) => siteName(each.trim()) ?? each);
+  const isOff = domains.length > 0 ? ["none", ""].includes(domains.join()) : secret === "";
+  const DNS = {
+    Domains: domains.length > 0 ? [...new Set(domains)] : (ACME?.DNS?.Domains ?? []),
+    Secret: secret ?? ACME?.DNS?.Secret ?? "",
+  };
+  return {
+    ...(EABSecret !== undefined && { EABSecret }),
+    ...((domains.length > 0 || secret !== undefined) && { DNS: isOff ? undefined : DNS }),
+  };
+}
 
 /** An empty value restores the default of its flag. */
 export async function editedAcme(

@@ -5,13 +5,13 @@ import { encryptionModes } from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { oneOf, text, toggle } from "../../flags/basic.js";
-import { bindingFlags } from "./acme.js";
+import { acmeSecretFields, acmeSecretFlags } from "./acme.js";
 import { rotateQuery } from "./rotate.js";
 import { editedSpec, specFlags } from "./spec.js";
 import { unlockText } from "./words.js";
 
 export const operationFlags = {
-  ...bindingFlags,
+  ...acmeSecretFlags,
   "disk-limit": text('Disk usage above which nodes remove old images (a percentage such as "80%", or "off")'),
   "monitor-secret": text('Secret with the URL of an uptime monitor that Skep pings every minute ("" for none)'),
   "notify-secret": text('Secret with the URL of a webhook that receives alerts ("" for none)'),
@@ -42,11 +42,12 @@ export const update = verb({
       MonitorSecret: flags["monitor-secret"],
     });
     const edited = await editedSpec(swarm.Spec, flags, io, swarm.TLSInfo.TrustRoot ?? "");
-    const EABSecret = flags["acme-eab-secret"];
-    const body = { ...edited, ...own, ...(EABSecret !== undefined && { ACME: { ...edited.ACME, EABSecret } }) };
+    const acme = acmeSecretFields(edited, flags);
+    const hasAcme = Object.keys(acme).length > 0;
+    const body = { ...edited, ...own, ...(hasAcme && { ACME: { ...edited.ACME, ...acme } }) };
     await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
     if (Object.keys(own).length > 0) requireStored(own, (await client.get<Swarm>("/swarm")).Spec);
-    if (EABSecret) requireStored({ EABSecret }, (await client.get<Swarm>("/swarm")).Spec.ACME ?? {});
+    if (hasAcme) requireStored(acme, (await client.get<Swarm>("/swarm")).Spec.ACME ?? {});
     io.stdout.write("Swarm updated.\n");
     const locksNow = body.EncryptionConfig.AutoLockManagers && !swarm.Spec.EncryptionConfig.AutoLockManagers;
     if (locksNow) io.stdout.write(await unlockText(client));
@@ -55,6 +56,6 @@ export const update = verb({
 
 /** Throws if a setting was not stored. An older leader ignores the settings that it does not know. */
 function requireStored(asked: object, stored: object): void {
-  const [lost] = Object.entries(asked).find(([name, value]) => value !== "" && !(name in stored)) ?? [];
+  const [lost] = Object.entries(asked).find(([name, value]) => value && !(name in stored)) ?? [];
   if (lost) throw new CliError(`the leader did not store ${lost}: upgrade Skep on every manager first`);
 }

@@ -33,7 +33,7 @@ export interface AcmeAccount {
 
 /** The row outlives its site, so a site that returns needs no new order. */
 export interface SiteCertificate {
-  /** The DNS name. */
+  /** The DNS name, or a wildcard. */
   readonly id: string;
   readonly meta: Meta | undefined;
   readonly issued?:
@@ -49,6 +49,8 @@ export interface SiteCertificate {
     | undefined;
   /** The leader orders without its own check of the name, because a user asked for that. */
   readonly skipsCheck: boolean;
+  /** Present while the name may have a DNS-01 record to delete: the setting with which it was written. */
+  readonly dnsSecret?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -206,6 +208,7 @@ function createBaseSiteCertificate(): SiteCertificate {
     order: undefined,
     failure: undefined,
     skipsCheck: false,
+    dnsSecret: undefined,
   };
 }
 
@@ -228,6 +231,9 @@ export const SiteCertificate = {
     }
     if (message.skipsCheck !== false) {
       writer.uint32(48).bool(message.skipsCheck);
+    }
+    if (message.dnsSecret !== undefined) {
+      writer.uint32(7202).string(message.dnsSecret);
     }
     writeUnknown(message, writer);
     return writer;
@@ -282,6 +288,13 @@ export const SiteCertificate = {
 
           message.skipsCheck = reader.bool();
           continue;
+        case 900:
+          if (tag !== 7202) {
+            break;
+          }
+
+          message.dnsSecret = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -309,6 +322,7 @@ export const SiteCertificate = {
       ? CertificateFailure.fromPartial(object.failure)
       : undefined;
     message.skipsCheck = object.skipsCheck ?? false;
+    message.dnsSecret = object.dnsSecret ?? undefined;
     return message;
   },
 };

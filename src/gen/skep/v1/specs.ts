@@ -731,7 +731,19 @@ export interface AcmeConfig {
   /** The roots that sign the certificate of the directory's server, as PEM. Empty: the public roots. */
   readonly caCert: string;
   /** The name of the secret with the external account binding. */
-  readonly eabSecret?: string | undefined;
+  readonly eabSecret?:
+    | string
+    | undefined;
+  /** Absent: all names use the HTTP-01 challenge. */
+  readonly dns?: AcmeDns | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The domains whose certificates are ordered with the DNS-01 challenge. */
+export interface AcmeDns {
+  readonly domains: readonly string[];
+  /** The provider and the name of the secret with its token, as in `cloudflare:dns-token`. */
+  readonly secret: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6289,7 +6301,7 @@ export const ClusterSpec = {
 };
 
 function createBaseAcmeConfig(): AcmeConfig {
-  return { directory: "", email: "", caCert: "", eabSecret: undefined };
+  return { directory: "", email: "", caCert: "", eabSecret: undefined, dns: undefined };
 }
 
 export const AcmeConfig = {
@@ -6305,6 +6317,9 @@ export const AcmeConfig = {
     }
     if (message.eabSecret !== undefined) {
       writer.uint32(34).string(message.eabSecret);
+    }
+    if (message.dns !== undefined) {
+      AcmeDns.encode(message.dns, writer.uint32(7202).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -6345,6 +6360,13 @@ export const AcmeConfig = {
 
           message.eabSecret = reader.string();
           continue;
+        case 900:
+          if (tag !== 7202) {
+            break;
+          }
+
+          message.dns = AcmeDns.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6364,6 +6386,65 @@ export const AcmeConfig = {
     message.email = object.email ?? "";
     message.caCert = object.caCert ?? "";
     message.eabSecret = object.eabSecret ?? undefined;
+    message.dns = (object.dns !== undefined && object.dns !== null) ? AcmeDns.fromPartial(object.dns) : undefined;
+    return message;
+  },
+};
+
+function createBaseAcmeDns(): AcmeDns {
+  return { domains: [], secret: "" };
+}
+
+export const AcmeDns = {
+  encode(message: AcmeDns, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.domains) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.secret !== "") {
+      writer.uint32(18).string(message.secret);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AcmeDns {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAcmeDns() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.domains.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.secret = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AcmeDns>): AcmeDns {
+    return AcmeDns.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AcmeDns>): AcmeDns {
+    const message = createBaseAcmeDns() as any;
+    copyUnknown(object, message);
+    message.domains = object.domains?.map((e) => e) || [];
+    message.secret = object.secret ?? "";
     return message;
   },
 };

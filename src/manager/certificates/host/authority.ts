@@ -1,12 +1,13 @@
 // Orders a certificate (RFC 8555 §7.4), and asks for its renewal window (RFC 9773). The build puts this file and its
 // libraries into a chunk of their own.
 
-import { createPublicKey, sign } from "node:crypto";
+import { createHash, createPublicKey, sign } from "node:crypto";
 import { type Clock, renewalIdOf, requestInfo, signedDer, TextError } from "../../../base/index.js";
 import { readCertificateBundle } from "../../../store/index.js";
 import {
   type Authority,
   AuthorityError,
+  type DnsChallenge,
   type Login,
   type OpenOrder,
   type OrderProgress,
@@ -66,30 +67,33 @@ class AcmeAuthority implements Authority {
     return windowIn(this.#last);
   }
 
-  async #continue(order: Fields, { name, key, answers }: OpenOrder): Promise<OrderProgress> {
+  async #continue(order: Fields, { name, key, answers, dns }: OpenOrder): Promise<OrderProgress> {
     const { status, certificate, finalize } = order;
     if (status === "valid") return issued((await this.#post(textOf(certificate))).text, key);
     if (status === "invalid") return this.#whyInvalid(order);
-    const isAnswered = status === "pending" && answers;
-    if (isAnswered) await this.#answer(await this.#authorization(order));
+    const isAnswered = status === "pending" && answers && (await this.#answer(await this.#authorization(order), dns));
     if (status === "ready")
       await this.#post(textOf(finalize), { csr: requestFor(name, key) }).catch(unless("orderNotReady"));
     return { status: "waiting", isAnswered, retryAfterMs: this.#last?.retryAfterMs };
   }
 
-  async #answer({ status, challenges }: Fields): Promise<void> {
-    if (status !== "pending") return;
+  /** Returns false while the record of a DNS-01 challenge is not ready. */
+  async #answer({ status, challenges }: Fields, dns: DnsChallenge | undefined): Promise<boolean> {
+    if (status !== "pending") return true;
+    const kind = dns ? "dns-01" : "http-01";
     const challenge = listOf(challenges)
       .map(fieldsOf)
-      .find(({ type }) => type === "http-01");
+      .find(({ type }) => type === kind);
     if (challenge === undefined)
-      throw new AuthorityError({ type: "", detail: "it offers no HTTP-01 challenge for the name" });
-    if (challenge["status"] !== "pending") return;
+      throw new AuthorityError({ type: "", detail: `it offers no ${kind.toUpperCase()} challenge for the name` });
+    if (challenge["status"] !== "pending") return true;
+    if (dns && !(await dns.publish(digestOf(`${textOf(challenge["token"])}.${dns.thumbprint}`)))) return false;
     // An earlier leader may have answered, and the challenge may have ended meanwhile. The next look shows the outcome.
     await this.#post(textOf(challenge["url"]), {}).catch((error: unknown) => {
       const isOver = isRefusal(error) && error.problem.status === 400 && error.problem.type === "malformed";
       if (!isOver) unless(409)(error);
     });
+    return true;
   }
 
   /** Finds the error of an invalid order. An order without any error has expired. */
@@ -111,6 +115,8 @@ class AcmeAuthority implements Authority {
     return this.#last;
   }
 }
+
+const digestOf = (text: string): string => createHash("sha256").update(text).digest("base64url");
 
 function requestFor(name: string, key: string): string {
   const info = requestInfo(createPublicKey(key).export({ type: "spki", format: "der" }), name);

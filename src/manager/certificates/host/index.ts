@@ -1,10 +1,14 @@
-// The I/O behind site certificates: key generation, DNS lookups, port 80 checks and the ACME client.
+// The I/O behind site certificates: key generation, DNS lookups, port 80 checks, the ACME client and the DNS providers.
 
 import { createHash, generateKeyPairSync } from "node:crypto";
 import { systemClock } from "../../../base/host/index.js";
-import { letsEncryptDirectory } from "../../../model/index.js";
+import { type DnsProviderName, letsEncryptDirectory } from "../../../model/index.js";
 import type { Acme, Authority } from "../acme.js";
-import { askChallenge, resolve, resolveAtSource } from "./look.js";
+import { askChallenge, resolve, resolveAtSource, txtAt } from "./look.js";
+
+const dnsProviders = {
+  cloudflare: async () => (await import("./cloudflare.js")).cloudflare,
+} satisfies Record<DnsProviderName, unknown>;
 
 /** Makes the real ACME client. */
 export function hostAcme(env: NodeJS.ProcessEnv): Acme {
@@ -16,6 +20,8 @@ export function hostAcme(env: NodeJS.ProcessEnv): Acme {
     resolve,
     resolveAtSource,
     askChallenge,
+    txtAt,
+    dnsProvider: async ({ provider, token }, signal) => (await dnsProviders[provider]())(token, env, signal),
     async authority(login, signal) {
       // Only a leader with sites pays for the memory of the libraries.
       const { authoritiesFor } = await import("./authority.js");

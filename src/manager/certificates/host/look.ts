@@ -28,6 +28,21 @@ export function resolveAtSource(name: string, signal: AbortSignal, newResolver =
   });
 }
 
+/** Asks a name server for TXT records. Undefined: it gives no clear answer. */
+export function txtAt(server: string, name: string, signal: AbortSignal, newResolver = resolverAt): Promise<Addresses> {
+  return bounded(signal, newResolver, async (open) => {
+    // More hosts have IPv4.
+    const [address] = ((await addressesOf(server, open())) ?? [])
+      .filter((each) => !isLocalAddress(each))
+      .toSorted((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
+    if (address === undefined) return undefined;
+    return (await open(address).resolveTxt(name).catch(noRecords))?.map((parts) => parts.join(""));
+  });
+}
+
+const noRecords = ({ code }: NodeJS.ErrnoException): never[] | undefined =>
+  code === "ENOTFOUND" || code === "ENODATA" ? [] : undefined;
+
 async function zoneServerOf(name: string, open: NewResolver): Promise<string | undefined> {
   for (let zone = name; zone.includes("."); zone = zone.slice(zone.indexOf(".") + 1)) {
     const [server] = await open()
@@ -39,7 +54,6 @@ async function zoneServerOf(name: string, open: NewResolver): Promise<string | u
 }
 
 async function addressesOf(name: string, resolver: Resolver): Promise<Addresses> {
-  const noRecords = ({ code }: NodeJS.ErrnoException) => (code === "ENOTFOUND" || code === "ENODATA" ? [] : undefined);
   const lists = await Promise.all(
     [resolver.resolve4(name), resolver.resolve6(name)].map((each) => each.catch(noRecords)),
   );

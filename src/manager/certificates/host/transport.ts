@@ -1,4 +1,4 @@
-// Carries one request to the authority, within bounds. axios follows HTTPS_PROXY, which Node 20 does not.
+// Carries one request to the authority or the DNS provider, within bounds. axios follows HTTPS_PROXY, which Node 20 does not.
 
 import { Agent } from "node:https";
 import axios from "axios";
@@ -13,28 +13,37 @@ const authorityAnswerBytesMax = 256 * 1024;
 const idleMs = 4_000;
 
 export interface Request {
-  readonly method: "GET" | "HEAD" | "POST";
+  readonly method: "GET" | "HEAD" | "POST" | "DELETE";
   readonly url: string;
   readonly data?: object;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 export class Transport {
   readonly #agent: Agent;
+  readonly #prefix: string;
 
-  constructor(roots: string) {
+  /** Each URL must begin with `prefix`. */
+  constructor(roots: string, prefix = "https://") {
+    this.#prefix = prefix;
     this.#agent = new Agent({ keepAlive: true, timeout: idleMs, ...(roots && { ca: roots }) });
   }
 
   /** Resolves with any status. An error of the network keeps its `code`. */
   async send(request: Request, signal: AbortSignal): Promise<Answer> {
-    if (!request.url.startsWith("https://")) throw new Error("it returned a URL without https://");
+    if (!request.url.startsWith(this.#prefix)) throw new Error(`it returned a URL without ${this.#prefix}`);
     const bound = childController(signal);
     const tooLate = new Error(`timed out after ${authorityTimeoutMs / 1000} s`);
     const timer = setTimeout(() => bound.abort(tooLate), authorityTimeoutMs);
     try {
       const { status, headers, data } = await axios.request<string>({
         ...request,
-        headers: { "Content-Type": "application/jose+json", Accept: "*/*", "User-Agent": "skep" },
+        headers: {
+          ...(request.data && { "Content-Type": "application/jose+json" }),
+          Accept: "*/*",
+          "User-Agent": "skep",
+          ...request.headers,
+        },
         httpsAgent: this.#agent,
         signal: bound.signal,
         responseType: "text",

@@ -2,7 +2,7 @@
 
 import { millis, SwarmError, wallTime } from "../../../base/index.js";
 import { SiteCertificate } from "../../../gen/skep/v1/certificates.js";
-import { certificateStateOf, sitesOf, type View } from "../../../store/index.js";
+import { certificateStateOf, orderedNameOf, sitesOf, type View } from "../../../store/index.js";
 import { refuseInDrill } from "../drill.js";
 import type { PartModules } from "../write.js";
 
@@ -28,7 +28,8 @@ export class Certificates {
       requireOrderedSite(tx, name);
       const nowMs = this.#modules.clock.now();
       const { failure } = certificateStateOf(tx, { name }, nowMs);
-      const row = tx.table("certificate").get(name) ?? SiteCertificate.fromPartial({ id: name });
+      const id = orderedNameOf(tx, name);
+      const row = tx.table("certificate").get(id) ?? SiteCertificate.fromPartial({ id });
       if (failure?.fault === "rate-limit" && !force && (failure.nextAttemptMs ?? 0) > nowMs) {
         const until = new Date(failure.nextAttemptMs ?? 0).toISOString();
         throw refusal(

@@ -3,7 +3,7 @@
 import { millis } from "../../../base/index.js";
 import type { CertificateFailure, SiteCertificate } from "../../../gen/skep/v1/certificates.js";
 import { deepEqual } from "../../../model/index.js";
-import { claimsOfRevision, type Transaction } from "../../../store/index.js";
+import { claimsOfRevision, orderedNameOf, type Transaction } from "../../../store/index.js";
 
 /**
  * Let's Encrypt allows five failed validations of a name in an hour.
@@ -17,7 +17,7 @@ export function lookAgainAtSites(tx: Transaction, serviceId: string, nowMs: numb
   const service = tx.table("service").get(serviceId);
   if (service === undefined) return;
   for (const { name } of claimsOfRevision(tx, service, service.revision)) {
-    const row = tx.table("certificate").get(name);
+    const row = tx.table("certificate").get(orderedNameOf(tx, name));
     if (!row?.failure?.waitMs || millis(row.issued?.notAfter) > nowMs) continue;
     if (mayRepeat(row.failure, nowMs)) tx.put("certificate", withoutWait(row));
   }

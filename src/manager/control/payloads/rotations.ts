@@ -4,7 +4,7 @@ import { newId, rpcError, wallTime } from "../../../base/index.js";
 import type { Payload, Service } from "../../../gen/skep/v1/objects.js";
 import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js";
 import { deepEqual, type PayloadKind, payloadName, stackOf, validatePayload } from "../../../model/index.js";
-import { checkAccountBinding, type Transaction, type View } from "../../../store/index.js";
+import { checkAccountBinding, checkDnsToken, type Transaction, type View } from "../../../store/index.js";
 import { checkCertificateUsers } from "../certificates/users.js";
 import { checkPreviewObject } from "../previews/rules.js";
 import { manualAuthor } from "../releases/manual.js";
@@ -131,6 +131,7 @@ function putContent(tx: Transaction, { kind, name }: VersionRollout, id: string,
 function checkSettings(tx: Transaction, secret: string): void {
   checkWebhookSecrets(tx, tx.cluster?.spec, secret);
   checkAccountBinding(tx, tx.cluster?.spec, secret);
+  checkDnsToken(tx, tx.cluster?.spec, secret);
 }
 
 /** Refuses a new current version that a site could not use. Sites follow it without an update. */

@@ -47,6 +47,7 @@ import {
   taskSpecOf,
   type View,
 } from "../../../store/index.js";
+import { checkWildcards } from "../certificates/wildcards.js";
 import { checkPorts } from "../ingress.js";
 import { versionsOf } from "../payloads/versions.js";
 
@@ -102,6 +103,7 @@ export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec):
     throw rpcError("InvalidArgument", `the label ${httpRoutes.name} ${why}`);
   }
   if (port !== undefined) return checkNoSites(view, serviceId, port);
+  checkWildcards(view, spec);
   checkProxyPortsFree(view, serviceId);
   checkRoutesFree(view, serviceId, spec);
   checkCertificate(view, spec);

@@ -12,6 +12,7 @@ import { canaryWeight, deepEqual } from "../../../model/index.js";
 import {
   acmeThumbprintOf,
   certificateFor,
+  issuedNameOf,
   needsChallenges,
   type ServiceClaim,
   type Site,
@@ -89,7 +90,8 @@ function passesChallenges(view: View, { name, isTls, secret }: Site): boolean {
 
 function certificateOf(view: View, site: Site): ProxyCertificate | undefined {
   const bundle = certificateFor(view, site);
-  return bundle && { id: site.secret ? `secret-${site.secret}` : `acme-${site.name}`, pem: bundle.chain + bundle.key };
+  const id = site.secret ? `secret-${site.secret}` : `acme-${issuedNameOf(view, site.name)}`;
+  return bundle && { id, pem: bundle.chain + bundle.key };
 }
 
 /** Undefined: the service has no hidden port for the route yet. */

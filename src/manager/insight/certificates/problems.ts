@@ -15,7 +15,7 @@ export const certificateKinds = {
     "rate-limit",
   ]),
   "certificate-failed": failureKind(
-    "The certificate authority rejects a site or is not responding, or the secret with a site's certificate is unusable.",
+    "The certificate authority or the DNS provider rejects a site or is not responding, or the secret with a site's certificate is unusable.",
     ["refused", "unreachable", "secret"],
   ),
   "certificate-expiring": kindOf("The certificate of a site expires soon, or has expired.", expiryFinding),

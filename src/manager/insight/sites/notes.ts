@@ -12,7 +12,7 @@ import {
   statusAtMs,
   tlsOnlyText,
 } from "../../../model/index.js";
-import { certificateFor, specOf, type View } from "../../../store/index.js";
+import { certificateFor, issuedNameOf, specOf, type View } from "../../../store/index.js";
 import { bySlot, slotName } from "../names.js";
 import { closedPortRemedy } from "../networks/closed-ports.js";
 import { startsOf } from "../slow-starts.js";
@@ -70,8 +70,13 @@ export function siteForecast(draft: View, service: Service): Note | undefined {
     return `${routeUrl(claim)} ${claim.redirectTo ? "redirects" : "goes"} to ${target}.`;
   });
   const secure = new Set(claims.flatMap(({ name, isPlain }) => (isPlain || spec.sites?.certificate ? [] : name)));
-  const ordered = [...secure].filter((name) => certificateFor(draft, { name }) === undefined);
-  const orders = ordered.length > 0 ? [`Skep orders a certificate for ${ordered.join(", ")}.`] : [];
+  const names = [...new Set([...secure].map((name) => issuedNameOf(draft, name)))];
+  const ordered = names.filter((name) => certificateFor(draft, { name }) === undefined);
+  const shared = names.filter((name) => !secure.has(name) && !ordered.includes(name));
+  const orders = [
+    ...(ordered.length > 0 ? [`Skep orders a certificate for ${ordered.join(", ")}.`] : []),
+    ...(shared.length > 0 ? [`It uses the certificate for ${shared.join(", ")}.`] : []),
+  ];
   return {
     feature: "sites",
     kind: "action",

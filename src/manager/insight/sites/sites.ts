@@ -24,6 +24,7 @@ import {
 } from "../../../model/index.js";
 import {
   certificateStateOf,
+  issuedNameOf,
   type ServiceClaim,
   type Site,
   sitesOf,
@@ -94,6 +95,7 @@ export class SiteEvaluator {
     this.#absent ??= this.#proxies?.absentNodes() ?? [];
     const states = this.#nodes && this.#proxies?.statesOf(name, this.#nodes, path);
     const certificate = isPlain ? undefined : certificateStateOf(this.#view, site, this.#nowMs);
+    const issuedName = issuedNameOf(this.#view, name);
     const guards = redirectTo === undefined ? this.protection.guardsOf(service, claim) : {};
     const closure = this.protection.closureOf(service, claim);
     const assessments = [
@@ -124,6 +126,7 @@ export class SiteEvaluator {
           Status: certificate.status,
           ...(certificate.notAfterMs !== undefined && { NotAfter: timeText(certificate.notAfterMs) }),
           ...(site.secret !== undefined && { Secret: site.secret }),
+          ...(site.secret === undefined && issuedName !== name && { Wildcard: issuedName }),
         },
       }),
       Nodes: { Serving: states?.filter(isServing).length ?? 0, Wanted: (states?.length ?? 0) + this.#absent.length },

@@ -239,6 +239,7 @@ const owners: Readonly<
     fields: {
       issued: ["certificates", "control"],
       order: ["certificates"],
+      dnsSecret: ["certificates"],
       failure: ["certificates", "control"],
       skipsCheck: ["certificates", "control"],
     },

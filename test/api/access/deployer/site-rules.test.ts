@@ -39,3 +39,23 @@ test.each([
     refused("one_site"),
   );
 });
+
+test("a deployer gets neither the DNS token nor a record outside its grants", async () => {
+  const { admin, create, deployer, store } = await twoStacks();
+  const token = { Name: "one_token", Labels: inStack("one"), Data: btoa("x".repeat(40)) };
+  const SecretID = await create("secret", token);
+  const ACME = { DNS: { Domains: ["shop.test"], Secret: "cloudflare:one_token" } };
+  const update = `POST /swarm/update?version=${store.cluster?.meta?.version}`;
+  const one = await deployer(["one"], "site=a.shop.test", "site=a.b.shop.test", "secret=one_token");
+  expect(await one(update, { ACME })).toMatchObject(refused("admin"));
+  expect(await admin(update, { ACME })).toMatchObject(accepted);
+  const reader = service("one_reader", { Secrets: [{ SecretID, SecretName: "one_token", File: { Name: "t" } }] });
+  expect(await one("POST /services/create", reader)).toMatchObject(refused("DNS token of the swarm, needs the role"));
+  const rotated = { ...token, Data: btoa("y".repeat(40)) };
+  expect(await one("POST /skep/v1/secrets/one_token/rotate", rotated)).toMatchObject(refused("the DNS token"));
+  const deep = site("one", "a.b.shop.test:80");
+  expect(await one("POST /services/create", deep)).toMatchObject(refused("the grant site=*.b.shop.test"));
+  expect(await one("POST /services/create", site("one", "a.shop.test:80"))).toMatchObject(accepted);
+  const wide = await deployer(["two"], "site=*.shop.test");
+  expect(await wide("POST /services/create", site("two", "a.b.shop.test:80"))).toMatchObject(accepted);
+});

@@ -90,7 +90,7 @@ function Row({ route, nowMs }: { route: SiteRoute; nowMs: number }) {
           {Certificate?.NotAfter && (
             <p class="muted clip" title={Certificate.NotAfter}>
               until {Certificate.NotAfter.slice(0, 10)} ·{" "}
-              {Certificate.Secret ? `secret ${Certificate.Secret}` : "automatic"}
+              {Certificate.Secret ? `secret ${Certificate.Secret}` : (Certificate.Wildcard ?? "automatic")}
             </p>
           )}
         </td>

@@ -17,6 +17,7 @@ import {
   referencesOf,
   requireGrants,
   serviceNeeds,
+  settingUsing,
   siteClaimsOf,
   sitePayloads,
   stableRevisionOf,
@@ -40,7 +41,7 @@ import { currentOf, versionsOf } from "../../payloads/versions.js";
 import { asStored } from "./asked-spec.js";
 import { nameNeeds, requireOwnName } from "./names.js";
 import { ownerText, Reach } from "./reach.js";
-import { sharedSiteNeeds } from "./sites.js";
+import { recordNeeds, sharedSiteNeeds } from "./sites.js";
 import { otherOwner, usesVolume, volumeNeeds, volumesOf, wholeVolume } from "./volumes.js";
 
 export class Deployer extends Reach {
@@ -67,7 +68,11 @@ export class Deployer extends Reach {
   requireSpec(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
     const name = spec.annotations?.name ?? "";
     this.#requireLabel("service", name, stackOf(spec), stored && { stack: stackOf(stored) });
-    const added = [...nameNeeds(this, spec, stored), ...sharedSiteNeeds(this.view, spec)];
+    const added = [
+      ...nameNeeds(this, spec, stored),
+      ...sharedSiteNeeds(this.view, spec),
+      ...recordNeeds(this.view, spec, stored),
+    ];
     requireGrants([...this.#needsOf(spec), ...added], this.rights);
   }
 
@@ -208,6 +213,8 @@ export class Deployer extends Reach {
       const row = this.view.table(kind).get(id);
       if (row === undefined) return [];
       const name = payloadName(row);
+      if (kind === "secret" && settingUsing(this.view.cluster?.spec, name) === "acme-dns")
+        return [{ what: `the secret ${name}, which holds the DNS token of the swarm,` }];
       return this.#sharingNeeds(kind, name, stackOf(currentOf(this.view, kind, row).spec), usesPayload(kind, name));
     });
   }

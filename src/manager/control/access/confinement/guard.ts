@@ -100,6 +100,11 @@ function checkService(deployer: Deployer, before: Service | undefined, after: Se
     deployer.requireSpec(specOf(view, after), before && specOf(view, before));
 }
 
+const settingNouns: Readonly<Record<string, string>> = {
+  "acme-eab": "the ACME account binding",
+  "acme-dns": "the DNS token",
+};
+
 function payloadRule(kind: PayloadKind): Rule<Payload> {
   return (deployer, before, after) => {
     const row = after ?? before;
@@ -112,7 +117,7 @@ function payloadRule(kind: PayloadKind): Rule<Payload> {
     const setting = kind === "secret" && settingUsing(deployer.view.cluster?.spec, name);
     if (setting && before?.number !== after?.number)
       throw permissionDenied(
-        `secret ${name} holds ${setting === "acme-eab" ? "the ACME account binding" : "a webhook"} of the swarm, so it needs the role admin`,
+        `secret ${name} holds ${settingNouns[setting] ?? "a webhook"} of the swarm, so it needs the role admin`,
         "needs-role-admin",
       );
     // Only the labels of a stored version change, unless it gets a new number.

@@ -1,9 +1,9 @@
-// Keeps a deployer from taking a part of another stack's site. Only new routes are validated, so a route that an admin
-// gave stays.
+// Keeps a deployer from taking a part of another stack's site, and from causing DNS records outside its grants. Only new
+// routes are validated, so a route that an admin gave stays.
 
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import { type Need, namesOverlap, needIf, routeKey, siteClaimsOf, stackOf } from "../../../../model/index.js";
-import type { View } from "../../../../store/index.js";
+import { orderedNameOf, type View } from "../../../../store/index.js";
 import { otherClaims } from "../../sites/sites.js";
 import { ownerText } from "./reach.js";
 
@@ -22,4 +22,22 @@ export function sharedSiteNeeds(view: View, spec: ServiceSpec): readonly Need[] 
     const what = `the route ${routeKey(claim)}, which overlaps the site ${conflict?.name} ${ownerText(conflict?.stack)},`;
     return needIf(conflict !== undefined, what, undefined);
   });
+}
+
+/** The challenge of a wildcard certificate is a record at the site's parent. An admin has allowed that for a listed domain. */
+export function recordNeeds(view: View, spec: ServiceSpec, stored: ServiceSpec | undefined): readonly Need[] {
+  const listed = view.cluster?.spec?.acme?.dns?.domains ?? [];
+  const had = new Set(stored && orderedNamesOf(view, stored).map(({ ordered }) => ordered));
+  return orderedNamesOf(view, spec).flatMap(({ name, ordered }) =>
+    needIf(
+      ordered !== name && !had.has(ordered) && !listed.includes(ordered.slice(2)),
+      `the certificate ${ordered}, which would serve ${name},`,
+      `site=${ordered}`,
+    ),
+  );
+}
+
+function orderedNamesOf(view: View, spec: ServiceSpec) {
+  const claims = spec.sites?.certificate ? [] : siteClaimsOf(spec).filter(({ isPlain }) => !isPlain);
+  return claims.map(({ name }) => ({ name, ordered: orderedNameOf(view, name) }));
 }

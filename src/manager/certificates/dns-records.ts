@@ -1,0 +1,137 @@
+// Writes and deletes the TXT records of DNS-01 challenges (RFC 8555 §8.4). A new leader can repeat each call.
+
+import { type Clock, listSome, truncate } from "../../base/index.js";
+import { isWildcard } from "../../model/index.js";
+import { dnsLoginOf, type View } from "../../store/index.js";
+import type { Acme } from "./acme.js";
+import { DnsError, type DnsProvider, type DnsZone } from "./dns-provider.js";
+import type { Fault } from "./failures.js";
+
+/** @limit Sites: time for a DNS-01 record to appear on the zone's name servers */
+const appearMs = 8 * 60_000;
+/** @limit Sites: wait for a DNS-01 record if the leader cannot ask the zone's name servers */
+const unseenWaitMs = 2 * 60_000;
+const nameServersMax = 8;
+
+export interface DnsContext {
+  readonly acme: Acme;
+  readonly view: View;
+  readonly signal: AbortSignal;
+}
+
+interface Written {
+  readonly value: string;
+  readonly zone: DnsZone;
+  readonly atMs: number;
+}
+
+export class DnsRecords {
+  readonly #clock: Clock;
+  /** By certificate. While the leader waits for a record, it asks only the name servers, not the rate-limited API. */
+  readonly #written = new Map<string, Written>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Rejects unless the token can see the zone of the certificate, and the zone is in use. */
+  async check(name: string, context: DnsContext): Promise<void> {
+    const zone = await requireZone(await currentProvider(context), name);
+    if (zone.isActive) return;
+    throw new DnsError(
+      `the zone ${zone.name} is not active at the DNS provider`,
+      `Set the domain's name servers to ${listSome(zone.nameServers, 4)} at its registrar.`,
+    );
+  }
+
+  /** Adds the record unless it exists, and returns whether the authority may look for it. */
+  async publish(name: string, value: string, skipsCheck: boolean, context: DnsContext): Promise<boolean> {
+    const known = this.#written.get(name);
+    const { zone, atMs } = known?.value === value ? known : await this.#write(name, value, context);
+    const servers = skipsCheck ? [] : zone.nameServers.slice(0, nameServersMax);
+    const answers = await Promise.all(servers.map((each) => context.acme.txtAt(each, recordOf(name), context.signal)));
+    const ageMs = this.#clock.monotonic() - atMs;
+    const lacking = servers.filter((_, at) => answers[at]?.includes(value) === false);
+    if (lacking.length === 0) return (servers.length > 0 && !answers.includes(undefined)) || ageMs >= unseenWaitMs;
+    if (ageMs < appearMs) return false;
+    this.#written.delete(name);
+    throw new DnsError(
+      `the TXT record ${recordOf(name)} did not appear on ${listSome(lacking, 4)}`,
+      "Delete any CNAME or NS record with that name. If the managers' network intercepts DNS, add --force to the next command.",
+    );
+  }
+
+  /** Deletes this swarm's records of a certificate. Returns false if no token is left that can see their zone. */
+  async clear(name: string, writtenWith: string, context: DnsContext): Promise<boolean> {
+    const { acme, view, signal } = context;
+    this.#written.delete(name);
+    for (const setting of new Set([view.cluster?.spec?.acme?.dns?.secret, writtenWith])) {
+      const login = dnsLoginOf(view, setting);
+      const provider = login && (await acme.dnsProvider(login, signal));
+      const zone = provider && (await zoneOf(provider, name));
+      if (provider === undefined || zone === undefined) continue;
+      for (const { id, comment } of await provider.records(zone, recordOf(name)))
+        if (comment === commentOf(view, name)) await provider.remove(zone, id);
+      return true;
+    }
+    return false;
+  }
+
+  async #write(name: string, value: string, context: DnsContext): Promise<Written> {
+    const provider = await currentProvider(context);
+    const zone = await requireZone(provider, name);
+    const present = await provider.records(zone, recordOf(name));
+    if (!present.some((each) => each.value === value))
+      await provider.add(zone, recordOf(name), { value, comment: commentOf(context.view, name) });
+    const written = { value, zone, atMs: this.#clock.monotonic() };
+    this.#written.set(name, written);
+    return written;
+  }
+}
+
+/** A DnsError spends no order, so the next attempt comes soon. */
+export function faultOfDns({ message, advice, retryAfterMs }: DnsError): Fault {
+  const plain = truncate(message.replace(/[\p{C}\s]+/gu, " "), 500).replace(/\.$/, "");
+  return { fault: "unreachable", message: plain, advice, retryAfterMs, isCheck: true, keepsOrder: true };
+}
+
+/** Rewords a challenge that failed at the authority. The usual texts are about A records and port 80. */
+export function asRecordFault(name: string, { message }: Fault): Fault {
+  return {
+    fault: "refused",
+    message: `the certificate authority did not find the TXT record ${recordOf(name)}: ${message.replace(/^.*?: /, "")}`,
+    advice: "Check that the domain uses the DNS provider's name servers, and that its DNSSEC records are valid.",
+  };
+}
+
+const domainOf = (name: string): string => name.replace(/^\*\./, "");
+const recordOf = (name: string): string => `_acme-challenge.${domainOf(name)}`;
+
+/** A domain and its wildcard have records of the same name, and so may other swarms and other ACME clients. */
+function commentOf({ cluster }: View, name: string): string {
+  return `Skep swarm ${cluster?.id}, ${isWildcard(name) ? "wildcard" : "domain"} certificate`;
+}
+
+function currentProvider({ acme, view, signal }: DnsContext): Promise<DnsProvider> {
+  const login = dnsLoginOf(view, view.cluster?.spec?.acme?.dns?.secret);
+  if (login) return acme.dnsProvider(login, signal);
+  throw new DnsError("the swarm has no DNS token", "Set --acme-dns-secret with 'skep swarm update'.");
+}
+
+/** The longest zone wins, because a subdomain may be a zone of its own. */
+async function zoneOf(provider: DnsProvider, name: string): Promise<DnsZone | undefined> {
+  for (let rest = domainOf(name); rest.includes("."); rest = rest.slice(rest.indexOf(".") + 1)) {
+    const zone = await provider.zone(rest);
+    if (zone) return zone;
+  }
+  return undefined;
+}
+
+async function requireZone(provider: DnsProvider, name: string): Promise<DnsZone> {
+  const zone = await zoneOf(provider, name);
+  if (zone) return zone;
+  throw new DnsError(
+    `the DNS token has access to no zone that contains ${domainOf(name)}`,
+    "Add the zone to the token's resources, or correct --acme-dns-domain.",
+  );
+}

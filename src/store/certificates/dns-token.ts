@@ -1,0 +1,42 @@
+// The token with which the leader writes the records of DNS-01 challenges.
+
+import { decodeLeniently, rpcError, TextError } from "../../base/index.js";
+import type { ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { type DnsProviderName, dnsSecretIn } from "../../model/index.js";
+import type { View } from "../view.js";
+import { currentSecret } from "./certificates.js";
+
+export interface DnsLogin {
+  readonly provider: DnsProviderName;
+  /** Secret. */
+  readonly token: string;
+}
+
+/** `setting` is PROVIDER:SECRET. Undefined: that secret has no token. */
+export function dnsLoginOf(view: View, setting: string | undefined): DnsLogin | undefined {
+  const named = dnsSecretIn(setting);
+  const data = named && currentSecret(view, named.secret)?.spec?.data;
+  const token = data && tokenIn(data);
+  return named && token ? { provider: named.provider, token } : undefined;
+}
+
+/** Call it after each change of the spec or of a secret's version. No error quotes a value, which may be the token. */
+export function checkDnsToken(view: View, spec: ClusterSpec | undefined, only?: string): void {
+  const setting = spec?.acme?.dns?.secret;
+  const name = dnsSecretIn(setting)?.secret;
+  if (!name || (only ?? name) !== name || dnsLoginOf(view, setting)) return;
+  const fault = currentSecret(view, name)
+    ? `secret ${name} must contain only the provider's API token`
+    : "no secret has this name: store the token with 'skep secret create NAME -'";
+  throw rpcError("InvalidArgument", `--acme-dns-secret: ${fault}`);
+}
+
+/** Accepts a byte order mark, quotes and line ends around the token. */
+function tokenIn(data: Uint8Array): string | undefined {
+  try {
+    return /^(["']?)([\w.-]{20,512})\1$/.exec(decodeLeniently(data).trim())?.[2];
+  } catch (error) {
+    if (error instanceof TextError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,138 @@
+// The DNS-01 challenge on virtual time.
+
+import { expect, onTestFinished, test } from "vitest";
+import { Cluster, Payload } from "../../../src/gen/skep/v1/objects.js";
+import { CertificateIssuer } from "../../../src/manager/certificates/index.js";
+import { SimAuthority } from "../../../src/sim/cluster/authority.js";
+import { certificateFor, certificateStateOf } from "../../../src/store/index.js";
+import { aCluster, aService, memoryStore, putService } from "../../support/memory.js";
+
+const minute = 60_000;
+const name = "wiki.example.com";
+
+async function start(domains: readonly string[] = ["example.com"]) {
+  const memory = memoryStore();
+  const { store, clock } = memory;
+  const authority = new SimAuthority(clock);
+  const list = (listed: readonly string[]) =>
+    memory.writer.update((tx) => {
+      const dns = listed.length > 0 ? { domains: listed, secret: "cloudflare:token" } : undefined;
+      tx.put("cluster", Cluster.fromPartial({ ...(tx.cluster ?? aCluster()), spec: { acme: { dns } } }));
+    });
+  await list(domains);
+  await memory.writer.update((tx) => {
+    tx.put(
+      "secret",
+      Payload.fromPartial({ id: "s", spec: { annotations: { name: "token" }, data: Buffer.alloc(40, "x") } }),
+    );
+    const spec = { annotations: { name: "web", labels: { "skep.http": `${name}:80` } }, sites: {} };
+    putService(tx, aService({ id: "web", name: "web", spec }));
+  });
+  let leading = new AbortController();
+  onTestFinished(() => leading.abort());
+  const elect = () => {
+    leading.abort();
+    memory.changeLeader();
+    const { signal } = (leading = new AbortController());
+    new CertificateIssuer({ ...memory, acme: authority, confirmations: () => ({ serving: 1, waiting: 0 }) })
+      .run(signal)
+      .catch((error: unknown) => signal.aborted || expect.fail(String(error)));
+  };
+  elect();
+  return {
+    authority,
+    store,
+    list,
+    elect,
+    pass: (ms: number) => clock.advance(ms),
+    state: () => certificateStateOf(store, { name }, clock.now()),
+    chain: () => certificateFor(store, { name })?.chain,
+    orders: () => authority.requested.map((each) => each.name),
+    removeSite: () =>
+      memory.writer.update((tx) => {
+        tx.delete("service", "web");
+        tx.delete("revision", "web.1");
+      }),
+  };
+}
+
+test("a leader that dies at any moment leaves no record, whether the site stays or is removed", async () => {
+  let withRecord = 0;
+  for (let atMs = 0; atMs < 2_500; atMs += 50)
+    for (const isRemoved of [false, true]) {
+      const { authority, store, pass, elect, state, removeSite } = await start();
+      await pass(atMs);
+      withRecord += authority.txt.size;
+      if (isRemoved) await removeSite();
+      elect();
+      await pass(10_000);
+      const marked = [...store.table("certificate").all()].filter(({ dnsSecret }) => dnsSecret);
+      expect([atMs, authority.txt.size, marked]).toEqual([atMs, 0, []]);
+      if (!isRemoved) expect([atMs, state().status]).toEqual([atMs, "valid"]);
+    }
+  expect(withRecord).toBeGreaterThan(20);
+});
+
+test("a site keeps its certificate until the wildcard is issued, and the other way round", async () => {
+  const { authority, pass, list, chain, orders, state } = await start([]);
+  authority.lifeMs = 120 * minute;
+  await pass(5_000);
+  const own = chain();
+  authority.dnsRefusal = "no token";
+  await list(["example.com"]);
+  await pass(5_000);
+  expect([chain(), state()]).toMatchObject([own, { status: "valid", failure: { reason: "no token" } }]);
+  authority.dnsRefusal = undefined;
+  await pass(minute);
+  expect([chain() === own, orders()]).toEqual([false, [name, "*.example.com"]]);
+  await pass(130 * minute);
+  expect([orders(), authority.txt.size]).toEqual([[name, "*.example.com", "*.example.com"], 0]);
+  const shared = chain();
+  await list([]);
+  expect(chain()).toBe(shared);
+  await pass(5_000);
+  expect([chain() === shared, orders().at(-1)]).toEqual([false, name]);
+});
+
+test("a record that does not appear is named, and spends no validation", async () => {
+  const { authority, pass, state, orders } = await start();
+  authority.nameServer = "stale";
+  await pass(9 * minute);
+  expect(state().failure?.reason).toBe("the TXT record _acme-challenge.example.com did not appear on ns.test");
+  expect(authority.answered).toEqual([]);
+  authority.nameServer = "current";
+  await pass(minute);
+  expect([state().status, orders().length, authority.txt.size]).toEqual(["valid", 1, 0]);
+});
+
+test("a leader that cannot ask the name servers waits two minutes", async () => {
+  const { authority, pass, state } = await start();
+  authority.nameServer = "silent";
+  await pass(2 * minute);
+  expect(authority.answered).toEqual([]);
+  await pass(minute);
+  expect(state().status).toBe("valid");
+});
+
+test("a failed challenge names the record, and deletes it", async () => {
+  const { authority, pass, state } = await start();
+  authority.failedChallenges.set("*.example.com", { type: "unauthorized", detail: "No TXT record: none" });
+  await pass(minute);
+  expect([state().failure?.reason, authority.txt.size]).toEqual([
+    "the certificate authority did not find the TXT record _acme-challenge.example.com: No TXT record: none",
+    0,
+  ]);
+});
+
+test("a record is deleted after the provider has been down, and after the domain has left the list", async () => {
+  const { authority, pass, list } = await start();
+  authority.nameServer = "stale";
+  await pass(5_000);
+  authority.dnsRefusal = "down";
+  await list([]);
+  await pass(180 * minute);
+  expect(authority.txt.size).toBe(1);
+  authority.dnsRefusal = undefined;
+  await pass(61 * minute);
+  expect(authority.txt.size).toBe(0);
+});
