@@ -15,8 +15,8 @@ export interface SiteRoute {
   /** `degraded`: some nodes or some requests fail. `stopped`: visitors get the maintenance page. */
   readonly State: "ready" | "pending" | "degraded" | "failed" | "stopped";
   /** What keeps visitors out. Absent: nothing does. */
-  readonly Guards?: readonly ("password" | "addresses" | "maintenance")[];
-  /** The routes whose password or address list holds for requests of this route. Absent: there is none. */
+  readonly Guards?: readonly ("password" | "addresses" | "sign-in" | "maintenance")[];
+  /** The routes whose access rule holds for requests of this route. Absent: there is none. */
   readonly Protection?: readonly RouteGuard[];
   /** Why the route is not ready. */
   readonly Fault?: SiteFault;
@@ -29,7 +29,7 @@ export interface SiteRoute {
 }
 
 export interface RouteGuard {
-  readonly Guard: "password" | "addresses";
+  readonly Guard: "password" | "addresses" | "sign-in";
   /** The name and the path: those of this route, of a wider route, or of a removed route. */
   readonly Route: string;
   /** It holds only for a part of this route. */
@@ -40,11 +40,12 @@ export interface SiteFault {
   /**
    * `answers`: the last requests all failed. `errors`: most of the recent requests failed. `unreachable`: a proxy cannot
    * connect to the tasks. `unconfirmed`: the route works, but some nodes are down, suspended or unable to serve or protect it.
-   * `closed`: the password or the address list of the route is gone.
+   * `closed`: what an access rule of the route needs is gone. `sign-in`: its sign-in service has no task.
    */
   readonly Kind:
     | "conflict"
     | "closed"
+    | "sign-in"
     | "no-proxy"
     | "proxy"
     | "certificate"

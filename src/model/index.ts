@@ -120,6 +120,7 @@ export type * from "./sites/proxy-facts.js";
 export * from "./sites/routes.js";
 export * from "./sites/rules.js";
 export * from "./sites/sealed.js";
+export * from "./sites/sign-in.js";
 export * from "./sites/sites.js";
 export { misplacedTraefikLabels, pinnedConnectionsHint, traefikProtectionFault } from "./sites/traefik.js";
 export * from "./tasks/compose-labels.js";

@@ -146,6 +146,8 @@ export const additions = {
   "service.onlyReadVersion": 6,
   leftGuards: 5,
   protection: 6,
+  "protection.auth": 9,
+  "protection.signIn": 9,
   "cluster.isFillingProtection": 6,
   "stackLock.since": 6,
   "stackLock.origin.auto": 6,

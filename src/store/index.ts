@@ -113,6 +113,7 @@ export {
 export * from "./sites/protection.js";
 export { claimFor, opening, rowsOfLabels } from "./sites/protection-by-labels.js";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.js";
+export { type Closure, type RoutesOfName, signInRouteOf } from "./sites/sign-in.js";
 export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites/sites.js";
 export { Store, type Writer } from "./store.js";
 export { lacksNode, type PullState, pullingNodeFor, pullStateOf, successorToPullFor } from "./successors.js";

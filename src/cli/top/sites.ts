@@ -46,7 +46,12 @@ export function siteSummary(board: Board, serviceId: string | undefined, { rows,
 }
 
 function siteEntry(route: SiteRoute, nowMs: number): Entry {
-  const { URL, Requests, Certificate, Fault, RedirectTo } = route;
+  const { URL, Requests, Certificate, Fault, RedirectTo, Guards } = route;
+  const notes = [
+    RedirectTo && `redirects to ${RedirectTo}`,
+    Guards?.includes("sign-in") && "single sign-on",
+    Certificate?.Wildcard && `certificate ${Certificate.Wildcard}`,
+  ];
   return {
     health: siteHealth(route),
     name: URL,
@@ -56,6 +61,6 @@ function siteEntry(route: SiteRoute, nowMs: number): Entry {
       Requests ? errorPercent(Requests.ErrorShare) : "-",
       Certificate ? certificateLeft(Certificate, nowMs) : "-",
     ],
-    remarks: [RedirectTo && `redirects to ${RedirectTo}`, Fault?.Reason, Fault?.Remedy].flatMap((text) => text || []),
+    remarks: [notes.filter(Boolean).join(", "), Fault?.Reason, Fault?.Remedy].flatMap((text) => text || []),
   };
 }

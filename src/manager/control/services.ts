@@ -15,7 +15,7 @@ import {
   withPin,
   withStop,
 } from "../../model/index.js";
-import { nameKey, serviceConfinement, specOf, type Transaction, type View } from "../../store/index.js";
+import { heldSpecOf, nameKey, serviceConfinement, specOf, type Transaction, type View } from "../../store/index.js";
 import { deployerOf } from "./access/confinement/guard.js";
 import { withTaskSocket } from "./access/task-socket.js";
 import { checkTaskCapacity } from "./capacity.js";
@@ -32,6 +32,7 @@ import { removeService } from "./remove.js";
 import { restartService } from "./restart.js";
 import { putRevision } from "./revisions.js";
 import { recordRoutes } from "./sites/protection.js";
+import { checkSignIn } from "./sites/sign-in.js";
 import { withCheckedEndpoint } from "./sites/sites.js";
 import { overrideStops, type StopOptions } from "./stop-options.js";
 import { type UpdateOptions, updateService } from "./update.js";
@@ -130,6 +131,11 @@ export class Services {
         return id;
       });
       if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is listed twice");
+      for (const id of ids) {
+        const before = this.#modules.store.table("service").get(id);
+        const after = specOf(draft, findService(draft, id));
+        checkSignIn(draft, id, after, before && heldSpecOf(this.#modules.store, before));
+      }
       return { draft, ids, removedIds };
     });
   }

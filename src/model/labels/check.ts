@@ -21,7 +21,7 @@ export function validateLabels(spec: ServiceSpec, stored?: ServiceSpec, labels =
   if (labels.includes(httpRoutes) && httpRoutes.textIn(spec) !== undefined) refuseIdleRules(spec, stored);
 }
 
-/** Refuses a misspelt password or address list, which would leave a site open. `docker stack deploy` hides a warning. */
+/** Refuses a misspelt access rule, which would leave a site open. `docker stack deploy` hides a warning. */
 function refuseIdleRules(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
   const added = Object.entries(spec.annotations?.labels ?? {}).filter(
     ([name]) => looksLikeGuard(name.toLowerCase()) && stored?.annotations?.labels[name] === undefined,
@@ -34,7 +34,8 @@ function looksLikeGuard(name: string): boolean {
   if (/^skep\..*(password|allow)$/.test(name)) return true;
   const words = /^skep\.https?\.(.{1,64})$/.exec(name)?.[1]?.split(/[._-]/) ?? [];
   const isGuardWord = (word: string): boolean =>
-    /passw|^(ip)?(allow|whitelist)|^(basic)?auth$/.test(word) || nearest(word, ["password", "allow"]).length > 0;
+    /passw|^(ip)?(allow|whitelist)|^(basic|forward)?(auth|auht|atuh)$/.test(word) ||
+    nearest(word, ["password", "allow"]).length > 0;
   return words.some(isGuardWord);
 }
 

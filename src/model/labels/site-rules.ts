@@ -3,6 +3,7 @@
 import { PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type Route } from "../sites/routes.js";
 import { parseAllowed, parseHeaders } from "../sites/rules.js";
+import { parseSignIn } from "../sites/sign-in.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { httpRoutes } from "./sites.js";
 import { faultOf, listOf, oneOfWords } from "./values.js";
@@ -13,6 +14,7 @@ const toggle = { ...rule, ...oneOfWords(["true", "false"]), default: "`false`" }
 const payloadName = (text: string) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined);
 
 export const noPassword = "none";
+export const noSignIn = "none";
 export const allClients = "all";
 
 export const httpPassword = defineLabel({
@@ -36,6 +38,21 @@ export const httpAllow = defineLabel({
   default: "all clients",
   help: "Allowlist of client IP addresses and subnets for the service's sites",
   check: (ranges, spec) => (ranges.length > 0 ? publishedFault(spec) : undefined),
+});
+
+export const httpAuth = defineLabel({
+  ...rule,
+  name: "skep.http.auth",
+  level: 9,
+  values: "an address on one of the swarm's sites, without a port, such as login.example.com/verify, or none",
+  parse: (text) => (text === noSignIn ? "" : parseSignIn(text)?.text),
+  default: "none",
+  help: "Single sign-on: address of the forward auth service that admits requests to the service's sites",
+  check(address, spec) {
+    if (address === "") return undefined;
+    if (httpPassword.of(spec)) return `cannot be combined with ${httpPassword.name}: set that to ${noPassword}`;
+    return publishedFault(spec);
+  },
 });
 
 export const httpHeaders = defineLabel({
@@ -87,6 +104,7 @@ export const httpLog = defineLabel({
 export const siteRuleLabels: readonly SkepLabel<unknown>[] = [
   httpPassword,
   httpAllow,
+  httpAuth,
   httpHeaders,
   httpPage,
   httpSticky,

@@ -1,9 +1,9 @@
-// Which password and which address list hold at an address. Each guard is looked up by itself: the row with the longest
+// Which access rules hold at an address. Each guard is looked up by itself: the row with the longest
 // matching path decides, and a name comes before its wildcard.
 
 import type { Protection, RouteGuard } from "../../gen/skep/v1/protection.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { allClients, httpAllow, httpPassword, noPassword } from "../labels/site-rules.js";
+import { allClients, httpAllow, httpAuth, httpPassword, noPassword, noSignIn } from "../labels/site-rules.js";
 import { pathCovers, type Route, routeKey, routeOfKey, wildcardOver } from "./routes.js";
 import { type SiteClaim, siteClaimsOf } from "./sites.js";
 
@@ -25,9 +25,17 @@ export const siteGuards = [
     open: noPassword,
     valueIn: (spec: ServiceSpec) => httpPassword.of(spec) && (spec.sites?.password ?? httpPassword.of(spec)),
   },
+  {
+    key: "auth",
+    word: "sign-in",
+    noun: "single sign-on",
+    label: httpAuth,
+    open: noSignIn,
+    valueIn: (spec: ServiceSpec) => httpAuth.of(spec),
+  },
 ] as const;
 
-/** `valueIn` returns the secret or the list that a spec asks for. Empty: it asks to be open. */
+/** `valueIn` returns the secret, the list or the sign-in address that a spec asks for. Empty: it asks to be open. */
 export type SiteGuard = (typeof siteGuards)[number];
 
 export type SiteAddress = Pick<Route, "name" | "path">;
@@ -40,7 +48,7 @@ export interface Protections {
 /** A guard that holds at an address. */
 export interface HeldGuard {
   readonly guard: SiteGuard;
-  /** The secret or the list. Empty: nobody may enter. */
+  /** The secret, the list or the sign-in address. Empty: nobody may enter. */
   readonly value: string;
   /** The route to which it belongs. */
   readonly route: string;

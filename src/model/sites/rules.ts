@@ -33,7 +33,9 @@ const quoted = (text: string): string => JSON.stringify(truncate(text, 64));
 
 /** Whether the rules keep some visitors out. */
 export function isGuarded(rules: ProxyRules | undefined): boolean {
-  return rules !== undefined && (rules.passwords !== undefined || rules.allowed.length > 0);
+  return (
+    rules !== undefined && (rules.passwords !== undefined || rules.allowed.length > 0 || rules.signIn !== undefined)
+  );
 }
 
 export function parseAllowed(text: string): readonly string[] | string {

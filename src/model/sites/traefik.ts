@@ -48,7 +48,7 @@ export function misplacedTraefikLabels({ annotations, task }: ServiceSpec): stri
 const protecting = [
   { kinds: ["basicauth", "digestauth"], guards: ["password"] },
   { kinds: ["ipallowlist", "ipwhitelist"], guards: ["allow"] },
-  { kinds: ["forwardauth"], guards: ["password", "allow"] },
+  { kinds: ["forwardauth"], guards: ["auth", "password", "allow"] },
 ] as const;
 
 /** Says why a service with these labels must not get its first route. Skep's proxy would ignore Traefik's protection. */
@@ -78,7 +78,7 @@ export function foreignMiddlewareWarning(spec: ServiceSpec, before: ServiceSpec 
     .map((name) => name.trim())
     .filter((name) => name !== "" && !isOwn(name));
   if (foreign === undefined) return undefined;
-  return `Skep's proxy ignores Traefik's middleware ${JSON.stringify(truncate(foreign, 64))}. If it restricted access to ${spec.annotations?.name}, set skep.http.password or skep.http.allow.`;
+  return `Skep's proxy ignores Traefik's middleware ${JSON.stringify(truncate(foreign, 64))}. If it restricted access to ${spec.annotations?.name}, set skep.http.password, skep.http.allow or skep.http.auth.`;
 }
 
 /** The likely reason why a new task gets no requests, as a sentence. */

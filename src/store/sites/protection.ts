@@ -21,6 +21,7 @@ import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 import { isProtectedByLabels, rowsOfLabels } from "./protection-by-labels.js";
 import { sitePayloadOf } from "./rules.js";
+import { type Closure, type RoutesOfName, signInClosure } from "./sign-in.js";
 
 /** Below format 6 it reads every service. */
 export function protectionsOf(view: View): Protections {
@@ -39,7 +40,7 @@ export interface SitePart<Route> extends SiteAddress {
   readonly route: Route;
   readonly guards: readonly HeldGuard[];
   /** The guards that the proxies cannot ask for. If there is one, they answer 404. */
-  readonly lacking: readonly HeldGuard[];
+  readonly lacking: readonly (HeldGuard & { readonly closure?: Closure | undefined })[];
 }
 
 /**
@@ -56,14 +57,16 @@ export function sitePartsOf<Route extends ServedRoute>(
     guarded.map(({ id }) => routeOfKey(id)),
     ({ name }) => name,
   );
+  const routesOfName: RoutesOfName = (name) =>
+    (routes.get(name) ?? []).map(({ path, serviceId }) => ({ path, spec: specOfId(view, serviceId) }));
   const partsOf = (name: string, siteName: string): readonly SitePart<Route>[] => {
     const own = routes.get(siteName) ?? [];
     const marks = [...own, ...(byName.get(name) ?? []), ...(byName.get(wildcardOver(name)) ?? [])];
     const parts: SitePart<Route>[] = [];
     for (const path of new Set(marks.map((each) => each.path).sort((a, b) => a.length - b.length))) {
       const route = routeFor(own, path);
-      const part = route && partAt(view, rows, { name, path }, siteName, route);
-      if (part && (route.path === path || guardsText(part) !== guardsText(routeFor(parts, path)))) parts.push(part);
+      const part = route && partAt(view, rows, { name, path }, siteName, route, routesOfName);
+      if (part && (route.path === path || differs(part, routeFor(parts, path)))) parts.push(part);
     }
     return parts;
   };
@@ -82,16 +85,30 @@ function partAt<Route extends ServedRoute>(
   address: SiteAddress,
   siteName: string,
   route: Route,
+  routesOfName: RoutesOfName,
 ): SitePart<Route> {
-  const service = view.table("service").get(route.serviceId);
-  const spec = service && specOf(view, service);
+  const spec = specOfId(view, route.serviceId);
   const guards = guardsAt(rows, spec, { name: siteName, path: route.path }, address);
   // The proxy would strip the path of the part, which is longer than that of the route.
   const isCut = route.path !== "" && route.path !== address.path && spec && httpStripPath.of(spec) === "true";
-  const lacking = guards.filter(
-    ({ guard, value }) => isCut || !value || (guard.key === "password" && sitePayloadOf(view, "secret", value).fault),
-  );
+  const lacking = guards.flatMap((held) => {
+    const { guard, value } = held;
+    if (isCut || !value || (guard.key === "password" && sitePayloadOf(view, "secret", value).fault)) return [held];
+    const closure = guard.key === "auth" ? signInClosure(rows, held, routesOfName) : undefined;
+    return closure ? [{ ...held, closure }] : [];
+  });
   return { ...address, route, guards, lacking };
+}
+
+function specOfId(view: View, serviceId: string): ServiceSpec | undefined {
+  const service = view.table("service").get(serviceId);
+  return service && specOf(view, service);
+}
+
+/** Two rows may have the same sign-in address, but accept different routes for it. */
+function differs<Route>(part: SitePart<Route>, wider: SitePart<Route> | undefined): boolean {
+  const isClosed = (each: typeof wider): boolean => each?.lacking.some(({ closure }) => closure) ?? false;
+  return guardsText(part) !== guardsText(wider) || isClosed(part) !== isClosed(wider);
 }
 
 /** Equal texts keep out the same visitors. */
@@ -136,7 +153,7 @@ export function heldSpecOf(view: View, service: Service, spec = specOf(view, ser
     const { [label.name]: _, ...others } = held.annotations?.labels ?? {};
     const labels = set.value ? { ...others, [label.name]: set.value } : others;
     const password = key === "password" && set.value ? { password: set.value } : {};
-    held = { ...spec, annotations: { ...annotations, labels }, sites: { ...sites, ...password } };
+    held = { ...spec, annotations: { ...annotations, labels }, sites: { ...sites, ...held.sites, ...password } };
   }
   return held;
 }

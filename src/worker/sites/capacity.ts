@@ -10,7 +10,7 @@ const largeHostBytes = 3_584 * mebibyte;
 const reservedBytes = 640 * mebibyte;
 /** A slow download fills four buffers. */
 const bytesPerConnection = 384 * 1024;
-/** A request has four sockets, and may also have pipes. */
+/** A request has four sockets, and six while the proxy asks a sign-in service. */
 const filesPerConnection = 6;
 /** Files that a process needs beside its connections. */
 const spareFiles = 200;

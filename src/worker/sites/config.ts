@@ -12,13 +12,15 @@ import { directMark, directSites } from "./direct.js";
 import { compressedResponseLines, streamedRequestLines } from "./downloads.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
 import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
-import { hopSilence, sizeLines, timeoutLines } from "./limits.js";
+import { hopSilence, reservedBytesOf, sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
 import type { SiteSet } from "./proxy.js";
 import { guardLines, hasPasswords } from "./rules/checks.js";
 import { ruleParts } from "./rules/index.js";
 import { type RuledSites, servicesWith } from "./rules/part.js";
 import { checker } from "./rules/passwords.js";
+import { signsIn } from "./rules/sign-in.js";
+import { signInFile, signInScript } from "./rules/sign-in-script.js";
 import { backendsOf, isGrpcStatus, once, type ServerFacts } from "./servers.js";
 import { rangeLines, routeFields, section } from "./syntax.js";
 import { unfilteredLines } from "./unfiltered.js";
@@ -81,8 +83,9 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   const relays = relaysUploads(facts);
   const gzip = compresses ? gzipLines : [];
   const closing = hopClosingLines(compresses && facts.version >= 208);
+  const hasSignIn = signsIn({ sites, rules });
   const config = [
-    ...headLines(facts, trusted.length > 0),
+    ...headLines(facts, trusted.length > 0, hasSignIn),
     ...section("frontend sites", [
       ...bindLines(facts, facts.httpPort, ""),
       ...(hasTls
@@ -109,7 +112,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       ...graceLines(facts, "0"),
       ...filterLines(facts, "routes"),
       ...closing.routes,
-      ...afterHopLines(routingOf({ sites, rules }, parts), hasPasswords(set)),
+      ...afterHopLines(routingOf({ sites, rules }, parts), parts.arrival, hasPasswords(set)),
     ]),
     ...parts.sections,
     ...[...new Map(routes.flatMap((route) => backendsOf(route, rules.get(route.serviceId), facts)))].flatMap(
@@ -138,8 +141,9 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     "hsts.list": servicesWith({ sites, rules }, ({ headers }) => /strict-transport-security:/i.test(headers)),
     [guardsFile]: guardLines(set),
     [liveFile]: [],
-    ...(hasFilter(facts) && { [filterFile]: [filterScript] }),
+    ...(hasFilter(facts) && { [filterFile]: [filterScript(reservedBytesOf(hasSignIn))] }),
     ...(relays && { [filterFile]: [uploadScript] }),
+    ...(hasSignIn && { [signInFile]: [signInScript(innerAddress(facts, hopFile))] }),
     ...parts.files,
   };
   return new Map([
@@ -171,14 +175,14 @@ function awaitsCertificate({ certificateId, passesChallenges, routes, redirectTo
   return isTls && certificateId === "" && !passesChallenges;
 }
 
-function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[] {
+function headLines(facts: ProxyFacts, isBehindProxy: boolean, hasSignIn: boolean): readonly string[] {
   const { threads, connectionsMax, chroot } = facts;
   return [
     ...section("global", [
       ...(chroot === undefined ? [] : [`chroot '${chroot}'`, `uid ${proxyUser}`, `gid ${proxyUser}`]),
       `nbthread ${threads + 1}`,
-      // Each open request also has a connection to the second frontend.
-      `maxconn ${2 * connectionsMax}`,
+      // Each open request also has a connection to the second frontend, and one more while it asks a sign-in service.
+      `maxconn ${(hasSignIn ? 3 : 2) * connectionsMax}`,
       // Otherwise another HAProxy on the same port would silently get half of the clients.
       "noreuseport",
       // The thread that accepts a connection keeps it. Otherwise most requests would wake a second thread at the hop.
@@ -189,10 +193,11 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean): readonly string[]
       "stats timeout 1m",
       "ssl-load-extra-files none",
       "ssl-default-bind-options ssl-min-ver TLSv1.2",
-      ...sizeLines,
+      ...sizeLines(hasSignIn),
       ...(hasUnsafeZeroCopy(facts) ? ["tune.disable-zero-copy-forwarding"] : []),
       logTarget,
       ...(hasFilter(facts) || relaysUploads(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
+      ...(hasSignIn ? [`lua-load-per-thread ${signInFile}`] : []),
     ]),
     ...section(`ring ${ringName}`, ringLines),
     ...section("defaults", [
@@ -233,8 +238,12 @@ function hopClosingLines(mustStayOpen: boolean): Readonly<Record<"hop" | "routes
     : { hop: ["option http-server-close"], routes: [] };
 }
 
-function innerServer({ chroot }: ProxyFacts, file: string): string {
-  return `server routes unix@${chroot === undefined ? `../${jailFolder}` : ""}/${file} ${once}`;
+function innerServer(facts: ProxyFacts, file: string): string {
+  return `server routes ${innerAddress(facts, file)} ${once}`;
+}
+
+function innerAddress({ chroot }: ProxyFacts, file: string): string {
+  return `unix@${chroot === undefined ? `../${jailFolder}` : ""}/${file}`;
 }
 
 function innerBind({ chroot }: ProxyFacts, file: string): string {

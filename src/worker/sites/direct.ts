@@ -13,7 +13,9 @@ import type { RuledSites } from "./rules/part.js";
 export function directSites({ sites, rules }: RuledSites): RuledSites {
   const needsHop = ({ serviceId, isH2c }: ProxyRoute): boolean =>
     isH2c || isGuarded(rules.get(serviceId)) || rules.get(serviceId)?.compresses === true;
-  const direct = sites.filter(({ routes, closed }) => routes.length > 0 && !closed && !routes.some(needsHop));
+  const direct = sites.filter(
+    ({ routes, closed, hasSignIn }) => routes.length > 0 && !closed && !hasSignIn && !routes.some(needsHop),
+  );
   const used = new Set(direct.flatMap(({ routes }) => routes.map(({ serviceId }) => serviceId)));
   return { sites: direct, rules: new Map([...rules].filter(([id]) => used.has(id))) };
 }

@@ -6,14 +6,13 @@
 // stack, so a later callback that returned nothing would wait forever.
 
 import { type Build, hasFilter, resetsTruncatedStreams, stallsDuplexStreams } from "./build.js";
-import { reservedBytes } from "./limits.js";
 import { isBuffered } from "./syntax.js";
 
 /** Enough buffer space for the invalid response. */
 const resetBytes = 512;
 
 /** Part of the script in filter.ts. `watched` counts the messages that a rule has seen and the filter has not. */
-export const truncationScript = `local watched = 0
+export const truncationScript = (reservedBytes: number): string => `local watched = 0
 function Filter:http_headers(txn, message)
   if not txn:get_var("txn.watched") then return filter.CONTINUE end
   watched = watched - 1

@@ -11,8 +11,10 @@ import { truncationRule, truncationScript } from "./downloads.js";
 
 export const filterFile = "filters.lua";
 
-export const filterScript = `local Filter = { id = "failures", flags = filter.FLT_CFG_FL_HTX }
-${truncationScript}
+export const filterScript = (
+  reservedBytes: number,
+): string => `local Filter = { id = "failures", flags = filter.FLT_CFG_FL_HTX }
+${truncationScript(reservedBytes)}
 ${logScript}
 local pages = {
   [502] = { "Bad Gateway", "The server returned an invalid or incomplete response." },

@@ -65,11 +65,12 @@ export function directLines(routing: Routing, build: Build): readonly string[] {
 }
 
 /** Writes the frontend `routes`. The newest process runs it, also for the clients of older processes. */
-export function afterHopLines(routing: Routing, hasPasswords: boolean): readonly string[] {
+export function afterHopLines(routing: Routing, arrival: readonly string[], hasPasswords: boolean): readonly string[] {
   const rules = [
     `set-var(txn.host) req.fhdr(${hopHeader}),field(2,:)`,
     `set-var(txn.client) req.fhdr(${hopHeader}),field(3,:,0)`,
     ...(hasPasswords ? [trialRule] : []),
+    ...arrival,
     ...siteOfHost,
   ];
   return [

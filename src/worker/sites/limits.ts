@@ -28,13 +28,16 @@ const tunnelSilenceMs = 24 * 3_600_000;
 const idleBehindProxyMs = 16 * 60_000;
 /** @limit Sites: keep-alive timeout */
 const idleMs = 75_000;
+/** @limit Sites: size of the identity headers, or of the cookies, that a sign-in service can always add */
+const signInBytes = 12 * 1024;
+
 /** HAProxy keeps this much of a buffer free for rewrites. */
-export const reservedBytes = 2048 + addedHeaderBytesMax;
+export const reservedBytesOf = (signsIn: boolean): number => 2048 + addedHeaderBytesMax + (signsIn ? signInBytes : 0);
 
 /** Lines of the section `global`. HAProxy needs room for its index of the headers, and for the headers that it adds. */
-export const sizeLines = [
-  `tune.bufsize ${headBytesMax + 16 * 1024 + addedHeaderBytesMax}`,
-  `tune.maxrewrite ${reservedBytes}`,
+export const sizeLines = (signsIn: boolean): readonly string[] => [
+  `tune.bufsize ${headBytesMax + 14 * 1024 + reservedBytesOf(signsIn)}`,
+  `tune.maxrewrite ${reservedBytesOf(signsIn)}`,
   `tune.http.maxhdr ${headersMax + 48}`,
   `tune.h2.max-concurrent-streams ${streamsMax}`,
 ];

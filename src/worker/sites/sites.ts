@@ -2,7 +2,7 @@
 
 import { backoffMs, type Environment, messageOf, ProblemLog, sleep, Wake } from "../../base/index.js";
 import type { SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sites.js";
-import { deepEqual, unsealSite } from "../../model/index.js";
+import { deepEqual, unsealRules, unsealSite } from "../../model/index.js";
 import type { IngressState } from "../network/index.js";
 import type { SiteFirewall } from "./firewall.js";
 import type { HalfClosed } from "./half-closed.js";
@@ -233,7 +233,7 @@ function changed(before: SiteSet, parts: readonly SiteChange[]): SiteSet {
   const rules = new Map(from.rules?.map((each) => [each.serviceId, each]));
   for (const part of parts) {
     for (const id of part.rules?.removed ?? []) rules.delete(id);
-    for (const each of part.rules?.changed ?? []) rules.set(each.serviceId, each);
+    for (const each of part.rules?.changed ?? []) rules.set(each.serviceId, unsealRules(each));
     for (const name of part.removedSites) sites.delete(name);
     for (const id of part.removedCertificates) certificates.delete(id);
     for (const site of part.sites) sites.set(site.name, unsealSite(site));

@@ -1,4 +1,4 @@
-// Runs the examples of docs/guides/sites.md and docs/guides/proxies.md on a cluster in memory.
+// Runs the examples of the guides to sites, single sign-on and proxies on a cluster in memory.
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { blocksOf, exampleOf, missingLines } from "../../support/manual.js";
 import { users } from "../../worker/sites/support.js";
 import { commandLineOf } from "../support/cluster.js";
 
-const examples = ["sites", "sites#basic-auth-and-ip-allowlists", "proxies", "proxies#traefik"];
+const examples = ["sites", "sites#basic-auth-and-ip-allowlists", "sign-in", "proxies", "proxies#traefik"];
 
 test.each(examples)("the example of %s prints what it shows", async (guide) => {
   const { text, steps } = exampleOf(guide);

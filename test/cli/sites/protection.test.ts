@@ -256,6 +256,7 @@ describe("a service that leaves Traefik", () => {
     ["basicAuth.users", office, noPassword],
     ["ipallowlist.sourcerange", password, office],
     ["forwardauth.address", {}, office],
+    ["forwardauth.address", {}, { "skep.http.auth": "none" }],
   ])("is refused with %s and %j, until it has %j", async (kind, wrong, right) => {
     const { deploy } = await start();
     const { exit, out } = await deploy({ web: { ...web, labels: { ...middleware(kind), ...wrong } } });

@@ -97,8 +97,13 @@ export function visit({ sites, rules = [] }: SiteSet, address: string): { status
     .filter((each) => pathCovers(each.path, path))
     .sort((a, b) => b.path.length - a.path.length);
   if (!route?.serviceId) return { status: 404 };
-  const { passwords, allowed = [], isStopped } = rules.find(({ serviceId }) => serviceId === route.serviceId) ?? {};
-  const status =
-    allowed.length > 0 ? 403 : passwords !== undefined ? 401 : site?.isInMaintenance || isStopped ? 503 : 200;
+  const {
+    passwords,
+    allowed = [],
+    signIn,
+    isStopped,
+  } = rules.find(({ serviceId }) => serviceId === route.serviceId) ?? {};
+  const refusal = allowed.length > 0 ? 403 : passwords !== undefined ? 401 : signIn !== undefined ? 302 : undefined;
+  const status = refusal ?? (site?.isInMaintenance || isStopped ? 503 : 200);
   return { status, serviceId: serviceOfAlias(route.serviceId) };
 }

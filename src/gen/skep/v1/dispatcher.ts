@@ -931,7 +931,11 @@ export interface RoutedTask {
   readonly ports: readonly number[];
   readonly isCanary: boolean;
   /** The name of its first site. Only an assignment has it. */
-  readonly siteName?: string | undefined;
+  readonly siteName?:
+    | string
+    | undefined;
+  /** The ports whose routes end in /tls. Only an assignment has them. */
+  readonly tlsPorts: readonly number[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -7414,7 +7418,7 @@ export const OlderPorts = {
 };
 
 function createBaseRoutedTask(): RoutedTask {
-  return { ports: [], isCanary: false, siteName: undefined };
+  return { ports: [], isCanary: false, siteName: undefined, tlsPorts: [] };
 }
 
 export const RoutedTask = {
@@ -7430,6 +7434,11 @@ export const RoutedTask = {
     if (message.siteName !== undefined) {
       writer.uint32(162).string(message.siteName);
     }
+    writer.uint32(7202).fork();
+    for (const v of message.tlsPorts) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
     writeUnknown(message, writer);
     return writer;
   },
@@ -7472,6 +7481,23 @@ export const RoutedTask = {
 
           message.siteName = reader.string();
           continue;
+        case 900:
+          if (tag === 7200) {
+            message.tlsPorts.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 7202) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.tlsPorts.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7490,6 +7516,7 @@ export const RoutedTask = {
     message.ports = object.ports?.map((e) => e) || [];
     message.isCanary = object.isCanary ?? false;
     message.siteName = object.siteName ?? undefined;
+    message.tlsPorts = object.tlsPorts?.map((e) => e) || [];
     return message;
   },
 };

@@ -28,13 +28,29 @@ export interface Protection {
     | undefined;
   /** Only in the row of a whole name. */
   readonly isInMaintenance: boolean;
+  readonly auth?:
+    | RouteGuard
+    | undefined;
+  /** It outlives the label `none`, because a rollback may bring the address back. */
+  readonly signIn?: SignInRoute | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The only route that may answer for a sign-in address. */
+export interface SignInRoute {
+  /** The value of skep.http.auth. */
+  readonly address: string;
+  /** The path of the route, which has the name of the address. */
+  readonly path: string;
+  /** May be empty. */
+  readonly stack: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface RouteGuard {
   /** The route is exempt from the guard of a wider route. */
   readonly isOpen: boolean;
-  /** The whole name of the secret, or the list of addresses. Empty: format 5 did not keep it, so nobody may enter. */
+  /** The whole name of the secret, the list of addresses, or the sign-in address. Empty: format 5 did not keep it, so nobody may enter. */
   readonly value: string;
   /** The version of the store from which the route has been protected. */
   readonly since: number;
@@ -50,6 +66,8 @@ function createBaseProtection(): Protection {
     password: undefined,
     allow: undefined,
     isInMaintenance: false,
+    auth: undefined,
+    signIn: undefined,
   };
 }
 
@@ -75,6 +93,12 @@ export const Protection = {
     }
     if (message.isInMaintenance !== false) {
       writer.uint32(56).bool(message.isInMaintenance);
+    }
+    if (message.auth !== undefined) {
+      RouteGuard.encode(message.auth, writer.uint32(7202).fork()).ldelim();
+    }
+    if (message.signIn !== undefined) {
+      SignInRoute.encode(message.signIn, writer.uint32(7210).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -136,6 +160,20 @@ export const Protection = {
 
           message.isInMaintenance = reader.bool();
           continue;
+        case 900:
+          if (tag !== 7202) {
+            break;
+          }
+
+          message.auth = RouteGuard.decode(reader, reader.uint32());
+          continue;
+        case 901:
+          if (tag !== 7210) {
+            break;
+          }
+
+          message.signIn = SignInRoute.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -162,6 +200,81 @@ export const Protection = {
       ? RouteGuard.fromPartial(object.allow)
       : undefined;
     message.isInMaintenance = object.isInMaintenance ?? false;
+    message.auth = (object.auth !== undefined && object.auth !== null)
+      ? RouteGuard.fromPartial(object.auth)
+      : undefined;
+    message.signIn = (object.signIn !== undefined && object.signIn !== null)
+      ? SignInRoute.fromPartial(object.signIn)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSignInRoute(): SignInRoute {
+  return { address: "", path: "", stack: "" };
+}
+
+export const SignInRoute = {
+  encode(message: SignInRoute, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.stack !== "") {
+      writer.uint32(26).string(message.stack);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SignInRoute {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSignInRoute() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.address = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SignInRoute>): SignInRoute {
+    return SignInRoute.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SignInRoute>): SignInRoute {
+    const message = createBaseSignInRoute() as any;
+    copyUnknown(object, message);
+    message.address = object.address ?? "";
+    message.path = object.path ?? "";
+    message.stack = object.stack ?? "";
     return message;
   },
 };

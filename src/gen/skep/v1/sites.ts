@@ -60,7 +60,18 @@ export interface ProxyRules {
   readonly stripsPath: boolean;
   readonly isUnlogged: boolean;
   /** With `is_stopped`: a request that comes before this time waits for a task first. Seconds since 1970. */
-  readonly holdsUntil?: number | undefined;
+  readonly holdsUntil?:
+    | number
+    | undefined;
+  /**
+   * The address that decides about each request, such as `login.example.com/verify`. src/model/sites/sealed.ts hides
+   * such rules from a release that would ignore this field.
+   */
+  readonly signIn?:
+    | string
+    | undefined;
+  /** Lines of an exact path and its target. */
+  readonly pathRedirects?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -90,7 +101,11 @@ export interface ProxySite {
   /** Empty, or unknown to the node: TLS handshakes fail, or get a self-signed certificate while the leader orders. */
   readonly certificateId: string;
   /** The leader orders no certificate for the name now, so ACME challenges go to the routes. */
-  readonly passesChallenges?: boolean | undefined;
+  readonly passesChallenges?:
+    | boolean
+    | undefined;
+  /** Some path has single sign-on, even if it is closed now. So no route may get a visitor's own identity headers. */
+  readonly hasSignIn?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -116,7 +131,11 @@ export interface ProxyRoute {
   /** The route is served over HTTP. Otherwise HTTP redirects to HTTPS. */
   readonly isPlain: boolean;
   /** Absent: all requests go to `port`. */
-  readonly canary?: ProxyCanary | undefined;
+  readonly canary?:
+    | ProxyCanary
+    | undefined;
+  /** The tasks speak TLS. Their certificate is not verified. */
+  readonly speaksTls?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -438,6 +457,8 @@ function createBaseProxyRules(): ProxyRules {
     stripsPath: false,
     isUnlogged: false,
     holdsUntil: undefined,
+    signIn: undefined,
+    pathRedirects: undefined,
   };
 }
 
@@ -475,6 +496,12 @@ export const ProxyRules = {
     }
     if (message.holdsUntil !== undefined) {
       writer.uint32(88).uint64(message.holdsUntil);
+    }
+    if (message.signIn !== undefined) {
+      writer.uint32(7202).string(message.signIn);
+    }
+    if (message.pathRedirects !== undefined) {
+      writer.uint32(7210).string(message.pathRedirects);
     }
     writeUnknown(message, writer);
     return writer;
@@ -564,6 +591,20 @@ export const ProxyRules = {
 
           message.holdsUntil = longToNumber(reader.uint64() as Long);
           continue;
+        case 900:
+          if (tag !== 7202) {
+            break;
+          }
+
+          message.signIn = reader.string();
+          continue;
+        case 901:
+          if (tag !== 7210) {
+            break;
+          }
+
+          message.pathRedirects = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -590,6 +631,8 @@ export const ProxyRules = {
     message.stripsPath = object.stripsPath ?? false;
     message.isUnlogged = object.isUnlogged ?? false;
     message.holdsUntil = object.holdsUntil ?? undefined;
+    message.signIn = object.signIn ?? undefined;
+    message.pathRedirects = object.pathRedirects ?? undefined;
     return message;
   },
 };
@@ -605,6 +648,7 @@ function createBaseProxySite(): ProxySite {
     closed: undefined,
     certificateId: "",
     passesChallenges: undefined,
+    hasSignIn: undefined,
   };
 }
 
@@ -636,6 +680,9 @@ export const ProxySite = {
     }
     if (message.passesChallenges !== undefined) {
       writer.uint32(120).bool(message.passesChallenges);
+    }
+    if (message.hasSignIn !== undefined) {
+      writer.uint32(7200).bool(message.hasSignIn);
     }
     writeUnknown(message, writer);
     return writer;
@@ -711,6 +758,13 @@ export const ProxySite = {
 
           message.passesChallenges = reader.bool();
           continue;
+        case 900:
+          if (tag !== 7200) {
+            break;
+          }
+
+          message.hasSignIn = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -739,6 +793,7 @@ export const ProxySite = {
       : undefined;
     message.certificateId = object.certificateId ?? "";
     message.passesChallenges = object.passesChallenges ?? undefined;
+    message.hasSignIn = object.hasSignIn ?? undefined;
     return message;
   },
 };
@@ -838,7 +893,15 @@ export const ClosedPaths = {
 };
 
 function createBaseProxyRoute(): ProxyRoute {
-  return { path: "", serviceId: "", port: 0, isH2c: false, isPlain: false, canary: undefined };
+  return {
+    path: "",
+    serviceId: "",
+    port: 0,
+    isH2c: false,
+    isPlain: false,
+    canary: undefined,
+    speaksTls: undefined,
+  };
 }
 
 export const ProxyRoute = {
@@ -860,6 +923,9 @@ export const ProxyRoute = {
     }
     if (message.canary !== undefined) {
       ProxyCanary.encode(message.canary, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.speaksTls !== undefined) {
+      writer.uint32(7200).bool(message.speaksTls);
     }
     writeUnknown(message, writer);
     return writer;
@@ -914,6 +980,13 @@ export const ProxyRoute = {
 
           message.canary = ProxyCanary.decode(reader, reader.uint32());
           continue;
+        case 900:
+          if (tag !== 7200) {
+            break;
+          }
+
+          message.speaksTls = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -937,6 +1010,7 @@ export const ProxyRoute = {
     message.canary = (object.canary !== undefined && object.canary !== null)
       ? ProxyCanary.fromPartial(object.canary)
       : undefined;
+    message.speaksTls = object.speaksTls ?? undefined;
     return message;
   },
 };

@@ -32,8 +32,9 @@ import {
   type Transaction,
   type View,
 } from "../../../store/index.js";
+import { checkSignIn, signInRecords } from "./sign-in.js";
 
-/** @limit Sites: routes with a password, an IP allowlist, an exemption from those, or maintenance mode */
+/** @limit Sites: routes with an access rule, an exemption from one, or maintenance mode */
 const rowsMax = 10_000;
 
 interface LabelChange {
@@ -58,13 +59,16 @@ export function recordRoutes(tx: Transaction, change: LabelChange): void {
     else if (value !== "") for (const route of routesOf(after)) protect(tx, change, guard, route, value);
     else open(tx, change, guard, before?.sites !== undefined && guard.valueIn(before) !== "");
   }
+  if (change.deploySince === undefined) checkSignIn(tx, change.serviceId, after, before);
+  for (const { id, signIn } of signInRecords(tx, change.serviceId, after)) putProtection(tx, id, { signIn });
 }
 
 /** Changes a row, and deletes it once it says nothing. */
 export function putProtection(tx: Transaction, id: string, fields: Partial<Protection>): void {
   const stored = tx.table("protection").get(id);
   const row = { ...(stored ?? Protection.fromPartial({ id })), ...fields };
-  if (!row.password && !row.allow && !row.isInMaintenance) return stored && tx.delete("protection", id);
+  if (!siteGuards.some(({ key }) => row[key]) && !row.signIn && !row.isInMaintenance)
+    return stored && tx.delete("protection", id);
   if (stored === undefined && tx.table("protection").size >= rowsMax) {
     const labels = siteGuards.map(({ label, open: text }) => `${label.name}=${text}`).join(" and ");
     throw rpcError(

@@ -15,6 +15,7 @@ import {
   firstHiddenPort,
   hiddenPortCount,
   httpAllow,
+  httpAuth,
   httpCertificate,
   httpLabels,
   httpPage,
@@ -131,7 +132,7 @@ function inheritsLabels(asked: ServiceSpec, stored: ServiceSpec | undefined): bo
 
 /** In Compose, `labels` is an easy slip for `deploy.labels`. The deploy would succeed without a site, or leave it open. */
 function refuseContainerLabel(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  for (const label of [httpRoutes, httpPassword, httpAllow]) {
+  for (const label of [httpRoutes, httpPassword, httpAllow, httpAuth]) {
     const textIn = (each: ServiceSpec | undefined): string | undefined => each?.task?.container?.labels[label.name];
     if (textIn(spec) === undefined || textIn(spec) === textIn(stored) || label.textIn(spec) !== undefined) continue;
     throw rpcError(

@@ -45,6 +45,7 @@ export function withRules(view: View, routed: ReadonlyMap<string, ProxySite>) {
       routes: served.map(({ route, path, rules }) => ({ ...route, path, serviceId: rules.serviceId })),
       ...(isInMaintenance && { isInMaintenance }),
       ...(paths.length > 0 && { closed: { paths } }),
+      ...(parts.some(({ guards }) => guards.some(({ guard }) => guard.key === "auth")) && { hasSignIn: true }),
       ...(isSealed && { sealed: { routes: [] } }),
     };
   });
@@ -69,7 +70,16 @@ function ownRulesOf(view: View, serviceId: string): ProxyRules {
   return service ? siteRulesOf(view, service) : ProxyRules.fromPartial({ serviceId });
 }
 
-function guardRules(view: View, { guards }: SitePart<ProxyRoute>): Pick<ProxyRules, "passwords" | "allowed"> {
-  const [secret, list] = ["password", "allow"].map((key) => guards.find(({ guard }) => guard.key === key)?.value);
-  return { passwords: secret && (sitePayloadOf(view, "secret", secret).text ?? ""), allowed: list?.split(",") ?? [] };
+function guardRules(
+  view: View,
+  { guards }: SitePart<ProxyRoute>,
+): Pick<ProxyRules, "passwords" | "allowed" | "signIn"> {
+  const [secret, list, signIn] = ["password", "allow", "auth"].map(
+    (key) => guards.find(({ guard }) => guard.key === key)?.value,
+  );
+  return {
+    passwords: secret && (sitePayloadOf(view, "secret", secret).text ?? ""),
+    allowed: list?.split(",") ?? [],
+    ...(signIn && { signIn }),
+  };
 }

@@ -13,8 +13,8 @@ import { proxyOffRemedy, SiteEvaluator } from "./sites.js";
 export const siteKinds = {
   "site-not-served": {
     about:
-      "A route receives no requests, because another service has the same route, or because no node can run the proxy.",
-    find: (facts, swarm) => siteFindings(facts, swarm, ["conflict", "no-proxy"]),
+      "A route receives no requests, because another service has the same route, its sign-in service is not running, or no node can run the proxy.",
+    find: (facts, swarm) => siteFindings(facts, swarm, ["conflict", "sign-in", "no-proxy"]),
   },
   "site-unreachable": {
     about: "The proxy of a node cannot connect to the running tasks of a site.",
@@ -31,7 +31,7 @@ export const siteKinds = {
   },
   "site-route-closed": {
     about:
-      "A protected path returns 404, because its password or allowlist no longer exists, or a published port that would bypass the access rule is blocked.",
+      "A protected path returns 404, because its password, allowlist or sign-in service no longer exists, or a published port that would bypass the access rule is blocked.",
     find: ({ service }, swarm) => evaluatorOf(swarm).protection.findingsOf(service),
   },
   "site-port-closed": {

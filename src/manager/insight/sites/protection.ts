@@ -12,6 +12,7 @@ import {
   type SiteAddress,
 } from "../../../model/index.js";
 import {
+  type Closure,
   openPortsOf,
   protectionsOf,
   type ServiceClaim,
@@ -54,12 +55,18 @@ export class ProtectionEvaluator {
     return { ...(Guards.length > 0 && { Guards }), ...(Protection.length > 0 && { Protection }) };
   }
 
+  /** The address that admits the requests of the route. */
+  signInOf(service: Service, route: SiteAddress): string | undefined {
+    return guardsAt(this.#rows, specOf(this.#view, service), route).find(({ guard }) => guard.key === "auth")?.value;
+  }
+
   /** Says why the whole route answers 404. */
-  closureOf(service: Service, route: SiteAddress): { readonly reason: string; readonly remedy: string } | undefined {
+  closureOf(service: Service, route: SiteAddress): Closure | undefined {
     const part = this.#partsOf(service, route).find((each) => routeKey(each) === routeKey(route));
     const [lacking] = part?.lacking ?? [];
     if (lacking === undefined) return undefined;
     const { label, open, noun } = lacking.guard;
+    if (lacking.closure) return { ...lacking.closure, reason: `it returns 404, because ${lacking.closure.reason}` };
     return {
       reason: `it returns 404, because the ${noun} of ${lacking.route} no longer exists`,
       remedy: `set the label ${label.name} on ${service.name}; ${open} makes the route public`,
@@ -73,6 +80,10 @@ export class ProtectionEvaluator {
       const [first] = part.lacking;
       if (first === undefined) return [];
       const isWhole = key === routeKey(part.route);
+      if (first.closure) {
+        const message = `${key} returns 404, because ${first.closure.reason}.`;
+        return { severity: isWhole ? "failure" : "warning", message, remedies: [first.closure.remedy], key };
+      }
       const labels = part.lacking.map(({ guard }) => guard.label.name).join(" and ");
       const opening = part.lacking.map(({ guard }) => `${guard.label.name}=${guard.open}`).join(" and ");
       const holder = this.#rows.get(first.route)?.service ?? service.name;
@@ -98,7 +109,7 @@ export class ProtectionEvaluator {
           message: `The published port ${targetPort} of ${service.name} is blocked, because it would bypass the access rule of a route.`,
           remedies: [
             `'skep service update --publish-rm ${targetPort} ${service.name}'`,
-            "make the route public with skep.http.password=none or skep.http.allow=all",
+            "make the route public with skep.http.password=none, skep.http.allow=all or skep.http.auth=none",
           ],
           key: `port ${targetPort}`,
         }),
@@ -120,6 +131,7 @@ export function protectionForecast(draft: View, service: Service): readonly stri
   return routesOf(spec).flatMap((route) => {
     const guards = guardsAt(rows, spec, route).map(({ guard, value, route: owner }) => {
       if (owner !== routeKey(route)) return `the ${guard.noun} of ${owner}`;
+      if (guard.key === "auth") return `single sign-on through ${value}`;
       return guard.key === "password" ? `a password from secret ${value}` : "an allowlist";
     });
     return guards.length > 0 ? `${routeKey(route)} has ${guards.join(" and ")}.` : [];

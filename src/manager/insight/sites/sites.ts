@@ -14,7 +14,9 @@ import {
   nodeName,
   type ProxyFacts,
   type ProxyState,
+  parseSignIn,
   replicasOf,
+  routeFor,
   routeKey,
   routeUrl,
   siteClaimsOf,
@@ -104,6 +106,7 @@ export class SiteEvaluator {
       certificate && certificateAssessment(certificate),
       proxyAssessment(states),
       ...(redirectTo === undefined ? this.#serviceAssessments(service, states ?? []) : [targetAssessment(first)]),
+      redirectTo === undefined ? this.#signInAssessment(claim) : undefined,
       absenceAssessment(this.#absent, Object.keys(guards).length > 0),
     ].filter((each) => each !== undefined);
     const worst = byUrgency.flatMap((state) => assessments.filter(({ State }) => State === state))[0];
@@ -153,6 +156,18 @@ export class SiteEvaluator {
     const isNew = serving.every((task) => this.#nowMs - statusAtMs(task) < spreadMs);
     const homes = [...new Set(serving.map(({ nodeId }) => nodeId))].flatMap((id) => view.table("node").get(id) ?? []);
     return [reachAssessment(name, states, homes, isNew), this.#answerAssessment(service, serving)];
+  }
+
+  /** A route admits nobody while its sign-in service has no task. */
+  #signInAssessment(claim: ServiceClaim): Assessment | undefined {
+    const address = parseSignIn(this.protection.signInOf(claim.service, claim) ?? "");
+    const signIn = address && routeFor(this.#allSites.get(address.name)?.claims ?? [], address.path);
+    const [{ State, Fault } = {}] = (signIn ? this.#serviceAssessments(signIn.service, []) : []).flatMap(
+      (each) => each ?? [],
+    );
+    if (Fault?.Kind !== "tasks") return undefined;
+    const reason = `its sign-in service ${signIn?.service.name} is not running`;
+    return fault(State === "pending" ? State : "failed", "sign-in", reason, Fault.Remedy);
   }
 
   /** Whether a task is on its first try, and nothing holds it up. */

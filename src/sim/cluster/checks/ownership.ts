@@ -184,6 +184,8 @@ const owners: Readonly<
       service: ["control"],
       password: ["control"],
       allow: ["control"],
+      auth: ["control"],
+      signIn: ["control"],
       isInMaintenance: ["control"],
     },
   },

@@ -29,6 +29,7 @@ import { placeholderIn } from "./placeholder.js";
 import { numberOf, Processes } from "./processes.js";
 import { check, findProgram, isReplaced, type Program, programFolders, start } from "./program.js";
 import { savedSites, saveLog, saveSites, sitesFile, takeSavedLog } from "./saved.js";
+import { SignInChecks } from "./sign-in-checks.js";
 
 /** Later releases must read this file, and find the processes as program.ts does. */
 const digestFile = "digest";
@@ -50,6 +51,7 @@ export interface HaproxyOptions {
 export class Haproxy implements Proxy {
   accessLog = new AccessLog();
   readonly #options: HaproxyOptions;
+  readonly #signIns = new SignInChecks();
   #processes: Processes | undefined;
   #onEnd: (() => void) | undefined;
   #served: { readonly set: SiteSet; readonly program: Program; readonly faults: SiteFaults } | undefined;
@@ -82,7 +84,8 @@ export class Haproxy implements Proxy {
     const served = this.#served;
     const isSame = set === served?.set && !(await isReplaced(served.program)) && !(await this.#processes?.isOutdated());
     const unexpected = this.#processes?.takeUnexpected();
-    if (isSame && !unexpected && (await this.#processes?.current()) !== undefined) return served.faults;
+    if (isSame && !unexpected && (await this.#processes?.current()) !== undefined)
+      return this.#withSignInFaults(set, served.faults);
     const root = await this.#options.open();
     try {
       const processes = (this.#processes ??= await this.#adopt(root));
@@ -91,7 +94,7 @@ export class Haproxy implements Proxy {
       const program = await findProgram(this.#options.programFolders ?? programFolders(), signal);
       const faults = await this.#enforceOrClose(set, unexpected, { program, root, processes, signal });
       this.#served = { set, program, faults };
-      return faults;
+      return await this.#withSignInFaults(set, faults);
     } catch (error) {
       if (!signal.aborted) await this.#closeUnguarded(set);
       throw error;
@@ -142,6 +145,11 @@ export class Haproxy implements Proxy {
     });
   }
 
+  async #withSignInFaults(set: SiteSet, faults: SiteFaults): Promise<SiteFaults> {
+    const sites = set.sites.filter(({ name, hasSignIn }) => hasSignIn && !Object.hasOwn(faults, name));
+    return { ...(await this.#signIns.faultsOf({ ...set, sites }, this.#root ?? "")), ...faults };
+  }
+
   #release(): void {
     this.#processes?.release();
     this.#processes = undefined;
@@ -178,8 +186,8 @@ export class Haproxy implements Proxy {
 
   /** Reloads with the rules that the program can enforce. */
   async #enforce(asked: SiteSet, reload: Reload): Promise<SiteFaults> {
-    const { stamp = "" } = reload.program;
-    const { set, faults } = enforceable(asked, this.#withoutBcrypt !== stamp);
+    const { stamp = "", hasLua } = reload.program;
+    const { set, faults } = enforceable(asked, { hasLua, knowsBcrypt: this.#withoutBcrypt !== stamp });
     try {
       const others = await this.#reload(set, reload);
       if (!hasPasswords(set) || !(await lacksBcrypt(reload.root))) return { ...others, ...faults };

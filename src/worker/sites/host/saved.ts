@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SiteChange } from "../../../gen/skep/v1/sites.js";
-import { sealSite, unsealSite } from "../../../model/index.js";
+import { sealRules, sealSite, unsealRules, unsealSite } from "../../../model/index.js";
 import type { SiteSet } from "../proxy.js";
 
 export const sitesFile = "sites";
@@ -12,7 +12,7 @@ const logFile = "access.log";
 
 export async function saveSites(root: string, set: SiteSet): Promise<void> {
   const whole = { number: 0, whole: true, isContinued: false, removedSites: [], removedCertificates: [] };
-  const rules = set.rules && { changed: set.rules, removed: [] };
+  const rules = set.rules && { changed: set.rules.map(sealRules), removed: [] };
   const bytes = SiteChange.encode({ ...whole, ...set, sites: set.sites.map(sealSite), rules }).finish();
   await writeFile(join(root, `${sitesFile}.part`), bytes, { mode: 0o600 });
   await rename(join(root, `${sitesFile}.part`), join(root, sitesFile));
@@ -21,7 +21,12 @@ export async function saveSites(root: string, set: SiteSet): Promise<void> {
 export async function savedSites(root: string): Promise<SiteSet> {
   const { sites, certificates, settings, rules } = SiteChange.decode(await readFile(join(root, sitesFile)));
   // A file written by 0.4 has sealed routes without their rules. They stay closed until the leader sends the rules.
-  return { sites: rules ? sites.map(unsealSite) : sites, certificates, settings, rules: rules?.changed };
+  return {
+    sites: rules ? sites.map(unsealSite) : sites,
+    certificates,
+    settings,
+    rules: rules?.changed.map(unsealRules),
+  };
 }
 
 /** Writes at once, because the daemon is ending. */

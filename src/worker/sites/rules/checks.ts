@@ -1,25 +1,38 @@
 // Closes the sites whose rules this node cannot enforce.
 
 import type { ProxyRules, ProxySite } from "../../../gen/skep/v1/sites.js";
-import { isGuarded, pageFault, parseHeaders, parsePasswords } from "../../../model/index.js";
+import { isGuarded, pageFault, parseHeaders, parsePasswords, parseSignIn } from "../../../model/index.js";
 import type { SiteFaults, SiteSet } from "../proxy.js";
 
+const noLuaText = "its haproxy has no Lua for single sign-on: install the distribution's package";
+
+interface Abilities {
+  readonly knowsBcrypt: boolean;
+  readonly hasLua: boolean;
+}
+
 /** Takes the routes from each such site. The site keeps its name, so no wildcard gets its requests. */
-export function enforceable(set: SiteSet, knowsBcrypt: boolean): { set: SiteSet; faults: SiteFaults } {
-  const reasons = new Map(set.rules?.map((rules) => [rules.serviceId, faultOf(rules, knowsBcrypt)]));
+export function enforceable(set: SiteSet, abilities: Abilities): { set: SiteSet; faults: SiteFaults } {
+  const reasons = new Map(set.rules?.map((rules) => [rules.serviceId, faultOf(rules, abilities)]));
   const faults: [string, string][] = [];
   const sites = set.sites.map((site) => {
-    const reason = site.routes.map(({ serviceId }) => reasons.get(serviceId)).find(Boolean);
+    const reason =
+      site.routes.map(({ serviceId }) => reasons.get(serviceId)).find(Boolean) ??
+      (site.hasSignIn && !abilities.hasLua ? noLuaText : undefined);
     if (reason) faults.push([site.name, `the site is blocked on that node, because ${reason}`]);
-    return reason ? { ...site, routes: [] } : site;
+    return reason ? { ...site, routes: [], hasSignIn: undefined } : site;
   });
   const rules = set.rules?.filter(({ serviceId }) => !reasons.get(serviceId));
   return { set: { ...set, sites, rules }, faults: Object.fromEntries(faults) };
 }
 
-function faultOf({ serviceId, passwords, headers, page }: ProxyRules, knowsBcrypt: boolean): string | undefined {
+function faultOf(rules: ProxyRules, { knowsBcrypt, hasLua }: Abilities): string | undefined {
+  const { serviceId, passwords, headers, page, signIn } = rules;
   if (!/^[\w-]{1,64}$/.test(serviceId) || typeof parseHeaders(headers) === "string" || pageFault(page))
     return "the node cannot read its rules: upgrade that node";
+  if (signIn !== undefined && !parseSignIn(signIn))
+    return "the node cannot read its sign-in address: upgrade that node";
+  if (signIn !== undefined && !hasLua) return noLuaText;
   if (passwords === undefined) return undefined;
   if (typeof parsePasswords(passwords) === "string") return "it has no users: update its label skep.http.password";
   return knowsBcrypt ? undefined : "its haproxy cannot verify bcrypt passwords: install the distribution's package";
@@ -28,7 +41,12 @@ function faultOf({ serviceId, passwords, headers, page }: ProxyRules, knowsBcryp
 /** Writes a line for each site that keeps visitors out: its name, and how it does. */
 export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   const guards = new Map(
-    rules.filter(isGuarded).map(({ serviceId, passwords, allowed }) => [serviceId, [passwords, allowed]]),
+    rules
+      .filter(isGuarded)
+      .map(({ serviceId, passwords, allowed, signIn }) => [
+        serviceId,
+        [passwords, allowed, ...(signIn ? [signIn] : [])],
+      ]),
   );
   return sites.flatMap(({ name, routes, closed, isInMaintenance = false }: ProxySite) => {
     const own = [

@@ -2,6 +2,7 @@
 
 import { has } from "../syntax.js";
 import { isService, isServiceIn, type RuledSites, type RulePart, servicesWith } from "./part.js";
+import { isQuestion, signsIn } from "./sign-in.js";
 
 const retrySeconds = 60;
 const defaultPage = `<!doctype html>
@@ -31,7 +32,8 @@ export function maintenancePart(ruled: RuledSites): RulePart {
       ...[...ruled.rules.values()].flatMap(({ serviceId, holdsUntil }) =>
         holdsUntil ? `unset-var(txn.closed) if ${isService(serviceId)} { date -m int lt ${holdsUntil} }` : [],
       ),
-      "set-var(txn.closed) bool(1) if { var(txn.site) -m str -f maintenance.list }",
+      // The page is for visitors, so a sign-in service on the same site still answers the proxy.
+      `set-var(txn.closed) bool(1) if { var(txn.site) -m str -f maintenance.list }${signsIn(ruled) ? ` !${isQuestion}` : ""}`,
       ...pages.map(({ serviceId }) => `${answer(`page-${serviceId}.html`)} ${isService(serviceId)}`),
       answer("page.html"),
     ],

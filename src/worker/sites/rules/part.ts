@@ -9,6 +9,8 @@ export interface RuledSites {
 }
 
 export interface RulePart {
+  /** Rules for `http-request` behind the hop, before the site is looked up. */
+  readonly arrival?: readonly string[];
   /** Rules for `http-request` in a frontend that routes. They may read `txn.service`, `txn.site` and `txn.client`. */
   readonly request?: readonly string[];
   /** Rules for `http-after-response`, which also sees the proxy's own responses. Each ends in an `if` without `||`. */

@@ -65,6 +65,7 @@ function Row({ route, nowMs }: { route: SiteRoute; nowMs: number }) {
           <p class="row">
             {route.Guards?.includes("password") && <span class="tag">Password</span>}
             {route.Guards?.includes("addresses") && <span class="tag">IP allowlist</span>}
+            {route.Guards?.includes("sign-in") && <span class="tag">Single sign-on</span>}
           </p>
           {Certificate && (
             <p class="muted narrow">

@@ -1,0 +1,53 @@
+// Records which route answers for the sign-in address of each protected route. Only a user's create or update does, so a
+// removal never lets a wider route, a wildcard or another stack decide who may enter.
+
+import { rpcError } from "../../../base/index.js";
+import type { Protection, SignInRoute } from "../../../gen/skep/v1/protection.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { httpAuth, pathCovers, protects, routeKey, routesOf } from "../../../model/index.js";
+import { previewOf, type RoutesOfName, signInRouteOf, sitesOf, specOf, type View } from "../../../store/index.js";
+
+/** Returns the rows whose record changes when the service gets this spec. The view has its guards, but not the spec. */
+export function signInRecords(view: View, serviceId: string, spec: ServiceSpec) {
+  const rows = view.table("protection");
+  const concerned = [...rows.all()].filter(({ auth, signIn }) => protects(auth) || signIn);
+  if (concerned.length === 0) return [];
+  const routesOfName = routesWith(view, serviceId, spec);
+  const own = new Set(routesOf(spec).map(routeKey));
+  return concerned.flatMap((row): { id: string; signIn: SignInRoute | undefined }[] => {
+    const isOwn = own.has(row.id);
+    if (!protects(row.auth)) return isOwn && httpAuth.of(spec) === undefined ? [{ id: row.id, signIn: undefined }] : [];
+    const present = signInRouteOf(rows, row.auth.value, routesOfName);
+    return "reason" in present || !accepts(view, row, present, isOwn) ? [] : [{ id: row.id, signIn: present }];
+  });
+}
+
+/** `isOwn`: the protected service itself is updated. Other updates may only complete what one stack deploys. */
+function accepts(view: View, { signIn, stack }: Protection, present: SignInRoute, isOwn: boolean): boolean {
+  const recorded = signIn?.address === present.address ? signIn : undefined;
+  if (recorded && !pathCovers(recorded.path, present.path)) return false;
+  if (present.stack === (recorded?.stack ?? stack)) return true;
+  return isOwn && (present.stack === stack || previewOf(view, present.stack) === undefined);
+}
+
+/** Refuses a new sign-in address at which nothing may answer. Within a deploy, the sign-in service may still follow. */
+export function checkSignIn(view: View, serviceId: string, spec: ServiceSpec, before: ServiceSpec | undefined): void {
+  const address = spec.sites && httpAuth.of(spec);
+  if (!address || address === (before && httpAuth.of(before))) return;
+  const present = signInRouteOf(view.table("protection"), address, routesWith(view, serviceId, spec));
+  if (!("reason" in present)) return;
+  throw rpcError(
+    "FailedPrecondition",
+    `the label ${httpAuth.name} of ${spec.annotations?.name} cannot work, because ${present.reason}: ${present.remedy}`,
+  );
+}
+
+function routesWith(view: View, serviceId: string, spec: ServiceSpec): RoutesOfName {
+  const sites = new Map(sitesOf(view).map((site) => [site.name, site]));
+  return (name) => [
+    ...(sites.get(name)?.claims ?? []).flatMap(({ service, path, redirectTo }) =>
+      service.id === serviceId || redirectTo ? [] : { path, spec: specOf(view, service) },
+    ),
+    ...routesOf(spec).flatMap((route) => (route.name === name ? { path: route.path, spec } : [])),
+  ];
+}

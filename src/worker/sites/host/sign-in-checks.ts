@@ -1,0 +1,77 @@
+// Tries each sign-in address as a visitor who has not signed in. The proxy keeps a site with a wrong address closed by
+// itself, and this tells the user why.
+
+import { get } from "node:http";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { timeoutSignal } from "../../../base/host/index.js";
+import { isWildcard, parseSignIn, type SignInAddress } from "../../../model/index.js";
+import { hopFile, jailFolder } from "../config.js";
+import type { SiteFaults, SiteSet } from "../proxy.js";
+import { questionHost, stranger } from "../rules/sign-in-script.js";
+
+const answerMs = 5_000;
+/** The node confirms a new rule after this time even without a result, because the sign-in service may be starting. */
+const firstResultMs = 1_000;
+const repeatMs = { passed: 5 * 60_000, failed: 10_000, unknown: 2_000 };
+
+interface Check {
+  fault?: string | undefined;
+  dueAtMs: number;
+}
+
+export class SignInChecks {
+  /** By site and address. */
+  #checks = new Map<string, Check>();
+
+  /** Starts the checks that are due, and returns what is known. */
+  async faultsOf({ sites, rules = [] }: SiteSet, root: string): Promise<SiteFaults> {
+    const addresses = new Map(rules.map(({ serviceId, signIn = "" }) => [serviceId, signIn && parseSignIn(signIn)]));
+    const before = this.#checks;
+    const checks = (this.#checks = new Map<string, Check>());
+    const first: Promise<void>[] = [];
+    for (const { name, routes } of sites)
+      for (const address of routes.flatMap(({ serviceId }) => addresses.get(serviceId) || [])) {
+        const key = `${name} ${address.text}`;
+        const check = checks.get(key) ?? before.get(key) ?? { dueAtMs: 0 };
+        checks.set(key, check);
+        if (check.dueAtMs > performance.now()) continue;
+        const running = run(check, join(root, jailFolder, hopFile), name, address);
+        if (!before.has(key)) first.push(running);
+      }
+    if (first.length > 0) await Promise.race([Promise.all(first), delay(firstResultMs, undefined, { ref: false })]);
+    return Object.fromEntries([...checks].flatMap(([key, { fault }]) => (fault ? [[key.split(" ")[0], fault]] : [])));
+  }
+}
+
+async function run(check: Check, socketPath: string, site: string, address: SignInAddress): Promise<void> {
+  check.dueAtMs = Number.POSITIVE_INFINITY;
+  let status = await ask(socketPath, address, isWildcard(site) ? stranger.host : site);
+  // A sign-in service may not know the stranger's site, and its policy may leave a real site open.
+  const isMissing = status === 404 && !isWildcard(site);
+  if (status < 300) status = await ask(socketPath, address, stranger.host);
+  const cause = isMissing ? "responds with 404" : status < 300 && "admits everyone";
+  const fault = `the site returns 503, because its sign-in address ${address.text} ${cause}: correct skep.http.auth`;
+  check.fault = cause ? fault : undefined;
+  check.dueAtMs = performance.now() + repeatMs[cause ? "failed" : status >= 500 ? "unknown" : "passed"];
+}
+
+/** Returns the status, or 503 if none comes. */
+function ask(socketPath: string, address: SignInAddress, host: string): Promise<number> {
+  const headers = {
+    host: address.name,
+    "user-agent": "skep",
+    "skep-hop": `tls:${questionHost(address)}:${stranger.client}`,
+    "x-forwarded-method": "GET",
+    "x-forwarded-proto": "https",
+    "x-forwarded-host": host,
+    "x-forwarded-uri": "/.well-known/skep-check",
+    "x-forwarded-for": stranger.client,
+  };
+  const path = address.text.slice(address.name.length);
+  return new Promise((resolve) => {
+    get({ socketPath, path, headers, agent: false, signal: timeoutSignal(answerMs) })
+      .on("response", (answer) => resolve(answer.on("error", () => undefined).resume().statusCode ?? 503))
+      .on("error", () => resolve(503));
+  });
+}

@@ -1,0 +1,50 @@
+// Single sign-on: asks a sign-in service about each request, as Traefik's `forwardAuth` does. The question enters the
+// frontend `routes` through the hop. The script only sets a variable on success, and a rule refuses every request without
+// that variable, so an error in the script keeps the site closed.
+
+import { parseSignIn, type SignInAddress } from "../../../model/index.js";
+import { has, refuse } from "../syntax.js";
+import type { RuledSites, RulePart } from "./part.js";
+import { admittedVariable, cookieVariables, questionHost } from "./sign-in-script.js";
+
+/** Many servers read any punctuation in the name of a header as `-`. */
+const identityHeaders =
+  "^(remote-|x-authentik-|x-auth-request-|x-forwarded-(user|email|groups|preferred-username|access-token)$)";
+
+export function signsIn({ sites, rules }: RuledSites): boolean {
+  return sites.some(({ hasSignIn }) => hasSignIn) || [...rules.values()].some(({ signIn }) => signIn !== undefined);
+}
+
+/** Whether the request is a question of the script. */
+export const isQuestion = has("question");
+
+export function signInPart(ruled: RuledSites): RulePart {
+  if (!signsIn(ruled)) return {};
+  const { sites, rules } = ruled;
+  const guarded = [...rules.values()].flatMap(({ serviceId, signIn }) => {
+    const address = parseSignIn(signIn ?? "");
+    return address ? { serviceId, address } : [];
+  });
+  // If this node has left out the site of an address, a wildcard must not answer in its place.
+  const isServed = ({ name }: SignInAddress): boolean => sites.some((site) => site.name === name);
+  const addresses = guarded.map(({ address }) => address).filter(isServed);
+  return {
+    arrival: [
+      "set-var(txn.question) var(txn.host),map_str(questions.map)",
+      `set-var(txn.host) var(txn.question) if ${isQuestion}`,
+    ],
+    request: [
+      ...["set-log-level silent", "unset-var(txn.logged)"].map((each) => `${each} if ${isQuestion}`),
+      "set-var(txn.sign_in) var(txn.service),map_str(sign-in.map)",
+      `del-header '${identityHeaders.replaceAll("-", "[^a-z0-9]")}' -m reg if { var(txn.site) -m str -f sign-in.list } || ${has("sign_in")}`,
+      `lua.sign-in if ${has("sign_in")} !${isQuestion}`,
+      `${refuse(503, "The sign-in service is unavailable.")} hdr cache-control no-store if ${has("sign_in")} !${has(admittedVariable)}`,
+    ],
+    response: cookieVariables.map((name) => `add-header set-cookie %[var(txn.${name})] if ${has(name)}`),
+    files: {
+      "sign-in.list": sites.flatMap(({ name, hasSignIn }) => (hasSignIn ? name : [])),
+      "sign-in.map": guarded.map(({ serviceId, address }) => `${serviceId} ${address.text}`),
+      "questions.map": [...new Set(addresses.map((address) => `${questionHost(address)} ${address.name}`))],
+    },
+  };
+}
