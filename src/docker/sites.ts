@@ -10,6 +10,8 @@ export interface SiteRoute {
   readonly ServiceName: string;
   /** The container's port. */
   readonly Port: number;
+  /** Present if the proxy connects to that port with TLS. */
+  readonly TLS?: boolean;
   /** Present for a name that redirects. */
   readonly RedirectTo?: string;
   /** `degraded`: some nodes or some requests fail. `stopped`: visitors get the maintenance page. */

@@ -7,7 +7,7 @@ import { strictPortsOf } from "./networks/client-address.js";
 import { parseConstraints, satisfiesAll } from "./placement/constraints.js";
 import { defaultsLabel } from "./services/compose-defaults.js";
 import { effectiveRestartPolicy } from "./services/policy.js";
-import { routedPortsOf } from "./sites/sites.js";
+import { routedPortsOf, tlsPortsOf } from "./sites/sites.js";
 import { stateOf } from "./tasks/task.js";
 import { gathersReplicas } from "./volumes/data.js";
 
@@ -91,6 +91,7 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
       differs(normalizedTaskSpec) ||
       differs(normalizedEndpoint) ||
       differs(routedPortsOf) ||
+      differs(tlsPortsOf) ||
       differs((spec) => strictPortsOf(spec).length) ||
       gathersReplicas(taskSpec, current),
   };

@@ -18,6 +18,7 @@ export const firstLevels = {
   moveDirectories: 8,
   lifecycle: 8,
   indexedFiles: 8,
+  tlsToTasks: 9,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -38,7 +39,12 @@ const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: Servi
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */
-export function agentRequirementOf(spec: ServiceSpec, hasIndexedFiles = false): AgentRequirement | undefined {
+export function agentRequirementOf(
+  spec: ServiceSpec,
+  hasIndexedFiles = false,
+  speaksTls = false,
+): AgentRequirement | undefined {
+  if (speaksTls) return { feature: "tlsToTasks", part: "a route with /tls" };
   if (hasIndexedFiles) return { feature: "indexedFiles", part: "a large mount of project files" };
   return requirements.findLast(({ isUsed }) => isUsed(spec));
 }

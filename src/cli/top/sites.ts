@@ -49,6 +49,7 @@ function siteEntry(route: SiteRoute, nowMs: number): Entry {
   const { URL, Requests, Certificate, Fault, RedirectTo, Guards } = route;
   const notes = [
     RedirectTo && `redirects to ${RedirectTo}`,
+    route.TLS && "TLS to tasks",
     Guards?.includes("sign-in") && "single sign-on",
     Certificate?.Wildcard && `certificate ${Certificate.Wildcard}`,
   ];

@@ -145,7 +145,9 @@ function trafficChange(view: View, stable: ServiceSpec, spec: ServiceSpec): stri
   // Old tasks that have no published port are not in the routing mesh, so a first port reaches only the canaries.
   if (portsOf(stable).length > 0 && !deepEqual(portsOf(stable), portsOf(spec))) return "changes the published ports";
   const routesOf = (each: ServiceSpec): readonly string[] =>
-    siteClaimsOf(each).map((claim) => [routeKey(claim), claim.isH2c, claim.isPlain, claim.redirectTo].join());
+    siteClaimsOf(each).map((claim) =>
+      [routeKey(claim), claim.isH2c, claim.speaksTls, claim.isPlain, claim.redirectTo].join(),
+    );
   // The old tasks would get no request, so nothing could be compared with the canaries' answers.
   if (stable.sites === undefined && spec.sites !== undefined) return "adds the first route";
   if (routesOf(stable).some((route) => !routesOf(spec).includes(route))) return "removes or changes a route";

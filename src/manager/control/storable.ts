@@ -2,7 +2,7 @@
 
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { newerLabels, validateLabels } from "../../model/index.js";
+import { httpRoutes, newerLabels, validateLabels } from "../../model/index.js";
 import {
   clusterLevel,
   heldSpecOf,
@@ -29,6 +29,7 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   const [service] = view.table("service").by("name", nameKey(asked.annotations?.name ?? ""));
   const stored = service && heldSpecOf(view, service);
   validateLabels(asked, stored);
+  if (httpRoutes.of(asked)?.some(({ speaksTls }) => speaksTls)) requireLevel(view, 9, "a route with /tls");
   for (const label of newerLabels(asked, clusterLevel(view.cluster))) {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;
     requireLevel(view, label.level, `the label ${label.name}`);

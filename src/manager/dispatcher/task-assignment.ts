@@ -17,6 +17,7 @@ import {
   siteClaimsOf,
   stackOf,
   stateOf,
+  tlsPortsOf,
   withSocketPlaceholders,
   withTaggedImage,
 } from "../../model/index.js";
@@ -120,6 +121,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
         ports: routedPortsOf(spec),
         isCanary: roleOf(task) === "canary",
         siteName: siteClaimsOf(spec)[0]?.name,
+        tlsPorts: tlsPortsOf(spec),
       },
     }),
   };

@@ -13,6 +13,7 @@ import {
   routedPortsOf,
   satisfiesAll,
   siteClaimsOf,
+  tlsPortsOf,
   volumesFrom,
 } from "../../model/index.js";
 import {
@@ -38,7 +39,8 @@ export function taskTies(view: View, task: Task, spec: ServiceSpec): Pick<TaskAs
   const owner = networkOwnerOf(view, task);
   const served = owner.id !== task.id && isReady(owner) ? taskSpecOf(view, owner) : undefined;
   if (!served?.sites) return { ties };
-  return { ties, routed: { ports: routedPortsOf(served), isCanary: false, siteName: siteClaimsOf(served)[0]?.name } };
+  const ports = { ports: routedPortsOf(served), tlsPorts: tlsPortsOf(served) };
+  return { ties, routed: { ...ports, isCanary: false, siteName: siteClaimsOf(served)[0]?.name } };
 }
 
 /**

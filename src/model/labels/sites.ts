@@ -11,7 +11,7 @@ const siteNeed = (name: string): Need => ({ what: `the site ${name}`, grant: `si
 export const httpRoutes: SkepLabel<readonly Route[]> = defineLabel({
   name: "skep.http",
   grant: (text) => listOf(parseRoutes(text))?.map(({ name }) => siteNeed(name)) ?? [],
-  values: "routes of the form `[http://]NAME[/PATH]:PORT[/h2c]`, separated by commas",
+  values: "routes of the form `[http://]NAME[/PATH]:PORT[/h2c|/tls]`, separated by commas",
   placeholder: "string",
   parse: (text) => listOf(parseRoutes(text)),
   explain: (text) => faultOf(parseRoutes(text)),

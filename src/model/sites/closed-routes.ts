@@ -11,7 +11,7 @@ type Sockets = Pick<ClosedPorts, "ports" | "listening">;
 
 /** Says what is wrong with a task whose routed ports speak only TLS. The text follows the task's name. */
 export function tlsOnlyText(ports: readonly string[]): string {
-  return `accepts only TLS on ${ports.join(", ")}: the proxy terminates TLS, so give skep.http a port with plain HTTP`;
+  return `accepts only TLS on ${ports.join(", ")}: add /tls to the route in skep.http, or give it a port with plain HTTP`;
 }
 
 /** Says what is wrong with a program that has the right port on the wrong address. The text follows its name. */

@@ -17,6 +17,8 @@ export interface Route {
   /** The container's port. */
   readonly port: number;
   readonly isH2c: boolean;
+  /** The task speaks TLS on the port. */
+  readonly speaksTls?: true;
   /** Served without TLS. */
   readonly isPlain: boolean;
 }
@@ -104,7 +106,8 @@ function parseRoute(text: string): Route | string {
   if (rest.includes("://")) return "only http:// or https:// may come before the name";
   const [, host = "", folder = "", digits, suffix = ""] = /^([^/:]*)([^:]*):(\d+)(\/.*)?$/.exec(rest) ?? [];
   if (digits === undefined) return "write NAME[/PATH]:PORT with the container's port, such as shop.example.com:3000";
-  if (suffix !== "" && suffix !== "/h2c") return "only /h2c may follow the port, and a path comes before the port";
+  if (!["", "/h2c", "/tls"].includes(suffix))
+    return "only /h2c or /tls may follow the port, and a path comes before the port";
   const name = siteName(host);
   const path = folder.replace(/\/$/, "");
   const port = Number(digits);
@@ -113,5 +116,6 @@ function parseRoute(text: string): Route | string {
   if (path.length > pathLengthMax) return `a path can have at most ${pathLengthMax} characters`;
   if (!/^(?:\/(?!\.\.?(?:\/|$))[\w.~-]+)*$/.test(path))
     return "a path may contain only letters, digits and the characters - . _ ~ between its slashes, and covers all paths below it";
-  return { name, path, port, isH2c: suffix !== "", isPlain: scheme.toLowerCase() === "http://" };
+  const isPlain = scheme.toLowerCase() === "http://";
+  return { name, path, port, isH2c: suffix === "/h2c", isPlain, ...(suffix === "/tls" && { speaksTls: true }) };
 }

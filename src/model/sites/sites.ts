@@ -42,6 +42,11 @@ export function routedPortsOf(spec: ServiceSpec): readonly number[] {
   return [...new Set(siteClaimsOf(spec).map(({ port }) => port))].sort((a, b) => a - b);
 }
 
+/** Those of the routed ports on which the tasks speak TLS. */
+export function tlsPortsOf(spec: ServiceSpec): readonly number[] {
+  return routedPortsOf(spec).filter((port) => siteClaimsOf(spec).some((each) => each.port === port && each.speaksTls));
+}
+
 /** A proxy has one set of rules for an id. So a service gets an alias for each further set that its routes need. */
 export const serviceAlias = (serviceId: string, number: number): string => `${serviceId}--${number}`;
 

@@ -18,6 +18,7 @@ import {
   isPlatform,
   placementConstraints,
   spreadDescriptors,
+  tlsPortsOf,
 } from "../../model/index.js";
 import { type AgentRequirement, agentRequirementOf, mountsIndexedFiles, type View } from "../../store/index.js";
 import type { Affinity } from "../affinity/affinity.js";
@@ -102,7 +103,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),
-    agent: agentRequirementOf(spec, view && mountsIndexedFiles(view, spec)),
+    agent: agentRequirementOf(spec, view && mountsIndexedFiles(view, spec), tlsPortsOf(spec).length > 0),
     allowances: allowancesOf(spec),
     joinsOverlay,
     encryption,

@@ -1,4 +1,4 @@
-// Finds out whether a port speaks only TLS. The proxy speaks plain HTTP to tasks, so such a port answers no request.
+// Finds out whether a port speaks only TLS. Without /tls the proxy speaks plain HTTP, so such a port answers no request.
 
 import type { ProbeRequest, RunProbe } from "./probe.js";
 

@@ -5,13 +5,15 @@ import type { ProxyRoute } from "../../gen/skep/v1/sites.js";
 /** The server of a canary's backend that gets the requests which the canaries refuse. */
 export const fallbackServer = "stable";
 
-export function stableBackend({ serviceId, port, isH2c }: ProxyRoute): string {
-  return `stable:${serviceId}:${port}${isH2c ? ":h2c" : ""}`;
+export function stableBackend(route: ProxyRoute): string {
+  return `stable:${route.serviceId}:${route.port}${protocolMark(route)}`;
 }
 
-export function canaryBackend({ serviceId, port, isH2c, canary }: ProxyRoute): string | undefined {
-  return canary && `canary:${serviceId}:${port}:${canary.port}${isH2c ? ":h2c" : ""}`;
+export function canaryBackend(route: ProxyRoute): string | undefined {
+  return route.canary && `canary:${route.serviceId}:${route.port}:${route.canary.port}${protocolMark(route)}`;
 }
+
+const protocolMark = ({ isH2c, speaksTls }: ProxyRoute): string => (isH2c ? ":h2c" : speaksTls ? ":tls" : "");
 
 export function sideOf(backend: string): { readonly serviceId: string; readonly isCanary: boolean } | undefined {
   const [side, serviceId] = backend.split(":");

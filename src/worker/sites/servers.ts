@@ -25,6 +25,11 @@ const reuseMs = 250;
  * purged, so without a margin they would fill the pool, and most requests would connect again.
  */
 const spareConnections = 1_000;
+/**
+ * With the usual 2 s, the retries would keep an overloaded task from finishing any handshake.
+ * @limit Sites: timeout for connecting to a task with `/tls`, including the handshake
+ */
+const handshakeMs = 30_000;
 export const once = "pool-max-conn 0 max-reuse 0";
 
 export const isGrpcStatus =
@@ -49,8 +54,10 @@ const grpcRequestLines = [
 type Backend = readonly [name: string, lines: readonly string[]];
 
 export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, facts: ServerFacts): readonly Backend[] {
+  // Such tasks have self-signed certificates, so there is nothing to verify.
+  const protocol = route.isH2c ? " proto h2" : route.speaksTls ? " ssl verify none sni var(txn.host)" : "";
   const server = (name: string, port: number | "+0", options: string): string =>
-    `server ${name} ${facts.balancer}:${port} source ${facts.source}${route.isH2c ? " proto h2" : ""} ${options}`;
+    `server ${name} ${facts.balancer}:${port} source ${facts.source}${protocol} ${options}`;
   // HAProxy reuses only connections with the same name, and this name changes with the time. Before version 3 the name
   // is the SNI, also without TLS.
   const poolName = `${facts.version >= 300 ? "pool-conn-name" : "sni"} date(0,ms),div(${reuseMs})`;
@@ -63,7 +70,9 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
     ...(route.isH2c && stallsDuplexStreams(facts) ? grpcRequestLines : []),
     ...(rules?.isStopped ? [heldPageLine] : []),
     ...(rules?.isSticky ? [...stickyLines(route.serviceId, port), server("chosen", "+0", `weight 0 ${once}`)] : []),
-    ...(hasFilter(facts) || !hidesReuseFailures(facts) ? reuseLines(port) : []),
+    ...(route.speaksTls ? [`timeout connect ${handshakeMs}ms`] : []),
+    // The name of a reused connection would take the place of the SNI.
+    ...(!route.speaksTls && (hasFilter(facts) || !hidesReuseFailures(facts)) ? reuseLines(port) : []),
   ];
   // The port of a task or of the canaries closes when they leave. A second try goes to the only server with a weight.
   const stable: Backend = [stableBackend(route), [...common(route.port), server("once", route.port, once)]];

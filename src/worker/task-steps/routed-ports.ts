@@ -62,8 +62,9 @@ export const routedPortsStep: MakeTaskStep = (task, { readSockets, runProbe, clo
     if (!runProbe) return undefined;
     const addresses = [...endpoints.map(({ ip }) => ip), "127.0.0.1"];
     const target = { containerId, pid, addresses, host: task.assignment.routed?.siteName?.replace("*", "www") };
-    const results = await Promise.all(ports.map((port) => speaksOnlyTls({ ...target, port }, runProbe)));
-    const found = ports.flatMap((port, at) => (results[at] ? `${port}/tcp` : []));
+    const plain = ports.filter((port) => !task.assignment.routed?.tlsPorts.includes(port));
+    const results = await Promise.all(plain.map((port) => speaksOnlyTls({ ...target, port }, runProbe)));
+    const found = plain.flatMap((port, at) => (results[at] ? `${port}/tcp` : []));
     return found.length > 0 ? { ports: found, listening: found, isTlsOnly: true } : undefined;
   };
 

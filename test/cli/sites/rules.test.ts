@@ -186,3 +186,17 @@ test("the proxies in front reach each node, and none removes them", async () => 
     expect(served()?.settings?.trustedProxies).toEqual(subnets ?? []);
   }
 });
+
+test("a route with /tls is shown, reaches every proxy, and ends with a rollback", async () => {
+  const { skep, deploy, served } = await start();
+  await deploy({});
+  expect(await deploy({ "skep.http": "a.test:80/tls" })).toMatchObject({ exit: 0 });
+  expect([served()?.sites[0]?.routes[0]?.speaksTls, (await skep("site ls --format {{.Target}}")).out]).toEqual([
+    true,
+    "shop_web:80/tls\n",
+  ]);
+  expect((await skep("service update --dry-run --image b shop_web")).out).toContain("goes to port 80 over TLS.");
+  expect((await deploy({ "skep.http": "a.test:80/https" })).err).toContain("only /h2c or /tls may follow the port");
+  await skep("service rollback shop_web");
+  expect(served()?.sites[0]?.routes[0]?.speaksTls).toBeUndefined();
+});

@@ -47,7 +47,7 @@ function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
       URL: () => URL,
       Name: () => Name,
       Service: () => ServiceName,
-      Target: () => RedirectTo ?? `${ServiceName}:${Port}`,
+      Target: () => RedirectTo ?? `${ServiceName}:${Port}${route.TLS ? "/tls" : ""}`,
       State: () => State,
       Nodes: () => `${Nodes.Serving}/${Nodes.Wanted}`,
       Certificate: () => certificateText(Certificate, nowMs),

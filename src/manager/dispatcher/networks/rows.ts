@@ -214,7 +214,7 @@ function routesOf(
   const ports = routedPortsOf(taskSpecOf(view, task));
   const older = olderPortsOf(view, task);
   return {
-    ...(ports.length > 0 && { routed: { ports, isCanary: roleOf(task) === "canary" } }),
+    ...(ports.length > 0 && { routed: { ports, tlsPorts: [], isCanary: roleOf(task) === "canary" } }),
     ...(older.length > 0 && { older: { ports: older } }),
   };
 }

@@ -3,6 +3,7 @@
 
 import type { Clock } from "../../../base/index.js";
 import { type Node, NodeState, type Service } from "../../../gen/skep/v1/objects.js";
+import type { ProxySite } from "../../../gen/skep/v1/sites.js";
 import {
   type AbsentProxy,
   deepEqual,
@@ -13,6 +14,7 @@ import {
   serviceOfAlias,
 } from "../../../model/index.js";
 import {
+  agentCan,
   ingressOf,
   needsChallenges,
   nodeLevel,
@@ -96,7 +98,7 @@ export class SiteFeed implements ProxyFacts {
       const set = this.#setOf(node.id);
       const { served, report } = set ?? {};
       const siteFault = report && Object.hasOwn(report.siteFaults, name) ? report.siteFaults[name] : undefined;
-      const fault = report?.fault || siteFault;
+      const fault = report?.fault || siteFault || (site && ignoredPartFault(node, site));
       if (fault) return { node, state: "failed", fault };
       const has = served?.sites.get(name);
       if (!served || !has || !site || served.settings.acmeThumbprint !== config.settings.acmeThumbprint)
@@ -162,6 +164,12 @@ export class SiteFeed implements ProxyFacts {
     };
     return !deepEqual(parts(row), parts(previous));
   }
+}
+
+/** An older node confirms a site although it ignores a part of it. @compat 0.8 */
+function ignoredPartFault(node: Node, { routes }: ProxySite): string | undefined {
+  const ignoresTls = !agentCan(node, "tlsToTasks") && routes.some(({ speaksTls }) => speaksTls);
+  return ignoresTls ? "the node ignores /tls: upgrade that node" : undefined;
 }
 
 function isUp({ status }: Node): boolean {

@@ -95,12 +95,13 @@ function certificateOf(view: View, site: Site): ProxyCertificate | undefined {
 }
 
 /** Undefined: the service has no hidden port for the route yet. */
-function routeOf(view: View, { service, path, port: target, isH2c, isPlain }: ServiceClaim): ProxyRoute | undefined {
+function routeOf(view: View, claim: ServiceClaim): ProxyRoute | undefined {
+  const { service, path, port: target, isH2c, isPlain, speaksTls } = claim;
   const hidden = service.hidden?.ports.find((each) => each.target === target);
   if (hidden === undefined) return undefined;
   const share = hidden.canaryPort ? canaryShareOf(view, service) : 0;
   const canary = share > 0 ? { port: hidden.canaryPort, share } : undefined;
-  return { path, serviceId: service.id, port: hidden.port, isH2c, isPlain, canary };
+  return { path, serviceId: service.id, port: hidden.port, isH2c, isPlain, canary, ...(speaksTls && { speaksTls }) };
 }
 
 function kept<T>(value: T, before: T | undefined): T {

@@ -66,7 +66,7 @@ export function siteForecast(draft: View, service: Service): Note | undefined {
   const claims = siteClaimsOf(spec);
   if (claims.length === 0) return undefined;
   const routes = claims.map((claim) => {
-    const target = claim.redirectTo ?? `port ${claim.port}`;
+    const target = claim.redirectTo ?? `port ${claim.port}${claim.speaksTls ? " over TLS" : ""}`;
     return `${routeUrl(claim)} ${claim.redirectTo ? "redirects" : "goes"} to ${target}.`;
   });
   const secure = new Set(claims.flatMap(({ name, isPlain }) => (isPlain || spec.sites?.certificate ? [] : name)));

@@ -121,6 +121,7 @@ export class SiteEvaluator {
       ServiceID: service.id,
       ServiceName: service.name,
       Port: port,
+      ...(claim.speaksTls && redirectTo === undefined && { TLS: true }),
       ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
       ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceAssessment(name) : { State: "ready" })),
       ...guards,
@@ -189,7 +190,7 @@ export class SiteEvaluator {
     // Errors from before the newest task say nothing about the tasks that run now.
     const newestMs = serving.reduce((most, task) => Math.max(most, statusAtMs(task)), 0);
     const inARow = requests?.failedInARow(id, newestMs + handOverMs / 2) ?? 0;
-    const remedy = `'skep service logs ${name}', and check that the route's port speaks plain HTTP`;
+    const remedy = `'skep service logs ${name}', and check that the route's port speaks plain HTTP, or TLS with /tls`;
     if (inARow >= failedInARowMax)
       return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no response`, remedy);
     const withinMs = Math.min(recentMs, this.#nowMs - newestMs - handOverMs);

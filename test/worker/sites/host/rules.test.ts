@@ -3,7 +3,9 @@
 import { once } from "node:events";
 import { get as httpGet, type RequestListener } from "node:http";
 import { connect } from "node:http2";
+import { createServer as createTlsServer } from "node:https";
 import { buffer } from "node:stream/consumers";
+import type { TLSSocket } from "node:tls";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { freePorts } from "../../../../scripts/free-ports.js";
@@ -11,7 +13,7 @@ import { parseAccessLine } from "../../../../src/model/index.js";
 import type { Proxy } from "../../../../src/worker/sites/proxy.js";
 import { needs } from "../../../support/programs.js";
 import { login, route, rulesOf, site, users } from "../support.js";
-import { never, startProxy, startTask } from "./support.js";
+import { listen, never, startProxy, startTask } from "./support.js";
 
 const hostile = String.raw`%[env(PATH)] %ci $PATH "a" 'b' \r\n # if { x }`;
 
@@ -299,4 +301,20 @@ describe(...needs(["haproxy"], "the access log"), () => {
       )
       .toEqual(["/1", "/2", "/3"]);
   });
+});
+
+test(...needs(["haproxy", "openssl"], "a route with /tls reaches a task with an untrusted certificate"), async () => {
+  const { serve, get, authority } = await startProxy({ reuseRate: 0 });
+  const pem = authority().bundle(["other.test"]);
+  const task = createTlsServer({ cert: pem, key: pem }, ({ socket, url }, response) =>
+    response.end(`${(socket as TLSSocket & { servername: string }).servername} ${url}`),
+  );
+  const port = await listen(task);
+  const canary = { port, share: 1 };
+  const sites = [
+    site("*.test", [route(port, { speaksTls: true }), route(port, { path: "/new", speaksTls: true, canary })]),
+  ];
+  expect(await serve(sites)).toEqual({});
+  for (const method of ["GET", "POST", "GET"])
+    for (const path of ["/", "/new"]) expect((await get("A.test:80", path, { method })).body).toBe(`a.test ${path}`);
 });

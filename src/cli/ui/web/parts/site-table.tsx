@@ -59,7 +59,7 @@ function Row({ route, nowMs }: { route: SiteRoute; nowMs: number }) {
             {RedirectTo ? (
               `redirects to ${RedirectTo}`
             ) : (
-              <a href={linkTo("service", ServiceID)}>{`${ServiceName}:${Port}`}</a>
+              <a href={linkTo("service", ServiceID)}>{`${ServiceName}:${Port}${route.TLS ? "/tls" : ""}`}</a>
             )}
           </p>
           <p class="row">
