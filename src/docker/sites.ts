@@ -14,6 +14,8 @@ export interface SiteRoute {
   readonly TLS?: boolean;
   /** Present for a name that redirects. */
   readonly RedirectTo?: string;
+  /** The exact paths of this route that redirect. Absent: there is none. */
+  readonly PathRedirects?: readonly { readonly From: string; readonly To: string }[];
   /** `degraded`: some nodes or some requests fail. `stopped`: visitors get the maintenance page. */
   readonly State: "ready" | "pending" | "degraded" | "failed" | "stopped";
   /** What keeps visitors out. Absent: nothing does. */

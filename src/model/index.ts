@@ -115,6 +115,7 @@ export * from "./services/staging.js";
 export * from "./services/stopped.js";
 export * from "./sites/access-log.js";
 export * from "./sites/closed-routes.js";
+export * from "./sites/path-redirects.js";
 export * from "./sites/protection.js";
 export type * from "./sites/proxy-facts.js";
 export * from "./sites/routes.js";

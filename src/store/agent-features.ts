@@ -19,6 +19,7 @@ export const firstLevels = {
   lifecycle: 8,
   indexedFiles: 8,
   tlsToTasks: 9,
+  pathRedirects: 9,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

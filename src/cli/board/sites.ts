@@ -11,6 +11,13 @@ export function routesOf({ sites }: Board, serviceId?: string): readonly SiteRou
     .sort((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
 }
 
+/** Such as `redirects / to /admin/`. Empty: the route redirects no path. */
+export function pathRedirectsText({ PathRedirects = [] }: Pick<SiteRoute, "PathRedirects">): string {
+  const [first] = PathRedirects;
+  if (first === undefined) return "";
+  return `redirects ${PathRedirects.length > 1 ? `${PathRedirects.length} paths` : `${first.From} to ${first.To}`}`;
+}
+
 export function noSitesText({ sites }: Board): string {
   return sites
     ? "No sites are configured. Add the label skep.http to a service to route a domain to it."

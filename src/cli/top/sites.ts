@@ -6,6 +6,7 @@ import {
   certificateLeft,
   errorPercent,
   noSitesText,
+  pathRedirectsText,
   perSecond,
   routesOf,
   siteHealth,
@@ -49,6 +50,7 @@ function siteEntry(route: SiteRoute, nowMs: number): Entry {
   const { URL, Requests, Certificate, Fault, RedirectTo, Guards } = route;
   const notes = [
     RedirectTo && `redirects to ${RedirectTo}`,
+    pathRedirectsText(route),
     route.TLS && "TLS to tasks",
     Guards?.includes("sign-in") && "single sign-on",
     Certificate?.Wildcard && `certificate ${Certificate.Wildcard}`,

@@ -1,6 +1,7 @@
 // The labels that give all routes of a service a rule. Only the proxies obey them, so a change restarts no task.
 
 import { PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { parsePathRedirects, pathRedirectFault } from "../sites/path-redirects.js";
 import { type Route } from "../sites/routes.js";
 import { parseAllowed, parseHeaders } from "../sites/rules.js";
 import { parseSignIn } from "../sites/sign-in.js";
@@ -65,6 +66,18 @@ export const httpHeaders = defineLabel({
   help: "Response headers to set on the service's sites; a header without a value is removed",
 });
 
+export const httpRedirectPaths = defineLabel({
+  ...rule,
+  name: "skep.http.redirect-paths",
+  level: 9,
+  values: "an exact path and a target path or HTTPS URL on each line",
+  parse: (text) => listOf(parsePathRedirects(text)),
+  explain: (text) => faultOf(parsePathRedirects(text)),
+  default: "none",
+  help: "Exact paths of the service's sites that redirect elsewhere",
+  check: (redirects, spec) => pathRedirectFault(redirects, httpRoutes.of(spec) ?? []),
+});
+
 export const httpPage = defineLabel({
   ...rule,
   name: "skep.http.maintenance-page",
@@ -106,6 +119,7 @@ export const siteRuleLabels: readonly SkepLabel<unknown>[] = [
   httpAllow,
   httpAuth,
   httpHeaders,
+  httpRedirectPaths,
   httpPage,
   httpSticky,
   httpCompress,

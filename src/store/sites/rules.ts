@@ -8,6 +8,7 @@ import {
   httpCompress,
   httpHeaders,
   httpLog,
+  httpRedirectPaths,
   httpSticky,
   httpStripPath,
   isStopped,
@@ -27,8 +28,13 @@ export function siteRulesOf(view: View, service: Service): ProxyRules {
   // A script may scale a site down for a moment. A page of its own shows that the user wants no wait.
   const holds = replicasOf(spec) === 0 && !isStopped(service) && !spec.sites?.page;
   const scaledMs = millis(revisionOf(view, service.id, service.revision).meta?.createdAt);
+  const pathRedirects = httpRedirectPaths
+    .of(spec)
+    ?.map(({ from, to }) => `${from} ${to}`)
+    .join("\n");
   return {
     ...(holds && { holdsUntil: Math.ceil(scaledMs / 1000) + holdSeconds }),
+    ...(pathRedirects && { pathRedirects }),
     serviceId: service.id,
     allowed: [],
     headers: httpHeaders.of(spec) ?? "",

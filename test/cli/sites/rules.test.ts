@@ -190,13 +190,35 @@ test("the proxies in front reach each node, and none removes them", async () => 
 test("a route with /tls is shown, reaches every proxy, and ends with a rollback", async () => {
   const { skep, deploy, served } = await start();
   await deploy({});
+  expect((await deploy({ "skep.http": "a.test:80/https" })).err).toContain("only /h2c or /tls may follow the port");
   expect(await deploy({ "skep.http": "a.test:80/tls" })).toMatchObject({ exit: 0 });
   expect([served()?.sites[0]?.routes[0]?.speaksTls, (await skep("site ls --format {{.Target}}")).out]).toEqual([
     true,
     "shop_web:80/tls\n",
   ]);
-  expect((await skep("service update --dry-run --image b shop_web")).out).toContain("goes to port 80 over TLS.");
-  expect((await deploy({ "skep.http": "a.test:80/https" })).err).toContain("only /h2c or /tls may follow the port");
+  expect((await skep("service plan --no-resolve-image --image b shop_web")).out).toContain("goes to port 80 over TLS.");
   await skep("service rollback shop_web");
   expect(served()?.sites[0]?.routes[0]?.speaksTls).toBeUndefined();
+});
+
+test("redirects of paths are shown and reach every proxy, and a wrong line changes nothing", async () => {
+  const { skep, deploy, served } = await start();
+  const redirecting = (text: string, route = "a.test:80") =>
+    deploy({ "skep.http": route, "skep.http.redirect-paths": text });
+  expect(await redirecting(" /\t/admin/ \r\n\r\n")).toMatchObject({ exit: 0 });
+  expect((await skep("site ls --format {{.Target}}")).out).toBe("shop_web:80, redirects / to /admin/\n");
+  expect((await skep("service plan --no-resolve-image --image b shop_web")).out).toContain(
+    "The path / redirects to /admin/.",
+  );
+  for (const [text, fault, route] of [
+    ["/a/* /b", 'such as "/ /admin/"'],
+    ["/a //evil.test", 'such as "/ /admin/"'],
+    ["/a http://b.test", "HTTPS URL"],
+    ["/a /b\n/a /c", "lists /a twice"],
+    ["/a /b?c\n/b https://A.test/x/../a", "redirects /a in a loop"],
+    ["/ https://b.test", "redirects / in a loop", "a.test:80,b.test:80"],
+    ["/ /api/", "outside the routes", "a.test/api:80"],
+  ] as const)
+    expect(await redirecting(text, route)).toMatchObject({ exit: 1, err: expect.stringContaining(fault) });
+  expect(served()?.rules).toMatchObject([{ pathRedirects: "/ /admin/" }]);
 });

@@ -5,7 +5,7 @@ import { connectionLimit } from "../../../src/worker/sites/capacity.js";
 import { configFile, proxyFiles } from "../../../src/worker/sites/config.js";
 import { checkedSites } from "../../../src/worker/sites/site-checks.js";
 import { freshSeed } from "../../support/seeds.js";
-import { route, site } from "./support.js";
+import { route, rulesOf, site } from "./support.js";
 
 const addresses = { listen: ["0.0.0.0"], httpPort: 80, httpsPort: 443, balancer: "192.0.2.2", source: "192.0.2.1" };
 const facts = { ...addresses, version: 206, patch: 12, hasLua: true, threads: 1, connectionsMax: 100, placeholder: "" };
@@ -104,4 +104,42 @@ test.each([
   [3_800, 1_024, 137],
 ])("a host with %i MiB and %d open files accepts %i clients", (mebibytes, filesMax, clients) => {
   expect(connectionLimit(mebibytes * 1024 * 1024, filesMax)).toBe(clients);
+});
+
+test("no text of a sign-in address or a redirect reaches the configuration, or adds a line or a field to a map", () => {
+  const random = new SeededRandom(freshSeed(1));
+  const pieces = [
+    "zq",
+    "zq",
+    "zq",
+    "/",
+    "/",
+    "..",
+    "?",
+    " ",
+    "\n",
+    "\r",
+    "#",
+    "%",
+    "$",
+    '"',
+    "\\",
+    "\0",
+    "é",
+    ":",
+    "@",
+  ];
+  const text = () => Array.from({ length: random.int(5) }, () => pieces[random.int(pieces.length)]).join("");
+  let accepted = 0;
+  for (let round = 0; round < 400; round++) {
+    const asked = rulesOf("web", { signIn: `zq/${text()}`, pathRedirects: `/${text()} /${text()}` });
+    const files = proxyFiles({ sites: [site("zq", [route(61_000)])], certificates: [], rules: [asked] }, facts);
+    const { signIn, pathRedirects } = asked;
+    accepted += Number(!!files.get("sign-in.map") && !!files.get("paths.map"));
+    expect(files.get(configFile)).not.toContain("zq");
+    expect(files.get("sign-in.map"), signIn).toMatch(/^(web zq\/[zq./?%:@]*\n)?$/);
+    expect(files.get("questions.map"), signIn).toMatch(/^(@zq\/[zq./]* zq\n)?$/);
+    expect(files.get("paths.map") ?? "", pathRedirects).toMatch(/^(web\/[zq./%:@]* \/(?!\/)[zq./?%:@]*\n)*$/);
+  }
+  expect(accepted).toBeGreaterThan(5);
 });

@@ -1,6 +1,7 @@
 // `skep site ls`
 import { escapeControls } from "../../../base/index.js";
 import type { SiteRoute } from "../../../docker/index.js";
+import { pathRedirectsText } from "../../board/sites.js";
 import { noArguments, verb } from "../../command.js";
 import { needsNewerManagers } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
@@ -47,7 +48,9 @@ function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {
       URL: () => URL,
       Name: () => Name,
       Service: () => ServiceName,
-      Target: () => RedirectTo ?? `${ServiceName}:${Port}${route.TLS ? "/tls" : ""}`,
+      Target: () =>
+        RedirectTo ??
+        [`${ServiceName}:${Port}${route.TLS ? "/tls" : ""}`, pathRedirectsText(route)].filter(Boolean).join(", "),
       State: () => State,
       Nodes: () => `${Nodes.Serving}/${Nodes.Wanted}`,
       Certificate: () => certificateText(Certificate, nowMs),

@@ -98,7 +98,7 @@ export class SiteFeed implements ProxyFacts {
       const set = this.#setOf(node.id);
       const { served, report } = set ?? {};
       const siteFault = report && Object.hasOwn(report.siteFaults, name) ? report.siteFaults[name] : undefined;
-      const fault = report?.fault || siteFault || (site && ignoredPartFault(node, site));
+      const fault = report?.fault || siteFault || (site && ignoredPartFault(node, site, config));
       if (fault) return { node, state: "failed", fault };
       const has = served?.sites.get(name);
       if (!served || !has || !site || served.settings.acmeThumbprint !== config.settings.acmeThumbprint)
@@ -167,9 +167,12 @@ export class SiteFeed implements ProxyFacts {
 }
 
 /** An older node confirms a site although it ignores a part of it. @compat 0.8 */
-function ignoredPartFault(node: Node, { routes }: ProxySite): string | undefined {
-  const ignoresTls = !agentCan(node, "tlsToTasks") && routes.some(({ speaksTls }) => speaksTls);
-  return ignoresTls ? "the node ignores /tls: upgrade that node" : undefined;
+function ignoredPartFault(node: Node, { routes }: ProxySite, { rules }: ProxyConfig): string | undefined {
+  if (!agentCan(node, "tlsToTasks") && routes.some(({ speaksTls }) => speaksTls))
+    return "the node ignores /tls: upgrade that node";
+  if (!agentCan(node, "pathRedirects") && routes.some(({ serviceId }) => rules.get(serviceId)?.pathRedirects))
+    return "the node ignores skep.http.redirect-paths: upgrade that node";
+  return undefined;
 }
 
 function isUp({ status }: Node): boolean {

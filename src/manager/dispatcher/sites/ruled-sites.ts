@@ -50,7 +50,12 @@ export function withRules(view: View, routed: ReadonlyMap<string, ProxySite>) {
     };
   });
   const matters = (each: ProxyRules): boolean =>
-    needsRules(each) || each.page !== "" || each.isStopped || each.compresses || each.isUnlogged;
+    needsRules(each) ||
+    each.page !== "" ||
+    each.isStopped ||
+    each.compresses ||
+    each.isUnlogged ||
+    !!each.pathRedirects;
   // The list of aliases is read from the rules.
   const rules = [...byService.values()].flatMap((sets) =>
     [...sets.values()].filter((each, at) => at > 0 || matters(each)),

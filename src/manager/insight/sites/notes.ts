@@ -3,6 +3,7 @@
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  httpRedirectPaths,
   httpRoutes,
   isUpdating,
   type Note,
@@ -69,6 +70,7 @@ export function siteForecast(draft: View, service: Service): Note | undefined {
     const target = claim.redirectTo ?? `port ${claim.port}${claim.speaksTls ? " over TLS" : ""}`;
     return `${routeUrl(claim)} ${claim.redirectTo ? "redirects" : "goes"} to ${target}.`;
   });
+  const moved = (httpRedirectPaths.of(spec) ?? []).map(({ from, to }) => `The path ${from} redirects to ${to}.`);
   const secure = new Set(claims.flatMap(({ name, isPlain }) => (isPlain || spec.sites?.certificate ? [] : name)));
   const names = [...new Set([...secure].map((name) => issuedNameOf(draft, name)))];
   const ordered = names.filter((name) => certificateFor(draft, { name }) === undefined);
@@ -81,6 +83,6 @@ export function siteForecast(draft: View, service: Service): Note | undefined {
     feature: "sites",
     kind: "action",
     reason: "planned",
-    message: [...routes, ...protectionForecast(draft, service), ...orders].join(" "),
+    message: [...routes, ...moved, ...protectionForecast(draft, service), ...orders].join(" "),
   };
 }

@@ -7,6 +7,7 @@ import {
   type AbsentProxy,
   type CertificateState,
   hasLostPath,
+  httpRedirectPaths,
   isActive,
   isStaged,
   isStopped,
@@ -97,6 +98,9 @@ export class SiteEvaluator {
     this.#absent ??= this.#proxies?.absentNodes() ?? [];
     const states = this.#nodes && this.#proxies?.statesOf(name, this.#nodes, path);
     const certificate = isPlain ? undefined : certificateStateOf(this.#view, site, this.#nowMs);
+    const PathRedirects = (httpRedirectPaths.of(specOf(this.#view, service)) ?? [])
+      .filter(({ from }) => routeFor(site.claims, from) === claim)
+      .map(({ from, to }) => ({ From: from, To: to }));
     const issuedName = issuedNameOf(this.#view, name);
     const guards = redirectTo === undefined ? this.protection.guardsOf(service, claim) : {};
     const closure = this.protection.closureOf(service, claim);
@@ -122,6 +126,7 @@ export class SiteEvaluator {
       ServiceName: service.name,
       Port: port,
       ...(claim.speaksTls && redirectTo === undefined && { TLS: true }),
+      ...(redirectTo === undefined && PathRedirects.length > 0 && { PathRedirects }),
       ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
       ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceAssessment(name) : { State: "ready" })),
       ...guards,

@@ -6,12 +6,20 @@ import { maintenancePart } from "./maintenance.js";
 import type { RuledSites, RulePart } from "./part.js";
 import { passwordPart } from "./passwords.js";
 import { spellingPart, stripPart } from "./paths.js";
+import { redirectPart } from "./redirects.js";
 import { signInPart } from "./sign-in.js";
 
 export function ruleParts(ruled: RuledSites): Required<RulePart> {
-  const parts = [spellingPart, addressPart, passwordPart, signInPart, maintenancePart, stripPart, headerPart].map(
-    (of) => of(ruled),
-  );
+  const parts = [
+    spellingPart,
+    addressPart,
+    passwordPart,
+    signInPart,
+    maintenancePart,
+    redirectPart,
+    stripPart,
+    headerPart,
+  ].map((of) => of(ruled));
   return {
     arrival: parts.flatMap(({ arrival = [] }) => arrival),
     request: parts.flatMap(({ request = [] }) => request),

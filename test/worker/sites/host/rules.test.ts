@@ -318,3 +318,30 @@ test(...needs(["haproxy", "openssl"], "a route with /tls reaches a task with an 
   for (const method of ["GET", "POST", "GET"])
     for (const path of ["/", "/new"]) expect((await get("A.test:80", path, { method })).body).toBe(`a.test ${path}`);
 });
+
+test(...needs(["haproxy"], "an exact path redirects with its query, after the access rules"), async () => {
+  const [{ serve, get }, { port }] = await Promise.all([startProxy(), startTask("web")]);
+  const pathRedirects = "/ /admin/\n/api/old /api/new?a=%20\n/docs https://docs.test";
+  const rules = [
+    rulesOf("web", { pathRedirects, stripsPath: true }),
+    rulesOf("staff", { pathRedirects, allowed: ["192.0.2.1"] }),
+  ];
+  const of = (name: string, serviceId: string) =>
+    site(name, [route(port, { serviceId }), route(port, { serviceId, path: "/api" })]);
+  await serve([of("a.test", "web"), of("b.test", "staff"), of("c.test", "other")], { rules });
+  const targets = {
+    "/": "/admin/",
+    "/?": "/admin/",
+    "/?b=%2F&c=%[src]": "/admin/?b=%2F&c=%[src]",
+    "/api/old?b": "/api/new?a=%20&b",
+    "/docs": "https://docs.test",
+    "/docs/": undefined,
+    "/admin/": undefined,
+  };
+  for (const method of ["GET", "POST"])
+    for (const [path, location] of Object.entries(targets)) {
+      const { status, headers } = await get("a.test", path, { method });
+      expect([path, status, headers.location]).toEqual([path, location ? 307 : 200, location]);
+    }
+  expect([(await get("b.test")).status, (await get("c.test")).status]).toEqual([403, 200]);
+});

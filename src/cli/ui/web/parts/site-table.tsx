@@ -5,6 +5,7 @@ import {
   certificateHealth,
   certificateLeft,
   errorPercent,
+  pathRedirectsText,
   perSecond,
   siteHealth,
   siteState,
@@ -62,6 +63,7 @@ function Row({ route, nowMs }: { route: SiteRoute; nowMs: number }) {
               <a href={linkTo("service", ServiceID)}>{`${ServiceName}:${Port}${route.TLS ? "/tls" : ""}`}</a>
             )}
           </p>
+          {route.PathRedirects && <p class="muted clip">{pathRedirectsText(route)}</p>}
           <p class="row">
             {route.Guards?.includes("password") && <span class="tag">Password</span>}
             {route.Guards?.includes("addresses") && <span class="tag">IP allowlist</span>}

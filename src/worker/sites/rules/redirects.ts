@@ -1,0 +1,24 @@
+// Redirects exact paths, and keeps their query. A target stands only in a map, so HAProxy expands nothing in it.
+
+import { parsePathRedirects } from "../../../model/index.js";
+import { has } from "../syntax.js";
+import type { RuledSites, RulePart } from "./part.js";
+
+export function redirectPart({ rules }: RuledSites): RulePart {
+  const lines = [...rules.values()].flatMap(({ serviceId, pathRedirects = "" }) => {
+    const parsed = parsePathRedirects(pathRedirects);
+    return typeof parsed === "string" ? [] : parsed.map(({ from, to }) => `${serviceId}${from} ${to}`);
+  });
+  if (lines.length === 0) return {};
+  const redirect = (query: string): string => `redirect location %[var(txn.moved)]${query} code 307 if ${has("moved")}`;
+  const hasQuery = "{ query -m len gt 0 }";
+  return {
+    request: [
+      "set-var(txn.moved) var(txn.service),concat(,txn.path),map_str(paths.map)",
+      `${redirect("&%[query]")} ${hasQuery} { var(txn.moved) -m sub ? }`,
+      `${redirect("?%[query]")} ${hasQuery}`,
+      redirect(""),
+    ],
+    files: { "paths.map": lines },
+  };
+}
