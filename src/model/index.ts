@@ -123,7 +123,12 @@ export * from "./sites/rules.js";
 export * from "./sites/sealed.js";
 export * from "./sites/sign-in.js";
 export * from "./sites/sites.js";
-export { misplacedTraefikLabels, pinnedConnectionsHint, traefikProtectionFault } from "./sites/traefik.js";
+export {
+  pinnedConnectionsHint,
+  traefikHintPhrase,
+  traefikProtectionFault,
+  unreadTraefikLabels,
+} from "./sites/traefik.js";
 export * from "./tasks/compose-labels.js";
 export {
   drainMsOf,

@@ -68,6 +68,7 @@ export {
   syncsOneFile,
 } from "./images.js";
 export {
+  allSpecsOf,
   autoscaledReplicasAfterRollback,
   networkLackingNodeAddress,
   nodeNameById,

@@ -105,3 +105,8 @@ export function nodeNameById(view: View, id: string): string {
   const node = view.table("node").get(id);
   return node === undefined ? id : nodeName(node);
 }
+
+/** The current specs of all services. */
+export function allSpecsOf(view: View): readonly ServiceSpec[] {
+  return [...view.table("service").all()].map((service) => specOf(view, service));
+}

@@ -299,9 +299,19 @@ describe("hints", () => {
     ["labels: {traefik.enable: 'true'}, deploy: {labels: {traefik.enable: 'true'}}", false],
   ])("a service with %s has misplaced labels: %s", async (keys, isMisplaced) => {
     const { skep, deploy } = await start();
-    const { err } = await deploy([`web: {image: a, ${keys}}`]);
-    for (const text of [err, (await skep("service explain shop_web")).out])
+    const { err } = await deploy([`web: {image: a, ${keys}}`, "www: {image: traefik, command: [--providers.swarm]}"]);
+    expect(err).not.toContain("Skep's proxy ignores");
+    const again = await deploy([`web: {image: b, ${keys}}`, "www: {image: traefik, command: [--providers.swarm]}"]);
+    for (const text of [again.err, (await skep("service explain shop_web")).out])
       expect(text.includes("Move them to deploy.labels")).toBe(isMisplaced);
+  });
+
+  test("labels for Traefik are translated if no proxy runs, and never obeyed", async () => {
+    const { skep, deploy } = await start();
+    const labels =
+      "{traefik.http.routers.a.rule: 'Host(`a.test`)', traefik.http.services.a.loadbalancer.server.port: 80}";
+    expect((await deploy([`web: {image: a, labels: ${labels}}`])).err).toContain("'skep.http: a.test:80'");
+    expect((await skep("site ls -q")).out).toBe("");
   });
 
   const listening = (socket: string) => ({ tcp: `   0: ${socket} 00000000:0000 0A 0\n`, udp: "" });

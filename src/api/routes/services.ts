@@ -11,6 +11,7 @@ import {
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
+  allSpecsOf,
   countTasks,
   findService,
   heldSpecOf,
@@ -143,7 +144,7 @@ function collectWarnings(
   const hasHome = (id: string): boolean => !!view.table("volume").get(id)?.home;
   const warnings = [
     attemptsWarning(spec),
-    ...specWarnings(withKeptVolumes(view, spec), { ...history, hasHome }),
+    ...specWarnings(withKeptVolumes(view, spec), { ...history, hasHome, specs: () => allSpecsOf(view) }),
     ...more,
   ].filter((warning) => warning !== undefined);
   return warnings.length === 0 ? null : [...new Set(warnings)];

@@ -16,6 +16,7 @@
  */
 export type { RowChange, Transaction, View } from "../../store/index.js";
 export {
+  allSpecsOf,
   findImage,
   heldSpecOf,
   isExternalVolume,

@@ -6,7 +6,7 @@ import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { labelWarnings } from "../labels/index.js";
 import { httpRoutes } from "../labels/sites.js";
 import { holdSeconds } from "../sites/closed-routes.js";
-import { foreignMiddlewareWarning, misplacedTraefikLabels, traefikWarning } from "../sites/traefik.js";
+import { foreignMiddlewareWarning, traefikWarning, unreadTraefikLabels } from "../sites/traefik.js";
 import {
   dataLabel,
   dataName,
@@ -27,6 +27,8 @@ export interface SpecHistory {
   readonly before?: ServiceSpec | undefined;
   /** The old tasks only read their folders, so the update may start first. */
   readonly mayOverlap?: boolean | undefined;
+  /** Returns the specs of all services. */
+  readonly specs?: () => readonly ServiceSpec[];
   readonly hasHome?: (dataId: string) => boolean;
 }
 
@@ -34,7 +36,7 @@ export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): read
   return [
     ...labelWarnings(spec),
     traefikWarning(spec),
-    misplacedTraefikLabels(spec),
+    unreadTraefikLabels(spec, history.specs ?? (() => [])),
     ...(history.mayOverlap ? [] : [stopFirstWarning(spec), slowHealthcheckWarning(spec)]),
     foreignMiddlewareWarning(spec, history.before),
     separateDataWarning(withPin(spec, history.before), history),

@@ -1,12 +1,15 @@
 // What the labels of Traefik mean for a service. Traefik asks for the addresses of a service's tasks only every 15 s.
 // Until then it sends requests to tasks that an update has stopped.
 
-import { truncate } from "../../base/index.js";
+import { listSome, truncate } from "../../base/index.js";
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { httpRoutes } from "../labels/sites.js";
+import { defaultsLabel } from "../services/compose-defaults.js";
 import { isJob } from "../services/policy.js";
 import { drainMsOf } from "../tasks/connection-draining.js";
 import { siteGuards } from "./protection.js";
+import { proxyPorts } from "./sites.js";
+import { translateRouters } from "./traefik-routes.js";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -31,17 +34,55 @@ export function traefikWarning(spec: ServiceSpec): string | undefined {
   return `Traefik loses requests for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
 }
 
-/** Undefined unless the container has labels for Traefik that the service lacks. */
-export function misplacedTraefikLabels({ annotations, task }: ServiceSpec): string | undefined {
-  const ofService = new Set(Object.keys(annotations?.labels ?? {}).map((key) => key.toLowerCase()));
-  const [first] = Object.entries(task?.container?.labels ?? {})
-    .map(([key, value]) => [key.toLowerCase(), value] as const)
-    .filter(
-      ([key, value]) =>
-        key.startsWith("traefik.") && !ofService.has(key) && (key !== "traefik.enable" || isTrue(value)),
+/** The CLI drops this hint if a later service of the same deploy brings a proxy. */
+export const traefikHintPhrase = "Skep's proxy ignores the traefik.* labels";
+
+/** Says what to do about labels that no Traefik reads. `specs` returns those of all services. */
+export function unreadTraefikLabels(spec: ServiceSpec, specs: () => readonly ServiceSpec[]): string | undefined {
+  const ofService = labelsOf(spec);
+  const ofContainer = lowerKeys(spec.task?.container?.labels);
+  const labels = new Map([...ofContainer, ...ofService].filter(([key]) => key.startsWith("traefik.")));
+  if (labels.size === 0 || !isTrue(labels.get("traefik.enable") ?? "true")) return undefined;
+  const proxies = [spec, ...specs()].filter(mayBeProxy);
+  if (proxies.length === 0) return isJob(spec) || httpRoutes.textIn(spec) ? undefined : translationHint(spec, labels);
+  const isMisplaced = [...labels.keys()].some((key) => !ofService.has(key));
+  if (!isMisplaced || !readsServices(proxies, spec)) return undefined;
+  return `The containers of ${spec.annotations?.name} have traefik.* labels, but Traefik's Swarm provider reads only the service's labels. Move them to deploy.labels, or use --label, unless Traefik uses its Docker provider.`;
+}
+
+function mayBeProxy({ endpoint, task }: ServiceSpec): boolean {
+  const publishes = endpoint?.ports.some(({ publishedPort }) => proxyPorts.includes(publishedPort)) ?? false;
+  return publishes || /(^|\/)traefik($|[:@])/.test(task?.container?.image ?? "");
+}
+
+/** Traefik's Docker provider reads the labels of containers. If its settings are in a file, a Compose project suggests it. */
+function readsServices(proxies: readonly ServiceSpec[], spec: ServiceSpec): boolean {
+  const settings = proxies
+    .flatMap(({ task }) => [task?.container?.command, task?.container?.args, task?.container?.env])
+    .flat()
+    .join(" ");
+  if (/providers[._](swarm|docker[._]swarmmode(?!=false))/i.test(settings)) return true;
+  return !/providers[._]docker/i.test(settings) && spec.annotations?.labels[defaultsLabel] === undefined;
+}
+
+function translationHint({ annotations }: ServiceSpec, labels: ReadonlyMap<string, string>): string {
+  const { routes, middlewares, untranslated } = translateRouters(labels);
+  const names = (all: readonly string[]): string =>
+    listSome(
+      all.map((each) => JSON.stringify(truncate(each, 64))),
+      20,
     );
-  if (first === undefined) return undefined;
-  return `The containers of ${annotations?.name} have traefik.* labels, but in a swarm Traefik reads only the service's labels. Move them to deploy.labels, or use --label.`;
+  return [
+    `${traefikHintPhrase} of ${annotations?.name}.`,
+    routes.length > 0
+      ? `To serve it, add this under deploy.labels: 'skep.http: ${routes.slice(0, 100).join(", ")}'.`
+      : "To serve it, add skep.http under deploy.labels.",
+    middlewares.length > 0 && `First replace these middlewares: ${names(middlewares)}.`,
+    untranslated.length > 0 && `These routers have no direct equivalent: ${names(untranslated)}.`,
+    "Traefik's own files may restrict access too: see 'Switch from Traefik to sites' in docs/guides/proxies.md.",
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 /** The middlewares that keep visitors out, each with the guards that can take its place. */
@@ -90,7 +131,11 @@ export function pinnedConnectionsHint(spec: ServiceSpec): string {
 
 /** The labels with lower-case keys. Traefik ignores the case of its labels. */
 function labelsOf({ annotations }: ServiceSpec): ReadonlyMap<string, string> {
-  return new Map(Object.entries(annotations?.labels ?? {}).map(([key, value]) => [key.toLowerCase(), value]));
+  return lowerKeys(annotations?.labels);
+}
+
+function lowerKeys(labels: Labels = {}): ReadonlyMap<string, string> {
+  return new Map(Object.entries(labels).map(([key, value]) => [key.toLowerCase(), value]));
 }
 
 function usesVirtualAddress(labels: ReadonlyMap<string, string>): boolean {

@@ -45,7 +45,8 @@ function onceTasksAreGone(send: () => Promise<Reply>): Promise<Reply> {
 const varying = new Set(["Version", "CreatedAt", "UpdatedAt", "Endpoint"]);
 
 /** The warnings that only Skep gives (docs/reference/docker-swarm.md). */
-const ownWarning = /^(Traefik loses requests|The tasks of \S+ are replaced stop-first)/;
+const ownWarning =
+  /^(Traefik loses requests|Skep's proxy ignores the traefik|The tasks of \S+ are replaced stop-first)/;
 
 function comparable(key: string, value: unknown): unknown {
   if (key === "Warnings" && Array.isArray(value) && value.length > 0 && value.every((text) => ownWarning.test(text)))

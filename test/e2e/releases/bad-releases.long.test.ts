@@ -30,7 +30,7 @@ onRealHosts("a bad release", () => {
       skep(["stack", "deploy", "--resolve-image=never", "-c", "-", "shop"], `services: {app: ${app}}`);
     const first = await deploy();
     expect(first.stderr).toMatch(/because tasks keep failing[^]*\| Error: Cannot find module '\.\/settings\.js'/);
-    expect(first.stderr).toContain("Move them to deploy.labels");
+    expect(first.stderr).toContain("ignores the traefik.* labels of shop_app");
     expect(first.code).toBe(1);
     writeFileSync(join(folder, "settings.js"), "");
     expect(await deploy()).toMatchObject({ code: 0, stdout: expect.stringContaining("Updating service shop_app") });

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
 import { EndpointMode, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
-import { traefikWarning } from "../../../src/model/sites/traefik.js";
+import { parseRoutes } from "../../../src/model/index.js";
+import { traefikWarning, unreadTraefikLabels } from "../../../src/model/sites/traefik.js";
+import { translateRouters } from "../../../src/model/sites/traefik-routes.js";
+import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 
 const port = { "traefik.http.services.web.loadbalancer.server.port": "80" };
 const routed = { "traefik.enable": "true", "traefik.http.routers.web.rule": "Host(`a`)", ...port };
@@ -29,4 +33,74 @@ test.each<[string, Record<string, string>, object, string | undefined]>([
 ])("%s", (_, labels, more, remedy) => {
   const warning = traefikWarning(ServiceSpec.fromPartial({ annotations: { name: "web", labels }, ...more }));
   expect(warning).toEqual(remedy && expect.stringContaining(remedy));
+});
+
+const routerLabels = (rule: string, more: Readonly<Record<string, string>> = {}) => ({
+  "traefik.http.routers.web.rule": rule,
+  "traefik.http.services.app.loadbalancer.server.port": "80",
+  ...more,
+});
+const translate = (...asked: Parameters<typeof routerLabels>) =>
+  translateRouters(new Map(Object.entries(routerLabels(...asked))));
+
+test.each([
+  ["Host(`a.test`)", "a.test:80"],
+  ['Host("a.test", `b.test`)', "a.test:80 b.test:80"],
+  ["Host(`a.test`) || Host(`b.test`) && PathPrefix(`/b/`)", "a.test:80 b.test/b:80"],
+  ["(Host(`a.test`)) && (PathPrefix(`/a`) || PathPrefix(`/`))", "a.test/a:80 a.test:80"],
+  ["PathPrefix(`/a`)", ""],
+  ["Host(`a.test`) && !PathPrefix(`/admin`)", ""],
+  ["Host(`a.test`) && ClientIP(`10.0.0.0/8`)", ""],
+  ["Host(`a.test`) && Host(`b.test`)", ""],
+  ["Host(`a.test`) || Path(`/a`)", ""],
+  ["HostRegexp(`.+`)", ""],
+])("the rule %s becomes the routes %j", (rule, routes) => {
+  expect(translate(rule)).toEqual({
+    routes: routes.split(" ").filter(Boolean),
+    middlewares: [],
+    untranslated: routes ? [] : ["web"],
+  });
+});
+
+test("a translation of any rule is empty or valid", () => {
+  const random = new SeededRandom(freshSeed(1));
+  const pieces = [
+    "Host(`a.test`)",
+    "PathPrefix(`/a`)",
+    "Host(`a b`)",
+    "&&",
+    "||",
+    "(",
+    ")",
+    "!",
+    "`",
+    "\n",
+    "Host(",
+    ",",
+  ];
+  let translated = 0;
+  for (let round = 0; round < 3_000; round++) {
+    const { routes } = translate(
+      Array.from({ length: random.int(6) }, () => pieces[random.int(pieces.length)]).join(""),
+    );
+    translated += routes.length;
+    for (const route of routes) expect(parseRoutes(route)).toMatchObject([{ name: "a.test" }]);
+  }
+  expect(translated).toBeGreaterThan(5);
+  expect(translate("(".repeat(2_000)).routes).toEqual([]);
+});
+
+test.each([
+  [undefined, `'skep.http: a.test:80/tls'. First replace these middlewares: "auth@file"`],
+  [{ image: "traefik:v3", args: ["--providers.docker=true"] }, undefined],
+  [{ image: "traefik:v2", env: ["TRAEFIK_PROVIDERS_DOCKER_SWARMMODE=true"] }, "Move them to deploy.labels"],
+  [{ image: "traefik/whoami" }, "'skep.http: "],
+])("labels on a container beside the service %j get the advice %s", (other, advice) => {
+  const labels = routerLabels("Host(`a.test`)", {
+    "traefik.http.routers.web.middlewares": "auth@file",
+    "traefik.http.services.app.loadBalancer.server.scheme": "https",
+  });
+  const spec = ServiceSpec.fromPartial({ annotations: { name: "web" }, task: { container: { labels } } });
+  const text = unreadTraefikLabels(spec, () => [ServiceSpec.fromPartial({ task: { container: other } })]);
+  expect(text).toEqual(advice && expect.stringContaining(advice));
 });

@@ -6,6 +6,7 @@ import {
   type ServiceUpdateResponse,
   stackLabel,
 } from "../../../docker/index.js";
+import { traefikHintPhrase } from "../../../model/index.js";
 import type { Client, Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { hasCode } from "../../errors.js";
@@ -31,8 +32,10 @@ export async function sendService(
       ...(change.renewsVolumes ? { renewVolumes: true } : isRestart(change) && { restart: true }),
     },
   };
+  // Only the plan knows the services that the deploy has not sent yet.
+  const isEarly = (text: string): boolean => text.startsWith(traefikHintPhrase) && !change.plan.Warnings.includes(text);
   const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
-    Warnings?.filter((text) => !said.includes(text)).forEach((text) => io.stderr.write(`${text}\n`));
+    Warnings?.filter((text) => !said.includes(text) && !isEarly(text)).forEach((text) => io.stderr.write(`${text}\n`));
   if (present && change.goal !== "running" && action === "keep") return present.ID;
   if (present?.Stopped && action === "keep") {
     // An update would run a completed job again.

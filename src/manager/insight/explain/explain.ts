@@ -10,13 +10,13 @@ import {
   isScheduled,
   isStopped,
   isWanted,
-  misplacedTraefikLabels,
   placementConstraints,
   replicasMax,
   replicasOf,
   stoppedText,
+  unreadTraefikLabels,
 } from "../../../model/index.js";
-import { slotKeyOf, specOf, type View } from "../../../store/index.js";
+import { allSpecsOf, slotKeyOf, specOf, type View } from "../../../store/index.js";
 import { countTasks, findService, isTaskRunning } from "../../control/index.js";
 import { convergenceOf } from "../convergence.js";
 import { loginHints } from "../images/login-hints.js";
@@ -66,7 +66,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...closedPortHints(view, service),
     closedRouteOf(view, service, nowMs)?.text ?? [],
     start?.isOverdue ? start.text : (startProgressOf(view, service, nowMs)?.Notice ?? []),
-    misplacedTraefikLabels(spec) ?? [],
+    unreadTraefikLabels(spec, () => allSpecsOf(view)) ?? [],
   ].flat();
   return {
     At: timeText(nowMs),

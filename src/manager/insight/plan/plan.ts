@@ -6,7 +6,14 @@ import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { findingText, isJob, isWanted, specWarnings } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
-import { addressConflictWarnings, heldSpecOf, specOf, type Transaction, type View } from "../../../store/index.js";
+import {
+  addressConflictWarnings,
+  allSpecsOf,
+  heldSpecOf,
+  specOf,
+  type Transaction,
+  type View,
+} from "../../../store/index.js";
 import {
   type Control,
   plannedRouteWarnings,
@@ -113,6 +120,7 @@ export function* planChange(
         ...specWarnings(spec, {
           before: previous && specOf(before, previous),
           hasHome: (id) => !!before.table("volume").get(id)?.home,
+          specs: () => allSpecsOf(draft),
           mayOverlap: request.options.data?.mayOverlap,
         }),
         ...adminSocketWarnings(spec),
