@@ -68,6 +68,7 @@ export const programs = {
   "node-download": { fetch: ["scripts/node-download.sh"], find: () => cached(`programs/downloads/${pinnedNode()}`) },
   "node-lts": { fetch: ["scripts/node.sh", `${ltsMajor}`], find: () => cached(`programs/node-${ltsMajor}/bin/node`) },
   nsenter: { debian: "util-linux" },
+  "oauth2-proxy": { conda: "oauth2-proxy=7", file: "oauth2-proxy" },
   openssl: { debian: "openssl" },
   pebble: { debian: "pebble" },
   perl: { debian: "perl-base" },

@@ -5,6 +5,7 @@ import "./anonymous-volume.js";
 import "./compose-tools.js";
 import "./deployer.js";
 import "./directory-owner.js";
+import "./front-door.js";
 import "./host-access.js";
 import { endSharedSwarm } from "./swarm.js";
 import "./viewer.js";

@@ -1,0 +1,94 @@
+// Single sign-on, TLS to tasks, redirects and the guide's recipes, as one stack.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { needs, programPath } from "../../support/programs.js";
+import { login, users } from "../../worker/sites/support.js";
+import {
+  deployFile,
+  frontDoorImage,
+  frontDoorPrograms,
+  nginxService,
+  recipeOf,
+  signInService,
+} from "../support/front-door.js";
+import type { Hosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { Visitor } from "../support/site-traffic/index.js";
+import { sharedSwarm } from "./swarm.js";
+
+const ann = ["-H", `Authorization: ${login("ann:sesame").authorization}`];
+let hosts: Hosts;
+let visitor: Visitor;
+
+/** Returns the body, the status and the target of a redirect. */
+async function visit(url: string, ...flags: readonly string[]): Promise<string> {
+  const command = [...visitor.curl(hosts.host(2), url), "--no-fail", "-w", " %{http_code} %{redirect_url}", ...flags];
+  return (await visitor.machine.run(command)).stdout.trim();
+}
+
+onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"), () => {
+  beforeAll(async () => {
+    hosts = await sharedSwarm([frontDoorImage]);
+    visitor = await Visitor.start(hosts);
+    const manager = hosts.host(1);
+    const outside = [programPath("busybox"), "httpd", "-f", "-p", "5000", "-h", visitor.folder];
+    writeFileSync(join(visitor.folder, "index.html"), "nas");
+    await visitor.machine.start(outside, join(visitor.folder, "nas.log"));
+    await manager.skep(["secret", "create", "tls", "-"], { input: visitor.authority.bundle(["*.example.com"]) });
+    await manager.skep(["swarm", "update", "--trusted-proxy", "127.0.0.1"]);
+    const front = recipeOf("proxies#a-web-server-behind-skep", "front");
+    const nas = recipeOf("proxies#a-backend-outside-docker", "nas").service;
+    const wiki = nginxService(
+      "wiki",
+      'listen 443 ssl; ssl_certificate /run/secrets/tls; ssl_certificate_key /run/secrets/tls; return 200 "$ssl_server_name $http_x_auth_request_user $http_x_real_ip";',
+      {
+        ...recipeOf("sign-in", "wiki").service.deploy.labels,
+        "skep.http": "wiki.example.com:443/tls",
+        "skep.http.redirect-paths": "/ /admin/",
+      },
+      { secrets: ["tls"] },
+    );
+    const all = {
+      front: front.service,
+      nas: { ...nas, entrypoint: "socat", command: String(nas.command).replace("192.0.2.9", visitor.address) },
+      login: { ...signInService(["--htpasswd-file=/users"]), configs: ["users"] },
+      wiki: wiki.service,
+    };
+    const services = Object.entries(all).map(([name, each]) => {
+      const labels = { ...each.deploy.labels, "skep.http.certificate": "tls" };
+      return [name, { ...each, deploy: { labels } }] as const;
+    });
+    const { code, stdout, stderr } = await deployFile(manager, "door", {
+      services: Object.fromEntries(services),
+      configs: { ...front.configs, ...wiki.configs, users: { content: users.ann.replaceAll("$", "$$$$") } },
+      secrets: { tls: { external: true } },
+    });
+    expect(code, stdout + stderr).toBe(0);
+  }, 500_000);
+  afterAll(async () => void (await hosts.host(1).skep(["swarm", "update", "--trusted-proxy", "none"])));
+
+  test("oauth2-proxy admits only a user to a task that speaks TLS, and a path redirects after that", async () => {
+    const forged = ["-H", "X-Auth-Request-User: root"];
+    expect(await visit("https://wiki.example.com/", ...forged)).toContain(" 302 https://id.example.com/?");
+    expect(await visit("https://wiki.example.com/?a", ...ann)).toBe("307 https://wiki.example.com/admin/?a");
+    expect(await visit("https://wiki.example.com/admin/", ...ann, ...forged)).toBe(
+      `wiki.example.com ann ${visitor.address} 200`,
+    );
+  });
+
+  test("the recipes serve a backend outside Docker, and nginx's files, rewrites and limits", async () => {
+    expect(await visit("https://nas.example.com/")).toBe("nas 200");
+    expect(await visit("https://www.example.com/")).toBe("static 200");
+    expect(await visit("https://www.example.com/blog/a")).toMatch(/ 301 https:\/\/www.example.com\/posts\/a$/);
+    expect(await visit("https://www.example.com/", "-H", "Content-Length: 2000000", "--http1.1")).toMatch(/ 413$/);
+  });
+
+  test("a tunnel's request on loopback keeps its client, and is not redirected to HTTPS", async () => {
+    const sent = ["Host: wiki.example.com", "X-Forwarded-Proto: https", "X-Forwarded-For: 203.0.113.7"];
+    const curl = ["curl", "-sS", "--noproxy", "*", ...ann, ...sent.flatMap((each) => ["-H", each])];
+    const { stdout } = await hosts.host(1).exec([...curl, "http://127.0.0.1:80/admin/"]);
+    expect(stdout).toBe("wiki.example.com ann 203.0.113.7");
+  });
+});
