@@ -40,6 +40,14 @@ test.each([
   expect([await roundTripsOf(line), await roundTripsOf("stack ps shop")]).toEqual([expected, 4]);
 });
 
+test.each([
+  ["compose -p shop restart", 5],
+  ["stack restart shop", 13],
+])("`%s` of one service takes %i round trips", async (line, expected) => {
+  const { roundTripsOf } = await deployed("compose up -d", 1);
+  expect(await roundTripsOf(line)).toBe(expected);
+});
+
 test("a deploy polls after its look-ups, and plans an unchanged spec alone before it sends it again", async () => {
   const { cluster, text } = await deployed("stack deploy", 2);
   const paths: string[] = [];

@@ -23,6 +23,17 @@ async function start(...lines: readonly string[]) {
 
 const starts = ["compose start", "compose start web", "compose -p shop start", "compose restart", "stack start shop"];
 
+test("a start ends the stop of a completed step, and does not run it again", async () => {
+  const { run, skep, steps } = await start(web(1, "true"));
+  await run("compose up -d");
+  const before = steps();
+  for (const line of starts) {
+    await run("compose stop");
+    expect(await skep(line)).toMatchObject({ exit: 0, err: "", out: expect.stringContaining("shop_web-pre-start-1") });
+  }
+  expect(steps()).toEqual(before);
+});
+
 describe("after a failed step", () => {
   test("every start brings back the old release, and runs no step", async () => {
     const { run, edit, skep, versions, steps } = await start(db, web(1, "true"));

@@ -27,6 +27,8 @@ export interface DeploymentOptions<Change> {
   readonly changes: readonly Change[];
   readonly detaches: boolean;
   readonly isQuiet: boolean;
+  /** The command will fail for other services, so it must not report success. */
+  readonly isIncomplete?: boolean;
   readonly timeoutMs: number | undefined;
   /** As in Compose, a dependency that exits keeps its dependents from starting. It may recover only without `suffices`. */
   readonly failsWithDependency?: boolean;
@@ -115,7 +117,7 @@ export class Deployment<Change extends DeployedChange> {
         this.#printHints();
         await this.#awaitSites(poller, startMs);
         // Nothing is known about a service that was not awaited.
-        return this.#allMembers.some(({ change }) => !isAwaited(change))
+        return this.#options.isIncomplete || this.#allMembers.some(({ change }) => !isAwaited(change))
           ? undefined
           : this.#view.note(this.#successText());
       }

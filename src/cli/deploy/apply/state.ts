@@ -27,7 +27,8 @@ export async function applyStart(plan: StartPlan, request: StartRequest, context
   const run = (changes: readonly StartOperation[]) => {
     const send = (operation: StartOperation) => sendOperation(stack, operation, request, context);
     const suffices = until === "started" ? hasStarted : undefined;
-    return new Deployment({ stack, changes, verb, send, suffices, timeoutMs, isQuiet, detaches: false }, context).run();
+    const waiting = { suffices, timeoutMs, isQuiet, detaches: false, isIncomplete: plan.failures.length > 0 };
+    return new Deployment({ ...waiting, stack, changes, verb, send }, context).run();
   };
   await allInOrder(
     plan.held.map((service) => {

@@ -47,13 +47,18 @@ export function judgeJobs(
         blocked.set(ownerName, neverStarted(ownerName, `${name} is from a deploy that did not complete`));
     } else if (attemptsOf(job, state).length === 0) due.set(name, "first");
     else if (!owner.Stopped || hasStartedSinceSent(owner, state)) skipped.set(name, undefined);
-    else due.set(name, job.Stopped || state.convergences.get(job.ID)?.Outcome ? "again" : "first");
+    else due.set(name, job.Stopped || state.convergences.get(job.ID)?.Outcome === "failed" ? "again" : "first");
   }
   return { due, skipped, blocked };
 }
 
-function isUnfinished({ ID, Spec }: Service, { convergences }: Facts): boolean {
-  return isJob(Spec) && Spec.Labels?.["skep.cron"] === undefined && convergences.get(ID)?.Outcome !== "completed";
+function isUnfinished(service: Service, state: Facts): boolean {
+  const { Spec } = service;
+  if (!isJob(Spec) || Spec.Labels?.["skep.cron"] !== undefined) return false;
+  const attempts = attemptsOf(service, state);
+  const nodes = new Set(attempts.map(({ NodeID }) => NodeID));
+  const total = Spec.Mode.GlobalJob ? Math.max(1, nodes.size) : (Spec.Mode.ReplicatedJob?.TotalCompletions ?? 1);
+  return attempts.filter(({ Status }) => Status.State === "complete").length < total;
 }
 
 const neverStarted = (service: string, cause: string): string =>
@@ -93,7 +98,7 @@ function releaseThatSent(service: Service, releases: readonly StackRelease[]): S
 /** Whether the service has got past its steps with its present image. A rollback needs no steps. */
 function hasRun(service: Service, state: Facts): boolean {
   const last = state.history.Releases.find(({ Changed }) => Changed.includes(objectName(service)));
-  if (last?.RollbackTo !== undefined) return true;
+  if (last?.RollbackTo !== undefined || service.Spec.Mode.Replicated?.Replicas === 0) return true;
   return tasksOf(service, state).some(({ Spec }) => Spec.ContainerSpec?.Image === imageOf(service.Spec));
 }
 
