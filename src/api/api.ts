@@ -204,7 +204,7 @@ export class Api {
     const { rest } = splitVersion(path);
     if (inspectsImage(method, rest)) return async (text) => withComposeNameFirst(text);
     if (!describesContainers(method, rest)) return undefined;
-    return (text) => withSwarmNames(text, this.#shared.aliases);
+    return (text) => withSwarmNames(text, this.#shared);
   }
 
   /** The headers of every answer except "page not found". */

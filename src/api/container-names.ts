@@ -17,6 +17,7 @@ import {
 } from "../model/index.js";
 import { fetchText, withinEngineLimit } from "./collect.js";
 import type { ApiModules } from "./modules.js";
+import { replacedContainers } from "./replaced-containers.js";
 
 type Labels = Readonly<Record<string, string>> | null | undefined;
 type Modules = Pick<ApiModules, "node" | "engine" | "clock" | "engineSlackMs">;
@@ -175,8 +176,10 @@ function localClaims(containers: readonly Listed[]): readonly NamedContainer[] {
 /** Adds the engine's names of the tasks that a `name` filter selects. Of a pattern, only ^ and $ are understood. */
 export async function engineNameFilter(values: readonly string[], modules: Modules): Promise<readonly string[]> {
   const texts = values.map((value) => value.replace(/^\^\/?\??/, "/"));
-  const names = (await listTasks(modules)).flatMap(({ Labels, Names }) =>
-    texts.some((text) => `/${composeNameOf(Labels)}$`.includes(text))
+  const containers = await listTasks(modules);
+  const replaced = replacedContainers(containers, viewOf(modules));
+  const names = containers.flatMap(({ Id, Labels, Names }) =>
+    !replaced.has(Id) && texts.some((text) => `/${composeNameOf(Labels)}$`.includes(text))
       ? (Names?.[0]?.slice(1) ?? Labels?.[taskNameLabel] ?? [])
       : [],
   );
@@ -198,16 +201,31 @@ export async function engineLabelFilter(values: readonly string[], modules: Modu
 }
 
 /** Replaces a replica's hostname, which scripts take for a short ID, with its container's ID. */
-export function engineIdFilter(values: readonly string[], { node }: Modules): readonly string[] {
-  const view = (node.control() ?? node.localControl())?.view;
+export function engineIdFilter(values: readonly string[], modules: Modules): readonly string[] {
+  const view = viewOf(modules);
   return values.map(
     (value) =>
       (view && /^[0-9a-f]{12}$/.test(value) && taskWithId(view, value)?.status?.container?.containerId) || value,
   );
 }
 
-/** Changes the engine's list or inspection of containers. In a list, the task's name stays as a second name. */
-export function withComposeNames(text: string): string {
+/** The IDs of the node's containers that a later one has replaced. */
+export async function findReplaced(modules: Modules): Promise<ReadonlySet<string>> {
+  return replacedContainers(await listTasks(modules), viewOf(modules));
+}
+
+const viewOf = ({ node }: Modules) => (node.control() ?? node.localControl())?.view;
+
+/** Whether the engine's list or inspection has a container of a Compose project that does not run. */
+export function mayShowReplaced(text: string): boolean {
+  return text.includes(containerNameLabel) && /"(State|Status)":"(exited|created|dead)"/.test(text);
+}
+
+/**
+ * Changes the engine's list or inspection of containers. In a list, the task's name stays as a second name. A container
+ * in `replaced` has only that.
+ */
+export function withComposeNames(text: string, replaced: ReadonlySet<string> = new Set()): string {
   if (!text.includes(containerNameLabel) || !text.includes(taskNameLabel)) return text;
   const containers = [JSON.parse(text)].flat() as readonly Described[];
   const labels = new Map(
@@ -216,16 +234,18 @@ export function withComposeNames(text: string): string {
       .map(({ key, stored, current }) => [`"${key}":"${stored}"`, `"${key}":"${current}"`]),
   );
   const names = new Map(
-    containers.map(({ Config, Labels = Config?.Labels }) => [
-      slotIn(Labels?.[taskNameLabel] ?? ""),
-      composeNameOf(Labels),
+    containers.map(({ Id = "", Names, Name = Names?.[0] ?? "", Config, Labels = Config?.Labels }) => [
+      Name.slice(1),
+      replaced.has(Id) || slotIn(Name.slice(1)) !== slotIn(Labels?.[taskNameLabel] ?? "")
+        ? undefined
+        : composeNameOf(Labels),
     ]),
   );
   return text
     .replace(/"com\.docker\.swarm\.task\.\w+":"[\w.-]+"/g, (label) => labels.get(label) ?? label)
     .replaceAll(`"${metadataLabels.hash}":`, `"${composeHashLabel}":`)
     .replace(/("Name":|"Names":\[)"\/([\w.-]+)"/g, (whole, key: string, own: string) => {
-      const name = names.get(slotIn(own));
+      const name = names.get(own);
       return name === undefined ? whole : `${key}${JSON.stringify(`/${name}`)}${key.endsWith("[") ? `,"/${own}"` : ""}`;
     });
 }

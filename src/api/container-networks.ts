@@ -2,7 +2,8 @@
 // container's `NetworkID` with the network's id, and creates the container again if they differ.
 
 import { type Json, JsonObject, parseJson, printJson } from "../docker/index.js";
-import { withComposeNames } from "./container-names.js";
+import { findReplaced, mayShowReplaced, withComposeNames } from "./container-names.js";
+import type { ApiModules } from "./modules.js";
 import type { NetworkAliases } from "./network-aliases.js";
 import { withoutIdSuffix } from "./swarm-ids.js";
 
@@ -17,8 +18,12 @@ export function describesContainers(method: string, path: string): boolean {
 }
 
 /** Shows containers with the swarm's networks, and with the names from their Compose files. */
-export async function withSwarmNames(text: string, aliases: NetworkAliases): Promise<string> {
-  return withComposeNames(await withSwarmNetworks(text, aliases));
+export async function withSwarmNames(
+  text: string,
+  { aliases, modules }: { readonly aliases: NetworkAliases; readonly modules: ApiModules },
+): Promise<string> {
+  const replaced = mayShowReplaced(text) ? await findReplaced(modules) : undefined;
+  return withComposeNames(await withSwarmNetworks(text, aliases), replaced);
 }
 
 /** Shows bridges as the swarm's networks. The text stays as it is unless it names a network of the swarm. */

@@ -1,6 +1,12 @@
 // Which service a node takes a container name for.
 import { expect, test } from "vitest";
-import { engineLabelFilter, findNamedContainer, withComposeNames } from "../../src/api/container-names.js";
+import {
+  engineLabelFilter,
+  engineNameFilter,
+  findNamedContainer,
+  findReplaced,
+  withComposeNames,
+} from "../../src/api/container-names.js";
 import { taskAssignment } from "../../src/manager/dispatcher/task-assignment.js";
 import type { NodeFacts } from "../../src/worker/container/facts.js";
 import { containerLabels } from "../../src/worker/container/names.js";
@@ -80,4 +86,37 @@ test("a restarted container has the labels of its current task, also for a filte
   };
   const filterOf = (id: string) => Object.entries(labelsOf(id)).map((pair) => pair.join("="));
   expect(await engineLabelFilter(filterOf(second), modules)).toEqual(filterOf(first));
+});
+
+test("only a replica's current container has its Compose name, and matches a filter for it", async () => {
+  const { cluster } = await startProject();
+  const container = (letter: string, State: string, slot = 1) => {
+    const name = `shop_db.${slot}.${letter.repeat(25)}`;
+    const Labels = {
+      "skep.stack.container-name": "",
+      "com.docker.compose.project": "shop",
+      "com.docker.compose.service": "db",
+      "com.docker.swarm.task.name": name,
+    };
+    return { Id: letter, Names: [`/${name}`], State, Labels };
+  };
+  const listed = [
+    container("a", "created"),
+    container("b", "running"),
+    container("c", "exited", 2),
+    container("d", "exited", 2),
+  ];
+  const modules = {
+    node: new FakeNode(),
+    clock: cluster.clock,
+    engine: { address: "none", fetch: async () => answer(200, listed) },
+  };
+  const shown = JSON.parse(withComposeNames(JSON.stringify(listed), await findReplaced(modules))) as typeof listed;
+  expect(shown.map(({ Names }) => Names[0]?.slice(0, 10))).toEqual([
+    "/shop_db.1",
+    "/shop-db-1",
+    "/shop-db-2",
+    "/shop_db.2",
+  ]);
+  expect(await engineNameFilter(["shop-db-2"], modules)).toEqual(["shop-db-2", `shop_db.2.${"c".repeat(25)}`]);
 });

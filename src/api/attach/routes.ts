@@ -2,6 +2,7 @@
 
 import { SwarmError, within } from "../../base/index.js";
 import {
+  containerNameLabel,
   JsonObject,
   minVersion,
   type Network,
@@ -12,6 +13,7 @@ import {
 } from "../../docker/index.js";
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { collect } from "../collect.js";
+import { findNamedContainer } from "../container-names.js";
 import { type EngineContainer, type EngineEndpoint, engineContainer, isTask } from "../engine-container.js";
 import { asSwarmNetwork, namedBridge, relayToEngine } from "../engine-networks.js";
 import { type ApiResponse, done, textBody } from "../http.js";
@@ -85,6 +87,7 @@ async function connect(call: Call): Promise<HandlerResult> {
   const name = containerIn(body);
   if (call.shared.recreations.isRecent(name)) return done();
   const container = await engineContainer(call, name);
+  if (!container && (await hasComposeName(call, name))) throw joinRefusal(name, true);
   const bridge = container && (await namedBridge(call, call.id));
   const before = bridge && endpointIn(container, bridge);
   if (before && container.State?.Running && !isTask(container)) {
@@ -96,9 +99,7 @@ async function connect(call: Call): Promise<HandlerResult> {
   const address = await reserveAddress(call, call.id, endpoint);
   if (!address) return passToEngine;
   try {
-    if (isTask(container)) {
-      throw new SwarmError("PermissionDenied", `${name} belongs to a service: use service update --network-add`);
-    }
+    if (isTask(container)) throw joinRefusal(name, isOfProject(container));
     const path = `/networks/${encodeURIComponent(address.bridge)}`;
     const rewritten = withFields(body, { EndpointConfig: endpointWithAddress(endpoint, address) });
     if (!before) return await send(call, `${path}/connect`, rewritten, name);
@@ -106,6 +107,20 @@ async function connect(call: Call): Promise<HandlerResult> {
   } finally {
     address.release();
   }
+}
+
+function joinRefusal(name: string, isOfProject: boolean): SwarmError {
+  const fix = isOfProject ? `add the network to its ${inFile}` : "use service update --network-add";
+  return new SwarmError("PermissionDenied", `${name} belongs to a service: ${fix}`);
+}
+
+const inFile = `"networks" in the Compose file, and run 'skep compose up -d'`;
+const isOfProject = (container: EngineContainer | undefined) =>
+  isTask(container) && containerNameLabel in (container?.Config?.Labels ?? {});
+
+async function hasComposeName({ shared }: Call, name: string): Promise<boolean> {
+  const found = await findNamedContainer(name.replace(/^\//, ""), shared.modules);
+  return found !== undefined && found !== "foreign";
 }
 
 function endpointIn({ NetworkSettings: settings }: EngineContainer, bridge: Network): EngineEndpoint | undefined {
@@ -145,9 +160,14 @@ async function disconnect(call: Call): Promise<HandlerResult> {
   if (!bridge) return passToEngine;
   const body = parseBodyOrEmpty(call);
   const container = containerIn(body);
-  if (isTask(await engineContainer(call, container))) {
+  const found = await engineContainer(call, container);
+  const isCompose = found ? isOfProject(found) : await hasComposeName(call, container);
+  if (isCompose || isTask(found)) {
     const stays = `service containers cannot be disconnected from network ${asSwarmNetwork(bridge).Name}`;
-    throw new SwarmError("PermissionDenied", `${stays}: use service update --network-rm`);
+    throw new SwarmError(
+      "PermissionDenied",
+      `${stays}: ${isCompose ? `remove it from the service's ${inFile}` : "use service update --network-rm"}`,
+    );
   }
   return send(call, `/networks/${encodeURIComponent(bridge.Name)}/disconnect`, body, container);
 }

@@ -34,7 +34,7 @@ export async function readEngine(
   const { status, text } = await withText(answer);
   if (status !== 200 || redact === "nothing")
     return errorResponse(status < 400 ? 502 : status, errorMessageIn(text) ?? `the engine returned status ${status}`);
-  const named = describesContainers("GET", path) ? await withSwarmNames(text, call.shared.aliases) : text;
+  const named = describesContainers("GET", path) ? await withSwarmNames(text, call.shared) : text;
   return jsonText(printJson(redact(parseJson(named))));
 }
 

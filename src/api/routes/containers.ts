@@ -1,10 +1,10 @@
-// Filters the engine's containers by whether they are tasks, and by the swarm's networks. The engine cannot, because it
+// Filters the engine's containers by whether they are tasks, by their project, and by the swarm's networks. The engine cannot, because it
 // is in no swarm.
 
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { fetchText } from "../collect.js";
-import { engineIdFilter, engineLabelFilter, engineNameFilter } from "../container-names.js";
-import { engineNetworkFilter, withSwarmNetworks } from "../container-networks.js";
+import { engineIdFilter, engineLabelFilter, engineNameFilter, findReplaced } from "../container-names.js";
+import { engineNetworkFilter, withSwarmNames } from "../container-networks.js";
 import { taskLabel } from "../engine-networks.js";
 import { enginePath } from "../engine-path.js";
 import { readFilters } from "../filters.js";
@@ -21,7 +21,7 @@ type Filters = ReturnType<typeof readFilters>;
 
 async function list(call: Call): Promise<HandlerResult> {
   const requested = call.query.get("filters");
-  if (!/is-task|"network"|"name"|"id"|swarm\.task\./.test(requested)) return passToEngine;
+  if (!/is-task|"network"|"name"|"id"|swarm\.task\.|com\.docker\.compose\./.test(requested)) return passToEngine;
   const given = readFilters(requested);
   const { network, name, id, label } = given;
   const filters: Filters = {
@@ -36,17 +36,23 @@ async function list(call: Call): Promise<HandlerResult> {
   const byEngine = { passToEngine: true, query: queryWith(call, filters) } as const;
   // The engine refuses values that are not a single clear word.
   if (more.length > 0) return byEngine;
-  if (word === "true" || word === "1") {
-    return {
-      passToEngine: true,
-      query: queryWith(call, { ...others, label: [...(others["label"] ?? []), taskLabel] }),
-    };
-  }
-  return word === "false" || word === "0" ? withoutTasks(call, others) : byEngine;
+  if (word === "false" || word === "0")
+    return listWhere(call, others, ({ Labels }) => !Object.hasOwn(Labels ?? {}, taskLabel));
+  const isTask = word === "true" || word === "1";
+  const sent = isTask ? { ...others, label: [...(others["label"] ?? []), taskLabel] } : filters;
+  const isByProject = label?.some((each) => each.startsWith("com.docker.compose."));
+  const replaced = isByProject ? await findReplaced(call.shared.modules) : undefined;
+  if (replaced?.size) return listWhere(call, sent, ({ Id }) => !replaced.has(Id));
+  return { passToEngine: true, query: queryWith(call, sent) };
 }
 
-/** Lists the plain containers. The engine has no filter that leaves out a label. So its list is filtered here. */
-async function withoutTasks(call: Call, filters: Filters): Promise<HandlerResult> {
+interface Row {
+  readonly Id: string;
+  readonly Labels: Readonly<Record<string, string>> | null;
+}
+
+/** The engine has no filter that leaves containers out, so its list is filtered here. */
+async function listWhere(call: Call, filters: Filters, isListed: (row: Row) => boolean): Promise<HandlerResult> {
   const { request, query, shared } = call;
   const limit = Number(query.get("limit") || 0);
   const path = enginePath(request.path, shared.engineProbe.facts.apiVersion);
@@ -55,10 +61,7 @@ async function withoutTasks(call: Call, filters: Filters): Promise<HandlerResult
   const requested = { method: "GET", path, query: queryWith(call, filters, all), signal: request.closed() };
   const { status, text } = await fetchText(shared.modules.engine, requested);
   if (status !== 200) return errorResponse(status, (JSON.parse(text) as { readonly message: string }).message);
-  const rows = JSON.parse(await withSwarmNetworks(text, shared.aliases)) as readonly {
-    readonly Labels: Readonly<Record<string, string>> | null;
-  }[];
-  const left = rows.filter(({ Labels: labels }) => !Object.hasOwn(labels ?? {}, taskLabel));
+  const left = (JSON.parse(await withSwarmNames(text, shared)) as readonly Row[]).filter(isListed);
   const shown = JSON.stringify(limit > 0 ? left.slice(0, limit) : left);
   return jsonText(forCaller(call, listedContainers, shown));
 }

@@ -1,0 +1,53 @@
+// A node keeps the containers of earlier tasks for their logs. Docker Compose would have removed them, so they do not
+// count as containers of their project.
+
+import { groupBy } from "../base/index.js";
+import { containerNameLabel } from "../docker/index.js";
+import type { View } from "../manager/control/index.js";
+import { createdAtMs } from "../model/index.js";
+
+type Labels = Readonly<Record<string, string>> | null | undefined;
+
+export interface TaskContainer {
+  readonly Id: string;
+  readonly State: string;
+  /** In seconds. */
+  readonly Created?: number;
+  readonly Labels: Labels;
+}
+
+/**
+ * The IDs of the containers whose replica has a later one. `containers`: those of the node's Compose tasks, newest
+ * first. Only a manager has a `view`, which also shows a replica that has moved to another node.
+ */
+export function replacedContainers(containers: readonly TaskContainer[], view: View | undefined): ReadonlySet<string> {
+  const replicas = groupBy(
+    containers.filter(({ Labels }) => Labels?.[containerNameLabel] !== undefined),
+    ({ Labels }) => Labels?.["com.docker.swarm.task.name"]?.replace(/\.[^.]*$/, ""),
+  );
+  return new Set(
+    [...replicas.values()].flatMap((own) => {
+      const current = own.find(isLive) ?? own.find((each) => !view || !hasMovedAway(view, each));
+      return own.flatMap((each) => (each === current ? [] : each.Id));
+    }),
+  );
+}
+
+const isLive = ({ State }: TaskContainer): boolean => State === "running" || State === "paused";
+
+function hasMovedAway(view: View, { Id, Labels }: TaskContainer): boolean {
+  const tasks = [...view.table("task").by("service", Labels?.["com.docker.swarm.service.id"] ?? "")];
+  const own = tasks.filter(({ status }) => status?.container?.containerId === Id);
+  const lastMs = Math.max(...own.map(createdAtMs));
+  const [{ slot = 0, nodeId = "" } = {}] = own;
+  return (
+    slot > 0 &&
+    tasks.some(
+      (task) =>
+        task.slot === slot &&
+        task.nodeId !== nodeId &&
+        task.status?.container?.containerId &&
+        createdAtMs(task) > lastMs,
+    )
+  );
+}
