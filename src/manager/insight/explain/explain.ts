@@ -30,7 +30,7 @@ import { closedRouteOf } from "../sites/notes.js";
 import { dataStartOf, startProgressOf } from "../slow-starts.js";
 import { explainData } from "../volumes/data.js";
 import { failedTaskOfUpdate } from "./failed-update.js";
-import { failuresOf } from "./failures.js";
+import { failuresOf, recreateCommand } from "./failures.js";
 import { hintsMax, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { explainUpdate } from "./update.js";
@@ -61,12 +61,16 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...(FailedTask ? [FailedTask] : []),
   ]);
   const start = dataStartOf(view, service, nowMs);
+  const recreate = recreateCommand(spec, failures);
   const Hints = [
     isStopped(service) ? `The ${stoppedText(spec)}.` : [],
     ...closedPortHints(view, service),
     closedRouteOf(view, service, nowMs)?.text ?? [],
     start?.isOverdue ? start.text : (startProgressOf(view, service, nowMs)?.Notice ?? []),
     unreadTraefikLabels(spec, () => allSpecsOf(view)) ?? [],
+    recreate
+      ? `Each restart keeps the container's files, such as a stale PID file. ${recreate} creates a new container.`
+      : [],
   ].flat();
   return {
     At: timeText(nowMs),

@@ -4,12 +4,15 @@
 import { millis, sortableMs } from "../../../base/index.js";
 import type { ExplainedFailure } from "../../../docker/index.js";
 import { type Service, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  composeServiceLabel,
   effectiveRestartPolicy,
   hasFailed,
   isActive,
   isTerminal,
   isWanted,
+  keepsContainers,
   mayRestart,
   serviceRestartPolicy,
   shownState,
@@ -71,6 +74,13 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
     GivenUp: pending === undefined,
     ...(count === 1 && next && replacementStarted(next, last, tasks, nowMs) && { Recovered: true }),
   };
+}
+
+/** The command that ends a loop which the container's own files cause, as a stale PID file does. */
+export function recreateCommand(spec: ServiceSpec, failures: readonly ExplainedFailure[]): string | undefined {
+  const isLooping = failures.some(({ Ended, ExitCode, Recovered }) => Ended > 1 && ExitCode && !Recovered);
+  const key = spec.task?.container?.labels[composeServiceLabel];
+  return isLooping && key && keepsContainers(spec) ? `'skep compose up -d --force-recreate ${key}'` : undefined;
 }
 
 const forwardStates: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.PAUSED, UpdateState.COMPLETED];

@@ -40,6 +40,7 @@ import { isTaskRunning } from "../../control/index.js";
 import { adminSocketOf } from "../access.js";
 import { certificateKinds } from "../certificates/problems.js";
 import { explain } from "../explain/explain.js";
+import { recreateCommand } from "../explain/failures.js";
 import { waitCauseOf } from "../explain/waits.js";
 import { uncheckedMountFindings } from "../former-deployers.js";
 import { awaitsPull, lastHandoverMs } from "../handover.js";
@@ -66,11 +67,15 @@ export const serviceKinds = {
       const failures = facts.failures.filter((each) => !ofUpdate.includes(each));
       const worst = failures.find(({ Recovered }) => !Recovered) ?? failures[0];
       if (worst === undefined || isJob(spec)) return undefined;
+      const recreate = recreateCommand(facts.spec, failures);
       const more = failures.length > 1 ? " Other replicas have failed too." : "";
       return {
         severity: severityOf(facts),
         message: `${countText(facts)} ${failureText(worst)}${more}`,
-        remedies: [failureRemedy(service.name, worst)],
+        remedies: [
+          failureRemedy(service.name, worst),
+          ...(recreate ? [`${recreate} for a new container, if a file in the kept one is the cause`] : []),
+        ],
         sinceMs: firstFailureMs(facts),
       };
     },
