@@ -47,7 +47,8 @@ export async function restoreAll(
       io.stderr.write(`${members.map(({ name }) => name).join(", ")}: ${error.message}\n`);
     });
   }
-  const left = planned.length === 0 ? lost : await findLost(failures.size > 0);
+  // A new home that is slow to respond must not count as lost.
+  const left = planned.length === 0 ? lost : await findLost(true);
   const texts = [...left.map((each) => leftText(each, failures.get(each.Name))), ...replaced];
   if (texts.length > 0) throw new CliError(texts.join("\n"));
   await waitForRestoredTasks(
