@@ -6,6 +6,7 @@ import { capabilitiesToCreate, type PortConfig, type ServiceSpec, withContainer 
 import { serviceOperations } from "../../deploy/decide/operations.js";
 import { wholeSpecPrefix, withPayloadIds } from "../../deploy/decide/specs.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
+import { warn } from "../../io.js";
 import { RunSession } from "../service/run-session.js";
 import { deployProject } from "./deploy.js";
 import { bodyOf } from "./exec.js";
@@ -26,6 +27,14 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
   const { name, auth, project } = service;
   // A name that has no value in the project either unsets the variable, as in `docker run`.
   const Env = withValues(command.Env, project.lookup);
+  const unset = Env.filter((entry) => !entry.includes("="));
+  warn(
+    unset.map(
+      (variable) =>
+        `-e ${variable} has no value in the shell or .env, so it unsets a value from the service or its image`,
+    ),
+    io,
+  );
   const { Spec, Container } = withFlags(service.spec, ports, call);
   const { ID, Name } = await client
     .post<{ readonly ID: string; readonly Name?: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
