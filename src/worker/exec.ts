@@ -105,7 +105,8 @@ export class ExecRun {
     const { engine, awaitingClient, dialPort } = this.#modules;
     const { containerId, port, attaches, copy } = command;
     // A backup or a move pauses or stops the container so that its volumes do not change.
-    if (copy?.operation === "write" && (await engine.inspect(containerId, signal))?.state.kind !== "running")
+    const isIdle = copy?.mayHaveExited || awaitingClient?.has(containerId);
+    if (copy?.operation === "write" && !isIdle && (await engine.inspect(containerId, signal))?.state.kind !== "running")
       throw new SwarmError("FailedPrecondition", "the container is paused or not running");
     if (copy) return engine.copy?.(containerId, copy, signal);
     if (attaches) return engine.attach?.(command, () => awaitingClient?.get(containerId)?.(), signal);

@@ -73,7 +73,8 @@ export class Relay implements ExecHandle {
     this.#modules = modules;
     this.#windows = execWindowsOf(options.windowBytes);
     this.#isInputOpen = request.command.hasInput;
-    this.#order({ $case: "start", value: { ...request.command, containerId: target.containerId } });
+    const copy = request.command.copy && { ...request.command.copy, mayHaveExited: target.hasEnded };
+    this.#order({ $case: "start", value: { ...request.command, copy, containerId: target.containerId } });
     this.#startTimer = modules.clock.after(startTimeoutMs, () =>
       this.fail(`node ${target.nodeName} did not start the command within ${startTimeoutMs / 1000} s`),
     );

@@ -3,15 +3,19 @@
 import { SwarmError } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import {
+  containerHolder,
   createdAtMs,
   type ExecRequest,
   isTerminal,
   isWanted,
+  keepsContainers,
+  sharesContainer,
   shownSlot,
   stateOf,
   taskName,
+  writtenDataOf,
 } from "../../model/index.js";
-import { agentCan, type View } from "../../store/index.js";
+import { agentCan, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 export interface ExecTarget {
   readonly taskId: string;
@@ -19,6 +23,7 @@ export interface ExecTarget {
   readonly containerId: string;
   readonly nodeId: string;
   readonly nodeName: string;
+  readonly hasEnded?: true;
 }
 
 /** Chooses a matching task: one with a usable node, that is not being stopped, is healthy, and has the lowest slot. */
@@ -27,7 +32,8 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
   const mayHaveExited = ["read", "stat", "export", "image"].includes(command.copy?.operation ?? "");
   const found = [...view.table("task").by("service", serviceId)].flatMap((task) => {
     const node = view.table("node").get(task.nodeId);
-    return node && hasContainer(task, mayHaveExited) && matches(slot, task, node)
+    const isKept = command.copy?.operation === "write" && keepsWrites(view, task);
+    return node && hasContainer(task, mayHaveExited || isKept) && matches(slot, task, node)
       ? [{ task, node, rank: rankOf(task, node) }]
       : [];
   });
@@ -50,7 +56,24 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
     containerId: task.status?.container?.containerId ?? "",
     nodeId: node.id,
     nodeName,
+    ...(isTerminal(stateOf(task)) && { hasEnded: true }),
   };
+}
+
+/** Whether the replica has ended, and its next start uses this task's container with the data that it has now. */
+function keepsWrites(view: View, task: Task): boolean {
+  const service = view.table("service").get(task.serviceId);
+  const tasks = [...view.table("task").by("service", task.serviceId)].filter(
+    ({ slot, nodeId }) => slot === task.slot && (slot > 0 || nodeId === task.nodeId),
+  );
+  if (!service || !tasks.every((each) => isTerminal(stateOf(each)))) return false;
+  const spec = specOf(view, service);
+  const isAtHome = writtenDataOf(spec, service.id).every(({ id }) => {
+    const row = view.table("volume").get(id);
+    return !row?.move && (!row?.home || row.home === task.nodeId);
+  });
+  const holder = containerHolder(tasks.sort((a, b) => createdAtMs(a) - createdAtMs(b)));
+  return isAtHome && holder === task && keepsContainers(spec) && sharesContainer(service, taskSpecOf(view, task), spec);
 }
 
 /** Whether a container runs. A container that is not healthy yet counts too, because users want to find out why. */

@@ -44,12 +44,15 @@ export async function findContainers(
   { index, mayHaveExited }: { readonly index?: number | undefined; readonly mayHaveExited?: boolean },
   client: Client,
 ): Promise<readonly [Container, ...Container[]]> {
-  const [first, ...rest] = (await listContainers(project, [], client))
-    .filter((each) => each.key === key && (!index || (each.number === index && !each.service.OneOffOf)))
+  const [first, ...rest] = containersWith(await listContainers(project, [], client), key, index)
     .filter(({ task }) => isRunning(task) || (mayHaveExited && task.Status.ContainerStatus?.ContainerID))
     .sort((a, b) => Number(isRunning(b.task)) - Number(isRunning(a.task)));
   if (first === undefined) throw notRunning(key, index);
   return [first, ...rest];
+}
+
+export function containersWith(all: readonly Container[], key: string, index: number | undefined): Container[] {
+  return all.filter((each) => each.key === key && (!index || (each.number === index && !each.service.OneOffOf)));
 }
 
 export function notRunning(key: string, index?: number): CliError {

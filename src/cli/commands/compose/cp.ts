@@ -1,37 +1,63 @@
 // `skep compose cp`. The paths follow the rules of `docker cp`.
+
 import { lstat, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { escapeControls, messageOf } from "../../../base/index.js";
-import { CliError } from "../../errors.js";
+import type { Outline } from "../../deploy/decide/keys.js";
+import { CliError, isNotFound } from "../../errors.js";
 import { ExecInterrupted } from "../service/exec-streams.js";
 import { ContainerFiles, type Found, type Input } from "./container-files.js";
-import { findContainers, targetOf } from "./containers.js";
+import { type Container, containersWith, isRunning, listContainers, notRunning, targetOf } from "./containers.js";
 import { extractTree, packTree } from "./cp-archive.js";
+import { requireMounted, withUnstartedContainer } from "./cp-unstarted.js";
 import type { ComposeCall, cpFlags } from "./flags.js";
 import { findProject } from "./project.js";
 
 type CopyCall = ComposeCall<typeof cpFlags>;
 
 export async function cp(call: CopyCall): Promise<void> {
-  const { flags, args, client } = call;
+  const { flags, args } = call;
   const source = parsePath(args[0]);
   const target = parsePath(args[1]);
   if (source.service && target.service) throw new CliError("copying between services is not supported");
   const key = source.service ?? target.service;
   if (key === undefined) throw new CliError("unknown copy direction: write one path as SERVICE:PATH");
-  const choice = { index: flags.index, mayHaveExited: source.service !== undefined };
-  const [first, ...others] = await findContainers(await findProject(call), key, choice, client);
+  const [first, ...others] = await findReplicas(await findProject(call), key, call);
   const slots = [first, ...others.filter(({ service }) => flags.all || !service.OneOffOf)];
   if (source.path === "-" && slots.length > 1)
     throw new CliError("stdin can be copied to only one replica: use --index");
+  const copy = (files: ContainerFiles, check?: (path: string) => void) =>
+    source.service
+      ? download(files, source.path, target.path, call)
+      : upload(files, source.path, target.path, call, check);
+  const copyUnstarted = ({ service }: Container) =>
+    withUnstartedContainer(service, call, (files) => copy(files, (path) => requireMounted(service, path)));
   try {
-    if (source.service) await download(new ContainerFiles(targetOf(first), call), source.path, target.path, call);
-    else
-      for (const each of slots) await upload(new ContainerFiles(targetOf(each), call), source.path, target.path, call);
+    for (const each of source.service ? [first] : slots)
+      await (each.task.Status.ContainerStatus?.ContainerID
+        ? copy(new ContainerFiles(targetOf(each), call)).catch((error: unknown) =>
+            // The next start will replace this container, or its data has moved.
+            each.service.Stopped && isNotFound(error) ? copyUnstarted(each) : Promise.reject(error),
+          )
+        : copyUnstarted(each));
   } catch (error) {
     const reason = error instanceof ExecInterrupted ? error.reason : messageOf(error);
     throw new CliError(escapeControls(`cannot copy ${args[0]} to ${args[1]}: ${reason}`), 1, error);
   }
+}
+
+/** The running containers, or else those of a service that has ended, is stopped, or was only created. */
+async function findReplicas(
+  project: Outline,
+  key: string,
+  { flags: { index }, client }: CopyCall,
+): Promise<readonly [Container, ...Container[]]> {
+  const all = containersWith(await listContainers(project, [], client), key, index);
+  const running = all.filter(({ task }) => isRunning(task));
+  const idle = all.filter(({ task, service }) => service.Stopped || task.Status.ContainerStatus?.ContainerID);
+  const [first, ...others] = running.length > 0 ? running : idle;
+  if (first === undefined) throw notRunning(key, index);
+  return [first, ...others];
 }
 
 function parsePath(text = ""): { readonly service: string | undefined; readonly path: string } {
@@ -54,13 +80,24 @@ async function download(files: ContainerFiles, source: string, target: string, {
   );
 }
 
-async function upload(files: ContainerFiles, source: string, target: string, { flags, io }: CopyCall): Promise<void> {
+/** `check` may refuse the path that gets the files. */
+async function upload(
+  files: ContainerFiles,
+  source: string,
+  target: string,
+  { flags, io }: CopyCall,
+  check?: (path: string) => void,
+): Promise<void> {
   const write = (path: string, input: Input) =>
     files.transfer({ operation: "write", path, chown: flags.archive }, io.stdout, input);
-  if (source === "-") return write(target, (signal) => io.stdin.bytes(signal));
+  if (source === "-") {
+    check?.((await files.stat(target, true)).path);
+    return write(target, (signal) => io.stdin.bytes(signal));
+  }
   const local = flags["follow-link"] ? await realpath(source) : source;
   const existing = await files.stat(target, true);
   const root = destinationOf({ path: source, kind: kindOf(await lstat(local)) }, existing);
+  check?.(root);
   // The parent of a volume may be read-only.
   const parent = existing.kind === "directory" ? existing.path : dirname(root);
   return write(parent, () => packTree(local, posix.relative(parent, root)));

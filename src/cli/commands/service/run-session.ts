@@ -74,6 +74,21 @@ export class RunSession {
     }
   }
 
+  /** Calls `use` while the container exists, and removes it without starting its command. */
+  async withContainer(use: () => Promise<void>): Promise<void> {
+    const { io } = this.#context;
+    const keepAlive = async (): Promise<never> => {
+      for (;;) await io.sleep(oneOffLeaseMs / 4, this.#over.signal).then(() => this.#renew());
+    };
+    try {
+      await this.#untilReady();
+      await Promise.race([use(), keepAlive()]);
+    } finally {
+      this.#over.abort();
+      await this.#remove();
+    }
+  }
+
   /** If the request fails, the leader removes the run a little later. */
   #remove(): Promise<unknown> {
     return (this.#removal ??= this.#context.client.delete(this.#run.path).catch(ignoreCliError));

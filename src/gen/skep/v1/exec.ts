@@ -51,6 +51,8 @@ export interface FileCopy {
    * output JSON with the container's processes and with a summary of its image.
    */
   readonly operation: string;
+  /** For "write": the leader has checked that the next task starts this container again, with the same data. */
+  readonly mayHaveExited?: boolean | undefined;
   readonly path: string;
   /** Written files belong to the container's user. */
   readonly setsOwner: boolean;
@@ -322,13 +324,16 @@ export const ExecCommand = {
 };
 
 function createBaseFileCopy(): FileCopy {
-  return { operation: "", path: "", setsOwner: false };
+  return { operation: "", mayHaveExited: undefined, path: "", setsOwner: false };
 }
 
 export const FileCopy = {
   encode(message: FileCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.operation !== "") {
       writer.uint32(10).string(message.operation);
+    }
+    if (message.mayHaveExited !== undefined) {
+      writer.uint32(8800).bool(message.mayHaveExited);
     }
     if (message.path !== "") {
       writer.uint32(18).string(message.path);
@@ -353,6 +358,13 @@ export const FileCopy = {
           }
 
           message.operation = reader.string();
+          continue;
+        case 1100:
+          if (tag !== 8800) {
+            break;
+          }
+
+          message.mayHaveExited = reader.bool();
           continue;
         case 2:
           if (tag !== 18) {
@@ -384,6 +396,7 @@ export const FileCopy = {
     const message = createBaseFileCopy() as any;
     copyUnknown(object, message);
     message.operation = object.operation ?? "";
+    message.mayHaveExited = object.mayHaveExited ?? undefined;
     message.path = object.path ?? "";
     message.setsOwner = object.setsOwner ?? false;
     return message;
