@@ -40,7 +40,17 @@ export function holdsOneFile(image: Pick<Image, "platforms">): boolean {
 
 /** Whether the node mounts its own read-only copy of sent files. Its engine never sees the image. */
 export function mountsSentFiles({ type, source }: Pick<Mount, "type" | "source">): boolean {
-  return type === MountType.IMAGE && isStoredImage(source);
+  return type === MountType.IMAGE && namesSentFiles(source);
+}
+
+/** A deploy names sent files without a tag, and a build with one. */
+export function namesSentFiles(source: string): boolean {
+  return isStoredImage(source) && !/:[\w.-]+@/.test(source);
+}
+
+/** The id of the stored build that an image mount names. */
+export function mountedBuildOf({ type, source }: Pick<Mount, "type" | "source">): string | undefined {
+  return type === MountType.IMAGE && !namesSentFiles(source) ? storedImageId(source) : undefined;
 }
 
 /** The id of the image with the files that the mount gets. */

@@ -20,6 +20,7 @@ export const firstLevels = {
   indexedFiles: 8,
   tlsToTasks: 9,
   pathRedirects: 9,
+  mountedBuilds: 9,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -44,8 +45,10 @@ export function agentRequirementOf(
   spec: ServiceSpec,
   hasIndexedFiles = false,
   speaksTls = false,
+  hasMountedBuild = false,
 ): AgentRequirement | undefined {
   if (speaksTls) return { feature: "tlsToTasks", part: "a route with /tls" };
+  if (hasMountedBuild) return { feature: "mountedBuilds", part: "a mount of a built image" };
   if (hasIndexedFiles) return { feature: "indexedFiles", part: "a large mount of project files" };
   return requirements.findLast(({ isUsed }) => isUsed(spec));
 }

@@ -4,7 +4,7 @@ import { append, getOrInsert, isStoredImage, parseImage, storedImageDomain, stor
 import type { Image } from "../gen/skep/v1/images.js";
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { holdsIndexedFiles, holdsOneFile, sentFilesOf } from "../model/index.js";
+import { holdsIndexedFiles, holdsOneFile, mountedBuildOf, sentFilesOf } from "../model/index.js";
 import { imagesOfProjects } from "./projects.js";
 import type { View } from "./view.js";
 
@@ -23,11 +23,12 @@ export function imageIdOf(spec: ServiceSpec | undefined): string | undefined {
   return storedImageId(spec?.task?.container?.image ?? "");
 }
 
-/** The ids of all stored images that a spec needs: the image that it runs, and its sent files. */
+/** The ids of all stored images that a spec needs: the image that it runs, those that it mounts, and its sent files. */
 export function imageIdsOf(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
   return getOrInsert(imageIdsBySpec, spec, () => {
-    const ids = [imageIdOf(spec), ...(spec.task?.container?.mounts.map(sentFilesOf) ?? [])];
+    const mounts = spec.task?.container?.mounts ?? [];
+    const ids = [imageIdOf(spec), ...mounts.map((mount) => sentFilesOf(mount) ?? mountedBuildOf(mount))];
     return [...new Set(ids.filter((id) => id !== undefined))];
   });
 }

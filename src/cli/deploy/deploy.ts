@@ -48,7 +48,7 @@ export async function makePlan(
   request: DeployRequest,
   context: CommandContext,
 ): Promise<{ readonly plan: ProjectPlan; readonly builds: readonly PlannedBuild[] }> {
-  const first = await readSnapshot(given, request, context.client);
+  const first = await readSnapshot(given, request, context);
   const linked = withResolvableLinks(given, first);
   warn(linked.warnings, context.io);
   const file = await withInterfaceNames(await withUsableHooks(linked.file, first, context), first, context);
@@ -59,7 +59,7 @@ export async function makePlan(
   const { stack, builds } = await prepareImages(selected, request, first, context);
   // A build may take minutes, and a change by hand does not wait for the lock.
   const hasBuilt = builds.length > 0 && !request.isDryRun;
-  const snapshot = hasBuilt ? await readSnapshot(file, request, context.client) : first;
+  const snapshot = hasBuilt ? await readSnapshot(file, request, context) : first;
   const selection = hasBuilt ? select(file, request, snapshot.members) : selected;
   const prepared = await questions.confirmFiles((answered, io) =>
     prepareServices(stack, selection, answered, snapshot, { ...context, io }),

@@ -4,6 +4,7 @@ import { definedFields } from "../../base/index.js";
 import {
   isJob,
   type Placement,
+  type PortConfig,
   type RestartPolicy,
   type ServiceMode,
   type ServiceSpec,
@@ -35,6 +36,12 @@ export interface StackService {
   readonly dependencies: readonly Dependency[];
   /** The network aliases that its keys ask for: its own, and those that `links` gives to other services. */
   readonly aliases?: readonly { readonly service: string; readonly alias: string }[];
+  /** For the owner of a network: the ports and the names of the labels that it has got from each sidecar. */
+  readonly movedKeys?: readonly {
+    readonly service: string;
+    readonly ports: readonly PortConfig[];
+    readonly labels: readonly string[];
+  }[];
   /** In a Compose project: the secrets and configs whose variable is empty. */
   readonly omittedFiles?: readonly OmittedFile[];
   /** In a Compose project: each `interface_name`, with its network and its place in the file. */
@@ -48,6 +55,10 @@ export interface StackService {
   readonly currentBuild?: ServiceSpec;
   /** Set when a build has decided the image, so that no registry is asked. */
   readonly isPinned?: boolean;
+  /** For each image mount, a spec that has the chosen image as its own. */
+  readonly mountedImages?: readonly ServiceSpec[];
+  /** Present if no node can get the source of an image mount: why. */
+  readonly missingMount?: string | undefined;
   /** Its image is built again, because the user has removed it from the engine. */
   readonly isRebuilt?: boolean;
   /** Only for the job of a `pre_start` step: the service that waits for it. */

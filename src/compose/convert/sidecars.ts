@@ -141,6 +141,13 @@ class Sidecars {
         }),
       };
     });
+    const owner = this.services.get(provider);
+    const own = {
+      service: this.#spec(key).Name ?? "",
+      ports: EndpointSpec?.Ports ?? [],
+      labels: moved.map(([name]) => name),
+    };
+    if (owner) this.services.set(provider, { ...owner, movedKeys: [...(owner.movedKeys ?? []), own] });
   }
 
   /** Follows the owners while `passesOn` holds, and returns the key of the last one. */

@@ -40,6 +40,7 @@ import { startExec } from "./exec.js";
 import { path, type Query } from "./http.js";
 import { hasImage, imageStoreOf, imageUsersOf, isRetagged, pullImage } from "./image-calls.js";
 import { ImageInspector } from "./image-inspector.js";
+import { withShortImageMounts } from "./image-mounts.js";
 import type { ImageUsers } from "./image-user.js";
 import { items, object, text } from "./json.js";
 import { jsonValues } from "./json-stream.js";
@@ -168,7 +169,7 @@ export class DockerEngine implements Engine {
   async create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string> {
     const version = await this.#api.negotiateVersion(signal);
     rejectUnsupportedOptions(config, version);
-    const named = await withNamedNetworkMode(this.#api, config, signal);
+    const named = await withNamedNetworkMode(this.#api, await withShortImageMounts(this.#api, config, signal), signal);
     const joinPlan = planNetworkJoins(
       { ...withCreatingBinds(named, version), Image: engineNameOf(config.Image) },
       version,

@@ -13,10 +13,18 @@ import {
 import { Image } from "../../gen/skep/v1/images.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { holdsIndexedFiles, isDesiredManager, type NewImage, nodeName } from "../../model/index.js";
+import {
+  holdsIndexedFiles,
+  holdsSentFiles,
+  isDesiredManager,
+  mountedBuildOf,
+  type NewImage,
+  nodeName,
+} from "../../model/index.js";
 import {
   findImage,
   imageIdOf,
+  imageIdsOf,
   imagesOfProjects,
   neededImageIds,
   requireLevel,
@@ -103,6 +111,7 @@ export function withStoredImage(view: View, spec: ServiceSpec, current?: Service
   const { task } = spec;
   if (task?.container === undefined) return spec;
   checkSentFiles(view, spec, current);
+  checkMountedBuilds(view, spec, current);
   const { image: name } = task.container;
   if (!isStoredImage(name)) return spec;
   const image = findImage(view, name);
@@ -115,9 +124,23 @@ export function withStoredImage(view: View, spec: ServiceSpec, current?: Service
   return { ...spec, task: { ...task, container: { ...task.container, image: pinned } } };
 }
 
+function checkMountedBuilds(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
+  for (const id of spec.task?.container?.mounts.flatMap((mount) => mountedBuildOf(mount) ?? []) ?? []) {
+    requireLevel(view, 9, "a mount of a built image");
+    const image = view.table("image").get(id);
+    if (image === undefined || holdsSentFiles(image))
+      throw rpcError(
+        "NotFound",
+        `the managers do not store the image ${truncate(id, 300)}: deploy its stack from the project directory`,
+      );
+    if (!imageIdsOf(current).includes(id)) requirePullable(image);
+  }
+}
+
 /** Refuses a spec whose image is lost. A rollback to a lost image would stop tasks that cannot be replaced. */
 export function checkRollbackImage(view: View, spec: ServiceSpec, current: ServiceSpec): void {
   checkSentFiles(view, spec, current);
+  checkMountedBuilds(view, spec, current);
   const id = imageIdOf(spec);
   const image = id === undefined || id === imageIdOf(current) ? undefined : view.table("image").get(id);
   if (image) requirePullable(image);

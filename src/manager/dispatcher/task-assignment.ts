@@ -1,6 +1,7 @@
 // One task as its agent gets it, joined from the store's rows. Pure.
 
-import type { TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { parseImage } from "../../base/index.js";
+import type { ImageLogin, TaskAddress, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import type { DeployedFiles } from "../../gen/skep/v1/projects.js";
 import { MountType, type ServiceSpec, type TaskSpec } from "../../gen/skep/v1/specs.js";
@@ -103,6 +104,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     restart: task.restart?.backoffMs ? task.restart : undefined,
     data: taskData(view, task, spec),
     files: filesOf(view, task),
+    mountLogins: mayPull(task) ? mountLoginsOf(view, taskSpec) : [],
     ...(task.identity?.nodeId === task.nodeId && { adoptedContainerId: task.identity.containerId }),
     ...(hasStopOverride(view, task) && { stopOverride: task.stopOverride }),
     ...(roleOf(task) === "canary" && { isCanary: true }),
@@ -153,6 +155,17 @@ function withLogin(view: View, spec: TaskSpec | undefined): TaskSpec | undefined
   if (spec?.container === undefined) return spec;
   const registryAuth = loginAuthFor(view.table("login"), spec.container.image);
   return registryAuth === undefined ? spec : { ...spec, container: { ...spec.container, registryAuth } };
+}
+
+/** The login from the deploy goes only to the registry of the task's own image. */
+function mountLoginsOf(view: View, spec: TaskSpec | undefined): readonly ImageLogin[] {
+  const { image: own = "", registryAuth: deployed = "", mounts = [] } = spec?.container ?? {};
+  return mounts.flatMap(({ type, source: image }) => {
+    if (type !== MountType.IMAGE) return [];
+    const isSameRegistry = parseImage(image)?.domain === parseImage(own)?.domain;
+    const registryAuth = loginAuthFor(view.table("login"), image) ?? (isSameRegistry ? deployed : "");
+    return registryAuth === "" ? [] : { image, registryAuth };
+  });
 }
 
 /** The task's addresses in its overlay networks, in the order of the spec. */

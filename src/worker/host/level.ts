@@ -203,13 +203,16 @@ function toOperations(change: LocalChange): Operation[] {
 function assignmentOperations(assignment: TaskAssignment): Operation[] {
   const { id, spec } = assignment;
   const stored = (value: TaskAssignment) => put(`assignment/${id}`, TaskAssignment.encode(value).finish());
-  if (!spec?.container?.registryAuth) return [stored(assignment)];
+  if (!spec?.container || !hasLogin(assignment)) return [stored(assignment)];
   const container = { ...spec.container, registryAuth: "" };
-  return [stored({ ...assignment, spec: { ...spec, container } }), put(`login/${id}`, new Uint8Array())];
+  return [
+    stored({ ...assignment, spec: { ...spec, container }, mountLogins: [] }),
+    put(`login/${id}`, new Uint8Array()),
+  ];
 }
 
-function hasLogin({ spec }: TaskAssignment): boolean {
-  return Boolean(spec?.container?.registryAuth);
+function hasLogin({ spec, mountLogins }: TaskAssignment): boolean {
+  return Boolean(spec?.container?.registryAuth) || mountLogins.length > 0;
 }
 
 /** From READY on, the task has its container. */

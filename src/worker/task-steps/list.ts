@@ -14,6 +14,7 @@ import { lateAddressStep } from "./late-address.js";
 import { localRestartStep } from "./local-restart.js";
 import { macAddressesStep } from "./mac-addresses.js";
 import { manualStopStep } from "./manual-stop.js";
+import { mountedImagesStep } from "./mounted-images.js";
 import { newDirectoriesStep } from "./new-directories.js";
 import { oneOffStep } from "./one-off.js";
 import { ownerStep } from "./owner.js";
@@ -49,6 +50,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   roleSocketStep,
   apiSocketStep,
   hostPortsStep,
+  mountedImagesStep,
   confinedImagesStep,
   unnamedVolumesStep,
   volumesFromStep,

@@ -1,6 +1,7 @@
 // Inputs for the pure planners: a converted file, the services that it would make, and a leader that compares specs.
 
 import { isDeepStrictEqual } from "node:util";
+import { defer } from "../../../src/cli/deploy/decide/deferred.js";
 import { draftChange, type Trial, withPlan } from "../../../src/cli/deploy/decide/draft.js";
 import { type Candidate } from "../../../src/cli/deploy/decide/facts.js";
 import { receivedSpec } from "../../../src/cli/deploy/decide/moved-keys.js";
@@ -47,7 +48,9 @@ export function planOf(file: ReadStack, members: readonly Service[], asked: Part
     const role = selection.roles.get(service.name) ?? "leave";
     if (role === "leave") continue;
     const receiver = selection.receivers.find(({ name }) => name === service.name);
-    const spec = receiver ? receivedSpec(receiver, new Map()) : service.spec;
+    const spec = receiver
+      ? defer(service, receivedSpec(receiver, new Map(), members), receiver.present.Spec, false).spec
+      : service.spec;
     const present = members.find(({ Spec }) => Spec.Name === service.name);
     const candidate: Candidate = { ...service, role, spec, present, auth: undefined };
     const draft = draftChange(candidate, facts);

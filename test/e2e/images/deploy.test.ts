@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { filesInTasks, Project } from "../support/builds.js";
-import { startHosts } from "../support/index.js";
+import { type Host, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 onRealHosts(...needs(["docker-buildx"], "a deploy that builds", { timeout: 300_000 }), () => {
@@ -27,5 +27,43 @@ onRealHosts(...needs(["docker-buildx"], "a deploy that builds", { timeout: 300_0
         .toEqual([version]);
     }
     expect((await host.docker(["images", "-q", "-f", "dangling=true"], { to: "engine" })).stdout).toBe("");
+    const { stdout: version } = await host.docker(["info", "-f", "{{.ServerVersion}}"], { to: "engine" });
+    await checkProject(host, Number.parseInt(version, 10) >= 28);
   });
 });
+
+/** Seeds a project before its first start, and then rebuilds the image that it mounts. */
+async function checkProject(host: Host, canMountImages: boolean): Promise<void> {
+  const mount = canMountImages ? ", { type: image, source: site-assets, target: /assets }" : "";
+  const site = new Project(host, "site").write({
+    "compose.yaml": `services:
+  assets: { build: ., scale: 0 }
+  web: { image: busybox, init: true, command: sleep 1d, environment: [V], volumes: ["data:/data"${mount}] }
+volumes: { data: }\n`,
+    Dockerfile: "FROM busybox\nCOPY version /\n",
+    version: "1",
+  });
+  const compose = (line: string, mayFail = false) => site.skep(["compose", ...line.split(" ")], { mayFail });
+  const docker = (line: string) => host.docker(line.split(" "), { to: "skep", mayFail: true });
+  const read = async (...paths: readonly string[]) =>
+    (await compose(`exec web cat ${paths.filter((path) => canMountImages || !path.includes("assets")).join(" ")}`))
+      .stdout;
+  await compose("create");
+  await compose("cp version web:/data/seed");
+  expect((await compose("cp version web:/tmp/seed", true)).stderr).toContain("has no container yet");
+  await compose("start");
+  await compose("stop web");
+  await compose("cp version web:/tmp/seed");
+  await compose("start web");
+  expect(await read("/data/seed", "/tmp/seed", "/assets/version")).toBe(canMountImages ? "111" : "11");
+
+  await site
+    .write({ version: "2" })
+    .with(canMountImages ? {} : { V: "2" })
+    .skep(["compose", "up", "-d", "--build"]);
+  expect(await read("/data/seed", "/assets/version")).toBe(canMountImages ? "12" : "1");
+  for (const filter of ["name=site-web-1", "label=com.docker.compose.project=site"])
+    expect((await docker(`ps -a -f ${filter} --format {{.Names}}:{{.State}}`)).stdout).toBe("site-web-1:running\n");
+  expect((await docker("ps -a --format {{.Names}}")).stdout).toContain("site_web.1.");
+  expect((await docker("network connect site_default site-web-1")).stderr).toContain('"networks" in the Compose file');
+}

@@ -191,6 +191,7 @@ describe("an assignment", () => {
       serviceLabels: { tier: "front" },
       slot: 2,
       files: [],
+      mountLogins: [],
       desiredState: running,
       networks: ["host"],
       nodeLocalNetworks: [],

@@ -18,6 +18,7 @@ import {
 import { tagOf } from "../../deploy/prepare/current-builds.js";
 import { taggedImageOf } from "../../deploy/prepare/image-choice.js";
 import { ImageSources } from "../../deploy/prepare/image-sources.js";
+import { isStandIn, standInsOf } from "../../deploy/prepare/mounted-images.js";
 import { listMembers } from "../../deploy/read/members.js";
 import { changeRecord, currentBuildOf, readRecord } from "../../deploy/record.js";
 import { CliError } from "../../errors.js";
@@ -32,7 +33,8 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
   const sources = new ImageSources(name, flags, { client, io });
   const [members, known] = await Promise.all([listMembers(name, client), readRecord(name, client)]);
   const failures: string[] = [];
-  const pullOne = async ({ spec, pullPolicy }: StackService): Promise<readonly ServiceSpec[]> => {
+  const pullOne = async (service: StackService): Promise<readonly ServiceSpec[]> => {
+    const { spec, pullPolicy } = service;
     const report = (text: string) => (flags.quiet ? undefined : io.stderr.write(`${keyOf(spec)} ${text}\n`));
     const image = taggedImageOf(spec);
     const build = builds.find(({ images }) => images.includes(tagOf(spec)));
@@ -47,6 +49,8 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
       return [pinToDigest(spec, image, found.answer)];
     }
     if (!found || build) report(found ? `Skipped, and must be built: ${reasonText(found.reason)}` : "Skipped");
+    // Docker Compose does not pull the source of a mount here, so one that only a node has must not fail the command.
+    else if (isStandIn(service)) report(`Skipped: ${reasonText(found.reason)}`);
     else
       failures.push(
         `cannot pull ${image}: ${reasonText(found.reason)}`,
@@ -54,7 +58,7 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
       );
     return [];
   };
-  const pulled = await Promise.all(services.map(pullOne));
+  const pulled = await Promise.all([...services, ...standInsOf(services)].map(pullOne));
   await changeRecord(name, { chosen: pulled.flat() }, members, client);
   if (failures.length > 0) throw new CliError([...new Set(failures)].join("\n"), flags["ignore-pull-failures"] ? 0 : 1);
 }

@@ -1,4 +1,5 @@
 // What the decisions of a deploy are based on. `read/` and `prepare/` find it out.
+
 import type { StackNetwork, StackPayload, StackService } from "../../../compose/index.js";
 import type {
   Convergence,
@@ -11,6 +12,7 @@ import type {
 } from "../../../docker/index.js";
 import type { ChosenImage } from "../prepare/image-choice.js";
 import type { ProjectRecord } from "../record.js";
+import type { Deferred } from "./deferred.js";
 import type { Role } from "./select.js";
 
 /** A list that the deploy has no use for is empty. */
@@ -27,6 +29,10 @@ export interface Snapshot {
   readonly composeContainers: readonly ComposeContainer[];
   /** The services of all Compose projects. */
   readonly composeServices: readonly Service[];
+  /** False: the file has no image mount, or a node would not pull its source. @compat 0.8 */
+  readonly choosesMountedImages: boolean;
+  /** Only with `--no-recreate`, which starts services as `start` does, and only for a stack with jobs. */
+  readonly state: ProjectState | undefined;
 }
 
 /** What a start is based on. */
@@ -69,4 +75,5 @@ export interface Candidate extends StackService, ChosenImage {
   readonly present: Service | undefined;
   /** The X-Registry-Auth header. Secret. */
   readonly auth: string | undefined;
+  readonly deferred?: Deferred | undefined;
 }

@@ -1,10 +1,28 @@
 // The conversion moves some keys of a service into the spec of another: a sidecar's ports, sites and names go to the
-// owner of its network, and `links` gives an alias to its target. Deploying the service must deploy those keys too, and
-// nothing else of the other service. Pure.
+// owner of its network, and `links` gives an alias to its target. Those keys change when the service that asked for them
+// is deployed, and only then. Pure.
+import { isRecord, tryParseJson } from "../../../base/index.js";
 import type { Stack, StackService } from "../../../compose/index.js";
-import { modelOf, type Service, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.js";
-import { belongsToNetworkOwner, type SidecarOption, sidecarLabel } from "../../../model/index.js";
+import {
+  modelOf,
+  type PortConfig,
+  type Service,
+  type ServiceSpec,
+  withContainer,
+  withTemplate,
+} from "../../../docker/index.js";
+import {
+  belongsToNetworkOwner,
+  clientAddressLabel,
+  httpRoutes,
+  isLoopbackOnly,
+  type SidecarOption,
+  sidecarLabel,
+} from "../../../model/index.js";
 import { objectName } from "../read/members.js";
+
+/** On the owner of a network: the sidecar that each port and the site come from, as JSON. The others are its own. */
+export const originsLabel = "io.skep.moved-keys";
 
 export interface Receiver {
   readonly name: string;
@@ -13,6 +31,8 @@ export interface Receiver {
   /** The namespaces that a deployed service shares with it, or has shared so far. */
   readonly shares: ReadonlySet<SidecarOption>;
   readonly aliases: ReadonlySet<string>;
+  /** The names of the deployed services. */
+  readonly givers: ReadonlySet<string>;
 }
 
 /** The members that get keys from these services. A member without replicas serves nothing, and gets none. */
@@ -28,12 +48,15 @@ export function receiversOf(givers: readonly StackService[], file: Stack, member
   const named = givers
     .flatMap(({ aliases = [] }) => aliases)
     .map(({ service, alias }) => ({ to: providerOf(service, "network", inFile), alias }));
+  const names = new Set(givers.map(({ name }) => name));
   return file.services.flatMap((service) => {
     const { name } = service;
     const shares = new Set(shared.flatMap(({ to, option }) => (to === name ? option : [])));
     const aliases = new Set(named.flatMap(({ to, alias }) => (to === name ? alias : [])));
     const present = shares.size + aliases.size > 0 ? members.find((each) => objectName(each) === name) : undefined;
-    return present && present.Spec.Mode.Replicated?.Replicas !== 0 ? { name, service, present, shares, aliases } : [];
+    return present && present.Spec.Mode.Replicated?.Replicas !== 0
+      ? { name, service, present, shares, aliases, givers: names }
+      : [];
   });
 }
 
@@ -48,12 +71,13 @@ function providerOf(first: string, option: SidecarOption, specs: ReadonlyMap<str
   return [...chain].at(-1) ?? first;
 }
 
-/**
- * The receiver's present spec with the moved keys. The swarm does not say which service asked for a port or a site, so
- * the owner of a network gets all of those from the file. `networkNames`: by ID.
- */
-export function receivedSpec(receiver: Receiver, networkNames: ReadonlyMap<string | undefined, string>): ServiceSpec {
-  const { service, present, shares, aliases } = receiver;
+/** The receiver's present spec with the keys of the deployed services. `networkNames`: by ID. */
+export function receivedSpec(
+  receiver: Receiver,
+  networkNames: ReadonlyMap<string | undefined, string>,
+  members: readonly Service[],
+): ServiceSpec {
+  const { service, present, shares, aliases, givers } = receiver;
   const Networks = present.Spec.TaskTemplate.Networks?.map((attachment) => {
     const name = networkNames.get(attachment.Target) ?? attachment.Target;
     const wanted = service.spec.TaskTemplate.Networks?.find(({ Target }) => Target === name)?.Aliases ?? [];
@@ -64,17 +88,120 @@ export function receivedSpec(receiver: Receiver, networkNames: ReadonlyMap<strin
     return { ...attachment, Aliases: [...listed, ...had.filter((alias) => !listed.includes(alias))] };
   });
   const named = Networks ? withTemplate(present.Spec, { Networks }) : present.Spec;
-  const served = shares.has("network") ? withPortsAndSites(named, service.spec) : named;
+  const served = shares.has("network")
+    ? withPortsAndSite(named, service, members, (origin) => givers.has(origin))
+    : named;
   const { IpcMode } = service.spec.TaskTemplate.ContainerSpec?.HostAccess ?? {};
   if (!shares.has("ipc") || IpcMode === undefined) return served;
   return withContainer(served, { HostAccess: { ...served.TaskTemplate.ContainerSpec?.HostAccess, IpcMode } });
 }
 
-function withPortsAndSites(spec: ServiceSpec, source: ServiceSpec): ServiceSpec {
-  const labels = [
-    ...Object.entries(spec.Labels ?? {}).filter(([name]) => !belongsToNetworkOwner(name)),
-    ...Object.entries(source.Labels ?? {}).filter(([name]) => belongsToNetworkOwner(name)),
-  ];
-  const Ports = source.EndpointSpec?.Ports ?? [];
-  return { ...spec, Labels: Object.fromEntries(labels), EndpointSpec: { ...spec.EndpointSpec, Ports } };
+/** The spec of a deployed service. `left`: the names of the services that the command leaves as they are. */
+export function ownerSpec(service: StackService, members: readonly Service[], left: ReadonlySet<string>): ServiceSpec {
+  const isKept = (origin: string) => left.has(origin) && members.some((each) => objectName(each) === origin);
+  const present = members.find((each) => objectName(each) === service.name);
+  return service.movedKeys || present?.Spec.Labels?.[originsLabel]
+    ? withPortsAndSite(service.spec, service, members, (origin) => !isKept(origin))
+    : service.spec;
 }
+
+/** The name of a service by the ID of a port, or by the label of the site. */
+type Origins = ReadonlyMap<string, string>;
+
+/** Gives `base` the file's ports and site where their origin is deployed, and the present ones elsewhere. */
+function withPortsAndSite(
+  base: ServiceSpec,
+  service: StackService,
+  members: readonly Service[],
+  isDeployed: (origin: string) => boolean,
+): ServiceSpec {
+  const { name, spec, movedKeys } = service;
+  const present = members.find((each) => objectName(each) === name && !each.Placeholder)?.Spec;
+  const inFile = originsInFile(service);
+  const inSwarm = present ? originsInSwarm(present, inFile, members) : new Map<string, string>();
+  const origins = new Map([
+    ...[...inSwarm].filter(([, origin]) => !isDeployed(origin)),
+    ...[...inFile].filter(([, origin]) => !present || isDeployed(origin)),
+  ]);
+  const isTaken = (id: string): boolean => inFile.has(id) && (!present || isDeployed(inFile.get(id) ?? ""));
+  const isWhole = [...inFile.keys(), ...origins.keys()].every(isTaken);
+  const Ports = isWhole ? portsOf(spec) : mixPorts(portsOf(spec), portsOf(present), origins, isTaken);
+  const site = isWhole ? siteLabelsOf(spec) : mixSite(spec, present, origins, isTaken);
+  // By default, the label follows from the public ports.
+  const hasPublic = (ports: readonly PortConfig[]) => ports.some(({ HostIP }) => !isLoopbackOnly(HostIP));
+  const source = hasPublic(Ports) === hasPublic(portsOf(spec)) ? spec : present;
+  const address = source?.Labels?.[clientAddressLabel];
+  const moved = [...origins].filter(([id, origin]) => origin !== name && isTracked(id));
+  const labels = [
+    ...Object.entries(base.Labels ?? {}).filter(([label]) => !belongsToNetworkOwner(label) && label !== originsLabel),
+    ...site,
+    ...(address === undefined ? [] : [[clientAddressLabel, address]]),
+    ...(movedKeys || moved.length > 0 ? [[originsLabel, JSON.stringify(Object.fromEntries(moved.sort()))]] : []),
+  ];
+  const EndpointSpec = Ports.length + portsOf(base).length > 0 && { ...base.EndpointSpec, Ports };
+  return { ...base, Labels: Object.fromEntries(labels), ...(EndpointSpec && { EndpointSpec }) };
+}
+
+function originsInFile({ name, spec, movedKeys = [] }: StackService): Origins {
+  const moved = new Map(
+    movedKeys.flatMap(({ service, ports, labels }) =>
+      [...ports.map(idOf), ...labels].map((id) => [id, service] as const),
+    ),
+  );
+  return new Map(idsOf(spec).map((id) => [id, moved.get(id) ?? name]));
+}
+
+/** A deploy before 0.9 stored no origins. A key that has left the file since then has none, so any deploy removes it. */
+function originsInSwarm(present: ServiceSpec, inFile: Origins, members: readonly Service[]): Origins {
+  const { Name: name = "" } = present;
+  const stored = tryParseJson(present.Labels?.[originsLabel] ?? "");
+  const specs = new Map(members.map((member) => [objectName(member), member.Spec]));
+  const isShared = [...specs.keys()].some((other) => other !== name && providerOf(other, "network", specs) === name);
+  const originOf = (id: string): unknown =>
+    isRecord(stored) ? (stored[id] ?? name) : isShared ? inFile.get(id) : name;
+  return new Map(
+    idsOf(present)
+      .filter(isTracked)
+      .flatMap((id) => (typeof originOf(id) === "string" ? [[id, String(originOf(id))] as const] : [])),
+  );
+}
+
+/** Keeps an order that spares the next deploy an update: the present one if nothing changes, and else the file's. */
+function mixPorts(
+  wanted: readonly PortConfig[],
+  present: readonly PortConfig[],
+  origins: Origins,
+  isTaken: (id: string) => boolean,
+): readonly PortConfig[] {
+  const ids = new Set([...wanted, ...present].map(idOf).filter((id) => origins.has(id)));
+  const mixed = [...ids].flatMap((id) => (isTaken(id) ? wanted : present).filter((port) => idOf(port) === id));
+  const textOf = (ports: readonly PortConfig[]) =>
+    ports
+      .map((port) => [idOf(port), port.TargetPort, port.HostIP || "", port.PublishMode ?? "ingress"].join())
+      .sort()
+      .join();
+  return textOf(mixed) === textOf(present) ? present : mixed;
+}
+
+/** A site comes with all its labels, whichever service has them, so that it never opens without its protection. */
+function mixSite(
+  spec: ServiceSpec,
+  present: ServiceSpec | undefined,
+  origins: Origins,
+  isTaken: (id: string) => boolean,
+) {
+  if (isTaken(httpRoutes.name)) return siteLabelsOf(spec);
+  if (!origins.has(httpRoutes.name)) return [];
+  return [...siteLabelsOf(present), ...siteLabelsOf(spec).filter(([label]) => isTaken(label))];
+}
+
+const isSiteLabel = (label: string): boolean => label.startsWith(httpRoutes.name);
+const isTracked = (id: string): boolean => id === httpRoutes.name || !isSiteLabel(id);
+const siteLabelsOf = (spec: ServiceSpec | undefined) =>
+  Object.entries(spec?.Labels ?? {}).filter(([label]) => isSiteLabel(label));
+const portsOf = (spec: ServiceSpec | undefined): readonly PortConfig[] => spec?.EndpointSpec?.Ports ?? [];
+const idsOf = (spec: ServiceSpec) => [...portsOf(spec).map(idOf), ...siteLabelsOf(spec).map(([label]) => label)];
+
+/** `8080/tcp`, or `:80/tcp` if the swarm chooses the published port. */
+const idOf = ({ PublishedPort, TargetPort, Protocol = "tcp" }: PortConfig): string =>
+  `${PublishedPort || `:${TargetPort}`}/${Protocol}`;

@@ -7,6 +7,7 @@ import type { Prepared } from "../prepare/prepare.js";
 import type { Answers } from "../prepare/questions.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose, pruneFlagOf } from "../request.js";
+import { withDeferred } from "./deferred.js";
 import type { Trial } from "./draft.js";
 import { type Snapshot } from "./facts.js";
 import { missingImageLines, missingImagesError, newDigestWarnings } from "./images.js";
@@ -14,17 +15,35 @@ import { capacityLossError } from "./losses.js";
 import { withNewMetadata } from "./metadata.js";
 import { type Operation, type ProjectPlan, type ServiceOperation } from "./operations.js";
 import type { Selection } from "./select.js";
+import { withForceUpdate } from "./specs.js";
+import { judgeJobs } from "./unfinished-jobs.js";
 
 export function planDeploy(
   selection: Selection,
   request: DeployRequest,
-  { members, record, volumes }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "record" | "volumes">>,
+  {
+    members,
+    record,
+    volumes,
+    state,
+  }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "record" | "volumes" | "state">>,
   prepared: Prepared,
   answers: Answers,
 ): ProjectPlan {
   const { file, orphans } = selection;
   const { resources, trials } = prepared;
+  const isNew = (name: string): boolean => !members.some((each) => objectName(each) === name && !each.Placeholder);
+  const started = trials.flatMap(({ present, precedes, role }) =>
+    present && role === "deploy" && !(precedes && isNew(precedes.service)) ? present : [],
+  );
+  const jobs = state && judgeJobs(started, { verb: "start", targets: request.targets }, state);
   const services = trials
+    .filter(({ name }) => !jobs?.skipped.has(name))
+    .map((trial) => {
+      // A step follows its service, which `--no-recreate` creates if it does not exist.
+      if (!request.flags["no-recreate"] || (trial.precedes && isNew(trial.precedes.service))) return withDue(trial);
+      return withoutRecreation(trial, jobs?.due.get(trial.name) === "again");
+    })
     .flatMap((trial) => serviceOperation(trial, request, prepared) ?? [])
     .map((each) => withNewMetadata(each, selection, record?.CanRenewVolumes === true));
   const pruned = request.prunes ? orphans : [];
@@ -57,6 +76,7 @@ export function planDeploy(
     }),
   ];
   const refusals = [
+    request.command === "up" ? [...(jobs?.blocked.values() ?? [])][0] : undefined,
     newVolumes[0] &&
       volumes?.Warnings[0] &&
       `cannot create the volume ${newVolumes[0].name}, which may exist on a node that does not respond: ${volumes.Warnings[0]}`,
@@ -67,6 +87,8 @@ export function planDeploy(
   const deployed = services.filter(({ goal }) => goal !== "one-off");
   const warnings = [
     ...prepared.warnings,
+    ...[...(jobs?.skipped.values() ?? [])].flatMap((text) => text ?? []),
+    ...(request.command === "up" && refusals.length === 0 ? keptOwnerWarnings(services) : []),
     ...deployed.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? []))),
     ...deployed.flatMap((each) => manualScaleOf(each, request.flags.auto !== undefined)?.warning ?? []),
     ...(refusals.length > 0 && !request.isDryRun ? [] : newDigestWarnings(services)),
@@ -78,13 +100,30 @@ export function planDeploy(
   return { name: file.name, operations, warnings, refusals, payloadIds: resources.ids };
 }
 
+/** Adds the deferred parts if the service changes anyway. A change of its replicas alone must stay just that. */
+function withDue(trial: Trial): Trial {
+  const { action, spec, deferred, precedes, plan } = trial;
+  const isChanged = precedes ? action !== "keep" : plan.Changes.some(({ Field }) => !Field.startsWith("Mode"));
+  return deferred && (isChanged || action === "replace") ? { ...trial, spec: withDeferred(spec, deferred) } : trial;
+}
+
+/** Compose recreates a service whose steps have changed. Scripts rely on a running service being kept. */
+function keptOwnerWarnings(services: readonly ServiceOperation[]): readonly string[] {
+  return services.flatMap(({ name, key, action, plan, present }) => {
+    const isKept = action === "keep" || (action === "update" && !plan.Rollout);
+    const hasStep = services.some((each) => each.precedes?.service === name && each.action !== "keep");
+    return isKept && hasStep && present?.ServiceStatus?.RunningTasks
+      ? `${name} keeps running while its pre_start step runs. If it reads the step's result only when it starts, run 'skep compose restart ${key}' afterwards`
+      : [];
+  });
+}
+
 /** Undefined: the service is left alone after all. */
 function serviceOperation(
-  tried: Trial,
+  trial: Trial,
   { command, flags }: DeployRequest,
   { mounts, takeover }: Prepared,
 ): ServiceOperation | undefined {
-  const trial = flags["no-recreate"] ? withoutRecreation(tried) : tried;
   const { name, key, role, action, present, spec, plan } = trial;
   const isScaledByFlag =
     flags.auto === undefined && !trial.precedes && flags.scale?.some((pair) => pair.startsWith(`${key}=`));
@@ -136,13 +175,14 @@ function withNewVolumes(services: readonly ServiceOperation[], { targets }: Depl
   return [...removals, ...creations];
 }
 
-/** For `--no-recreate`, which still scales a service, and runs a finished one again. */
-function withoutRecreation(trial: Trial): Trial {
+/** For `--no-recreate`, which still scales a service, and runs a finished one again. `retries`: it is a failed step. */
+function withoutRecreation(trial: Trial, retries: boolean): Trial {
   const { present, spec } = trial;
   const replicas = present?.Spec.Mode.Replicated?.Replicas;
   if (present === undefined || replicas === 0) return trial;
   const { TaskTemplate } = present.Spec;
-  const { ForceUpdate } = present.ServiceStatus?.RunningTasks === 0 ? spec.TaskTemplate : TaskTemplate;
+  const again = retries ? withForceUpdate(present.Spec) : spec;
+  const { ForceUpdate } = present.ServiceStatus?.RunningTasks === 0 ? again.TaskTemplate : TaskTemplate;
   const Replicas = replicas && (spec.Mode.Replicated?.Replicas ?? replicas);
   return {
     ...trial,
@@ -192,8 +232,8 @@ function recordOperations(
   members: readonly Service[],
 ): readonly Operation[] {
   const isFresh = isCompose(request) && (request.flags.build || request.flags.pull === "always");
-  const chosen = trials.flatMap(({ role, spec, isRebuilt }) =>
-    (isFresh || isRebuilt) && role !== "receive" ? spec : [],
+  const chosen = trials.flatMap(({ role, spec, isRebuilt, mountedImages = [] }) =>
+    (isFresh || isRebuilt) && role !== "receive" ? [spec, ...mountedImages] : [],
   );
   if (chosen.length + sent.length + accepted.length === 0) return [];
   return [{ type: "record", name, change: { chosen, sent, accepted }, members, reasons: [] }];

@@ -19,11 +19,14 @@ import { currentBuildOf } from "../record.js";
 import type { DeployRequest } from "../request.js";
 import { engineNamesOf } from "./builds.js";
 
-/** Gives each service the current build of its tag, and leaves only the builds that are still needed. */
+/**
+ * Gives each service the current build of its tag, and leaves only the builds that are still needed. `present`: the
+ * images that the members mount.
+ */
 export async function withCurrentBuilds(
   stack: ReadStack,
   flags: DeployRequest["flags"],
-  { members, record }: Snapshot,
+  { members, record, present }: Snapshot & { readonly present: Snapshot["members"] },
   context: CommandContext,
 ): Promise<ReadStack> {
   const { client } = context;
@@ -36,8 +39,9 @@ export async function withCurrentBuilds(
     (await client.get<StoredImage[]>("/skep/v1/images", { query: { name } })).length > 0;
   const choose = async (service: StackService): Promise<StackService> => {
     const { spec } = service;
-    const current = record && currentBuildOf(spec, members, record);
     const build = stack.builds.find(({ images }) => images.includes(tagOf(spec)));
+    const mount = build ? [] : present.filter(({ Spec }) => Spec.Name === spec.Name);
+    const current = record && currentBuildOf(spec, [...members, ...mount], record);
     if (build && removed.includes(build.key)) return { ...service, isRebuilt: true };
     if (current === undefined || (build && mustRebuild(build))) return service;
     if (!isStoredImage(imageOf(current))) return { ...service, currentBuild: current };

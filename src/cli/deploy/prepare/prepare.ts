@@ -4,6 +4,7 @@
 import { escapeControls } from "../../../base/index.js";
 import type { StackService, Takeover } from "../../../compose/index.js";
 import { imageOf, type Service } from "../../../docker/index.js";
+import { metadataLabels } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { CliError } from "../../errors.js";
@@ -11,12 +12,13 @@ import { requireKnownLabels } from "../../flags/labels.js";
 import { warn } from "../../io.js";
 import { checkRotations } from "../../releases/manual.js";
 import { whenUnlocked } from "../../releases/when-unlocked.js";
+import { defer } from "../decide/deferred.js";
 import { freedPorts, type Trial } from "../decide/draft.js";
 import { type Candidate, type Resources, type Snapshot } from "../decide/facts.js";
 import { withDataNodes } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
 import { withPresentMetadata } from "../decide/metadata.js";
-import { receivedSpec } from "../decide/moved-keys.js";
+import { ownerSpec, receivedSpec } from "../decide/moved-keys.js";
 import type { Selection } from "../decide/select.js";
 import {
   hasClientLabel,
@@ -34,6 +36,7 @@ import { validateData, withFoldersJoined } from "./data.js";
 import { withFallbackBuilds } from "./fallback-builds.js";
 import { withUsableAddresses } from "./fixed-addresses.js";
 import { Images } from "./image-choice.js";
+import { presentStandIns, standInsOf, withMountedImages } from "./mounted-images.js";
 import type { PlannedMount } from "./mounts/describe.js";
 import { ProjectFiles } from "./mounts/project-files.js";
 import { compareResources } from "./payloads.js";
@@ -60,16 +63,18 @@ export async function prepareImages(
 ): Promise<{ readonly stack: ReadStack; readonly builds: readonly PlannedBuild[] }> {
   const { flags } = request;
   const { members } = snapshot;
-  const current = isCompose(request) ? await withCurrentBuilds(selected, flags, snapshot, context) : selected;
+  const standIns = snapshot.choosesMountedImages ? standInsOf(selected.services) : [];
+  const present = presentStandIns(selected.services, members);
+  const all = { ...selected, services: [...selected.services, ...standIns] };
+  const current = isCompose(request) ? await withCurrentBuilds(all, flags, { ...snapshot, present }, context) : all;
   const wanted = await withFallbackBuilds(current, flags, members, context);
   const stack = await withoutMissingSources(wanted, flags, members, context.io);
   const builds = await planBuilds(stack, flags, context);
-  return {
-    stack: await (request.isDryRun || builds.length === 0
-      ? withPresentImages(stack, flags, members, context)
-      : withBuiltImages(stack, builds, flags, context)),
-    builds,
-  };
+  const built = await (request.isDryRun || builds.length === 0
+    ? withPresentImages(stack, flags, members, context)
+    : withBuiltImages(stack, builds, flags, context));
+  const images = new Images(built.name, flags, context);
+  return { stack: await withMountedImages(built, request, { members, present }, images), builds };
 }
 
 /** `built`: the selected services after `prepareImages`. */
@@ -89,10 +94,17 @@ export async function prepareServices(
   const networkNames = new Map(snapshot.networks.map(({ Id, Name }) => [Id, Name]));
   const images = new Images(stack.name, request.flags, context);
   const known = new Map(members.map((member) => [member.Spec.Name, member]));
-  const own = await Promise.all(stack.services.map((service) => toCandidate(service, selection, known, images)));
+  const left = new Set([...selection.roles].flatMap(([name, role]) => (role === "deploy" ? [] : name)));
+  const own = await Promise.all(
+    stack.services.map((service) => {
+      const spec = left.has(service.name) ? service.spec : ownerSpec(service, members, left);
+      return toCandidate({ ...service, spec }, selection, known, images);
+    }),
+  );
   const receivers = selection.receivers.map((receiver): Candidate => {
-    const spec = withoutPayloadIds(receivedSpec(receiver, networkNames), resources.ids);
-    return { ...receiver.service, role: "receive", spec, present: receiver.present, auth: undefined };
+    const { service, present } = receiver;
+    const spec = withoutPayloadIds(receivedSpec(receiver, networkNames, members), resources.ids);
+    return { ...service, role: "receive", ...defer(service, spec, present.Spec, false), present, auth: undefined };
   });
   const byName = new Map([...own, ...receivers].map((candidate) => [candidate.name, candidate]));
   const candidates = selection.file.services.flatMap(({ name }) => byName.get(name) ?? []);
@@ -179,9 +191,13 @@ async function toCandidate(
     ? { spec: service.spec }
     : await images.choose(service, present?.Spec, service.currentBuild ?? owner?.Spec);
   const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
+  const metadata = file.metadata?.get(service.key);
+  const hash = known.get(precedes?.service)?.Spec.Labels?.[metadataLabels.hash];
+  const hasSameSettings = hash !== undefined && hash === metadata?.[metadataLabels.hash];
+  const { spec: compared = pinned, deferred } = present ? defer(service, pinned, present.Spec, hasSameSettings) : {};
   const spec = present
     ? keepEquivalentValues(
-        withPresentMetadata(withClearedAddresses(pinned, present.Spec), present.Spec, file.metadata?.get(service.key)),
+        withPresentMetadata(withClearedAddresses(compared, present.Spec), present.Spec, metadata),
         present.Spec,
         RunningTasks >= DesiredTasks,
       )
@@ -193,7 +209,9 @@ async function toCandidate(
     spec: present && hasClientLabel(present.Spec) ? withClientLabel(spec) : spec,
     present,
     auth: await images.auth(imageOf(spec)),
+    deferred,
     ...faults,
+    ...(service.missingMount && { missingImage: service.missingMount }),
   };
 }
 

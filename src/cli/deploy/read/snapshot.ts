@@ -5,6 +5,7 @@ import { mapAtMost } from "../../../base/index.js";
 import type { StackPayload } from "../../../compose/index.js";
 import {
   composeProjectLabel,
+  isJob,
   mountsOf,
   type Network,
   type Payload,
@@ -14,11 +15,13 @@ import {
 } from "../../../docker/index.js";
 import { defaultsLabel } from "../../../model/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../client.js";
+import type { CommandContext } from "../../command.js";
 import { ignoreCliError } from "../../errors.js";
 import { allInOrder, requestsAtOnce } from "../../parallel.js";
 import { type ComposeContainer, type Snapshot } from "../decide/facts.js";
 import { needsDataNodes } from "../decide/groups.js";
 import { addedContainerNames } from "../decide/handover.js";
+import { outlineByName } from "../decide/keys.js";
 import { type Selection, select } from "../decide/select.js";
 import { payloadKey } from "../decide/specs.js";
 import { addedExternalVolumes, mayDifferFromVolumes } from "../decide/volumes.js";
@@ -26,16 +29,25 @@ import { readRecord } from "../record.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import type { ReadStack } from "./files.js";
 import { listMembers, objectName } from "./members.js";
+import { readState } from "./state.js";
+import { hasOlderNodes } from "./versions.js";
 
 /** An unchanged deploy takes one round trip. What only new services need takes a second. */
-export async function readSnapshot(file: ReadStack, request: DeployRequest, client: Client): Promise<Snapshot> {
+export async function readSnapshot(
+  file: ReadStack,
+  request: DeployRequest,
+  context: CommandContext,
+): Promise<Snapshot> {
+  const { client } = context;
   const { name, services } = file;
   const hasVolumeOptions = services.some(({ spec }) => mountsOf(spec).some((each) => each.VolumeOptions?.DriverConfig));
-  const [members, record, networks, payloads, listed] = await allInOrder([
+  const mountsImages = services.some(({ spec }) => mountsOf(spec).some(({ Type }) => Type === "image"));
+  const [members, record, networks, payloads, choosesMountedImages, listed] = await allInOrder([
     listMembers(name, client),
     isCompose(request) ? readRecord(name, client, file.source?.DirectoryID) : undefined,
     client.get<readonly Network[]>("/networks"),
     findPayloads(file.payloads, client),
+    mountsImages && hasOlderNodes(client, 9).then((hasOlder) => !hasOlder),
     file.unusedVolumes?.length
       ? listVolumes(client)
       : hasVolumeOptions
@@ -45,15 +57,19 @@ export async function readSnapshot(file: ReadStack, request: DeployRequest, clie
   const selection = select(file, request, members);
   const isFirst = members.length === 0;
   const addsNames = isCompose(request) && addedContainerNames(selection.stack, members).length > 0;
-  const [stackRecord, volumes, composeContainers, composeServices] = await allInOrder([
+  const [stackRecord, volumes, composeContainers, composeServices, state] = await allInOrder([
     record ?? (isFirst ? readRecord(name, client) : undefined),
     readVolumes(selection, request, members, listed, client),
     isCompose(request) && isFirst ? listComposeContainers(name, client) : [],
     addsNames
       ? client.get<Service[]>("/services", { query: { filters: filtersParam({ label: [defaultsLabel] }) } })
       : [],
+    request.flags["no-recreate"] && members.some(({ Spec }) => isJob(Spec))
+      ? readState(outlineByName(name), { command: "stack", verb: "start" }, context)
+      : undefined,
   ]);
-  return { members, record: stackRecord, networks, payloads, volumes, composeContainers, composeServices };
+  const found = { members, networks, payloads, volumes, composeContainers, composeServices };
+  return { ...found, record: stackRecord, choosesMountedImages, state };
 }
 
 async function findPayloads(payloads: readonly StackPayload[], client: Client): Promise<Snapshot["payloads"]> {

@@ -3,10 +3,10 @@
 import type { Client } from "../../client.js";
 import { hasCode } from "../../errors.js";
 
-/** Whether a manager, or a worker that is up, runs a version before 0.8. @compat 0.7 */
-export function hasOlderNodes(client: Client): Promise<boolean> {
+/** Whether a manager, or a worker that is up, reads only formats below this level. @compat 0.8 */
+export function hasOlderNodes(client: Client, level = 8): Promise<boolean> {
   return client.get<{ readonly Level: number }>("/skep/v1/format").then(
-    ({ Level }) => Level < 8,
+    ({ Level }) => Level < level,
     (error: unknown) => hasCode(error, "unknown-route") || Promise.reject(error),
   );
 }

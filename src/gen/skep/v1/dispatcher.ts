@@ -603,13 +603,23 @@ export interface TaskAssignment {
   readonly files: readonly DeployedFiles[];
   /** The container of an earlier task of the slot, which this task starts again. */
   readonly adoptedContainerId?: string | undefined;
-  readonly stopOverride?: StopOverride | undefined;
+  readonly stopOverride?:
+    | StopOverride
+    | undefined;
+  /** For the sources of image mounts. Never logged, and never written to a disk. */
+  readonly mountLogins: readonly ImageLogin[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TaskAssignment_ServiceLabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface ImageLogin {
+  readonly image: string;
+  readonly registryAuth: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4592,6 +4602,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     files: [],
     adoptedContainerId: undefined,
     stopOverride: undefined,
+    mountLogins: [],
   };
 }
 
@@ -4683,6 +4694,9 @@ export const TaskAssignment = {
     }
     if (message.stopOverride !== undefined) {
       StopOverride.encode(message.stopOverride, writer.uint32(7530).fork()).ldelim();
+    }
+    for (const v of message.mountLogins) {
+      ImageLogin.encode(v!, writer.uint32(8802).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -4901,6 +4915,13 @@ export const TaskAssignment = {
 
           message.stopOverride = StopOverride.decode(reader, reader.uint32());
           continue;
+        case 1100:
+          if (tag !== 8802) {
+            break;
+          }
+
+          message.mountLogins.push(ImageLogin.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4969,6 +4990,7 @@ export const TaskAssignment = {
     message.stopOverride = (object.stopOverride !== undefined && object.stopOverride !== null)
       ? StopOverride.fromPartial(object.stopOverride)
       : undefined;
+    message.mountLogins = object.mountLogins?.map((e) => ImageLogin.fromPartial(e)) || [];
     return message;
   },
 };
@@ -5027,6 +5049,64 @@ export const TaskAssignment_ServiceLabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseImageLogin(): ImageLogin {
+  return { image: "", registryAuth: "" };
+}
+
+export const ImageLogin = {
+  encode(message: ImageLogin, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.image !== "") {
+      writer.uint32(10).string(message.image);
+    }
+    if (message.registryAuth !== "") {
+      writer.uint32(18).string(message.registryAuth);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ImageLogin {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseImageLogin() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.image = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.registryAuth = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ImageLogin>): ImageLogin {
+    return ImageLogin.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ImageLogin>): ImageLogin {
+    const message = createBaseImageLogin() as any;
+    copyUnknown(object, message);
+    message.image = object.image ?? "";
+    message.registryAuth = object.registryAuth ?? "";
     return message;
   },
 };

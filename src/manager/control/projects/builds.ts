@@ -3,7 +3,7 @@
 
 import { isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { ChosenBuild, ImageBuild, Project } from "../../../gen/skep/v1/projects.js";
-import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { projectEntriesMax } from "../../../model/index.js";
 
 /** By the service's name. */
@@ -22,6 +22,16 @@ export function buildOf({ annotations, task }: ServiceSpec): ImageBuild {
     image: task?.container?.image ?? "",
     platforms: task?.placement?.platforms ?? [],
   };
+}
+
+/** The images from registries that a spec mounts, each under a name that no service has. */
+export function mountedBuildsOf({ annotations, task }: ServiceSpec): readonly (readonly [string, ImageBuild])[] {
+  return (task?.container?.mounts ?? [])
+    .filter(({ type, source }) => type === MountType.IMAGE && !isStoredImage(source))
+    .map(({ source, target }) => [
+      `${annotations?.name}:${target}`,
+      { tag: shortestImageName(source.replace(/@.*/, "")), image: source, platforms: [] },
+    ]);
 }
 
 /** Whether the build names one image for good. */

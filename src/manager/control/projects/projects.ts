@@ -25,6 +25,7 @@ import {
   type ForgottenBuilds,
   isPinned,
   lastBuildsOf,
+  mountedBuildsOf,
   nextBuildOf,
   withChosen,
   withoutBuilds,
@@ -57,11 +58,13 @@ export class Projects {
       if (chosen.length + sent.length + accepted.length > 0 || (keeps && stack.allServices.size > 0))
         requireConfig(tx, name, configId);
       const running = runningBuildsOf(stack);
+      const mounted = [...stack.allServices.values()].flatMap((each) => mountedBuildsOf(stack.specOf(each)));
+      const used = new Map([...mounted, ...running]);
       const hasDefaults = [...stack.allServices.values()].some(
         (each) => stack.specOf(each).annotations?.labels[defaultsLabel] === "compose",
       );
       updateProject(tx, name, (stored) => {
-        const built = withChosen(keeps ? withRunning(stored, running) : stored, chosen, running);
+        const built = withChosen(keeps ? withRunning(stored, used) : stored, chosen, used);
         return {
           ...(forgotten ? withoutBuilds(built, forgotten, running) : built),
           sent: [...new Set([...stored.sent, ...sent])].slice(-projectEntriesMax),

@@ -1,7 +1,8 @@
 // Describes a service's mounts for `stack plan`, and tells which of them get another source. Pure.
 
-import { escapeControls, isStoredImage } from "../../../../base/index.js";
+import { escapeControls } from "../../../../base/index.js";
 import type { Mount, VolumeRecord } from "../../../../docker/index.js";
+import { namesSentFiles } from "../../../../model/index.js";
 import { type MountPlan, resolveMount } from "./resolve.js";
 
 interface Origin {
@@ -69,7 +70,7 @@ export function mountLine(mount: PlannedMount): string {
 
 function originOf(mount: Mount): Origin {
   const { kind, source } = resolveMount(mount);
-  if (kind === "image" && isStoredImage(source)) return { Kind: "copy", Source: source.replace(/@.*/, "") };
+  if (kind === "image" && namesSentFiles(source)) return { Kind: "copy", Source: source.replace(/@.*/, "") };
   return { Kind: mount.Files ? "synced" : kind, Source: source };
 }
 

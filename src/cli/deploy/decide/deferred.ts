@@ -1,0 +1,45 @@
+// Some parts of a spec follow from other services, or only keep the books. They are no reason for an update, which would
+// run a `pre_start` step again, so they are sent along with the next change. Pure.
+
+import type { StackService } from "../../../compose/index.js";
+import { type ContainerSpec, type Labels, type ServiceSpec, withContainer } from "../../../docker/index.js";
+import { dataLabel, expectedMembersLabel, placementGroup } from "../../../model/index.js";
+import { originsLabel } from "./moved-keys.js";
+
+export interface Deferred {
+  /** Undefined removes the label. */
+  readonly labels: Readonly<Record<string, string | undefined>>;
+  readonly container?: Pick<ContainerSpec, "Labels" | "HostAccess">;
+}
+
+/** They say where a step runs, and depend on the replicas of its service and on the rest of its group. */
+const placementLabels = [placementGroup.name, expectedMembersLabel, dataLabel];
+
+/**
+ * Splits a spec into the one to compare with the present spec, and the deferred parts.
+ * `hasSameSettings`: the service's own keys in the file are those of its last deploy, apart from its replicas.
+ */
+export function defer(
+  { precedes }: Pick<StackService, "precedes">,
+  spec: ServiceSpec,
+  present: ServiceSpec,
+  hasSameSettings: boolean,
+): { readonly spec: ServiceSpec; readonly deferred: Deferred } {
+  const names = precedes ? placementLabels : present.Labels?.[originsLabel] === undefined ? [originsLabel] : [];
+  const deferred = partsOf(spec, names, precedes !== undefined && hasSameSettings);
+  return { spec: withDeferred(spec, partsOf(present, names, deferred.container !== undefined)), deferred };
+}
+
+/** A step inherits what its service shares with others, which also depends on their keys and replicas. */
+function partsOf({ Labels, TaskTemplate }: ServiceSpec, names: readonly string[], withSharing: boolean): Deferred {
+  const { Labels: own = {}, HostAccess } = TaskTemplate.ContainerSpec ?? {};
+  return {
+    labels: Object.fromEntries(names.map((name) => [name, Labels?.[name]])),
+    ...(withSharing && { container: { Labels: own, HostAccess: HostAccess ?? null } }),
+  };
+}
+
+export function withDeferred(spec: ServiceSpec, { labels, container }: Deferred): ServiceSpec {
+  const entries = Object.entries({ ...spec.Labels, ...labels }).filter(([, value]) => value !== undefined);
+  return { ...(container ? withContainer(spec, container) : spec), Labels: Object.fromEntries(entries) as Labels };
+}

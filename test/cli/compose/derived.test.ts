@@ -1,0 +1,136 @@
+// The services and keys that Skep derives from others change only with the service that they come from.
+
+import { describe, expect, test } from "vitest";
+import type { Service, ServiceSpec } from "../../../src/docker/index.js";
+import { scan } from "../../../src/manager/insight/problems/scan.js";
+import { startProjectOn } from "./support.js";
+
+async function start(...lines: readonly string[]) {
+  const project = await startProjectOn({ hosts: 1 }, ...lines);
+  const specOf = async (key: string): Promise<ServiceSpec> =>
+    (JSON.parse((await project.skep(`service inspect shop_${key}`)).out) as [Service])[0].Spec;
+  return { ...project, specOf, edit: (...edited: readonly string[]) => void (project.state.lines = edited) };
+}
+
+describe("a step", () => {
+  const web = (more = "", command = "true") => `web: {image: web, pre_start: [{command: "${command}"}]${more}}`;
+
+  test("is not repeated for replicas, placement labels or a sidecar, and gets the labels with its next change", async () => {
+    const { ok, edit, allTasks, specOf } = await start(web());
+    await ok("up -d");
+    const runs = allTasks("web-pre-start-1");
+    await ok("scale web=2", "scale web=1", "up -d --scale web=3");
+    edit(web(), "cache: {image: cache, ipc: 'service:web'}");
+    expect(await ok("--dry-run up -d")).toContain("keep service shop_web-pre-start-1");
+    edit(web(", deploy: {labels: {skep.group: back}}"));
+    await ok("up -d");
+    expect(allTasks("web-pre-start-1")).toEqual(runs);
+    edit(web(", deploy: {labels: {skep.group: back}}", "sleep 1"));
+    await ok("up -d");
+    expect((await specOf("web-pre-start-1")).Labels?.["skep.group"]).toBe("back");
+  });
+
+  test("that runs beside its kept service gets a warning", async () => {
+    const { ok, edit, skep } = await start(web());
+    await ok("up -d");
+    edit(web("", "sleep 1"));
+    expect((await skep("compose up -d")).err).toContain("shop_web keeps running while its pre_start step runs");
+    edit(web(", environment: [A=1]", "sleep 1"));
+    expect(await skep("compose up -d")).toMatchObject({ exit: 0, err: "" });
+  });
+
+  test("follows its service under --no-recreate", async () => {
+    const { ok, edit, skep, allTasks, tasks } = await start(web("", "false"));
+    expect((await skep("compose up -d")).exit).toBe(1);
+    edit(web());
+    await ok("up --wait --no-recreate");
+    edit(web(", environment: [A=1]", "false"));
+    expect((await skep("compose up -d")).exit).toBe(1);
+    const runs = allTasks("web-pre-start-1");
+    await ok("stop", "up -d --no-recreate");
+    expect([tasks("web").length, allTasks("web-pre-start-1")]).toEqual([1, runs]);
+  });
+});
+
+describe("the owner of two sidecars", () => {
+  const file = (a: string, b: string, vpn = "") => [
+    `vpn: {image: vpn${vpn}}`,
+    `a: {image: a, network_mode: "service:vpn", ${a}}`,
+    `b: {image: b, network_mode: "service:vpn", ${b}}`,
+  ];
+  const portsOf = ({ EndpointSpec }: ServiceSpec) => EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort);
+
+  test("gets only the ports and the site of the deployed one", async () => {
+    const { ok, edit, specOf, tasks } = await start(...file("ports: ['81:81']", "ports: ['83:83']"));
+    await ok("up -d");
+    const before = [tasks("vpn"), tasks("b")];
+    const b = "ports: ['82:82'], deploy: {labels: {skep.http: 'http://b.test:82'}}";
+    edit(...file("ports: ['81:81'], environment: [A=1]", b));
+    await ok("up -d --no-deps a", "up -d a", "up -d vpn");
+    expect([portsOf(await specOf("vpn")), tasks("vpn"), tasks("b")]).toEqual([[81, 83], ...before]);
+    edit(...file("ports: ['84:81']", b, ", ports: ['85:85']"));
+    await ok("up -d --no-deps a");
+    expect(portsOf(await specOf("vpn"))).toEqual([84, 83]);
+    expect((await specOf("vpn")).Labels?.["skep.http"]).toBeUndefined();
+    await ok("up -d --no-deps b");
+    expect(portsOf(await specOf("vpn"))).toEqual([84, 82]);
+    expect((await specOf("vpn")).Labels?.["skep.http"]).toBe("http://b.test:82");
+  });
+
+  test("that 0.8 has deployed is not updated, and opens no port of the other one", async () => {
+    const { ok, edit, skep, specOf } = await start(...file("ports: ['81:81']", "ports: ['83:83']"));
+    await ok("up -d");
+    await skep("service update --label-rm io.skep.moved-keys shop_vpn");
+    expect(await ok("up -d")).not.toContain("Updating");
+    edit(...file("ports: ['84:81']", "ports: ['83:83', '82:82']"));
+    await ok("up -d --no-deps a");
+    expect(portsOf(await specOf("vpn"))).toEqual([84, 83]);
+  });
+});
+
+describe("the source of an image mount", () => {
+  const web = "web: {image: web, volumes: [{type: tmpfs, target: /t}, {type: image, source: assets, target: /www}]}";
+  const buildIn = ({ TaskTemplate }: ServiceSpec) => TaskTemplate.ContainerSpec?.Mounts?.at(-1)?.Source?.slice(0, 22);
+
+  test("is pulled by the node, and keeps its digest until the next pull", async () => {
+    const { cluster, ok, state, specOf, tasks } = await start(web);
+    await ok("up -d");
+    const [first] = tasks("web");
+    const source = `assets:latest@sha256:${"1".repeat(64)}`;
+    const signal = new AbortController().signal;
+    expect(await cluster.do(Promise.all(cluster.hosts.map(({ engine }) => engine.hasImage(source, signal))))).toContain(
+      true,
+    );
+    state.build = "2";
+    await ok("up -d");
+    expect(tasks("web")).toEqual([first]);
+    await ok("down", "up -d");
+    expect(buildIn(await specOf("web"))).toBe("assets:latest@sha256:1");
+    await ok("pull", "up -d");
+    expect(buildIn(await specOf("web"))).toBe("assets:latest@sha256:2");
+    state.build = "3";
+    await ok("up -d --pull always", "up -d");
+    expect(buildIn(await specOf("web"))).toBe("assets:latest@sha256:3");
+  });
+
+  test("that 0.8 has deployed without a digest gets one only from a pull", async () => {
+    const { ok, skep, specOf } = await start(web);
+    await ok("up -d");
+    await skep("service update --mount-add type=image,src=assets,dst=/www shop_web");
+    await ok("up -d");
+    expect(buildIn(await specOf("web"))).toBe("assets");
+    await ok("pull", "up -d");
+    expect(buildIn(await specOf("web"))).toBe("assets:latest@sha256:1");
+  });
+});
+
+test("a crash loop in a kept container names --force-recreate, and events refuses an unknown service", async () => {
+  const { cluster, skep } = await start('web: {image: web, command: "false"}');
+  await skep("compose up -d");
+  await cluster.advance(30_000);
+  const command = "'skep compose up -d --force-recreate web'";
+  expect((await skep("service explain shop_web")).out).toContain(command);
+  const [problem] = scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() });
+  expect(problem?.remedies.join()).toContain(command);
+  expect(await skep("compose events wbe")).toMatchObject({ exit: 1, err: "no such service: wbe\n" });
+});
