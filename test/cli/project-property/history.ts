@@ -39,13 +39,17 @@ export class History {
         };
   }
 
-  note({ command, exit, before, after }: Transition): void {
+  note({ command, intent, exit, before, after }: Transition): void {
     const { verb, isDryRun, deletesVolumes } = command;
     const services = this.#own(after);
     for (const entry of Object.entries(resultOf(services))) this.#earlier.add(JSON.stringify(entry));
     const hasChanged = !isSameRelease(services, this.#own(before));
-    const isDeploy = verb === "up" || verb === "deploy" || verb === "create";
+    const isDeploy = verb === "up" || verb === "deploy" || verb === "create" || verb === "scale";
     if (isDryRun) return;
+    // A release also has the step and the replicas, which this model leaves out.
+    const replicas = [before, after].map((seen) => seen.services["shop_api"]?.replicas ?? 1);
+    const hasOtherChange = before.step?.settings !== after.step?.settings || replicas[0] !== replicas[1];
+    if (this.#project === "shop" && (hasOtherChange || intent.mayFailLate)) return this.#forget();
     if (exit !== 0) return isDeploy ? this.#noteDrift("a refusal", services) : undefined;
     if (verb === "create" || verb === "service rollback" || deletesVolumes) return this.#forget();
     // A command that names some services, and changes none, makes no release of another service's manual change.

@@ -5,6 +5,8 @@ import type { Command } from "./steps.js";
 
 export interface Intent {
   readonly verdict: "succeeds" | "is refused" | "either";
+  /** A failure may come after other services have changed. It leaves `api` as it is. */
+  readonly mayFailLate?: boolean;
   /** By full name. Every other service must stay as it is. */
   readonly fates: Readonly<Record<string, Fate>>;
 }
@@ -16,6 +18,7 @@ export interface Fate {
   /** Whether the command sends the whole service, with its project files. */
   readonly isDeployed?: true;
   readonly settings?: Partial<Settings>;
+  readonly replicas?: number;
   readonly isStopped?: boolean | "either";
   readonly getsNewContainer?: boolean;
   readonly restarts?: boolean;
@@ -25,14 +28,20 @@ export interface Situation {
   readonly command: Command;
   readonly project: Project;
   readonly before: Seen;
+  readonly migration: { readonly debt: Debt; readonly isComplete: boolean };
 }
+
+/** What `api` must run before it may start, after `create` has left it stopped. */
+export type Debt = "none" | "step" | "failing step" | "unknown";
+
+export const replicasOf = ({ verb, n }: Command): number => (verb === "scale" ? 1 + (n % 3) : 1);
 
 /** Undefined: the command would wait until its timeout, or has nothing to act on, so the sequence leaves it out. */
 export function intentOf(situation: Situation): Intent | undefined {
   const { verb } = situation.command;
-  if (verb === "up" || verb === "deploy" || verb === "create" || verb === "run") return deployIntent(situation);
+  if (["up", "deploy", "create", "run", "scale"].includes(verb)) return deployIntent(situation);
   if (verb === "down" || verb === "rm") return removalIntent(situation);
-  if (verb === "stop" || verb === "start" || verb === "restart") return stateIntent(situation);
+  if (/^(stack )?(stop|kill|start|restart)$/.test(verb)) return stateIntent(situation);
   if (verb === "pull") return { verdict: "succeeds", fates: {} };
   // history.ts has the rules of a rollback.
   if (verb === "rollback") return { verdict: "either", fates: {} };
@@ -46,23 +55,27 @@ function deployIntent(situation: Situation): Intent | undefined {
   const named = names.length === 0 ? activeKeys(situation) : names;
   const read = noDeps ? named : withDependencies(project, named);
   const keys = read.filter((key) => verb !== "run" || !names.includes(key));
-  const lacksOwner = keys.includes("client") && !keys.includes("vpn");
+  const lacksOwner = keys.some(isSidecar) && !keys.includes("vpn");
   if (lacksOwner && !isRunning(find("vpn"))) return undefined;
   const isBroken = mistake !== undefined && read.includes("web");
+  const failsStep = mistake === "step" && keys.includes("api") && verb !== "create" && !command.isDryRun;
   // The deploy is refused only if it would stop running tasks, or if another service publishes the port.
   if (isBroken && mistake === "reservation" && !(verb !== "run" && isRunning(find("web")))) return undefined;
   if (isBroken && mistake === "port" && !(verb !== "run" && before.services["blog_web"])) return undefined;
   if (isBroken && mistake === "image" && verb === "run") return undefined;
 
+  const moved = movedSettings(situation, keys);
   const deployed = fatesOf(keys, (key): Fate => {
     const getsNewContainer = command.recreates === true && named.includes(key);
-    const isStopped = verb === "create" && (!isRunning(find(key)) && key !== "client" ? true : "either");
-    return { isDeployed: true, settings: settingsOf(project, key), isStopped, getsNewContainer };
+    const isStopped = verb === "create" && (!isRunning(find(key)) && !isSidecar(key) ? true : "either");
+    const settings = { ...settingsOf(project, key), ...(key === "vpn" && moved) };
+    // `create` gives a running service no new replicas, and `run` takes none away.
+    const replicas = verb === "create" || verb === "run" ? {} : { replicas: key === "api" ? replicasOf(command) : 1 };
+    return { isDeployed: true, settings, isStopped, getsNewContainer, ...replicas };
   });
-  const { port, allow } = settingsOf(project, "vpn");
   const inactive = members.filter((key) => verb === "deploy" && project.services[key] && !keys.includes(key));
   const fates = {
-    ...(lacksOwner && fatesOf(["vpn"], () => ({ settings: { port, allow } }))),
+    ...(lacksOwner && fatesOf(["vpn"], () => ({ settings: moved }))),
     ...(prunes && fatesOf(inactive, () => ({ becomes: "any" }))),
     ...(prunes && fatesOf(orphans, () => ({ becomes: "removed" }))),
     ...deployed,
@@ -77,8 +90,33 @@ function deployIntent(situation: Situation): Intent | undefined {
     isBroken || (lacksVolume && !find("web")) || (verb !== "create" && rivals.some((key) => isRunning(find(key))));
   const keepsSwarmDefaults = members.some((key) => !find(key)?.rest.includes("compose"));
   const isOpen = lacksVolume || rivals.length > 0 || (verb === "create" && names.length > 0 && keepsSwarmDefaults);
-  return { verdict: isRefused ? "is refused" : isOpen ? "either" : "succeeds", fates };
+  return {
+    verdict: isRefused || failsStep ? "is refused" : isOpen ? "either" : "succeeds",
+    fates,
+    mayFailLate: failsStep,
+  };
 }
+
+/** The owner has the port and the site of each sidecar as of that sidecar's last deploy. `keys`: the deployed services. */
+function movedSettings(situation: Situation, keys: readonly string[]): Pick<Settings, "port" | "allow"> {
+  const { services } = situation.project;
+  const { find } = helpersOf(situation);
+  const present = find("vpn")?.settings;
+  const follows = (key: string) => keys.includes(key) || !present || (keys.includes("vpn") && !find(key));
+  const ports = Object.keys(services)
+    .filter(isSidecar)
+    .flatMap((key) =>
+      follows(key)
+        ? (services[key]?.port ?? [])
+        : (present?.port?.split(",").filter((port) => port.startsWith("809") === (key === "relay")) ?? []),
+    );
+  return {
+    port: ports.sort().join() || undefined,
+    allow: follows("client") ? services["client"]?.allow : present?.allow,
+  };
+}
+
+export const isSidecar = (key: string): boolean => key === "client" || key === "relay";
 
 function removalIntent(situation: Situation): Intent {
   const { command } = situation;
@@ -86,7 +124,7 @@ function removalIntent(situation: Situation): Intent {
   const keys = [...chosenMembers(situation, command.names), ...(command.prunes ? orphans : [])];
   const staying = members.filter((key) => !keys.includes(key));
   const isRefused = command.deletesVolumes && staying.length > 0;
-  const isOpen = namesUnknown(situation) || (keys.includes("vpn") && staying.includes("client"));
+  const isOpen = namesUnknown(situation) || (keys.includes("vpn") && staying.some(isSidecar));
   return {
     verdict: isRefused ? "is refused" : isOpen ? "either" : "succeeds",
     fates: fatesOf(keys, () => ({ becomes: "removed" })),
@@ -94,18 +132,29 @@ function removalIntent(situation: Situation): Intent {
 }
 
 function stateIntent(situation: Situation): Intent | undefined {
-  const { command, project } = situation;
-  const { verb, names, isByName } = command;
-  const { find, fatesOf, orphans } = helpersOf(situation);
+  const { command, project, before, migration } = situation;
+  const { names, isByName } = command;
+  const isWhole = command.verb.startsWith("stack");
+  const verb = command.verb.replace("stack ", "").replace("kill", "stop");
+  const { find, fatesOf, orphans, members } = helpersOf(situation);
+  // It is refused halfway.
+  if (command.verb === "stack restart" && !members.every((key) => isRunning(find(key)))) return undefined;
   // Without the file, the dependencies are those of the last deploy, whose database may have had the other name.
   if (isByName && verb === "start" && names.length > 0 && orphans.length > 0) return undefined;
-  const keys = chosenMembers(situation, verb === "start" ? withDependencies(project, names) : names);
+  const keys = isWhole
+    ? members
+    : chosenMembers(situation, verb === "start" ? withDependencies(project, names) : names);
   const hasOwner = keys.includes("vpn") || isRunning(find("vpn"));
-  if (verb !== "stop" && keys.includes("client") && !hasOwner) return undefined;
+  if (verb !== "stop" && keys.some(isSidecar) && !hasOwner) return undefined;
   const hasTwoDatabases = verb !== "stop" && find("db") !== undefined && find("postgres") !== undefined;
   const hasNoContainer = chosenMembers(situation, names).length === 0;
+  const startsApi = verb !== "stop" && before.step !== undefined && (names.length === 0 || names.includes("api"));
+  const fails = startsApi && (find("api") ? migration.debt === "failing step" : !migration.isComplete);
+  const mayFail = startsApi && migration.debt === "unknown";
+  const isOpen = hasNoContainer || namesUnknown(situation) || hasTwoDatabases || mayFail;
   return {
-    verdict: hasNoContainer || namesUnknown(situation) || hasTwoDatabases ? "either" : "succeeds",
+    verdict: fails ? "is refused" : isOpen ? "either" : "succeeds",
+    mayFailLate: fails || mayFail,
     fates: fatesOf(keys, () => ({ isStopped: verb === "stop", restarts: verb === "restart" })),
   };
 }
@@ -126,12 +175,10 @@ function serviceIntent(situation: Situation): Intent | undefined {
   return { verdict: isOpen ? "either" : "succeeds", fates: fatesOf(names, () => fate) };
 }
 
-/** A sidecar's port and site belong to its owner. */
+/** A sidecar's port and site belong to its owner, for which `movedSettings` has them. */
 export function settingsOf({ name, services }: Project, key: string): Settings {
   const { image = "", value, volume, config, owner } = services[key] ?? {};
-  const { port, allow } = owner
-    ? {}
-    : (Object.values(services).find((each) => each.owner === key) ?? services[key] ?? {});
+  const { port, allow } = owner ? {} : (services[key] ?? {});
   return {
     tag: image,
     value: String(value),

@@ -11,15 +11,19 @@ export class Memory {
   readonly #files = new Map<string, readonly string[]>();
   readonly #images = new Map<string, readonly string[]>();
   readonly #addresses = new Map<string, string>();
+  /** What `api` gets as its image mount at the next `up`. */
+  #mounted: string | undefined;
   /** The files that the last release may have come from. */
   #declared: readonly Project[] = [];
   readonly #everDeclared: Project[] = [];
 
   /** `target`: what a rollback restores. `build`: the registry's newest. */
   *check(transition: Transition, target: Services | undefined, build: number): Iterable<Violation> {
-    const { command, project, exit, after } = transition;
+    const { command, project, intent, exit, after } = transition;
+    if (exit !== 0 && intent.mayFailLate) this.#noteLateFailure(project);
     if (command.isDryRun || exit !== 0) return;
     yield* this.#checkVolumes(transition);
+    yield* this.#checkMountedImage(transition, build);
     this.#expectFiles(transition, target);
     for (const [name, service] of Object.entries(after.services)) {
       if (name.startsWith(`${project.name}_`)) yield* this.#checkImage(name, transition, build);
@@ -42,6 +46,28 @@ export class Memory {
       }
     }
     this.#note(transition, build);
+  }
+
+  #noteLateFailure(project: Project): void {
+    this.#images.clear();
+    this.#mounted = undefined;
+    this.#declared = [...this.#declared, project];
+    this.#everDeclared.push(project);
+  }
+
+  *#checkMountedImage({ command, project, intent, before, after }: Transition, build: number): Iterable<Violation> {
+    const { verb, names } = command;
+    const [old, now] = [before, after].map(({ services }) => services["shop_api"]?.mounted);
+    const fate = intent.fates["shop_api"];
+    const subject = "the image that shop_api mounts";
+    if (fate?.isDeployed && verb !== "deploy") {
+      yield* differences("a project keeps its images until a pull", subject, now, this.#mounted ?? now);
+      this.#mounted = now;
+    } else if (verb === "pull" && project.services["api"] && (names.length === 0 || names.includes("api")))
+      this.#mounted = `assets:1@${digestOf(build)}`;
+    else if (verb === "deploy" || verb.includes("rollback") || verb === "service rm" || command.deletesVolumes)
+      this.#mounted = undefined;
+    else if (!fate?.becomes) yield* differences("nothing else changes", subject, now, old);
   }
 
   #expectFiles({ command: { verb }, project, intent }: Transition, target: Services | undefined): void {
@@ -104,8 +130,8 @@ export class Memory {
   #note(transition: Transition, build: number): void {
     const { command, project, before, after } = transition;
     const { verb, names } = command;
-    if (["up", "deploy", "create", "run"].includes(verb)) this.#everDeclared.push(project);
-    if (verb === "up" || verb === "deploy" || verb === "create") this.#declared = [project];
+    if (["up", "deploy", "create", "run", "scale"].includes(verb)) this.#everDeclared.push(project);
+    if (verb === "up" || verb === "deploy" || verb === "create" || verb === "scale") this.#declared = [project];
     if (verb === "run") this.#declared = [...this.#declared, project];
     if (verb === "rollback") this.#declared = [...this.#everDeclared];
     if (verb === "pull")

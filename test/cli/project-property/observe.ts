@@ -1,5 +1,5 @@
 // What a user can see of the swarm between two commands.
-import type { Payload, Service } from "../../../src/docker/index.js";
+import type { Network, Payload, Service } from "../../../src/docker/index.js";
 import type { Container, Swarm } from "../support/project-swarm.js";
 
 /** What the Compose file decides. */
@@ -16,6 +16,9 @@ export interface SeenService {
   readonly settings: Settings;
   /** With its digest. */
   readonly image: string;
+  /** The source of its image mount. */
+  readonly mounted: string | undefined;
+  readonly replicas: number;
   readonly isStopped: boolean;
   readonly containers: readonly Container[];
   /** The version of the project files that its container sees. */
@@ -31,24 +34,30 @@ export type Services = Readonly<Record<string, SeenService>>;
 export interface Seen {
   /** By full name. */
   readonly services: Services;
+  /** The job of the step of `api`, which is not among the services. */
+  readonly step: { readonly settings: string; readonly fails: boolean } | undefined;
   readonly volumes: readonly string[];
   readonly networks: readonly string[];
 }
 
+export const stepName = "shop_api-pre-start-1";
+
 export async function observe(swarm: Swarm): Promise<Seen> {
-  const lines = async (line: string) => (await swarm.ok(line)).out.split("\n").filter(Boolean).sort();
-  const inspect = async <T>(kind: string, ids: readonly string[]): Promise<readonly T[]> =>
-    ids.length === 0 ? [] : JSON.parse((await swarm.ok(`${kind} inspect ${ids.join(" ")}`)).out);
-  const networks = await lines("network ls --no-trunc --format {{.Name}}={{.ID}}");
-  const proxy = networks.find((line) => line.startsWith("proxy="))?.split("=")[1];
+  const list = async <T>(path: string) => (await swarm.get(path)) as readonly T[];
+  const allNetworks = await list<Network>("/networks");
+  const networks = allNetworks.map(({ Name, Id }) => `${Name}=${Id}`).sort();
+  const proxy = allNetworks.find(({ Name }) => Name === "proxy")?.Id;
+  const all = await list<Service>("/services");
   // `run` may leave a service without replicas.
-  const services = (await inspect<Service>("service", await lines("service ls -q"))).filter(
-    ({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0,
-  );
-  const configs = await inspect<Payload>(
-    "config",
-    services.flatMap((each) => configIdOf(each) ?? []),
-  );
+  const services = all.filter(({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0 && Spec.Name !== stepName);
+  const job = all.find(({ Spec }) => Spec.Name === stepName)?.Spec.TaskTemplate.ContainerSpec ?? undefined;
+  const step = job && {
+    settings: JSON.stringify([job.Image, job.Env, job.Args, job.Mounts, job.Healthcheck, job.Labels]),
+    fails: job.Args?.[0] === "false",
+  };
+  const configs: Payload[] = [];
+  for (const id of services.flatMap((each) => configIdOf(each) ?? []))
+    configs.push((await swarm.get(`/configs/${id}`)) as Payload);
   const running = swarm.running();
   const see = (service: Service): [string, SeenService] => {
     const { Spec, Stopped, Endpoint } = service;
@@ -61,7 +70,11 @@ export async function observe(swarm: Swarm): Promise<Seen> {
       value: valueIn(Env ?? []),
       volume: Mounts?.find(({ Type }) => Type === "volume")?.Source,
       config: data && atob(data),
-      port: ports?.map((parts) => parts.join(":")).join() || undefined,
+      port:
+        ports
+          ?.map((parts) => parts.join(":"))
+          .sort()
+          .join() || undefined,
       allow: Spec.Labels?.["skep.http.allow"],
     };
 
@@ -70,6 +83,8 @@ export async function observe(swarm: Swarm): Promise<Seen> {
       {
         settings,
         image: Image,
+        mounted: Mounts?.find(({ Target }) => Target === "/assets")?.Source,
+        replicas: Spec.Mode.Replicated?.Replicas ?? 1,
         isStopped: Stopped === true,
         containers,
         files: containers[0] && filesIn(containers[0]),
@@ -78,7 +93,7 @@ export async function observe(swarm: Swarm): Promise<Seen> {
       },
     ];
   };
-  return { services: Object.fromEntries(services.map(see)), volumes: swarm.volumes(), networks };
+  return { services: Object.fromEntries(services.map(see)), step, volumes: swarm.volumes(), networks };
 }
 
 export const valueIn = (env: readonly string[]) => env.find((line) => line.startsWith("V="))?.slice(2);

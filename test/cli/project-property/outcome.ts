@@ -30,10 +30,21 @@ export function* outcomeViolations(transition: Transition): Iterable<Violation> 
   if (intent.verdict === (exit === 0 ? "is refused" : "succeeds") && !(isPlan && exit === 0))
     return yield { rule: `the command ${intent.verdict}`, detail: `it exited with ${exit}` };
   if (command.isDryRun) return yield* differences("a dry run changes nothing", "swarm", after, before);
+  if (exit !== 0 && intent.mayFailLate) return yield* lateFailureViolations(transition);
   if (exit !== 0) return yield* differences("a refusal changes nothing", "swarm", after, before);
   for (const name of new Set([before.services, after.services, intent.fates].flatMap(Object.keys))) {
     const isRolledBack = command.verb === "rollback" && name.startsWith(`${transition.project.name}_`);
     if (!isRolledBack) yield* fateViolations(name, intent.fates[name], transition);
+    yield* containerViolations(name, after);
+  }
+}
+
+function* lateFailureViolations(transition: Transition): Iterable<Violation> {
+  const { intent, before, after } = transition;
+  for (const name of new Set([before.services, after.services].flatMap(Object.keys))) {
+    const isRestarted = intent.fates[name]?.restarts && !before.services[name]?.isStopped;
+    if (!intent.fates[name] || (name === "shop_api" && !isRestarted))
+      yield* fateViolations(name, undefined, transition);
     yield* containerViolations(name, after);
   }
 }
@@ -49,8 +60,10 @@ function* fateViolations(name: string, fate: Fate | undefined, { before, after }
   yield* differences(rule, name, now.settings, { ...old?.settings, ...fate?.settings });
   if (fate?.isStopped !== "either")
     yield* differences(rule, `${name}.isStopped`, now.isStopped, fate?.isStopped ?? old?.isStopped);
+  if (fate?.replicas || !fate?.isDeployed)
+    yield* differences(rule, `${name}.replicas`, now.replicas, fate?.replicas ?? old?.replicas);
   if (!old || !isRunning(old) || !isRunning(now)) return;
-  const isReplaced = taskOf(old) !== taskOf(now);
+  const isReplaced = !now.containers.some(({ name }) => old.containers.some((each) => each.name === name));
   const hasNewOwner = isSidecar(name) && taskOf(before.services[owner]) !== taskOf(after.services[owner]);
   const hasChanged = fate && !isDeepStrictEqual(specOf(old), specOf(now));
   if (fate?.getsNewContainer && idOf(old) === idOf(now)) yield { rule, detail: `${name} has kept its container` };
@@ -59,24 +72,24 @@ function* fateViolations(name: string, fate: Fate | undefined, { before, after }
     yield { rule: "nothing else changes", detail: `the container of ${name} was replaced` };
 }
 
-/** Each service that is not stopped has one container, which has the service's settings. */
+/** Each service that is not stopped has a container for each replica, which has the service's settings. */
 function* containerViolations(name: string, { services }: Seen): Iterable<Violation> {
   const service = services[name];
   if (!service) return;
-  const { isStopped, containers, image, settings } = service;
+  const { isStopped, containers, image, settings, replicas } = service;
   const runs = !isStopped && (!isSidecar(name) || isRunning(services[owner]));
   yield* differences(
     "containers follow their services",
     `${name}.containers`,
     containers.map((each) => ({ image: each.image, value: valueIn(each.env), volume: each.volumes[0] })),
-    runs ? [{ image, value: settings.value, volume: settings.volume }] : [],
+    Array.from({ length: runs ? replicas : 0 }, () => ({ image, value: settings.value, volume: settings.volume })),
   );
 }
 
 export const specOf = ({ settings, image, rest }: SeenService) => ({ settings, image, rest });
 
 const owner = "shop_vpn";
-const isSidecar = (name: string): boolean => name === "shop_client";
+const isSidecar = (name: string): boolean => name === "shop_client" || name === "shop_relay";
 const taskOf = (service: SeenService | undefined) => service?.containers[0]?.name;
 const idOf = (service: SeenService | undefined) => service?.containers[0]?.id;
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;

@@ -18,6 +18,8 @@ interface ServiceFile {
   readonly config?: number;
   /** Whether it has an env file, and joins the external network `proxy`. */
   readonly isFront?: true;
+  /** The version of its `pre_start` step. Such a service also mounts the image `assets:1`. */
+  readonly step?: number;
 }
 
 export interface Project {
@@ -38,6 +40,18 @@ export const shop: Project = {
     tool: { image: "tool:1", value: 1, needs: "db", directory: "app", hasProfile: true },
   },
   versions: { app: 1, conf: 1 },
+};
+
+/** The same project with the services that Skep derives from others: a step, and the owner of two sidecars. */
+export const derivedShop: Project = {
+  ...shop,
+  services: {
+    db: { image: "pg:1", value: 1, volume: "pg1" },
+    api: { image: "api:1", value: 1, needs: "db", step: 1 },
+    vpn: { image: "vpn:1", value: 1 },
+    client: { image: "client:1", value: 1, owner: "vpn", port: "8080", allow: "all" },
+    relay: { image: "relay:1", value: 1, owner: "vpn", port: "8090" },
+  },
 };
 
 export const blog: Project = {
@@ -63,6 +77,9 @@ export const edits = {
   allowlist: (project, n) => change(project, "client", { allow: `10.${n % 256}.0.0/16` }),
   port: (project) =>
     change(project, "client", { port: project.services["client"]?.port === "8080" ? "127.0.0.1:8081" : "8080" }),
+  "relay port": (project) =>
+    change(project, "relay", { port: project.services["relay"]?.port === "8090" ? "8091" : "8090" }),
+  step: (project, n) => change(project, "api", { step: n }),
   volume: (project, n) => change(project, databaseOf(project), { volume: `pg${n}` }),
   external: (project) => ({ ...project, external: project.external ? undefined : "uploads" }),
   rename(project) {
@@ -78,7 +95,8 @@ export const edits = {
 
 /** Each makes `web` impossible to deploy. */
 export const mistakes = ["reservation", "image", "env file", "secret", "port"] as const;
-export type Mistake = (typeof mistakes)[number];
+/** `step` makes the step of `api` fail. */
+export type Mistake = (typeof mistakes)[number] | "step";
 
 /** The files of a checkout, by name. */
 export function filesOf(project: Project, mistake?: Mistake): Readonly<Record<string, string | undefined>> {
@@ -90,7 +108,9 @@ export function filesOf(project: Project, mistake?: Mistake): Readonly<Record<st
   const lines = [
     `name: ${name}`,
     "services:",
-    ...Object.entries(services).map(([key, each]) => `  ${key}: ${flow(keysOf(each, each.isFront && mistake))}`),
+    ...Object.entries(services).map(
+      ([key, each]) => `  ${key}: ${flow(keysOf(each, each.isFront || each.step ? mistake : undefined))}`,
+    ),
     `volumes: ${flow(Object.fromEntries(volumes))}`,
     "networks: {proxy: {external: true}}",
     ...(config ? [`configs: {settings: {content: "${config}"}}`] : []),
@@ -105,16 +125,18 @@ export function filesOf(project: Project, mistake?: Mistake): Readonly<Record<st
 }
 
 function keysOf(service: ServiceFile, mistake: Mistake | undefined): object {
-  const { image, value, needs, owner, hasProfile, port, allow, volume, directory, config, isFront } = service;
+  const { image, value, needs, owner, hasProfile, port, allow, volume, directory, config, isFront, step } = service;
   const mounts = [
     // The simulator's checks take a service's first mount for a named volume.
     ...(volume ? [`${volume}:/data`] : [{ type: "tmpfs", target: "/t" }]),
     ...(directory ? [directory === "app" ? "./app:/app" : "./conf:/conf:ro"] : []),
+    ...(step ? [{ type: "image", source: "assets:1", target: "/assets" }] : []),
   ];
   return {
     image,
     environment: [`V=${value}`],
-    ...((volume || directory) && { volumes: mounts }),
+    ...((volume || directory || step) && { volumes: mounts }),
+    ...(step && { pre_start: [{ command: [mistake === "step" ? "false" : "true", String(step)] }] }),
     ...(needs && { depends_on: [needs] }),
     ...(owner && { network_mode: `service:${owner}` }),
     ...(hasProfile && { profiles: ["tools"] }),

@@ -1,13 +1,15 @@
 // Runs a sequence through the CLI, checks each command against the model, and writes down the script.
+
 import { messageOf } from "../../../src/base/index.js";
 import { shrinker } from "../../../src/sim/shrink.js";
 import { digestOf, type Swarm, startSwarm } from "../support/project-swarm.js";
 import { History } from "./history.js";
-import { intentOf, type Situation, settingsOf } from "./intent.js";
+import { intentOf, replicasOf, type Situation, settingsOf } from "./intent.js";
 import { Memory } from "./memory.js";
-import { observe, valueIn } from "./observe.js";
+import { Migration } from "./migration.js";
+import { observe, stepName, valueIn } from "./observe.js";
 import { differences, outcomeViolations, type Transition, type Violation } from "./outcome.js";
-import { blog, databaseOf, edits, filesOf, type Project, shop } from "./projects.js";
+import { blog, databaseOf, edits, filesOf, type Project } from "./projects.js";
 import type { Checkout, Command, Step } from "./steps.js";
 
 interface Failure extends Violation {
@@ -27,12 +29,13 @@ interface Result {
 const settleMs = 4_000;
 
 /** Stops at the first violation. */
-export async function runSteps(steps: readonly Step[]): Promise<Result> {
+export async function runSteps(steps: readonly Step[], shop: Project): Promise<Result> {
   const swarm = await startSwarm();
   const checkouts: Record<Checkout, Project> = { a: shop, b: shop, blog };
   const modelOf = (name: string) => ({ history: new History(name), memory: new Memory() });
   const models = { shop: modelOf("shop"), blog: modelOf("blog") };
   const script = new Script(swarm);
+  const migration = new Migration();
   let commands = 0;
   await script.run("network create --driver overlay proxy");
   let before = await observe(swarm);
@@ -43,7 +46,7 @@ export async function runSteps(steps: readonly Step[]): Promise<Result> {
     if (step.kind !== "command") continue;
     const project = checkouts[step.checkout];
     const command = { ...step, names: step.names.map((key) => keyIn(project, key)) };
-    const situation = { command, project, before };
+    const situation = { command, project, before, migration };
     const intent = intentOf(situation);
     if (intent === undefined) continue;
     const { history, memory } = models[step.checkout === "blog" ? "blog" : "shop"];
@@ -53,12 +56,13 @@ export async function runSteps(steps: readonly Step[]): Promise<Result> {
         failure: { rule: "the simulator's checks hold", detail: performed, script: script.text(), at },
         commands,
       };
-    const { exit, violations } = performed;
+    const { exit, violations, stepRuns } = performed;
     const transition: Transition = { ...situation, intent, exit, after: await observe(swarm) };
     const [violation] = [
       ...outcomeViolations(transition),
       ...history.violations(transition),
       ...memory.check(transition, history.target, swarm.registry.build),
+      ...migration.check(transition, stepRuns),
       ...violations,
     ];
     if (violation) return { failure: { ...violation, script: script.text(), at }, commands };
@@ -84,13 +88,14 @@ async function perform({ command, project, before }: Situation, script: Script, 
     /release \d+/.exec((await swarm.skep(`stack rollback --plan ${project.name}`)).out)?.[0];
   const keepsTarget = verb === "run" || isDryRun;
   const target = keepsTarget && (await rollbackTarget());
-  if (!isByName && verb !== "rollback" && !verb.startsWith("service")) script.save(checkout, filesOf(project, mistake));
+  if (!isByName && !/^(rollback|service|stack)/.test(verb)) script.save(checkout, filesOf(project, mistake));
   const tag = before.services[`${project.name}_${names[0]}`]?.settings.tag;
   const exit = await script.run(lineOf(command, project.name, `${tag}@${digestOf(1)}`));
   await swarm.cluster.advance(settleMs);
   // `up -d` leaves the result to the leader, and a release that the next one supersedes is no target for a rollback.
   const newestResult = async () => (await swarm.skep(`stack history --format {{.Result}} ${project.name}`)).out;
-  if (verb === "up" && (await newestResult()).startsWith("deploying")) await swarm.cluster.advance(3 * settleMs);
+  if ((verb === "up" || verb === "scale") && (await newestResult()).startsWith("deploying"))
+    await swarm.cluster.advance(3 * settleMs);
   const violations: Violation[] = [];
   if (keepsTarget)
     violations.push(
@@ -105,6 +110,7 @@ async function perform({ command, project, before }: Situation, script: Script, 
   const runs = swarm.runs.splice(0).map((each) => ({ image: each.image.split("@")[0], value: valueIn(each.env) }));
   const hasRun = verb === "run" && exit === 0 && !isDryRun;
   violations.push(...differences("a run uses the current file", "runs", runs, hasRun ? [{ image, value }] : []));
+  const stepRuns = swarm.starts.flatMap(({ started }) => (started.service === stepName ? started : []));
   for (const { started, beside } of swarm.starts.splice(0)) {
     const rival = beside.find(({ volumes }) => started.image.startsWith("pg:") && volumes[0] === started.volumes[0]);
     if (rival)
@@ -113,7 +119,7 @@ async function perform({ command, project, before }: Situation, script: Script, 
         detail: `${started.service} started beside ${rival.service}`,
       });
   }
-  return { exit, violations };
+  return { exit, violations, stepRuns };
 }
 
 function lineOf(command: Command, project: string, firstBuild: string): string {
@@ -126,6 +132,8 @@ function lineOf(command: Command, project: string, firstBuild: string): string {
   if (verb === "service update") return `service update --env-add V=${n} ${service}`;
   if (verb === "service pin") return `service update --image ${firstBuild} ${service}`;
   if (verb.startsWith("service")) return `${verb} ${service}`;
+  if (verb.startsWith("stack")) return `${verb} ${project}`;
+  if (verb === "scale") return `compose -f ${file} scale ${names[0]}=${replicasOf(command)}`;
   if (verb === "deploy")
     return words(
       "stack",

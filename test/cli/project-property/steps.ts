@@ -1,13 +1,14 @@
 // Draws the steps of a sequence. A step makes sense after any other, so the shrinker can drop each one.
 import { SeededRandom } from "../../../src/sim/index.js";
-import { type edits, type Mistake, mistakes } from "./projects.js";
+import { derivedShop, type edits, type Mistake, mistakes, type Project, shop } from "./projects.js";
 
 /** `a` and `b` are two checkouts of the project `shop`. */
 export type Checkout = "a" | "b" | "blog";
 
 const composeVerbs = ["up", "create", "run", "rm", "down", "restart", "stop", "start", "pull"] as const;
 type ServiceVerb = "service update" | "service pin" | "service restart" | "service rollback" | "service rm";
-type Verb = (typeof composeVerbs)[number] | "deploy" | "rollback" | ServiceVerb;
+type StackVerb = "deploy" | "rollback" | "stack stop" | "stack start" | "stack restart";
+type Verb = (typeof composeVerbs)[number] | "scale" | "kill" | StackVerb | ServiceVerb;
 
 export interface Command {
   readonly kind: "command";
@@ -78,34 +79,70 @@ const editKinds: Weights<keyof typeof edits> = {
   rename: 1,
 };
 
+/** What a sequence is drawn from. */
+export interface Shape {
+  readonly project: Project;
+  readonly verbs: Weights<Verb>;
+  readonly keys: Weights<string>;
+  readonly edits: Weights<keyof typeof edits>;
+}
+
+export const shapes = {
+  files: { project: shop, verbs, keys, edits: editKinds },
+  derived: {
+    project: derivedShop,
+    verbs: {
+      ...verbs,
+      deploy: 4,
+      rollback: 5,
+      run: 1,
+      create: 5,
+      down: 3,
+      stop: 6,
+      pull: 4,
+      scale: 6,
+      kill: 1,
+      "stack stop": 3,
+      "stack start": 3,
+      "stack restart": 1,
+    },
+    keys: { api: 4, client: 2, relay: 2, vpn: 1, db: 1 },
+    edits: { image: 3, variable: 2, step: 2, allowlist: 1, port: 3, "relay port": 3 },
+  },
+} as const satisfies Record<string, Shape>;
+
 const concernedBy: Partial<Record<keyof typeof edits, string>> = {
   app: "web",
   conf: "vpn",
   config: "worker",
   allowlist: "client",
   port: "client",
+  "relay port": "relay",
+  step: "api",
   volume: "db",
   external: "web",
   rename: "db",
 };
 
-export function drawSteps(seed: number, commands: number): readonly Step[] {
+export function drawSteps(seed: number, commands: number, shape: Shape): readonly Step[] {
   const random = new SeededRandom(seed);
   const first = { kind: "command", checkout: "a", names: [], n: 0 } as const;
   const steps: Step[] = [];
-  if (random.chance(0.5)) steps.push({ ...first, verb: "up", checkout: "blog" });
+  const hasStep = shape.project.services["api"] !== undefined;
+  if (!hasStep && random.chance(0.5)) steps.push({ ...first, verb: "up", checkout: "blog" });
   if (random.chance(0.8)) steps.push({ ...first, verb: random.chance(0.8) ? "up" : "deploy" });
   for (let count = 0; count < commands; count++) {
-    const checkout = pick(random, { a: 15, b: 4, blog: 1 });
-    while (checkout !== "blog" && random.chance(0.55)) steps.push(drawEdit(random, checkout, steps.length + 2));
+    const checkout = pick(random, { a: 15, b: 4, blog: Number(!hasStep) });
+    while (checkout !== "blog" && random.chance(0.55)) steps.push(drawEdit(random, shape, checkout, steps.length + 2));
     const edit = steps.at(-1);
-    const draw = (verb?: Verb) => drawCommand(random, checkout, steps.length + 2, verb);
+    const draw = (verb?: Verb) => drawCommand(random, shape, checkout, steps.length + 2, verb);
     // After an edit, a user often deploys only a service that it concerns.
     const names = edit?.kind === "edit" && random.chance(0.4) && [concernedBy[edit.edit] ?? edit.key];
     const command = names ? { ...draw("up"), names, noDeps: random.chance(0.5) } : draw();
     steps.push(command);
     const next = checkout === "blog" && command.verb !== "down" ? undefined : followerOf(command);
     if (next && random.chance(0.6)) steps.push(next === "restart" ? draw(next) : { ...first, verb: next, checkout });
+    if (next === "stop" && steps.at(-1) !== command) steps.push(draw(random.pick(["start", "stack start", "restart"])));
   }
   return steps;
 }
@@ -113,21 +150,23 @@ export function drawSteps(seed: number, commands: number): readonly Step[] {
 /** The sequences that scripts have, such as `deploy || rollback` and `down && up`. */
 function followerOf({ verb, names, mistake }: Command): Verb | undefined {
   if (verb === "down") return "up";
-  if (verb === "stop") return "start";
+  if (verb === "stop" || verb === "kill") return "start";
+  if (verb === "stack stop") return "stack start";
+  if (mistake === "step") return verb === "create" ? "start" : "stop";
   if (mistake || verb === "run") return "rollback";
   return verb === "up" && names.includes("web") ? "restart" : undefined;
 }
 
-function drawEdit(random: SeededRandom, checkout: "a" | "b", n: number): Step {
-  if (random.chance(0.08)) return { kind: "publish" };
+function drawEdit(random: SeededRandom, shape: Shape, checkout: "a" | "b", n: number): Step {
+  if (random.chance(shape.project === shop ? 0.08 : 0.2)) return { kind: "publish" };
   if (random.chance(checkout === "b" ? 0.4 : 0.03)) return { kind: "git pull", checkout };
-  return { kind: "edit", checkout, edit: pick(random, editKinds), key: pick(random, keys), n };
+  return { kind: "edit", checkout, edit: pick(random, shape.edits), key: pick(random, shape.keys), n };
 }
 
-function drawCommand(random: SeededRandom, checkout: Checkout, n: number, given?: Verb): Command {
-  const verb = given ?? pick<Verb>(random, checkout === "blog" ? { up: 2, down: 1 } : verbs);
+function drawCommand(random: SeededRandom, shape: Shape, checkout: Checkout, n: number, given?: Verb): Command {
+  const verb = given ?? pick<Verb>(random, checkout === "blog" ? { up: 2, down: 1 } : shape.verbs);
   const may = (p: number, ...some: readonly Verb[]) => some.includes(verb) && random.chance(p);
-  const names = checkout === "blog" ? [] : drawNames(random, verb);
+  const names = checkout === "blog" ? [] : drawNames(random, shape, verb);
   const isByName = may(0.3, "down", "rm", "stop", "start", "restart");
   const hasMistake = checkout !== "blog" && may(0.18, "up", "deploy", "create", "run", "down", "stop", "restart");
   const flags = {
@@ -139,13 +178,15 @@ function drawCommand(random: SeededRandom, checkout: Checkout, n: number, given?
     deletesVolumes: names.length === 0 && may(0.35, "down"),
     isDryRun: may(0.1, "up", "deploy", "create", "run", "down", "rm"),
     isByName,
-    mistake: hasMistake ? random.pick(mistakes) : undefined,
+    mistake: hasMistake ? random.pick<Mistake>(shape.project === shop ? mistakes : ["step"]) : undefined,
   };
   const set = Object.fromEntries(Object.entries(flags).filter(([, value]) => value));
   return { kind: "command", verb, checkout, names, n, ...set };
 }
 
-function drawNames(random: SeededRandom, verb: Verb): readonly string[] {
+function drawNames(random: SeededRandom, { project, keys }: Shape, verb: Verb): readonly string[] {
+  if (verb.startsWith("stack")) return [];
+  if (verb === "scale" || (verb === "run" && project !== shop)) return ["api"];
   if (verb === "run") return [pick(random, { tool: 3, web: 1, worker: 1 })];
   if (verb.startsWith("service")) return [pick(random, keys)];
   if (verb === "deploy" || verb === "rollback" || random.chance(verb === "down" ? 0.75 : 0.4)) return [];

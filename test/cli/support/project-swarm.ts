@@ -1,13 +1,15 @@
 // A swarm of one host in memory, with a registry, project files and one-off tasks, and a laptop that deploys to it.
+
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { expect } from "vitest";
 import { sleep } from "../../../src/base/index.js";
 import type { Engine } from "../../../src/engine/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import { newFolder, writeTree } from "../../support/project-files.js";
 import { startServer } from "../volumes/server.js";
-import { commandLineOf } from "./cluster.js";
+import { commandLineOf, transportOf } from "./cluster.js";
 import { answer } from "./io.js";
 
 export type Swarm = Awaited<ReturnType<typeof startSwarm>>;
@@ -42,6 +44,7 @@ export async function startSwarm() {
   // Polling for convergence takes most of a deploy's processor time.
   const onRequest = async (path: string) => (path.includes("/convergence") ? sleep(cluster.clock, 800) : undefined);
   const commandLine = commandLineOf(cluster, { registry: lookUp, onRequest });
+  const transport = transportOf(cluster, false);
   const texts = new Map<string, string>();
 
   const describe = ({ id, name, config, phase }: (typeof host.engine.containers)[number]): Container => {
@@ -90,6 +93,11 @@ export async function startSwarm() {
     starts,
     running,
     skep,
+    /** Reads a route of the API, which is cheaper than a command. */
+    get: async (path: string): Promise<unknown> => {
+      const { body } = await cluster.do(transport({ kind: "unix", path: "" }, { method: "GET", path, headers: {} }));
+      return json(body);
+    },
     /** Lets a task write a file on the host. */
     write,
     /** Writes files on the laptop, where each top directory is a Git checkout. Undefined deletes a file. */
