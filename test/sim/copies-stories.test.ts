@@ -166,6 +166,17 @@ test("a restore from an archive keeps the copy that a failover has left behind",
   expect(namesOn(w, home)).toEqual([volume]);
 });
 
+test("a host whose clone has become the home is reported, even if it joins as a new node", async () => {
+  const { w, home, other } = await start(1);
+  await play(
+    w,
+    () => act.clone(w, home),
+    () => act.move(w, other),
+    () => act.rejoin(w, home),
+  );
+  expect(w.problems().join()).toContain(`the old copy of volume ${volume} on ${home.name} has writes`);
+});
+
 test("moves leave no problem, and a prune deletes all their copies", async () => {
   const { w, home, other } = await start(1);
   await play(

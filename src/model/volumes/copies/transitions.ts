@@ -55,7 +55,11 @@ function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume
       return { ...next, stale, split: renamed(next.split), newer: renamed(next.newer), diverged };
     }
     case "takeover":
-      return withUnexamined(next, [former], () => change.since);
+      return withFutureSuspects(
+        withUnexamined(withSuspects(next, nodes), [former], () => change.since),
+        nodes,
+        millis(change.since),
+      );
     case "restore":
     case "forget":
       return withDataGivenUp(row, withSuspects(next, nodes), nodes, change.restoredMs);
