@@ -12,6 +12,7 @@ import type { StartRequest } from "../../deploy/request.js";
 import { startServices, stopServices } from "../../deploy/state.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { allInOrder } from "../../parallel.js";
+import { warnOfChangedPayloads } from "./changed-payloads.js";
 import { type ComposeCall, type killFlags, type restartFlags, type startFlags, type stopFlags } from "./flags.js";
 import { findProject } from "./project.js";
 import { withStopTimeout } from "./timeout.js";
@@ -69,11 +70,13 @@ async function signalAll(services: readonly Service[], verb: string, query: Quer
 }
 
 export async function start(call: ComposeCall<typeof startFlags>): Promise<void> {
+  await warnOfChangedPayloads(call);
   await startServices(await findProject(call), requestOf("start", call), call);
 }
 
 export async function restart(given: ComposeCall<typeof restartFlags>): Promise<void> {
   const call = await withStopTimeout(given);
+  await warnOfChangedPayloads(call);
   await startServices(await findProject(call), { ...requestOf("restart", call), noDeps: call.flags["no-deps"] }, call);
 }
 

@@ -1,0 +1,43 @@
+// Names the secrets and configs whose files have changed. `restart` and `start` keep the stored content, whereas Docker
+// Compose mounts the file itself.
+
+import { escapeControls, listSome, mapAtMost, shellQuote } from "../../../base/index.js";
+import type { StackPayload, StackService } from "../../../compose/index.js";
+import { rotate } from "../../deploy/prepare/payloads.js";
+import { convertProject } from "../../deploy/read/files.js";
+import { warn } from "../../io.js";
+import { requestsAtOnce } from "../../parallel.js";
+import type { ComposeCall } from "./flags.js";
+import { loadWith, withoutWarnings } from "./project.js";
+
+/** Never rejects, because the command itself needs neither these files nor the right to read secrets. */
+export async function warnOfChangedPayloads({ flags, args, client, io }: ComposeCall): Promise<void> {
+  if (flags.file ? flags.file.includes("-") : flags["project-name"]) return;
+  const stack = await loadWith({ flags, io: withoutWarnings(io) }, { targets: args }, (project) =>
+    convertProject(project, false, "compose"),
+  ).catch(() => undefined);
+  const services = stack?.services.filter(({ key }) => args.length === 0 || args.includes(key)) ?? [];
+  const used = stack?.payloads.filter((each) => each.spec && services.some((service) => uses(service, each))) ?? [];
+  const changed = await mapAtMost(used, requestsAtOnce, async (payload) => {
+    const rotation = await rotate({ ...payload, except: [] }, client, { dryRun: true }).catch(() => undefined);
+    return rotation?.Changed && !rotation.RotatedBy ? [`${payload.kind} ${payload.name}`] : [];
+  });
+  const names = changed.flat();
+  if (names.length === 0) return;
+  const command = ["skep compose up -d", ...args.map(shellQuote)].join(" ");
+  warn(
+    [
+      escapeControls(
+        `the containers keep the old content of ${listSome(names, 10)}. To apply the new content, run '${command}'`,
+      ),
+    ],
+    io,
+  );
+}
+
+function uses({ spec }: StackService, { kind, name }: StackPayload): boolean {
+  const { Secrets, Configs } = spec.TaskTemplate.ContainerSpec ?? {};
+  return kind === "secret"
+    ? (Secrets ?? []).some((each) => each.SecretName === name)
+    : (Configs ?? []).some((each) => each.ConfigName === name);
+}
