@@ -2,9 +2,11 @@
 
 import { escapeControls } from "../../../base/index.js";
 import type { MoveStarted, MoveStatus } from "../../../docker/index.js";
-import { segment } from "../../client.js";
+import { isFolderPath, isWithin } from "../../../model/index.js";
+import { type Client, segment } from "../../client.js";
 import { type Invocation, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
+import { fetchVolumeRecords } from "../../explain/node-plan.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
 import { untilInterrupted } from "../../interrupt.js";
@@ -35,19 +37,36 @@ export const move = verb({
   async run(invocation) {
     const { args, client, io } = invocation;
     const [name = "", node] = args;
-    const path = `/skep/v1/volumes/${segment(dataIdOf(name))}/move`;
+    const id = dataIdOf(name);
     if (invocation.flags.cancel) {
-      await client.post(`${path}/cancel`);
+      await client.post(`${movePath(id)}/cancel`);
       io.stdout.write(`${name}\n`);
       return;
     }
     if (node === undefined) throw new CliError(`specify the destination node: skep volume move ${name} NODE`);
-    const begun = await client.post<MoveStarted>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
-    io.stdout.write(`${begun.Volumes.join("\n")}\n`);
-    if (begun.ID === "") io.stderr.write(`volume ${name} is already on ${begun.Hostname}\n`);
-    else if (!invocation.flags.detach) await follow(path, begun, invocation);
+    const moved = new Set<string>();
+    for (const each of await homesAt(id, client)) {
+      if (moved.has(each)) continue;
+      const path = movePath(each);
+      const begun = await client.post<MoveStarted>(path, { query: { node } }).catch(needsNewerManagers("volume move"));
+      for (const volume of begun.Volumes) moved.add(volume);
+      io.stdout.write(`${begun.Volumes.join("\n")}\n`);
+      if (begun.ID === "") io.stderr.write(`volume ${each === id ? name : each} is already on ${begun.Hostname}\n`);
+      else if (!invocation.flags.detach) await follow(path, begun, invocation);
+    }
   },
 });
+
+const movePath = (id: string): string => `/skep/v1/volumes/${segment(id)}/move`;
+
+/** A directory without a home stands for the directories with one inside it. */
+async function homesAt(id: string, client: Client): Promise<readonly string[]> {
+  const records = isFolderPath(id) ? await fetchVolumeRecords(client) : [];
+  const homes = records.flatMap(({ Name, Home, Services }) =>
+    Home && Services.length > 0 && isWithin(Name, id) ? Name : [],
+  );
+  return homes.length === 0 || records.some(({ Name, Home }) => Home && isWithin(id, Name)) ? [id] : homes.sort();
+}
 
 async function follow(path: string, begun: MoveStarted, parts: MoveInvocation): Promise<void> {
   const {
