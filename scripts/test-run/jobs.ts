@@ -57,6 +57,7 @@ export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
     jobOf({ file: "test/seeds", projectName: "simulation" }, { SIM_SEEDS: "100" }),
     jobOf({ file: "test/cli/project-property/property.test.ts", projectName: "simulation" }, { SIM_SEEDS: "100" }),
     jobOf({ file: "test/sim/copies.test.ts", projectName: "simulation" }, { SIM_SEEDS: "100" }),
+    jobOf({ file: "test/cli/paths-property/property.test.ts", projectName: "simulation" }, { SIM_SEEDS: "25" }),
     ...["cut-links", "clones"].map((name) =>
       jobOf({ file: `test/sim/${name}.test.ts`, projectName: "simulation" }, { SIM_SEEDS: "25" }),
     ),

@@ -61,6 +61,8 @@ export const mount = table("mount.Mount", {
   TmpfsOptions: object("tmpfs", tmpfsOptions),
   /** For a bind mount: the stored image whose files the node lays over the source. */
   Files: omitEmptyText("files", skepOnly),
+  /** The names below the source, one a line, at which `Files` replaces a change that was made on the node. */
+  ReplaceChanged: omitEmptyText("replaceChanged", skepOnly),
 });
 
 export type Mount = JsonOf<typeof mount>;

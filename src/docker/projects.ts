@@ -48,6 +48,8 @@ export interface StackDeclaration {
   readonly Volumes: readonly { readonly Name: string; readonly External: boolean }[];
   /** The networks, secrets and configs that are not the project's own, such as "network proxy". */
   readonly ExternalObjects?: readonly string[];
+  /** The sources of the bind mounts that belong to the project. */
+  readonly Paths?: readonly string[];
   readonly Source?: StackSource;
 }
 

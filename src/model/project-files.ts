@@ -72,3 +72,6 @@ export function isDesktopMetadata(path: string): boolean {
 export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigint; readonly ino: bigint }): string {
   return (birthtimeNs || ino).toString(36);
 }
+
+/** @limit Stacks: days that a node keeps a file that `--replace-changed` has replaced */
+export const replacedKeptDays = 7;

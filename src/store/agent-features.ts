@@ -21,6 +21,7 @@ export const firstLevels = {
   tlsToTasks: 9,
   pathRedirects: 9,
   mountedBuilds: 9,
+  checkoutBackups: 9,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -24,6 +24,7 @@ export {
   tooOldText,
 } from "./agent-features.js";
 export { backupRecordOf, passSourceOn, raiseGeneration } from "./backups/backups.js";
+export { type Checkout, checkoutsOf, homedDirectories, type MountedPath } from "./backups/checkouts.js";
 export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData, savesFolder } from "./backups/plans.js";
 export { type AccountBinding, accountBindingOf, checkAccountBinding } from "./certificates/binding.js";
 export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificates/bundle.js";

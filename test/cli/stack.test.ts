@@ -107,7 +107,7 @@ describe("deploy", () => {
       "create network shop_default
       create secret shop_key
       create service shop_db
-          mount /data: bind mount /srv (the path is outside the project)
+          mount /data: bind mount /srv (the path is outside the project) [data: db may write it]
         shop_db would be created with 1 task.
         The new task would be placed: 1 on w1.
       create service shop_migrate
@@ -157,7 +157,7 @@ describe("deploy", () => {
     expect((await plan(changed)).out).toMatchInlineSnapshot(`
       "rotate secret shop_key
       keep service shop_db
-          mount /data: bind mount /srv (the path is outside the project)
+          mount /data: bind mount /srv (the path is outside the project) [data: db may write it]
       keep service shop_migrate
       update service shop_web
           secret shop_key has new content

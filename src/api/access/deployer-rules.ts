@@ -18,7 +18,15 @@ import {
   type View,
   versionsOf,
 } from "../../manager/control/index.js";
-import { isOnNode, type PayloadKind, payloadName, permissionDenied, stackOf, stateId } from "../../model/index.js";
+import {
+  isCheckoutId,
+  isOnNode,
+  type PayloadKind,
+  payloadName,
+  permissionDenied,
+  stackOf,
+  stateId,
+} from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import type { MountingSpecs } from "./existing-volumes.js";
@@ -159,12 +167,18 @@ export function rotatesPayload(kind: PayloadKind): DeployerRule {
 export const changesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolume(id) };
 export const movesVolume: DeployerRule = { check: (deployer, { id }) => deployer.requireVolumeGroup(id) };
 
-/** The state, the choice of the latest backup and the cost of a check are an admin's. */
+/** The state, project files, the choice of the latest backup and the cost of a check are an admin's. */
 export const backsUpVolumes: DeployerRule = {
   check(deployer, { request }) {
     const body = readBody(request, "BackupRunRequest");
     const names = body.texts("Volumes");
-    if (names.length === 0 || names.includes(stateId) || body.flag("Accept") || body.flag("Check"))
+    if (
+      names.length === 0 ||
+      names.includes(stateId) ||
+      names.some(isCheckoutId) ||
+      body.flag("Accept") ||
+      body.flag("Check")
+    )
       throw permissionDenied(
         "backing up the swarm state, --accept and --check need the role admin",
         "needs-role-admin",

@@ -48,6 +48,7 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
     services,
     volumes,
     externalObjects,
+    paths: textsOf(body, "Paths").slice(0, projectEntriesMax),
     source: source && {
       directory: textOf(source, "Directory"),
       directoryId: textOf(source, "DirectoryID"),

@@ -28,7 +28,13 @@ export function encodeProject(project: Project, builds: ReadonlyMap<string, Imag
   };
 }
 
-function encodeDeclaration({ services, volumes, externalObjects, source }: ProjectDeclaration): StackDeclaration {
+function encodeDeclaration({
+  services,
+  volumes,
+  externalObjects,
+  paths,
+  source,
+}: ProjectDeclaration): StackDeclaration {
   return {
     Services: services.map(({ name, key, dependsOn, awaits, restartsWith }) => ({
       Name: name,
@@ -39,6 +45,7 @@ function encodeDeclaration({ services, volumes, externalObjects, source }: Proje
     })),
     Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
     ExternalObjects: externalObjects,
+    ...(paths.length > 0 && { Paths: paths }),
     ...(source && {
       Source: { Directory: source.directory, DirectoryID: source.directoryId, RepositoryIDs: source.repositoryIds },
     }),

@@ -15,6 +15,7 @@ export const changeFlags = {
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")',
     { shown: '"always"' },
   ),
+  "replace-changed": list("Take the project's version of the files under this path that were also changed on the node"),
   "send-untracked": list("Also send the files under this project path that Git does not track"),
   "with-registry-auth": toggle("Send registry authentication details to Swarm agents"),
 };

@@ -122,7 +122,7 @@ function stepLines(
   paint: Paint,
 ): readonly string[] {
   const details = [
-    ...[...Notes, ...Mounts.map(mountLine)].map((note) => `  ${note}`),
+    ...[...Notes, ...Mounts.map((mount) => mountLine(mount))].map((note) => `  ${note}`),
     ...(Plan ? planLines({ ...Plan, isBuilt }, paint) : []),
   ];
   return [`${Action} ${Kind} ${Name}`, ...details.filter(Boolean).map((line) => `  ${line}`)];

@@ -112,7 +112,7 @@ async function lockRequestOf(request: DeployRequest, { io }: CommandContext): Pr
 }
 
 /** What the project's record keeps of the file, for commands that have only the project's name. */
-function declarationOf({ outline: { services, volumes, externalObjects }, source }: ReadStack) {
+function declarationOf({ outline: { services, volumes, externalObjects }, projectPaths, source }: ReadStack) {
   return {
     Services: [...services].map(([Key, { name, dependencies, awaits, restartsWith }]) => ({
       Name: name,
@@ -123,6 +123,7 @@ function declarationOf({ outline: { services, volumes, externalObjects }, source
     })),
     Volumes: volumes.map(({ name, isExternal }) => ({ Name: name, External: isExternal })),
     ExternalObjects: externalObjects,
+    ...(projectPaths.size > 0 && { Paths: [...projectPaths.keys()] }),
     ...(source && { Source: source }),
   };
 }

@@ -20,6 +20,8 @@ export interface DeployRequest {
   readonly until: "submitted" | "started" | "converged";
   readonly timeoutMs: number | undefined;
   readonly isQuiet: boolean;
+  /** The paths whose untracked files are sent because the user has named them, or a parent, in an earlier deploy. */
+  readonly remembered?: readonly { readonly path: string; readonly named: string }[];
 }
 
 type DeployFlags = FlagValues<typeof changeFlags & typeof buildFlags & typeof releaseFlags> & {

@@ -8,3 +8,4 @@ export { emptySubmoduleText, lfsPointerText } from "./placeholders.js";
 export { downloadContents } from "./previous.js";
 export { IncompleteCheckout, type Selected, Selection } from "./selection.js";
 export { sortMissing } from "./untracked.js";
+export type { UntrackedPath } from "./untracked-paths.js";

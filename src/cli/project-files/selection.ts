@@ -22,14 +22,18 @@ import { hidesWriteModes, sentModeOf } from "./modes.js";
 import { emptySubmoduleText, lfsPointerText } from "./placeholders.js";
 import { wasModeSet } from "./times.js";
 import { type Checkout, ciSender, type MissingFiles, sortMissing } from "./untracked.js";
+import { covers, type UntrackedPath } from "./untracked-paths.js";
 
 export interface SelectionOptions {
   readonly path: string;
   readonly isReadOnly: boolean;
   readonly isCi: boolean;
   readonly isRequested: boolean;
-  /** The absolute paths whose untracked files are sent too. */
-  readonly untrackedPaths: readonly string[];
+  readonly untrackedPaths: readonly UntrackedPath[];
+  /** The names that no task can see, because other mounts hide them. */
+  readonly hidden: readonly string[];
+  /** The names of the directories that have writable mounts of their own. Those report what they leave behind. */
+  readonly dataInside: readonly string[];
   /** The targets of mounts inside this one. An engine cannot create them in a read-only mount. */
   readonly mountPoints: ReadonlyMap<string, "file" | "directory">;
   /** The CLI's own cache directory, which is never sent. */
@@ -43,6 +47,8 @@ export interface Selected extends Contents, MissingFiles {
   readonly outdated: readonly string[];
   /** The entries whose write permissions are sent only with the next change. */
   readonly postponed?: readonly string[];
+  /** The entries that become writable for every user, although only the umask may have made them so. */
+  readonly opened: readonly string[];
 }
 
 /** The checkout has placeholders instead of some of its content. */
@@ -57,6 +63,8 @@ export class Selection implements Checkout {
   /** With their directories. */
   readonly #tracked: ReadonlySet<string>;
   readonly #skipped: readonly string[];
+  /** The tracked files that only keep a data directory in Git. */
+  readonly #placeholders: ReadonlySet<string>;
   /** The desktop metadata that this checkout has, and does not send. */
   readonly #metadata = new Set<string>();
   readonly #umask: number;
@@ -68,11 +76,21 @@ export class Selection implements Checkout {
     this.git = git;
     this.isRequested = options.isRequested;
     this.sender = isCi ? ciSender : (git?.checkoutId ?? checkoutIdOf(path));
-    const files = [...(git?.tracked ?? [])];
+    const all = [...(git?.tracked ?? [])];
+    // A database refuses to start in a directory with a .gitkeep, so a parent's mount leaves it out too.
+    this.#placeholders = new Set(
+      options.dataInside.flatMap((directory) => {
+        const inside = all.filter((name) => isWithin(name, directory));
+        const isData = inside.every((name) => folderPlaceholders.has(relative(directory, name)));
+        return isData && !this.sendsUntracked(directory) ? inside : [];
+      }),
+    );
+    const files = all.filter((name) => !this.#placeholders.has(name));
     // A directory with only a tracked .gitkeep is for data, and this user may be unable to read it.
     const isData = files.every((name) => folderPlaceholders.has(name)) && !this.sendsUntracked("");
     this.#tracked = new Set(isData ? [] : withDirectories(files));
-    const leadsToUntracked = (name: string) => untrackedPaths.some((each) => isWithin(each, join(path, name)));
+    const leadsToUntracked = (name: string) =>
+      untrackedPaths.some((each) => isWithin(each.path, join(path, name)) && covers([each], each.path));
     const found = readEntries(path, (name, stats) => {
       if (this.#tracked.has(name)) return true;
       if (this.#isCache(name)) return false;
@@ -81,23 +99,25 @@ export class Selection implements Checkout {
       return this.sendsUntracked(name) && !this.#metadata.has(name);
     });
     this.entries = this.#withoutCache(found.entries);
-    this.#skipped = found.skipped.filter(
-      (name) => !folderPlaceholders.has(basename(name)) && !this.#isCache(name) && !this.#metadata.has(name),
-    );
+    const apart = [...options.hidden, ...options.dataInside];
+    this.#skipped = found.skipped
+      .flatMap((name) => skippedApartFrom(path, name, apart))
+      .filter((name) => !folderPlaceholders.has(basename(name)) && !this.#isCache(name) && !this.#metadata.has(name));
     this.#umask = git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
   }
 
   isNamed(name: string): boolean {
-    return this.#options.untrackedPaths.includes(join(this.#options.path, name));
+    return this.#options.untrackedPaths.some(({ path }) => path === join(this.#options.path, name));
   }
 
   sendsUntracked(name: string): boolean {
-    return this.#options.untrackedPaths.some((each) => isWithin(join(this.#options.path, name), each));
+    return covers(this.#options.untrackedPaths, join(this.#options.path, name));
   }
 
   /** `given`: what the tasks have now. Files that differ only by the version that sent them stay as they are. */
-  async mergedWith(given: Contents | undefined): Promise<Selected> {
-    const previous = given && { ...given, entries: this.#withoutCache(this.#withoutMetadata(given.entries)) };
+  async mergedWith(given: Contents | undefined, wasCopy = false): Promise<Selected> {
+    const had = given && (wasCopy ? this.#withoutSentData(given.entries) : given.entries);
+    const previous = had && { ...given, entries: this.#withoutCache(this.#withoutMetadata(had)) };
     const shared = this.#sharedNames(previous);
     const merged = await this.#merge(previous, shared);
     if (given === undefined) return merged;
@@ -125,7 +145,8 @@ export class Selection implements Checkout {
     const lacking = sent.filter((name) => !entries.has(name));
     // Without Git, a writable mount cannot tell which files have left the project.
     const isBlind = (name: string) => this.git === undefined && !this.sendsUntracked(name);
-    for (const name of lacking.filter(isBlind)) addEntry(entries, name, (each) => previous?.entries.get(each));
+    for (const name of lacking.filter((each) => isBlind(each) || this.#placeholders.has(each)))
+      addEntry(entries, name, (each) => previous?.entries.get(each));
     const missing = await sortMissing(lacking, previous?.senders, this, sent);
     for (const name of missing.kept) {
       addEntry(entries, name, (each) => previous?.entries.get(each));
@@ -140,6 +161,9 @@ export class Selection implements Checkout {
       dropped: missing.dropped,
       leftBehind: skipped.flatMap(({ name, hasNew, changed }) => (hasNew || changed.length > 0 ? name : [])),
       outdated: skipped.flatMap(({ changed }) => changed),
+      opened: [...shared].filter(
+        (name) => (entries.get(name)?.mode ?? 0) & ~(previous?.entries.get(name)?.mode ?? 0) & 0o002,
+      ),
     };
   }
 
@@ -238,6 +262,12 @@ export class Selection implements Checkout {
     return rest;
   }
 
+  /** A read-only copy has every file of the checkout. Its untracked files must not reach a data directory later. */
+  #withoutSentData(entries: Entries): Entries {
+    const isData = (name: string) => this.#options.dataInside.some((each) => isWithin(name, each));
+    return new Map([...entries].filter(([name]) => !isData(name) || this.entries.has(name)));
+  }
+
   #withoutMetadata(entries: Entries): Entries {
     if (this.#metadata.size === 0) return entries;
     return new Map([...entries].filter(([name]) => !this.#metadata.has(name)));
@@ -259,6 +289,16 @@ export class Selection implements Checkout {
       return { hasNew: true, changed: [] };
     }
   }
+}
+
+/** Splits a skipped directory so that none of the names covers one of `apart`. */
+function skippedApartFrom(root: string, skipped: string, apart: readonly string[]): readonly string[] {
+  const name = skipped.replace(/\/$/, "");
+  if (apart.some((each) => isWithin(name, each))) return [];
+  const leadsApart = (each: string) => apart.some((other) => each === "" || (other !== each && isWithin(other, each)));
+  if (!leadsApart(name) || !tryStat(join(root, name))?.isDirectory()) return [skipped];
+  const inside = readEntries(join(root, name), (each) => leadsApart(childOf(name, each))).skipped;
+  return inside.map((each) => childOf(name, each)).filter((each) => !apart.some((other) => isWithin(each, other)));
 }
 
 const withDirectories = (names: readonly string[]): readonly string[] => [...directoriesAbove(names), ...names];

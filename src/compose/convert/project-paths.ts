@@ -1,7 +1,8 @@
 // Finds the bind mounts that name files of the project.
 
+import { isFolderPath } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
-import { child, entriesOf, itemsOf, type Tree } from "../tree.js";
+import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 
 /** `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that folder. */
@@ -18,11 +19,23 @@ export function projectPathsOf({ root, reading }: Scope): ReadonlyMap<string, st
   return paths;
 }
 
+/** `/home/alice/shop/data` → `db`, for each path that one of these services binds without `:ro`. */
+export function writtenPathsOf(services: Tree | undefined): ReadonlyMap<string, string> {
+  const written = entriesOf(services).flatMap(([key, service]) =>
+    mountTreesIn(service)
+      .filter((mount) => textAt(mount, "type") === "bind" && textAt(mount, "read_only") !== "true")
+      .map((mount) => [textAt(mount, "source") ?? "", key] as const),
+  );
+  return new Map(written.filter(([path]) => isFolderPath(path)).toReversed());
+}
+
 /** The mounts of all services and their `pre_start` steps. */
 export function mountTreesOf(project: Tree | undefined): readonly Tree[] {
-  return entriesOf(child(project, "services"))
-    .flatMap(([, service]) => [service, ...itemsOf(child(service, "pre_start"))])
-    .flatMap((each) => itemsOf(child(each, "volumes")));
+  return entriesOf(child(project, "services")).flatMap(([, service]) => mountTreesIn(service));
+}
+
+function mountTreesIn(service: Tree): readonly Tree[] {
+  return [service, ...itemsOf(child(service, "pre_start"))].flatMap((each) => itemsOf(child(each, "volumes")));
 }
 
 function relativePath(folder: string, path: string): string {

@@ -24,7 +24,7 @@ import {
 import { convertPayloads, omittedFilesOf, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
-import { projectPathsOf } from "./project-paths.js";
+import { projectPathsOf, writtenPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
 import type { Defaults, Scope } from "./scope.js";
 import { convertService, type StackService } from "./service.js";
@@ -55,6 +55,8 @@ export interface Stack {
   readonly folders: ReadonlyMap<string, string>;
   /** `/home/alice/shop/conf` → `./conf`, for each bind mount whose files a deploy may send. */
   readonly projectPaths: ReadonlyMap<string, string>;
+  /** `/home/alice/shop/data` → `db`, for each bind mount without `:ro`, also in the services of other profiles. */
+  readonly writtenPaths: ReadonlyMap<string, string>;
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
@@ -73,7 +75,7 @@ export async function convertStack(
 }
 
 async function convert(
-  { tree, inactive, inactiveBuilds, withInputs, reading, allResources }: Project,
+  { tree, allServices, inactive, inactiveBuilds, withInputs, reading, allResources }: Project,
   name: string,
   { buildsAll, defaults, leavesBridge }: { buildsAll: boolean; defaults: Defaults; leavesBridge: boolean },
 ): Promise<Stack> {
@@ -139,6 +141,7 @@ async function convert(
     builds,
     folders: projectFoldersOf(scope),
     projectPaths: projectPathsOf(scope),
+    writtenPaths: writtenPathsOf(allServices),
   };
 }
 

@@ -13,10 +13,12 @@ export interface BackupList {
   readonly Backups: readonly BackupStatus[];
   /** The data that no backup holds. Absent in an answer about named volumes. */
   readonly Unsaved?: readonly UnsavedData[];
+  /** The host paths and project files that no backup holds. No task writes them, so none is a problem. */
+  readonly UnsavedPaths?: readonly UnsavedData[];
 }
 
 export interface BackupStatus {
-  /** A volume, or `@state`. */
+  /** A volume, `@state`, or `@files:STACK`. */
   readonly Name: string;
   /** The hostname of the volume's home. */
   readonly Node?: string;
@@ -38,6 +40,8 @@ export interface BackupStatus {
     /** Nanoseconds. */
     readonly Pause: number;
     readonly Dump: boolean;
+    /** For `@files:STACK`: the paths that it holds. */
+    readonly Paths?: readonly string[];
     /** Its group could not share one pause, so the other services' backups are from other instants. */
     readonly Separate?: boolean;
   };

@@ -49,7 +49,10 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
 
   // Files come along with any member of their group. A dump loads its database, so it keeps its own schedule.
   const groups = groupBy(
-    plans.filter((plan) => plan.row && !isBlocked(plan) && ((plan.pattern && !plan.dump) || dueIds.has(plan.id))),
+    plans.filter(
+      (plan) =>
+        (plan.row ?? plan.checkout) && !isBlocked(plan) && ((plan.pattern && !plan.dump) || dueIds.has(plan.id)),
+    ),
     groupKey,
   );
   const runs = running.filter(({ kind }) => kind === "volumes");
@@ -59,7 +62,7 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
     const others = [...runs, ...starts];
     const isFull =
       others.length >= runsMax ||
-      others.filter((work) => work.plans[0]?.row?.home === group[0]?.row?.home).length >= runsPerNodeMax;
+      others.filter((work) => nodeOf(work.plans[0]) === nodeOf(group[0])).length >= runsPerNodeMax;
     if (isFull || group.some(({ id, blocker }) => blocker || busy.has(id) || mustWait(id))) continue;
     starts.push({ kind: "volumes", plans: group, due: dueIds });
   }
@@ -93,6 +96,8 @@ export function isIncidental({ id, service }: BackupPlan, { plans, due }: Work):
     causes.every((plan) => hasOpenRequest(plan.record) && (plan.dump || plan.service?.id !== service?.id))
   );
 }
+
+const nodeOf = (plan: BackupPlan | undefined) => plan?.row?.home ?? plan?.checkout?.nodeId;
 
 function groupKey({ id, group = id }: BackupPlan): string {
   return group;

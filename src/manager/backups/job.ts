@@ -5,6 +5,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { isWanted, stateOf } from "../../model/index.js";
 import { type BackupPlan, isLeadershipLost, type View } from "../../store/index.js";
 import { checkRepository } from "./check.js";
+import { saveCheckout } from "./checkout-run.js";
 import { suspend } from "./claim-check.js";
 import type { Work } from "./due.js";
 import { answer, change, recordFailure, recordSuccess, requestStateRun } from "./records.js";
@@ -67,6 +68,11 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
   };
   if (work.kind === "state") {
     for (const plan of work.plans) await saveState(plan, modules).then((last) => report(plan, { last }), failAll);
+    return saved;
+  }
+  const [first] = work.plans;
+  if (first?.checkout) {
+    await saveCheckout(first, first.checkout, modules).then((last) => report(first, { last }), failAll);
     return saved;
   }
   const run = new VolumeRun(work, report, modules);

@@ -6,11 +6,12 @@ import {
   type ArchiveEvent,
   type BackupSnapshot,
   dataName,
+  isCheckoutId,
   latestSnapshot,
   type ScheduledBackups,
   stateId,
 } from "../../model/index.js";
-import { backupRecordOf, type View } from "../../store/index.js";
+import { backupPlansOf, backupRecordOf, type View } from "../../store/index.js";
 import type { Archives } from "../volumes/transfer/index.js";
 import type { BackupModules } from "./modules.js";
 import { Target } from "./target.js";
@@ -111,6 +112,7 @@ function keptGenerations(view: View, id: string, snapshots: readonly BackupSnaps
 }
 
 function isInSwarm(view: View, id: string): boolean {
+  if (isCheckoutId(id)) return backupPlansOf(view).some((plan) => plan.id === id && plan.checkout);
   return view.table("volume").get(id) !== undefined;
 }
 

@@ -36,10 +36,10 @@ export function change(tx: Transaction, id: string, fields: (record: BackupRecor
 /** The record as the volume's row and labels call for it. Undefined: it has nothing to remember. */
 export function upToDate(
   view: View,
-  { id, record, row, labels, pattern, service }: BackupPlan,
+  { id, record, row, labels, pattern, service, checkout }: BackupPlan,
   nowMs: number,
 ): BackupRecord | undefined {
-  const isUnused = id !== stateId && row === undefined && record.generation === 0 && !hasOpenRequest(record);
+  const isUnused = id !== stateId && !row && !checkout && record.generation === 0 && !hasOpenRequest(record);
   if (isUnused) return undefined;
   // The wait for the first due time begins with the schedule.
   const handledUntil = pattern && (record.handledUntil ?? wallTime(nowMs));

@@ -5,7 +5,14 @@
 import { newId, SwarmError, wallTime } from "../../base/index.js";
 import type { RestoreTest } from "../../gen/skep/v1/backup_record.js";
 import { TransferStep } from "../../gen/skep/v1/transfer.js";
-import { type BackupSnapshot, backupLoad, latestSnapshot, nodeRepository, verifyModeOf } from "../../model/index.js";
+import {
+  type BackupSnapshot,
+  backupLoad,
+  isCheckoutId,
+  latestSnapshot,
+  nodeRepository,
+  verifyModeOf,
+} from "../../model/index.js";
 import { backupPlansOf } from "../../store/index.js";
 import type { Order } from "../volumes/transfer/index.js";
 import { isInconclusive } from "./check-scope.js";
@@ -25,7 +32,8 @@ export async function testRestore(
     const snapshot = latestSnapshot(snapshots) ?? snapshots.at(-1);
     if (snapshot === undefined) throw new SwarmError("NotFound", "the backup target has no snapshot");
     await (snapshot.kind === "files" ? restoreOnHome : readStream)(id, snapshot, context);
-    if (snapshot.kind === "dump" && verifyModeOf(target.settings) === "load") await loadDump(id, snapshot, context);
+    if (snapshot.kind === "dump" && !isCheckoutId(id) && verifyModeOf(target.settings) === "load")
+      await loadDump(id, snapshot, context);
   });
   const passedAt = before?.passedAt;
   const reason = textOf(error);

@@ -1,5 +1,6 @@
 // The names of records and repositories. Users read the repositories with plain restic, so the names never change.
 
+import { folderKey } from "../volumes/folders.js";
 import { type BackupSnapshot, stateRepositoryName, volumeRepositoryName } from "./restic.js";
 
 /** The id of the state's record. No volume can have this name. */
@@ -11,7 +12,13 @@ export const claimsRepositoryName = "claims";
 /** Its snapshots hold the layers of the stored images. */
 export const imagesRepositoryName = "images";
 
+/** The id of the record for a project's mounted paths without a home. */
+export const checkoutIdOf = (stack: string): string => `@files:${stack}`;
+export const isCheckoutId = (id: string): boolean => /^@files:[^/\p{Cc}]{1,200}$/u.test(id);
+
 export function repositoryNameOf(id: string): string {
+  // The key of a path starts with an underscore, which no volume does.
+  if (isCheckoutId(id)) return `volume-_${folderKey(id)}`;
   return id === stateId ? stateRepositoryName : volumeRepositoryName(id);
 }
 
@@ -26,3 +33,6 @@ export function latestSnapshot<T extends Pick<BackupSnapshot, "isUnconfirmed">>(
 ): T | undefined {
   return snapshots.findLast(({ isUnconfirmed }) => !isUnconfirmed);
 }
+
+/** An order needs a volume's name, which the steps for a project's files use only to tell their jobs apart. */
+export const checkoutTransferOf = (stack: string): string => `files-${stack.replace(/[^\w.-]/g, "-")}`;

@@ -84,9 +84,15 @@ export function validateLeftData(
     const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
     if (successors.some(mounts)) return validateTarget(data, successors, facts) ?? [];
     const had = [...held, ...removed].filter(({ service }) => service === data.service).map(({ id }) => id);
+    // A service that the command does not name goes on with its directory, and a new one may write inside it.
+    const goesOn =
+      change.orphans?.names.includes(data.service) === false &&
+      change.staying.some((spec) => nameOf(spec) === data.service);
     const swaps = successors.flatMap((successor) =>
       writtenDataOf(successor).flatMap((use) =>
-        had.includes(use.id) ? [] : (swapOf(change, data, successor, use, facts) ?? []),
+        had.includes(use.id) || (goesOn && isWithin(use.id, data.id))
+          ? []
+          : (swapOf(change, data, successor, use, facts) ?? []),
       ),
     );
     const swap =

@@ -115,7 +115,8 @@ function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): bo
  * with the project. A home is for a folder that the service pins, a blank folder that no other node has, and a folder
  * that a user has moved.
  */
-export function adoptsFolder(view: View, user: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
+export function adoptsFolder(view: View, task: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
+  const user = task.owner ?? task;
   const copy = answers?.get(node.id);
   if (copy === undefined || copy.isFile || !holdsData(copy.name)) return false;
   if (asksForOneHome(user.spec)) return true;
@@ -125,9 +126,9 @@ export function adoptsFolder(view: View, user: DataUser, node: Node, answers: Fo
     (lastNameOf(id) === lastNameOf(copy.name) || isWithin(copy.name, id)) &&
     service === user.serviceName &&
     !user.data.some((data) => data.id === id);
-  // A task that mounts a path inside a synced directory may have started first.
-  const isSynced = copy.laid !== undefined && syncsFilesTo(user.spec, copy.name);
-  return isBlankFolder(copy) || isSynced || [...view.table("volume").by("home", node.id)].some(isFormerPath);
+  // Skep has created it, for a task that started first and mounts a path inside it.
+  const isCreated = copy.laid !== undefined;
+  return isBlankFolder(copy) || isCreated || [...view.table("volume").by("home", node.id)].some(isFormerPath);
 }
 
 export function writtenFolderOf({ id, isWritten }: LocalData): string | undefined {

@@ -97,9 +97,10 @@ export function putRow(tx: Transaction, { row, warning: message }: RowUpdate, at
 /** The row of data that has just got its first home. `silent`: the nodes that could not be asked for a copy. */
 export function newVolumeRow(
   view: View,
-  { serviceName, slot }: DataUser,
+  user: DataUser,
   { id, home, silent }: { readonly id: string; readonly home: Node; readonly silent: readonly string[] },
 ): Volume {
+  const { serviceName, slot } = user.owner ?? user;
   const row = firstRowOf(view.table("node"), home.id, { id, service: serviceName, slot });
   return copyTransitions.copyExamined(row, view.table("node"), { of: "nodes", silent });
 }

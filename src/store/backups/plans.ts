@@ -15,12 +15,14 @@ import {
   backupSchedule,
   backupShrink,
   type CronPattern,
+  checkoutIdOf,
   continuesBackups,
   dataUsesOf,
   dumpableDataOf,
   hasLocalMounts,
   holdsData,
   isBindFolder,
+  isCheckoutId,
   isCopyLost,
   isFolderPath,
   isGlobal,
@@ -33,9 +35,12 @@ import {
   nodeName,
   stateId,
 } from "../../model/index.js";
+import { agentCan } from "../agent-features.js";
+import { mayWrite } from "../format.js";
 import { specOf } from "../joins.js";
 import type { View } from "../view.js";
 import { backupRecordOf } from "./backups.js";
+import { type Checkout, checkoutsOf } from "./checkouts.js";
 import { backupGroupsOf } from "./groups.js";
 
 export interface BackupPlan {
@@ -58,6 +63,8 @@ export interface BackupPlan {
   readonly mayShrink?: boolean;
   /** The same for all volumes that are backed up together. Absent: it has no row. */
   readonly group?: string;
+  /** Present for the files of a project, which have no row. */
+  readonly checkout?: Checkout;
 }
 
 export interface BackupBlocker {
@@ -71,10 +78,14 @@ export interface BackupBlocker {
 export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
   const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(id));
-  const left = [...view.table("backup").all()].filter(({ id }) => id !== stateId && !view.table("volume").get(id));
+  const checkouts = checkoutsOf(view).flatMap((each) => (each.paths.length > 0 ? checkoutPlan(view, each) : []));
+  const left = [...view.table("backup").all()].filter(
+    ({ id }) => id !== stateId && !view.table("volume").get(id) && !checkouts.some((plan) => plan.id === id),
+  );
   const groupOf = backupGroupsOf(view, rows, writersOf);
   const volumes = [
     ...rows.map((row) => ({ ...volumePlan(view, row.id, row, writersOf(row)), group: groupOf(row.id) })),
+    ...checkouts,
     ...left.map(({ id }) => volumePlan(view, id, undefined, [])),
   ];
   const keepMs = volumes.reduce((most, plan) => Math.max(most, plan.keepMs), backupDefaults.keepMs);
@@ -83,8 +94,8 @@ export function backupPlansOf(view: View): readonly BackupPlan[] {
 }
 
 /** Whether the volume or the state has other data than its latest backup, and no user has confirmed that. */
-export function hasUnconfirmedData({ id, record, row, blocker }: BackupPlan): boolean {
-  if (id === stateId) return record.isUnconfirmed;
+export function hasUnconfirmedData({ id, record, row, blocker, checkout }: BackupPlan): boolean {
+  if (id === stateId || checkout) return record.isUnconfirmed;
   if (row === undefined || blocker?.kind === "nothing" || isCopyLost(row) || row.isUnverified) return false;
   return record.isUnconfirmed || (record.last !== undefined && !!row.copy?.mark && !continuesBackups(record, row));
 }
@@ -103,6 +114,28 @@ export function savesFolder(path: string): boolean {
   return isFolderPath(path) && holdsData(path);
 }
 
+function checkoutPlan(view: View, found: Checkout): BackupPlan {
+  const id = checkoutIdOf(found.stack);
+  const record = backupRecordOf(view, id);
+  // The files of a stopped project stay where they were.
+  const checkout = { ...found, nodeId: found.nodeId || (record.last?.paths?.nodeId ?? "") };
+  const blocker = checkoutBlocker(view, checkout.nodeId);
+  const pattern = blocker?.kind === "nothing" ? undefined : patternOf({});
+  const facts = { row: undefined, service: undefined, labels: {}, keepMs: backupDefaults.keepMs, dump: undefined };
+  return { id, record, checkout, pattern, blocker, ...facts };
+}
+
+function checkoutBlocker(view: View, nodeId: string): BackupBlocker | undefined {
+  if (nodeId === "") return { kind: "nothing", text: "no task has used it yet" };
+  const node = view.table("node").get(nodeId);
+  if (node === undefined) return { kind: "fault", text: "its node has left the swarm" };
+  // @compat 0.8
+  if (!mayWrite(view, "backup.last.paths") || !agentCan(node, "checkoutBackups"))
+    return { kind: "nothing", text: `it needs Skep 0.9 on ${nodeName(node)} and on the managers` };
+  if (node.status?.state === NodeState.DOWN) return { kind: "fault", text: `its node ${nodeName(node)} is down` };
+  return isResponsive(node) ? undefined : { kind: "brief", text: `its node ${nodeName(node)} is not responding` };
+}
+
 function volumePlan(view: View, id: string, row: Volume | undefined, writers: readonly Service[]): BackupPlan {
   const record = backupRecordOf(view, id);
   const slot = Math.max(1, row?.slot ?? 0);
@@ -117,7 +150,8 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   const labels = service && skips(service) ? { ...lasting, [backupSchedule.name]: "off" } : lasting;
   const isGivenUp = service === undefined && row !== undefined && isBindFolder(id) && isCopyLost(row);
   const ofRow = isGivenUp ? goneFolder : blockerOf(view, row);
-  const blocker = service && hasDriverOptions(view, service, id, slot) ? driverOptions : ofRow;
+  const ofData = isCheckoutId(id) ? unmounted : ofRow;
+  const blocker = service && hasDriverOptions(view, service, id, slot) ? driverOptions : ofData;
   return {
     id,
     record,
@@ -162,6 +196,7 @@ function patternOf(labels: Readonly<Record<string, string>>): CronPattern | unde
 }
 
 const goneFolder: BackupBlocker = { kind: "nothing", text: "it no longer exists, and no service writes to it" };
+const unmounted: BackupBlocker = { kind: "nothing", text: "no service mounts its paths" };
 const driverOptions: BackupBlocker = { kind: "nothing", text: "it has driver options" };
 
 function hasDriverOptions(view: View, service: Service, id: string, slot: number): boolean {

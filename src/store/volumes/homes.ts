@@ -41,13 +41,24 @@ export interface DataUser {
   readonly spec: ServiceSpec;
   readonly policy: DataPolicy;
   readonly data: readonly LocalData[];
+  /** For a one-off task: the first slot of its service, to which new data belongs. */
+  readonly owner?: DataUser;
 }
 
 /** Describes a task's use of data: its own mounts, and the service's policy and replicas, which change no task. */
 export function dataUserOf(view: View, task: Task): DataUser {
   const taskSpec = taskSpecOf(view, task);
   const service = view.table("service").get(task.serviceId);
-  return dataUserForSpec(view, task, service === undefined ? taskSpec : specOf(view, service), taskSpec);
+  const user = dataUserForSpec(view, task, service === undefined ? taskSpec : specOf(view, service), taskSpec);
+  const owner = service?.oneOffOf ? view.table("service").get(service.oneOffOf) : undefined;
+  return owner ? asRunOf(dataUserForSpec(view, { serviceId: owner.id, slot: 1 }, specOf(view, owner)), user) : user;
+}
+
+/** A run gives new data the home that its service's first task would give it, because that task may never come. */
+function asRunOf(owner: DataUser, run: DataUser): DataUser {
+  const isOnlyCopy = ({ id, isWritten }: LocalData) =>
+    isWritten && owner.data.some((each) => each.id === id && each.isOnlyCopy);
+  return { ...run, owner, data: run.data.map((data) => ({ ...data, isOnlyCopy: isOnlyCopy(data) })) };
 }
 
 /** The same for a task that need not exist. */

@@ -14,6 +14,7 @@ import {
 } from "../../model/index.js";
 import { taskIdOf, taskLabel } from "../container/names.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
+import { restorePaths, savePaths } from "./checkouts.js";
 import type { DumpLoader } from "./dump-loader.js";
 import { sizeChecked } from "./dump-size.js";
 import { InPlaceBackup, type InPlaceModules, lastPasses } from "./in-place.js";
@@ -110,6 +111,17 @@ export class BackupSteps {
       await this.#endDumps(order.moveId);
       throw error;
     }
+  }
+
+  savePaths(step: Step): Promise<StepResult> {
+    const { order } = step;
+    const facts = factsOf(order, "dump", { labels: {}, idMapping: "" });
+    const save = (archives: Bytes) => this.#restic().saveStream(repositoryOf(order), archives, facts, step);
+    return savePaths(step, this.#modules.files.checkouts, save);
+  }
+
+  restorePaths(step: Step): Promise<StepResult> {
+    return restorePaths(step, this.#modules.files.checkouts, () => this.#savedDump(step));
   }
 
   /** `verifies`: also compares the files with what the backup saw, and a sample with the live files. */

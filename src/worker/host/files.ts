@@ -48,6 +48,12 @@ export class RealFiles implements HostFiles {
     return this.#withSyncState(path, facts, isBrief);
   }
 
+  async isUnchangedApart(path: string, apart: readonly string[]): Promise<boolean> {
+    const real = (await this.resolve(path))?.realPath ?? path;
+    const inside = apart.map((each) => real + each.slice(path.length));
+    return (await this.#synced?.describe(real, inside).catch(() => undefined))?.isUnchangedApart ?? false;
+  }
+
   async lookAll(paths: readonly string[], resolvedOnly: ReadonlySet<string>, isBrief = false) {
     const found = new Map<string, Partial<FolderFacts> | undefined>();
     if (paths.length <= singleLooksMax || this.#isInspecting) return found;

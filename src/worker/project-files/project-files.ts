@@ -137,7 +137,9 @@ export class ProjectFiles {
     try {
       const source = await copies.provide(desired, undefined, signal, { turns });
       const user = this.#userAt(path, task, owner);
-      const request = { source, path, user, onlyIf, hasOlderTasks: older.length > 0, otherVersions };
+      const mount = mountsOf(task).find((each) => each.source === path && each.files === desired);
+      const replaced = mount?.replaceChanged?.split("\n").filter(Boolean);
+      const request = { source, path, user, onlyIf, replaced, hasOlderTasks: older.length > 0, otherVersions };
       return (await syncedDirectories?.sync(request)) ?? [];
     } finally {
       await release();

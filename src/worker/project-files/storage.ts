@@ -44,6 +44,8 @@ export interface SyncRequest {
   readonly user: User;
   /** Limits the sync to a path that is missing or empty, or to one that has content. */
   readonly onlyIf?: "empty" | "filled" | undefined;
+  /** The names below the path at which the project wins a conflict. "." is the path itself. */
+  readonly replaced?: readonly string[] | undefined;
   /** Whether a task that started with another version still runs. */
   readonly hasOlderTasks: boolean;
   /** Yields a copy of each other version. It identifies the project's files in a restored directory. */

@@ -15,6 +15,8 @@ import type { MakeTaskStep, TaskStep } from "./task-step.js";
 const conflictsShownMax = 5;
 const progressMs = 2_000;
 const backoff = { firstMs: 1_000, maxMs: 30_000 };
+/** A user may resolve a conflict on the node. */
+const conflictBackoff = { firstMs: 15_000, maxMs: 300_000 };
 /** Delay of a task's final status while the previous project files are restored. */
 const restoreWaitMs = 10_000;
 
@@ -67,6 +69,7 @@ class SyncedFiles implements TaskStep {
   #isWithdrawing = false;
   #isRetryPending = false;
   #failures = 0;
+  #conflictChecks = 0;
 
   constructor(task: LocalTask, files: ProjectFiles, modules: TaskModules) {
     this.#task = task;
@@ -157,6 +160,8 @@ class SyncedFiles implements TaskStep {
     const { status } = task;
     const isNews = this.#failures > 0 || !deepEqual(keptFiles, status.container?.keptFiles);
     this.#failures = 0;
+    this.#conflictChecks = keptFiles ? this.#conflictChecks + 1 : 0;
+    if (keptFiles && this.#isLive && !this.#isRetryPending) void this.#retry(conflictBackoff, this.#conflictChecks);
     if (!isNews || !status.container || !this.#isLive) return;
     const { state, message } = status;
     task.report({ state, message }, { ...status, container: { ...status.container, keptFiles } });
@@ -173,14 +178,14 @@ class SyncedFiles implements TaskStep {
       if (!isKind(error, "Unavailable")) task.announce({ err: messageOf(error) });
       // @log The task may see another release's files. Skep retries. Check the node's free space.
       if (this.#failures === 1) this.#modules.log.warn("syncing project files failed", { task: task.name, error });
-      if (!this.#isRetryPending) void this.#retry();
+      if (!this.#isRetryPending) void this.#retry(backoff, this.#failures);
     }
   }
 
-  async #retry(): Promise<void> {
+  async #retry(delays: typeof backoff, count: number): Promise<void> {
     const { clock, random } = this.#modules;
     this.#isRetryPending = true;
-    await Promise.allSettled([sleep(clock, backoffMs(backoff, this.#failures, random), this.#task.waits)]);
+    await Promise.allSettled([sleep(clock, backoffMs(delays, count, random), this.#task.waits)]);
     this.#isRetryPending = false;
     if (!this.#task.waits.aborted) await this.#claim?.refresh();
   }

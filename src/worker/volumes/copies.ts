@@ -32,6 +32,8 @@ const anonymousVolumeName = /^[0-9a-f]{64}$/;
 export interface HostFiles {
   /** Undefined: the path does not exist. `isBrief` leaves out a directory's `laid`, which needs a walk of its files. */
   look(path: string, isBrief?: boolean): Promise<FolderFacts | undefined>;
+  /** Whether a synced directory holds only unmodified project files, apart from these directories inside it. */
+  isUnchangedApart?(path: string, apart: readonly string[]): Promise<boolean>;
   /** A quicker `look`, for the path without links alone. */
   resolve?(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined>;
   /** `look` or `resolve` for many paths at once. It may leave out any of them. */
@@ -157,9 +159,19 @@ async function findBindFolders(
     const facts: Partial<FolderFacts> | undefined = seen?.has(name) ? seen.get(name) : await look(name);
     if (facts === undefined) continue;
     const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
+    const inside = asksRoom && facts.laid ? paths.filter((each) => each !== name && isWithin(each, name)) : [];
+    const isUnchangedApart = inside.length > 0 ? await files?.isUnchangedApart?.(name, inside) : undefined;
+    const laid = facts.laid && { ...facts.laid, isUnchangedApart };
     const submount = mounts?.find(({ point }) => isWithin(point, facts.realPath ?? name))?.point;
     found.push(
-      VolumeCopy.fromPartial({ name, mountpoint: name, ...facts, submount, listing: listed && { names: listed } }),
+      VolumeCopy.fromPartial({
+        name,
+        mountpoint: name,
+        ...facts,
+        laid,
+        submount,
+        listing: listed && { names: listed },
+      }),
     );
   }
   return found;

@@ -420,7 +420,7 @@ describe(...needs(["git"], "a deploy"), () => {
       const origin = repository(files);
       await ok(cloneOf(origin, "000"));
       const clone = cloneWith(origin, "chmod 777 www/uploads; chmod 666 www/db; chmod +x www/run");
-      await ok(clone);
+      expect(await ok(clone)).toContain("every user on the node can write ./www/db, ./www/uploads, as in");
       expect(await sentAt("/www", { modes: true })).toBe(":755 db:666 run:755 uploads:777 uploads/.gitkeep:644");
       sh(clone, "touch www/uploads/a; rm www/uploads/a");
       expect(await ok(clone)).not.toContain("Updating");
@@ -638,11 +638,11 @@ describe(...needs(["git"], "a deploy"), () => {
     const project = repository({ "app/main": "", "up/a": "" });
     expect((await ok(project, "plan")).match(/mount \/.*/g)?.sort()).toEqual([
       "mount /app/node_modules: anonymous volume (the mount has no source)",
-      "mount /app: read-only copy of ./app (a node lacks it)",
+      "mount /app: read-only copy of ./app (a node lacks it) [project file: no service writes it]",
       "mount /d: volume shop_data (the Compose file names it)",
-      "mount /ssl: bind mount /etc/ssl (the path is outside the project)",
+      "mount /ssl: bind mount /etc/ssl (the path is outside the project) [host path: no service writes it]",
       "mount /t: tmpfs (each task starts with an empty one)",
-      `mount /up: synced bind mount ${project}/up (a node lacks it, and tasks may write it)`,
+      `mount /up: synced bind mount ${project}/up (a node lacks it, and tasks may write it) [data: web may write it]`,
     ]);
     await ok(project);
     expect(await sentAt("/app", { modes: true })).toBe(":755 main:644 node_modules:755");

@@ -1,4 +1,4 @@
-// A group with a volume and two nested directories, on one host. host-loss.long.test.ts loses whole hosts.
+// A group with a volume, two nested directories and a checkout's file, on one host. host-loss.long.test.ts loses whole hosts.
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -22,8 +22,7 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
   test("is saved at one instant without a pause, and returns with one command", async () => {
     await using hosts = await startHosts(1, { images: [asRoot(busybox)] });
     const host = hosts.host(1);
-    const skep = async (line: string, input = "") =>
-      (await host.skep(line.split(" "), { input, timeoutMs: withinMs })).stdout;
+    const skep = async (line: string) => (await host.skep(line.split(" "), { timeoutMs: withinMs })).stdout;
     const sh = async (script: string) => (await host.exec(["sh", "-ec", script])).stdout;
     const until = (what: string, look: () => Promise<unknown>) => eventually(look, { what, withinMs, everyMs: 1_000 });
     await sh("mount -t tmpfs tmpfs /srv");
@@ -31,25 +30,33 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
       StorageServer.start(hosts).then((server) => server.startRest()),
       startSwarm(hosts),
     ]);
-    const services = { db: serviceWith(["rows:/d"]), app: serviceWith(["/srv/app:/d", "/srv/app/uploads:/uploads"]) };
-    await skep("stack deploy --resolve-image never -c - shop", JSON.stringify({ services, volumes: { rows: {} } }));
+    const services = {
+      db: serviceWith(["rows:/d", "./db.conf:/conf:ro"]),
+      app: serviceWith(["/srv/app:/d", "/srv/app/uploads:/uploads"]),
+    };
+    await sh(`mkdir /srv/shop; echo saved > /srv/shop/db.conf`);
+    await sh(`echo '${JSON.stringify({ services, volumes: { rows: {} } })}' > /srv/shop/compose.yaml`);
+    await skep("stack deploy --resolve-image never -c /srv/shop/compose.yaml shop");
     const files = `${join(host.folder, "docker/volumes/shop_rows/_data/f")} /srv/app/f /srv/app/uploads/f`;
     await sh(`echo saved | tee ${files}`);
 
     await skep(`backup init ${url} --env-file ${envFile}`);
     const listed = async () =>
-      (await skep("backup ls --format {{.Node}},{{.State}},{{.Pause}},{{.LastBackupAt}}")).match(/^h1,ok,\S+$/gm) ?? [];
-    await until("the group is saved", async () => (await listed()).length === 3);
-    expect([...new Set(await listed())]).toEqual([expect.stringMatching(/^h1,ok,none,/)]);
+      (await skep("backup ls --format {{.Name}},{{.Node}},{{.State}},{{.Pause}},{{.LastBackupAt}}")).match(
+        /^\S+,h1,ok,\S+$/gm,
+      ) ?? [];
+    await until("the group is saved", async () => (await listed()).length === 4);
+    const ofGroup = (await listed()).flatMap((row) => (row.startsWith("@") ? [] : row.replace(/^[^,]*,/, "")));
+    expect([...new Set(ofGroup)]).toEqual([expect.stringMatching(/^h1,ok,none,/)]);
 
     await skep("service scale shop_db=0 shop_app=0");
     await until("the volume is gone", () => host.engine.http.ok("DELETE", "/volumes/shop_rows"));
-    await sh("rm -r /srv/app");
+    await sh("rm -r /srv/app /srv/shop");
     await skep("service scale -d shop_db=1 shop_app=1");
-    expect(await skep("backup restore --all")).toBe("shop_rows\n/srv/app\n/srv/app/uploads\n");
-    expect([await sh(`cat ${files}`), (await host.containers(["com.docker.swarm.task.id"])).length]).toEqual([
-      "saved\n".repeat(3),
-      2,
-    ]);
+    expect(await skep("backup restore --all")).toBe("shop_rows\n/srv/app\n/srv/app/uploads\n@files:shop\n");
+    expect([
+      await sh(`cat ${files} /srv/shop/db.conf`),
+      (await host.containers(["com.docker.swarm.task.id"])).length,
+    ]).toEqual(["saved\n".repeat(4), 2]);
   });
 });

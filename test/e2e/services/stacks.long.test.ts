@@ -106,7 +106,7 @@ onRealHosts("stacks", () => {
     await skep("stack rm --volumes old");
     expect(plan.split("\n")).toEqual([
       "keep service old_web",
-      "    mount /s: bind mount /usr/share (the path is outside the project)",
+      "    mount /s: bind mount /usr/share (the path is outside the project) [host path: no service writes it]",
       "    mount /d: volume old_data (the Compose file names it)",
       "Nothing would change.",
       "",

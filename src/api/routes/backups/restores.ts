@@ -4,6 +4,7 @@
 import { tryParseJson } from "../../../base/index.js";
 import { findNode } from "../../../manager/control/index.js";
 import {
+  isCheckoutId,
   isFolderPath,
   isVolumeName,
   parseCopyName,
@@ -33,7 +34,7 @@ export const backupRestoreRoutes: readonly Route[] = [
 ];
 
 function snapshots(call: LeaderCall): ApiResponse {
-  const id = call.id === stateId ? stateId : checkedName(call.id);
+  const id = call.id === stateId ? stateId : checkedId(call.id);
   return archiveAnswer(call, leaderPart(call, "recovery").snapshots(id, call.request.closed()));
 }
 
@@ -54,7 +55,7 @@ function dump(call: LeaderCall): ApiResponse {
   const { id, query, request } = call;
   return archiveAnswer(
     call,
-    leaderPart(call, "recovery").dump(checkedName(id), decodeSnapshotChoice(query), request.closed()),
+    leaderPart(call, "recovery").dump(checkedId(id), decodeSnapshotChoice(query), request.closed()),
   );
 }
 
@@ -63,12 +64,12 @@ function lostVolumes(call: LeaderCall): ApiResponse {
 }
 
 function kept(call: LeaderCall): ApiResponse {
-  const volume = call.query.get("volume") === "" ? undefined : checkedName(call.query.get("volume"));
+  const volume = call.query.get("volume") === "" ? undefined : checkedId(call.query.get("volume"));
   return archiveAnswer(call, leaderPart(call, "keptBackups").list(volume, call.request.closed()));
 }
 
 function forget(call: LeaderCall): ApiResponse {
-  const volume = checkedName(call.id);
+  const volume = checkedId(call.id);
   const text = call.query.get("generations");
   if (!/^\d{1,15}(,\d{1,15})*$/.test(text)) throw invalid("generations must be whole numbers, separated by commas");
   const generations = text.split(",").map(Number);
@@ -82,7 +83,7 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
   if (as !== "" && isOnlyIfLost) throw invalid("as and ifLost are mutually exclusive");
   if (as === id) throw invalid(`the name of --as must differ from ${printable(id)}`);
   return {
-    volume: checkedName(id),
+    volume: checkedId(id),
     choice: decodeSnapshotChoice(query),
     ...(as !== "" && { as: checkedName(as) }),
     ...(node !== "" && { nodeId: findNode(control.view, node).id }),
@@ -110,6 +111,8 @@ function decodeCompanions({ id, query }: LeaderCall): NonNullable<SnapshotRestor
     return { volume: checkedName(volume), choice: { id: snapshot } };
   });
 }
+
+const checkedId = (id: string): string => (isCheckoutId(id) ? id : checkedName(id));
 
 function checkedName(name: string): string {
   if (parseCopyName(name)) throw invalid(`${printable(name)} is reserved for Skep's internal volume copies`);

@@ -28,12 +28,14 @@ export const ls = verb({
 });
 
 function remarksOn(
-  { State, Target, Verify = "restore", Backups, Unsaved = [] }: BackupList,
+  { State, Target, Verify = "restore", Backups, Unsaved = [], UnsavedPaths = [] }: BackupList,
   isForPeople: boolean,
 ): string {
   if (State === "off") return "\nBackups are not configured. Run 'skep backup init TARGET' to enable them.\n";
   const errors = Backups.flatMap((status) => errorsOf(status).map((text) => `${status.Name}: ${text}`));
-  const rows = Unsaved.map(({ Name, Services, Reason }) => [Name, Services.join(","), Reason].join("\t"));
+  const rows = [...Unsaved, ...(isForPeople ? UnsavedPaths : [])].map(({ Name, Services, Reason }) =>
+    [Name, Services.join(","), Reason].join("\t"),
+  );
   const suspended =
     "Backups are suspended because this swarm was restored from a backup, or another swarm has taken over the target.";
   return [

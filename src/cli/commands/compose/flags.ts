@@ -61,6 +61,7 @@ export const deployFlags = {
   "quiet-build": toggle("Hide the build output"),
   "quiet-pull": toggle(noEffect),
   "remove-orphans": removeOrphans,
+  "replace-changed": changeFlags["replace-changed"],
   "send-untracked": changeFlags["send-untracked"],
   "skip-unsent": toggle("Create services even if some of their mounted files are not sent"),
   "with-registry-auth": changeFlags["with-registry-auth"],

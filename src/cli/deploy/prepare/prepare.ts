@@ -152,6 +152,8 @@ async function resolveMounts(
       ),
       members,
       untracked: flags["send-untracked"] ?? [],
+      replaced: flags["replace-changed"] ?? [],
+      remembered: request.remembered ?? [],
       isAuto: flags.auto !== undefined,
       isPreview: flags.expires !== undefined,
       isPlan: request.isDryRun,

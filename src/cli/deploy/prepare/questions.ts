@@ -2,11 +2,11 @@
 // runs its init scripts only once, so a warning would come too late. The answers are recorded, so that `down` followed
 // by `up` does not ask again.
 
-import { join, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { escapeControls, listSome, shellQuote } from "../../../base/index.js";
 import type { Stack } from "../../../compose/index.js";
 import { mountsOf } from "../../../docker/index.js";
-import { isWithin } from "../../../model/index.js";
+import { isWithin, pathsOverlap } from "../../../model/index.js";
 import { paintFor } from "../../colour.js";
 import { confirm } from "../../confirm.js";
 import { CliError } from "../../errors.js";
@@ -17,6 +17,7 @@ import { type ProjectPlan, serviceOperations } from "../decide/operations.js";
 import { defaultsOf } from "../read/defaults.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose } from "../request.js";
+import { mountedPathOf } from "./mounts/untracked-paths.js";
 import type { Prepared } from "./prepare.js";
 
 /**
@@ -24,6 +25,7 @@ import type { Prepared } from "./prepare.js";
  * @limit Stacks: wait for an answer when `compose up` offers to send a changed untracked file
  */
 const offerTimeoutMs = 20_000;
+const advisedPathsMax = 10;
 
 export interface Answers {
   /** The absolute paths whose untracked files the user has agreed to send. */
@@ -83,22 +85,29 @@ export class Questions {
       .flatMap(({ spec }) => mountsOf(spec))
       .map(({ Source = "" }) => Source)
       .filter((path) => this.#stack.projectPaths.has(path));
-    const earlier = this.#earlier.sent.flatMap((sent) =>
-      mounted.flatMap((path) => (isWithin(path, sent) ? path : isWithin(sent, path) ? sent : [])),
+    const remembered = this.#earlier.sent.flatMap((named) =>
+      mounted.flatMap((path) =>
+        pathsOverlap(path, named) ? { path: isWithin(path, named) ? path : named, named } : [],
+      ),
     );
     const io = withoutRepeatedWarnings(this.#io);
     const sending = (paths: readonly string[], quiet: boolean | undefined) =>
-      prepare({ ...request, flags: { ...flags, "send-untracked": [...given, ...earlier, ...paths], quiet } }, io);
+      prepare({ ...request, remembered, flags: { ...flags, "send-untracked": [...given, ...paths], quiet } }, io);
     let prepared = await sending([], flags.quiet);
     const sendable = flags["skip-unsent"] ? [] : this.#unsent(prepared).filter(({ isUntracked }) => isUntracked);
     if (sendable.length > 0 && (await this.#ask(`Send ${namesOf(sendable)} to the swarm?`))) {
-      this.answers.sent.push(...sendable.map(({ path }) => path));
+      this.answers.sent.push(
+        ...sendable.flatMap((each) =>
+          each.hasDataInside ? each.names.map((name) => resolve(each.path, relative(each.shown, name))) : each.path,
+        ),
+      );
       io.stderr.write(`Sending ${namesOf(sendable)} too\n`);
       prepared = await sending(this.answers.sent, true);
     }
     const changed = offersChanges ? await this.#confirmChanged(prepared) : [];
     if (changed.length > 0) prepared = await sending([...this.answers.sent, ...changed], true);
-    if (this.#created.length > 0) this.answers.sent.push(...given.map((path) => resolve(path)));
+    if (this.#created.length > 0)
+      this.answers.sent.push(...given.map((path) => mountedPathOf(path, this.#stack, "--send-untracked")));
     await this.#confirmUnsent(this.#unsent(prepared));
     return prepared;
   }
@@ -130,9 +139,7 @@ export class Questions {
     if (unsent.length === 0) return;
     const problem = `The containers would start without ${namesOf(unsent)}.`;
     if (!this.#request.flags["skip-unsent"] && !(await this.#ask(`${problem} Start them anyway?`))) {
-      const flags = unsent.flatMap(({ isUntracked, shown }) =>
-        isUntracked ? `--send-untracked ${shellQuote(shown)}` : [],
-      );
+      const flags = [...new Set(unsent.flatMap(narrowestPaths))].map((path) => `--send-untracked ${shellQuote(path)}`);
       const send = flags.length > 0 ? `To send these files, add ${escapeControls(flags.join(" "))}\n` : "";
       throw new CliError(`${problem} Nothing was changed.\n${send}To start without them, add --skip-unsent`);
     }
@@ -186,6 +193,12 @@ function withoutRepeatedWarnings(io: Io): Io {
     io.stderr.write(data);
   };
   return { ...io, stderr: { ...io.stderr, write } };
+}
+
+/** The flag stays in the user's script, where a whole directory would also cover the files that appear in it later. */
+function narrowestPaths({ isUntracked, hasDataInside, names, shown }: Unsent[number]): readonly string[] {
+  if (!isUntracked) return [];
+  return names.length > advisedPathsMax && !hasDataInside ? [shown] : names.map((name) => name.replace(/\/$/, ""));
 }
 
 function namesOf(unsent: Unsent): string {

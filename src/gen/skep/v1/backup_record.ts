@@ -14,7 +14,7 @@ export const protobufPackage = "skep.v1";
 
 /** The backups of one volume, or of the swarm's state. The row outlives the volume, as its repository does. */
 export interface BackupRecord {
-  /** The volume's name, or `@state`. */
+  /** The volume's name, `@state`, or `@files:STACK`. */
   readonly id: string;
   readonly meta:
     | Meta
@@ -113,7 +113,27 @@ export interface LastSnapshot {
     | SnapshotContents
     | undefined;
   /** The volume's group could not share one pause. */
-  readonly isSeparate?: boolean | undefined;
+  readonly isSeparate?:
+    | boolean
+    | undefined;
+  /** Present for the files of a project. */
+  readonly paths?: SavedPaths | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface SavedPaths {
+  /** The node that they came from, or that they were restored to. */
+  readonly nodeId: string;
+  /** The paths that had files. */
+  readonly saved: readonly string[];
+  /** Why the node has left out other paths. */
+  readonly left: { [key: string]: string };
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface SavedPaths_LeftEntry {
+  readonly key: string;
+  readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -745,6 +765,7 @@ function createBaseLastSnapshot(): LastSnapshot {
     isDump: false,
     contents: undefined,
     isSeparate: undefined,
+    paths: undefined,
   };
 }
 
@@ -773,6 +794,9 @@ export const LastSnapshot = {
     }
     if (message.isSeparate !== undefined) {
       writer.uint32(208).bool(message.isSeparate);
+    }
+    if (message.paths !== undefined) {
+      SavedPaths.encode(message.paths, writer.uint32(242).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -841,6 +865,13 @@ export const LastSnapshot = {
 
           message.isSeparate = reader.bool();
           continue;
+        case 30:
+          if (tag !== 242) {
+            break;
+          }
+
+          message.paths = SavedPaths.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -866,6 +897,144 @@ export const LastSnapshot = {
       ? SnapshotContents.fromPartial(object.contents)
       : undefined;
     message.isSeparate = object.isSeparate ?? undefined;
+    message.paths = (object.paths !== undefined && object.paths !== null)
+      ? SavedPaths.fromPartial(object.paths)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseSavedPaths(): SavedPaths {
+  return { nodeId: "", saved: [], left: {} };
+}
+
+export const SavedPaths = {
+  encode(message: SavedPaths, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    for (const v of message.saved) {
+      writer.uint32(18).string(v!);
+    }
+    Object.entries(message.left).forEach(([key, value]) => {
+      SavedPaths_LeftEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).ldelim();
+    });
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SavedPaths {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSavedPaths() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.saved.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          const entry3 = SavedPaths_LeftEntry.decode(reader, reader.uint32());
+          if (entry3.value !== undefined) {
+            message.left[entry3.key] = entry3.value;
+          }
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SavedPaths>): SavedPaths {
+    return SavedPaths.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SavedPaths>): SavedPaths {
+    const message = createBaseSavedPaths() as any;
+    copyUnknown(object, message);
+    message.nodeId = object.nodeId ?? "";
+    message.saved = object.saved?.map((e) => e) || [];
+    message.left = Object.entries(object.left ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
+    return message;
+  },
+};
+
+function createBaseSavedPaths_LeftEntry(): SavedPaths_LeftEntry {
+  return { key: "", value: "" };
+}
+
+export const SavedPaths_LeftEntry = {
+  encode(message: SavedPaths_LeftEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SavedPaths_LeftEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSavedPaths_LeftEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SavedPaths_LeftEntry>): SavedPaths_LeftEntry {
+    return SavedPaths_LeftEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SavedPaths_LeftEntry>): SavedPaths_LeftEntry {
+    const message = createBaseSavedPaths_LeftEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };

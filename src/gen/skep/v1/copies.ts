@@ -139,6 +139,8 @@ export interface FileListing {
 export interface LaidFiles {
   /** The path holds nothing else, and nobody has written them. */
   readonly isUnchanged: boolean;
+  /** For `asks_room`: the same, apart from the directories inside it that the request names too. */
+  readonly isUnchangedApart?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -921,13 +923,16 @@ export const FileListing = {
 };
 
 function createBaseLaidFiles(): LaidFiles {
-  return { isUnchanged: false };
+  return { isUnchanged: false, isUnchangedApart: undefined };
 }
 
 export const LaidFiles = {
   encode(message: LaidFiles, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.isUnchanged !== false) {
       writer.uint32(8).bool(message.isUnchanged);
+    }
+    if (message.isUnchangedApart !== undefined) {
+      writer.uint32(16).bool(message.isUnchangedApart);
     }
     writeUnknown(message, writer);
     return writer;
@@ -947,6 +952,13 @@ export const LaidFiles = {
 
           message.isUnchanged = reader.bool();
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isUnchangedApart = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -963,6 +975,7 @@ export const LaidFiles = {
     const message = createBaseLaidFiles() as any;
     copyUnknown(object, message);
     message.isUnchanged = object.isUnchanged ?? false;
+    message.isUnchangedApart = object.isUnchangedApart ?? undefined;
     return message;
   },
 };

@@ -78,6 +78,8 @@ export interface ProjectDeclaration {
     | undefined;
   /** The networks, secrets and configs that are not the project's own, such as "network proxy". */
   readonly externalObjects: readonly string[];
+  /** The sources of the bind mounts that belong to the project, and not to the host. */
+  readonly paths: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -534,7 +536,7 @@ export const ChosenBuild = {
 };
 
 function createBaseProjectDeclaration(): ProjectDeclaration {
-  return { services: [], volumes: [], source: undefined, externalObjects: [] };
+  return { services: [], volumes: [], source: undefined, externalObjects: [], paths: [] };
 }
 
 export const ProjectDeclaration = {
@@ -550,6 +552,9 @@ export const ProjectDeclaration = {
     }
     for (const v of message.externalObjects) {
       writer.uint32(34).string(v!);
+    }
+    for (const v of message.paths) {
+      writer.uint32(82).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -590,6 +595,13 @@ export const ProjectDeclaration = {
 
           message.externalObjects.push(reader.string());
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -611,6 +623,7 @@ export const ProjectDeclaration = {
       ? ProjectSource.fromPartial(object.source)
       : undefined;
     message.externalObjects = object.externalObjects?.map((e) => e) || [];
+    message.paths = object.paths?.map((e) => e) || [];
     return message;
   },
 };

@@ -603,7 +603,11 @@ export interface Mount {
     | ImageOptions
     | undefined;
   /** For a bind mount: the id of an image with sent files. The node lays them over the source before a task starts. */
-  readonly files?: string | undefined;
+  readonly files?:
+    | string
+    | undefined;
+  /** The names below the source, one a line, at which `files` wins a conflict. "." is the source itself. */
+  readonly replaceChanged?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5160,6 +5164,7 @@ function createBaseMount(): Mount {
     tmpfs: undefined,
     image: undefined,
     files: undefined,
+    replaceChanged: undefined,
   };
 }
 
@@ -5194,6 +5199,9 @@ export const Mount = {
     }
     if (message.files !== undefined) {
       writer.uint32(5122).string(message.files);
+    }
+    if (message.replaceChanged !== undefined) {
+      writer.uint32(5202).string(message.replaceChanged);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5276,6 +5284,13 @@ export const Mount = {
 
           message.files = reader.string();
           continue;
+        case 650:
+          if (tag !== 5202) {
+            break;
+          }
+
+          message.replaceChanged = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5309,6 +5324,7 @@ export const Mount = {
       ? ImageOptions.fromPartial(object.image)
       : undefined;
     message.files = object.files ?? undefined;
+    message.replaceChanged = object.replaceChanged ?? undefined;
     return message;
   },
 };

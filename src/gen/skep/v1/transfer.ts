@@ -70,6 +70,10 @@ export const TransferStep = {
   ERASE: 26,
   /** SET_ASIDE - Renames a directory to PATH.skep-aside-MOVE_ID, unless it is gone. */
   SET_ASIDE: 30,
+  /** SAVE_PATHS - Saves mounted paths of a project as tar archives, with the fields of DUMP. */
+  SAVE_PATHS: 40,
+  /** RESTORE_PATHS - Fills those paths that have no files from such a snapshot. */
+  RESTORE_PATHS: 41,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -98,6 +102,8 @@ export namespace TransferStep {
   export type LOAD = typeof TransferStep.LOAD;
   export type ERASE = typeof TransferStep.ERASE;
   export type SET_ASIDE = typeof TransferStep.SET_ASIDE;
+  export type SAVE_PATHS = typeof TransferStep.SAVE_PATHS;
+  export type RESTORE_PATHS = typeof TransferStep.RESTORE_PATHS;
 }
 
 export const SendScope = {
@@ -188,7 +194,11 @@ export interface TransferOrder {
   /** SCAN, SNAPSHOT, DRAFT: the last snapshot of each volume. A node that knows its files reads only the changes. */
   readonly parents: { [key: string]: string };
   /** SNAPSHOT: pauses nothing, and finishes the copy only if no file has changed since `base`. */
-  readonly expectsIdle?: boolean | undefined;
+  readonly expectsIdle?:
+    | boolean
+    | undefined;
+  /** SAVE_PATHS, RESTORE_PATHS. */
+  readonly paths?: ProjectPaths | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -201,6 +211,15 @@ export interface TransferOrder_LabelsEntry {
 export interface TransferOrder_ParentsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface ProjectPaths {
+  readonly names: readonly string[];
+  /** The directories with backups of their own. */
+  readonly apart: readonly string[];
+  /** SAVE_PATHS: nothing is saved if one of these has no files. */
+  readonly required: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -366,11 +385,22 @@ export interface TransferResult {
     | boolean
     | undefined;
   /** SNAPSHOT: the time from its start until the end of the copy, when the writers were still paused. */
-  readonly copiedAfterMs?: number | undefined;
+  readonly copiedAfterMs?:
+    | number
+    | undefined;
+  /** SAVE_PATHS, RESTORE_PATHS: the paths that were saved or filled, and why others were not. */
+  readonly donePaths: readonly string[];
+  readonly leftPaths: { [key: string]: string };
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface TransferResult_LabelsEntry {
+  readonly key: string;
+  readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TransferResult_LeftPathsEntry {
   readonly key: string;
   readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -432,6 +462,7 @@ function createBaseTransferOrder(): TransferOrder {
     keptFree: undefined,
     parents: {},
     expectsIdle: undefined,
+    paths: undefined,
   };
 }
 
@@ -520,6 +551,9 @@ export const TransferOrder = {
     });
     if (message.expectsIdle !== undefined) {
       writer.uint32(1928).bool(message.expectsIdle);
+    }
+    if (message.paths !== undefined) {
+      ProjectPaths.encode(message.paths, writer.uint32(2002).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -734,6 +768,13 @@ export const TransferOrder = {
 
           message.expectsIdle = reader.bool();
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.paths = ProjectPaths.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -797,6 +838,9 @@ export const TransferOrder = {
       return acc;
     }, {});
     message.expectsIdle = object.expectsIdle ?? undefined;
+    message.paths = (object.paths !== undefined && object.paths !== null)
+      ? ProjectPaths.fromPartial(object.paths)
+      : undefined;
     return message;
   },
 };
@@ -913,6 +957,75 @@ export const TransferOrder_ParentsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseProjectPaths(): ProjectPaths {
+  return { names: [], apart: [], required: [] };
+}
+
+export const ProjectPaths = {
+  encode(message: ProjectPaths, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.apart) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.required) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ProjectPaths {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseProjectPaths() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.apart.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.required.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ProjectPaths>): ProjectPaths {
+    return ProjectPaths.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ProjectPaths>): ProjectPaths {
+    const message = createBaseProjectPaths() as any;
+    copyUnknown(object, message);
+    message.names = object.names?.map((e) => e) || [];
+    message.apart = object.apart?.map((e) => e) || [];
+    message.required = object.required?.map((e) => e) || [];
     return message;
   },
 };
@@ -1794,6 +1907,8 @@ function createBaseTransferResult(): TransferResult {
     hasFiles: undefined,
     isUnchanged: undefined,
     copiedAfterMs: undefined,
+    donePaths: [],
+    leftPaths: {},
   };
 }
 
@@ -1868,6 +1983,12 @@ export const TransferResult = {
     if (message.copiedAfterMs !== undefined) {
       writer.uint32(1936).uint64(message.copiedAfterMs);
     }
+    for (const v of message.donePaths) {
+      writer.uint32(2002).string(v!);
+    }
+    Object.entries(message.leftPaths).forEach(([key, value]) => {
+      TransferResult_LeftPathsEntry.encode({ key: key as any, value }, writer.uint32(2010).fork()).ldelim();
+    });
     writeUnknown(message, writer);
     return writer;
   },
@@ -2043,6 +2164,23 @@ export const TransferResult = {
 
           message.copiedAfterMs = longToNumber(reader.uint64() as Long);
           continue;
+        case 250:
+          if (tag !== 2002) {
+            break;
+          }
+
+          message.donePaths.push(reader.string());
+          continue;
+        case 251:
+          if (tag !== 2010) {
+            break;
+          }
+
+          const entry251 = TransferResult_LeftPathsEntry.decode(reader, reader.uint32());
+          if (entry251.value !== undefined) {
+            message.leftPaths[entry251.key] = entry251.value;
+          }
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2088,6 +2226,16 @@ export const TransferResult = {
     message.hasFiles = object.hasFiles ?? undefined;
     message.isUnchanged = object.isUnchanged ?? undefined;
     message.copiedAfterMs = object.copiedAfterMs ?? undefined;
+    message.donePaths = object.donePaths?.map((e) => e) || [];
+    message.leftPaths = Object.entries(object.leftPaths ?? {}).reduce<{ [key: string]: string }>(
+      (acc, [key, value]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
     return message;
   },
 };
@@ -2143,6 +2291,64 @@ export const TransferResult_LabelsEntry = {
   },
   fromPartial(object: DeepPartial<TransferResult_LabelsEntry>): TransferResult_LabelsEntry {
     const message = createBaseTransferResult_LabelsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseTransferResult_LeftPathsEntry(): TransferResult_LeftPathsEntry {
+  return { key: "", value: "" };
+}
+
+export const TransferResult_LeftPathsEntry = {
+  encode(message: TransferResult_LeftPathsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TransferResult_LeftPathsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTransferResult_LeftPathsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<TransferResult_LeftPathsEntry>): TransferResult_LeftPathsEntry {
+    return TransferResult_LeftPathsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TransferResult_LeftPathsEntry>): TransferResult_LeftPathsEntry {
+    const message = createBaseTransferResult_LeftPathsEntry() as any;
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";

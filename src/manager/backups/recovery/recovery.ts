@@ -18,18 +18,17 @@ import {
   chooseSnapshot,
   dataName,
   isBindFolder,
+  isCheckoutId,
   isCopyLost,
   managerRepository,
   type NodeCopies,
-  type NodeVolumes,
   nodeName,
   nodeRepository,
   type Restic,
+  repositoryNameOf,
   type SnapshotChoice,
   type SnapshotRestoreRequest,
   stateId,
-  stateRepositoryName,
-  volumeRepositoryName,
   withoutIncidental,
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
@@ -43,8 +42,8 @@ import {
   type RestoreSource,
   requireReplaceable,
   requireUnconverted,
-  type TransferJobs,
 } from "../../volumes/transfer/index.js";
+import { type CheckoutModules, CheckoutRecovery } from "./checkouts.js";
 import { unmetConstraints } from "./constraints.js";
 import { laterJobWarnings } from "./later-jobs.js";
 import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.js";
@@ -63,12 +62,9 @@ const namesMax = 100;
 /** A restore that follows its plan within this time does not list the snapshots again. */
 const plannedMs = 10_000;
 
-export interface RecoveryModules {
-  readonly store: View;
+export interface RecoveryModules extends CheckoutModules {
   readonly clock: Clock;
   readonly archives: Pick<Archives, "follow" | "restoreFrom">;
-  readonly jobs: TransferJobs;
-  readonly volumes: Pick<NodeVolumes, "list">;
   readonly taskAssignment: AssignmentOf;
   readonly restic?: Restic | undefined;
 }
@@ -82,11 +78,19 @@ interface Plan {
 
 export class Recovery {
   readonly #modules: RecoveryModules;
+  readonly #checkouts: CheckoutRecovery;
   /** The snapshots of the last plan, by volume. */
   #planned: { readonly snapshots: ReadonlyMap<string, BackupSnapshot>; readonly atMs: number } | undefined;
 
   constructor(modules: RecoveryModules) {
     this.#modules = modules;
+    this.#checkouts = new CheckoutRecovery(modules, {
+      snapshotOf: async (id, choice, signal) => this.#choose(id, await this.#snapshotsOf(id, signal), choice),
+      repositoryOf: (id) => {
+        const { restic, repository } = this.#open(id);
+        return nodeRepository(restic, repository, modules.store.table("backup").get(id)?.nodeKeyId);
+      },
+    });
   }
 
   /** `id`: a volume's name, or `stateId`. */
@@ -101,6 +105,7 @@ export class Recovery {
 
   plan(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
     return this.#modules.archives.follow(async ({ signal }) => {
+      if (isCheckoutId(request.volume)) return this.#checkouts.plan(request, signal);
       const { snapshot, json } = await this.#plan(request, await this.#snapshotsOf(request.volume, signal));
       this.#planned = { snapshots: new Map([[request.volume, snapshot]]), atMs: this.#modules.clock.monotonic() };
       return json;
@@ -108,8 +113,11 @@ export class Recovery {
   }
 
   restore(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent> {
+    if (isCheckoutId(request.volume))
+      return this.#modules.archives.follow((reporter) => this.#checkouts.restore(request, reporter), client);
     const requests = [request, ...(request.companions ?? []).map((each) => ({ ...request, ...each }))];
-    return this.#modules.archives.restoreFrom(async ({ signal }) => {
+    return this.#modules.archives.restoreFrom(async (reporter) => {
+      const { signal } = reporter;
       const members = await mapAtMost(requests, listingsMax, async (own) => {
         const snapshots = this.#plannedFor(own) ?? (await this.#snapshotsOf(own.volume, signal));
         return { own, snapshots };
@@ -120,9 +128,17 @@ export class Recovery {
           snapshot: this.#choose(volume, snapshots, choice),
         }));
       const nodeId = request.nodeId ?? (members.length > 1 ? (await this.#nodeForGroup(sizes())).id : undefined);
-      return mapAtMost(members, listingsMax, ({ own, snapshots }) =>
+      const orders = await mapAtMost(members, listingsMax, ({ own, snapshots }) =>
         this.#orderOf({ ...own, ...(nodeId && { nodeId }) }, snapshots),
       );
+      const [first] = orders;
+      if (first && request.isOnlyIfLost)
+        await this.#checkouts.restoreBefore(
+          orders.map(({ volume }) => volume),
+          first.nodeId,
+          reporter,
+        );
+      return orders;
     }, client);
   }
 
@@ -165,7 +181,7 @@ export class Recovery {
       });
       const lost = await groups.describe(losses);
       this.#planned = { snapshots: groups.chosen, atMs: clock.monotonic() };
-      return lost;
+      return [...lost, ...(await this.#checkouts.lost(signal))];
     }, client);
   }
 
@@ -400,9 +416,8 @@ export class Recovery {
     if (settings === undefined)
       throw new SwarmError("FailedPrecondition", "this swarm has no backup target: set one with 'skep backup init'");
     if (restic === undefined) throw new SwarmError("Unimplemented", "this manager cannot run restic");
-    const name = id === stateId ? stateRepositoryName : volumeRepositoryName(id);
     const target = { url: settings.target, env: settings.env };
-    return { restic, repository: managerRepository(target, name, settings.recoveryKey) };
+    return { restic, repository: managerRepository(target, repositoryNameOf(id), settings.recoveryKey) };
   }
 }
 

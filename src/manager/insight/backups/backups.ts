@@ -26,6 +26,7 @@ import {
   type View,
 } from "../../../store/index.js";
 import { compareNatural, timeText } from "../names.js";
+import { unsavedPaths } from "./checkouts.js";
 import { unsavedData, unsavedOfService } from "./unsaved-data.js";
 
 const dayMs = 86_400_000;
@@ -39,12 +40,14 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
   const shown = plans.filter(
     ({ id, record, pattern }) => names?.includes(id) ?? (record.last || (settings && pattern)),
   );
+  const paths = names === undefined ? unsavedPaths(view, plans) : [];
   return {
     At: timeText(nowMs),
     State,
     ...(settings && { Target: settings.target, Verify: verifyModeOf(settings) }),
     Backups: shown.map((plan) => backupStatusOf(view, plan, nowMs)).sort((a, b) => compareNatural(a.Name, b.Name)),
     ...(names === undefined && { Unsaved: unsavedData(view, plans) }),
+    ...(paths.length > 0 && { UnsavedPaths: paths }),
   };
 }
 
@@ -64,7 +67,7 @@ export function backupsOnBoard(view: View): (volume: string) => Pick<VolumeOverv
 }
 
 function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStatus {
-  const { id, record, row, service, labels, keepMs, blocker } = plan;
+  const { id, record, row, service, labels, keepMs, blocker, checkout } = plan;
   const { last, check, failure } = record;
   const pattern = areBackupsOn(view) ? plan.pattern : undefined;
   const nextMs = pattern && nextRunMs(record, pattern, nowMs);
@@ -74,6 +77,7 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
   return {
     Name: id,
     ...(row?.home && { Node: view.table("node").get(row.home) ? nodeNameById(view, row.home) : row.hostname }),
+    ...(checkout?.nodeId && { Node: nodeNameById(view, checkout.nodeId) }),
     ...(service && { Service: service.name }),
     State: stateOf({ ...plan, pattern }, nowMs),
     Schedule: labels[backupSchedule.name] ?? backupDefaults.schedule,
@@ -86,6 +90,7 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
         Size: last.bytes,
         Pause: last.pauseMs * 1e6,
         Dump: last.isDump,
+        ...(last.paths && { Paths: last.paths.saved }),
         ...(last.isSeparate && { Separate: true }),
       },
     }),

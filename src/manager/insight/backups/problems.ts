@@ -4,7 +4,7 @@
 import { getOrInsert, millis, shellQuote } from "../../../base/index.js";
 import type { VolumeRecord } from "../../../docker/index.js";
 import type { Cluster } from "../../../gen/skep/v1/objects.js";
-import { backupShrink, lateSinceMs, stateId } from "../../../model/index.js";
+import { backupShrink, isCheckoutId, lateSinceMs, stateId } from "../../../model/index.js";
 import { type BackupPlan, backupPlansOf, hasUnconfirmedData } from "../../../store/index.js";
 import { timeText } from "../names.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
@@ -167,6 +167,7 @@ function late(plan: BackupPlan | undefined, { nowMs }: SwarmFacts): ProblemRepor
 }
 
 function subjectOf(id: string): string {
+  if (isCheckoutId(id)) return id;
   return id === stateId ? "the swarm's state" : `volume ${id}`;
 }
 

@@ -4,6 +4,7 @@ import { groupBy, shellQuote } from "../../../base/index.js";
 import type { UnsavedData } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   asksForOneHome,
   backupReplicas,
@@ -20,6 +21,7 @@ import {
   localDataOf,
   mayHoldSettings,
   oneHomeRemedy,
+  withParents,
   withPlainSlashes,
   writtenDataOf,
 } from "../../../model/index.js";
@@ -43,12 +45,16 @@ interface Unsaved {
 
 export function unsavedData(view: View, plans: readonly BackupPlan[]): readonly UnsavedData[] {
   const homed = new Set(plans.flatMap(({ id, row }) => (row?.home ? id : [])));
+  // A backup of the project's files pauses no task, which is enough for settings, but not for data.
+  const copied = new Set(plans.flatMap(({ checkout, record }) => (checkout && record.last?.paths?.saved) || []));
   const ofServices = [...view.table("service").all()].flatMap((service) =>
-    unsavedOfService(view, service).map((each) => ({
-      ...each,
-      service: service.name,
-      isProblem: !isAccepted(view, specOf(view, service), each) && !seemsSettings(each),
-    })),
+    unsavedOfService(view, service)
+      .map((each) => ({
+        ...each,
+        service: service.name,
+        isProblem: !isAccepted(view, specOf(view, service), each) && !seemsSettings(each),
+      }))
+      .filter(({ name, isProblem }) => isProblem || !copied.has(name)),
   );
   const ofPlans = plans.flatMap((plan) => {
     const reason = homed.has(plan.id) ? reasonOf(plan) : undefined;
@@ -115,6 +121,8 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
   const pin = isGlobal(spec) || asksForOneHome(spec) ? [] : [oneHomeRemedy(spec)];
   if (isBindFolder(id) && !home) {
+    const isAbove = (row: Volume | undefined) => row?.home && placed.every(({ nodeId }) => nodeId === row.home);
+    if (withParents(id).some((parent) => isAbove(view.table("volume").get(parent)))) return undefined;
     const remedies = [`'skep volume convert ${shellQuote(id)}'`, ...(mount.bind?.createMountpoint ? pin : [])];
     return because("it is a bind mount without a home node", ...remedies, `mount ${id} read-only if it holds no data`);
   }

@@ -47,6 +47,7 @@ import { awaitsPull, lastHandoverMs } from "../handover.js";
 import { imageKinds } from "../images/problems.js";
 import { hostname, slotName } from "../names.js";
 import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
+import { projectFileKinds } from "../project-files.js";
 import { siteKinds } from "../sites/problems.js";
 import { dataStartOf } from "../slow-starts.js";
 import { dataWaitIn } from "../volumes/help.js";
@@ -312,6 +313,7 @@ export const serviceKinds = {
   },
   ...certificateKinds,
   ...serviceDataKinds,
+  ...projectFileKinds,
   ...siteKinds,
   ...imageKinds,
 } satisfies ProblemKinds<ServiceFacts>;

@@ -94,7 +94,7 @@ export function targetBlocker(group: Group, nodeId: string, facts: MoveFacts): s
     if (isInTree && theirs?.isEmpty !== false) return `it has no copy of the files in ${id}`;
     const isSynced = group.users.some(({ spec }) => syncsFilesTo(spec, id));
     // The target gets unmodified project files from the managers.
-    if (own.laid?.isUnchanged && isSynced) continue;
+    if ((own.laid?.isUnchanged || own.laid?.isUnchangedApart) && isSynced) continue;
     // The node has created this parent only to hold the mounts, and the target will do the same.
     if (own.laid && !isSynced && !isWritten && directories.some((row) => isWithin(row.id, id))) continue;
     const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);

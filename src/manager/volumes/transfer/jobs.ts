@@ -38,6 +38,8 @@ const stepTimeoutMs = 60 * 60_000;
 const resticSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.UPLOAD,
   TransferStep.DUMP,
+  TransferStep.SAVE_PATHS,
+  TransferStep.RESTORE_PATHS,
   TransferStep.DOWNLOAD,
   TransferStep.DRAFT,
   TransferStep.PUBLISH,

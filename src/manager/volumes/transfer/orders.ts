@@ -26,6 +26,8 @@ export type StepOrder =
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
+  | Step<TransferStep.SAVE_PATHS, "repository" | "snapshot" | "paths">
+  | Step<TransferStep.RESTORE_PATHS, "repository" | "snapshotId" | "paths">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">

@@ -282,6 +282,7 @@ const mountFields: Decisions<Mount> = {
   image: harmless,
   // The mount then counts as writable, and control decides on the image.
   files: harmless,
+  replaceChanged: harmless,
 };
 
 export function sourceNeeds({ type, source, readOnly, bind, files }: Mount): readonly Need[] {

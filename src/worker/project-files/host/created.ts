@@ -9,6 +9,7 @@ import { type Claimant, isSenior, type Owner } from "../ownership.js";
 import { ignoring } from "./entries.js";
 import { birthOf, PathRecords } from "./records.js";
 import { sharedCalls } from "./shared-calls.js";
+import { onThread } from "./thread.js";
 import { Tree, temporaryPrefix } from "./tree.js";
 
 /** The mode that the engine gives a missing directory. */
@@ -73,6 +74,13 @@ export class CreatedDirectories {
   /** Whether the directory exists only to hold other mounts. */
   async isOnlyParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
     return (await this.#read(path))?.use === "parent" && this.holdsOnlyMounts(path, isSynced);
+  }
+
+  /** The same, although a reader may have mounted it before the tasks of the other mounts started. */
+  async isReadParent(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {
+    const record = await this.#read(path);
+    const isRead = record?.use === "unclaimed" && !record.writer && !(await onThread("isMissingOrEmpty", path));
+    return (isRead || record?.use === "parent") && this.holdsOnlyMounts(path, isSynced);
   }
 
   async holdsOnlyMounts(path: string, isSynced: (path: string) => Promise<boolean>): Promise<boolean> {

@@ -1,6 +1,6 @@
 // Syncs the directories of this host, starting from what its records know about them.
 
-import { lstat } from "node:fs/promises";
+import { lstat, opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../base/index.js";
 import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
@@ -16,6 +16,7 @@ import { distinct, type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
 import { settleNestedOwners } from "./nested-owners.js";
 import { birthOf, PathRecords, type SyncRecord } from "./records.js";
+import { ReplacedFiles } from "./replaced.js";
 import { recover, sync } from "./sync.js";
 import { onThread } from "./thread.js";
 import { Tree, visitByDirectory } from "./tree.js";
@@ -27,6 +28,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   readonly #records: PathRecords<SyncRecord>;
   readonly #created: CreatedDirectories;
   readonly #deletions: Deletions;
+  readonly #replaced: ReplacedFiles;
   readonly #first: FirstSync;
   readonly #log: Log;
 
@@ -34,6 +36,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     this.#records = new PathRecords(recordsDirectory);
     this.#created = new CreatedDirectories(join(recordsDirectory, "created"));
     this.#deletions = new Deletions(join(recordsDirectory, "deleted"), log);
+    this.#replaced = new ReplacedFiles(join(dirname(recordsDirectory), "replaced-files"), log);
     this.#first = new FirstSync(this.#records, dirname(recordsDirectory));
     this.#log = log;
   }
@@ -63,13 +66,25 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return (await this.#created.isUnclaimed(path, seniority)) && !(await this.#isSynced(path));
   }
 
-  async describe(path: string): Promise<LaidFiles | undefined> {
+  /** `apart`: directories inside the path, for `isUnchangedApart`. */
+  async describe(path: string, apart: readonly string[] = []): Promise<LaidFiles | undefined> {
     const record = await this.#records.read(path);
-    // A deploy must not take such a directory for a checkout on the node, and leave out its files.
-    if (!record && (await this.#created.isOnlyParent(path, (child) => this.#isSynced(child))))
-      return { isUnchanged: false };
-    if (record === undefined || record.birth !== (await birthOf(path))) return undefined;
-    return { isUnchanged: await isAsSynced(path, record).catch(() => false) };
+    if (record === undefined) return this.#describeUnsynced(path);
+    if (record.birth !== (await birthOf(path))) return undefined;
+    const isUnchanged = await isAsSynced(path, path, record);
+    return { isUnchanged, ...(apart.length > 0 && { isUnchangedApart: await isAsSynced(path, path, record, apart) }) };
+  }
+
+  /** A deploy must not take a directory that other mounts have brought for a checkout on the node, and leave out its files. */
+  async #describeUnsynced(path: string): Promise<LaidFiles | undefined> {
+    if (await this.#created.isReadParent(path, (child) => this.#isSynced(child)))
+      return { isUnchanged: await hasNoFiles(path) };
+    for (const parent of withParents(path).slice(1)) {
+      const record = await this.#records.read(parent);
+      if (record && record.birth === (await birthOf(parent)))
+        return (await isAsSynced(path, parent, record)) ? { isUnchanged: true } : undefined;
+    }
+    return undefined;
   }
 
   exportDeletions(path: string): Promise<string | undefined> {
@@ -82,9 +97,12 @@ export class HostSyncedDirectories implements SyncedDirectories {
 
   /** Never rejects. */
   async pruneRecords(): Promise<void> {
-    await Promise.all([this.#records.prune(), this.#created.prune(), this.#deletions.prune()]).catch((error: unknown) =>
-      this.#log.debug("pruning sync records failed", { error }),
-    );
+    await Promise.all([
+      this.#records.prune(),
+      this.#created.prune(),
+      this.#deletions.prune(),
+      this.#replaced.prune(),
+    ]).catch((error: unknown) => this.#log.debug("pruning sync records failed", { error }));
   }
 
   async #isSynced(path: string): Promise<boolean> {
@@ -190,6 +208,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
       await visitByDirectory(new Set([sentRootName, ...base.keys()]).entries(), (name) =>
         tree.takeFrom(previous, name),
       );
+    await this.#replaced.makeWay({ tree, path, names: request.replaced ?? [], wanted }, base);
     const before = base.get(sentRootName);
     const after = wanted.get(sentRootName);
     // The record identifies the directory by its birth, so it must exist.
@@ -222,10 +241,19 @@ export class HostSyncedDirectories implements SyncedDirectories {
   }
 }
 
-/** Whether the path holds only project files, and nobody has written them since their sync. */
-function isAsSynced(path: string, { base }: SyncRecord): Promise<boolean> {
-  const stamps = new Map(
-    base.map(([name, { content, stamp }]) => [name, content === directoryContent ? content : stamp]),
-  );
-  return onThread("hasStamps", path, sentRootName, stamps);
+/** Whether the path holds only project files, and nobody has written them since the sync of `root`. */
+function isAsSynced(path: string, root: string, { base }: SyncRecord, apart: readonly string[] = []): Promise<boolean> {
+  const nameOf = (each: string) => sentRootName + each.slice(root.length);
+  const stamps = new Map([
+    ...base.map(([name, { content, stamp }]) => [name, content === directoryContent ? content : stamp] as const),
+    ...apart.flatMap((each) => withParents(nameOf(each))).map((name) => [name, directoryContent] as const),
+    ...apart.map((each) => [nameOf(each), "any"] as const),
+  ]);
+  return onThread("hasStamps", path, nameOf(path), stamps).catch(() => false);
+}
+
+async function hasNoFiles(directory: string): Promise<boolean> {
+  for await (const entry of await opendir(directory))
+    if (!entry.isDirectory() || !(await hasNoFiles(join(directory, entry.name)))) return false;
+  return true;
 }

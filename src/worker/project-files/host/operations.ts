@@ -121,6 +121,7 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
 
   /** Whether each entry has its stamp in `stamps`, where a directory has `folder`. */
   function hasStamps(path: string, name: string, stamps: ReadonlyMap<string, string | undefined>): boolean {
+    if (stamps.get(name) === "any") return true;
     const stats = fs.lstatSync(path, { bigint: true });
     if (!stats.isDirectory()) return stamps.get(name) === stampOf(stats);
     if (stamps.get(name) !== "folder") return false;

@@ -53,7 +53,7 @@ export class Tree {
   }
 
   async find(name: string, reads = true): Promise<Found | undefined> {
-    const path = await this.#locate(name);
+    const path = await this.locate(name);
     return path === undefined ? undefined : onThread("describe", path, reads);
   }
 
@@ -64,21 +64,21 @@ export class Tree {
 
   /** False: it is a directory with entries, or a mount point. */
   async remove(name: string): Promise<boolean> {
-    const path = await this.#locate(name);
+    const path = await this.locate(name);
     const isRemoved = path === undefined ? undefined : await onThread("remove", path);
     if (isRemoved) this.#dirty.add(dirname(name));
     return isRemoved ?? true;
   }
 
   async setMode(name: string, mode: number): Promise<void> {
-    const path = await this.#locate(name);
+    const path = await this.locate(name);
     if (path) await onThread("chmod", path, mode);
     this.#dirty.add(name);
   }
 
   /** Gives the entry to the tree's owner, unless someone has changed its owner on the node. */
   async takeFrom(previous: Owner, name: string): Promise<void> {
-    const path = await this.#locate(name);
+    const path = await this.locate(name);
     const found = path && (await onThread("describe", path, false));
     if (!path || !found || !isSameOwner(found, previous)) return;
     await onThread("chown", path, this.#owner);
@@ -95,7 +95,7 @@ export class Tree {
 
   /** Creates the whole tree from a copy, and resolves with its entries. They are incomplete until a `flush`. */
   async copyFrom(source: string): Promise<readonly (readonly [string, Entry])[]> {
-    const path = (await this.#locate(sentRootName)) ?? this.#path;
+    const path = (await this.locate(sentRootName)) ?? this.#path;
     const entries = await onThread("copyTree", path, source, sentRootName, this.#owner);
     for (const [name] of entries) this.#dirty.add(name);
     return entries;
@@ -143,7 +143,7 @@ export class Tree {
 
   async flush(): Promise<void> {
     await flushAll(this.#path, [...this.#dirty], async (name) => {
-      const path = await this.#locate(name);
+      const path = await this.locate(name);
       if (path) await onThread("fsync", path);
     });
     this.#dirty.clear();
@@ -154,7 +154,7 @@ export class Tree {
   }
 
   /** A path to the entry through its open directory. It is valid until a call for another directory. */
-  async #locate(name: string): Promise<string | undefined> {
+  async locate(name: string): Promise<string | undefined> {
     const directory = await this.#enter(dirname(name), false);
     return directory && this.#pathIn(directory, name);
   }

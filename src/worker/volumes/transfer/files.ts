@@ -75,6 +75,8 @@ export interface VolumeFiles {
   readonly folders?: HostFolders;
   /** Absent: each backup reads all files. */
   readonly increments?: Increments;
+  /** Absent: the host has no bind folders. */
+  readonly checkouts?: CheckoutFiles;
   /** Throws if this host lacks a program, a right, or the volume's folder. */
   check(volume: EngineVolume | undefined): Promise<void>;
   /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */
@@ -128,4 +130,21 @@ export interface VolumeFiles {
 /** The files of a staging copy lie beside its volume's folder, where no mount reaches them. */
 export function stagingTreePath(mountpoint: string): string {
   return mountpoint.replace(/[^/]*$/, "tree");
+}
+
+export interface PathSurvey {
+  readonly content: "none" | "files" | "too much";
+  /** Without symlinks. */
+  readonly realPath: string;
+  /** The names inside the path that its archive leaves out. */
+  readonly skipped: readonly string[];
+}
+
+export interface CheckoutFiles {
+  /** `apart`: the directories whose files do not count. */
+  survey(path: string, apart: readonly string[], signal: AbortSignal): Promise<PathSurvey>;
+  /** The members are named after `path`, without its first slash. */
+  pack(path: string, survey: PathSurvey, signal: AbortSignal): Bytes;
+  /** Adds the archives' files at and below `path`, and replaces none. False: the archives have none. */
+  unpack(path: string, archives: Bytes, step: Step): Promise<boolean>;
 }

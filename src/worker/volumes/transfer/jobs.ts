@@ -168,6 +168,8 @@ export class TransferJobs {
         value: {
           ...texts,
           labels: {},
+          donePaths: [],
+          leftPaths: {},
           isInstalled: false,
           isPausedForSpace: false,
           isVerified: false,

@@ -161,6 +161,10 @@ export class TransferSteps {
         return this.#backups.load(await this.#staging(step), step);
       case TransferStep.DUMP:
         return this.#backups.dump(step);
+      case TransferStep.SAVE_PATHS:
+        return this.#backups.savePaths(step);
+      case TransferStep.RESTORE_PATHS:
+        return this.#backups.restorePaths(step);
       case TransferStep.DOWNLOAD:
         return this.#backups.download(await this.#staging(step), step);
       case TransferStep.ERASE:

@@ -1,9 +1,9 @@
 // Prepares the image for one path of the project. It changes nothing in the swarm.
 
-import { resolve } from "node:path";
+import { relative, resolve } from "node:path";
 import { escapeControls, listSome, messageOf, shellQuote, storedRepository } from "../../../../base/index.js";
 import type { StoredImage } from "../../../../docker/index.js";
-import { isDesktopMetadata } from "../../../../model/index.js";
+import { isDesktopMetadata, pathsOverlap } from "../../../../model/index.js";
 import type { CommandContext } from "../../../command.js";
 import { CliError } from "../../../errors.js";
 import {
@@ -17,10 +17,11 @@ import {
   Selection,
   sortMissing,
   TooLarge,
+  type UntrackedPath,
 } from "../../../project-files/index.js";
 import { areAllNodesNew, requireNewNodes, requireRequestIfBound } from "./large-paths.js";
 import { listOnNodes, localKindOf } from "./path-presence.js";
-import { mountsInside, type ProjectPath, presentImageOf } from "./project-paths.js";
+import { hiddenNamesOf, mountsInside, type ProjectPath, presentImageOf } from "./project-paths.js";
 import type { MountPlan, PathState } from "./resolve.js";
 
 export interface PathContents {
@@ -41,13 +42,12 @@ const namesShownMax = 10;
 const absentNote = "not in this checkout, so the mount keeps the files of the last deploy";
 
 export class ContentsReader {
-  readonly #untrackedPaths: readonly string[];
+  readonly #untrackedPaths: readonly UntrackedPath[];
   readonly #isQuiet: boolean;
   readonly #context: CommandContext;
   readonly #git: Git;
 
-  /** `untrackedPaths`: the absolute paths from `--send-untracked`. */
-  constructor(untrackedPaths: readonly string[], isQuiet: boolean, context: CommandContext) {
+  constructor(untrackedPaths: readonly UntrackedPath[], isQuiet: boolean, context: CommandContext) {
     this.#isQuiet = isQuiet;
     this.#untrackedPaths = untrackedPaths;
     this.#context = context;
@@ -76,7 +76,7 @@ export class ContentsReader {
       this.#context,
     );
     await packer.scan(selection.entries);
-    const present = presentImageOf(path);
+    const present = presentImageOf(path) ?? (kind === "synced" ? await this.#withheldVersion(state) : undefined);
     if (present && localKindOf(path.path) === undefined) {
       selection.checkPlaceholders(undefined, undefined, path.shown);
       return { image: present, notes: [absentNote] };
@@ -88,20 +88,22 @@ export class ContentsReader {
     if (!present) {
       const upload = await packer.pack(own);
       const losses = kind === "copy" ? await this.#compareWithNodes(state, selection) : [];
-      return { upload, leftBehind, warnings: [...placeholders, ...losses] };
+      return { upload, leftBehind, warnings: [...placeholders, ...losses, ...openModesWarning(path, own.opened)] };
     }
     if (await this.#isStoredAs(present, packer.tagOf(own), state)) return { image: present, leftBehind };
     const downloaded = await downloadContents({ name: present, stack }, this.#context);
     // Without a record, a writable mount has only tracked files.
     const previous =
-      downloaded && path.present?.Files ? { ...downloaded, senders: downloaded.senders ?? new Map() } : downloaded;
+      downloaded && path.present?.Type !== "image"
+        ? { ...downloaded, senders: downloaded.senders ?? new Map() }
+        : downloaded;
     if (!previous && !selection.git && selection.entries.size === 0) return { image: present, leftBehind };
     // Docker Compose leaves an empty directory in place of a missing file.
     if (state.local === "nothing" && previous?.entries.get("")?.type === "file")
       return { image: present, notes: [absentNote] };
     const had = previous && [...previous.entries].flatMap(([name, { type }]) => (type === "directory" ? [] : name));
     const warnings = selection.checkPlaceholders(had, previous, path.shown);
-    const merged = await selection.mergedWith(previous);
+    const merged = await selection.mergedWith(previous, path.present?.Type === "image");
     const note = (text: string, names: readonly string[]) =>
       names.length > 0 ? [`${text}: ${listSome(names, namesShownMax)}`] : [];
     return {
@@ -118,12 +120,12 @@ export class ContentsReader {
           merged.postponed?.map((name) => name || ".") ?? [],
         ),
       ],
-      warnings,
+      warnings: [...warnings, ...openModesWarning(path, merged.opened)],
     };
   }
 
   async #select(
-    { path, found, local, isAuto, isOnNode, isRequested }: PathState,
+    { path, found, local, isAuto, isOnNode, isRequested, dataInside }: PathState,
     isReadOnly: boolean,
   ): Promise<Selection> {
     const git = await this.#git.inspect(path.path);
@@ -144,13 +146,26 @@ export class ContentsReader {
         isRequested,
         isCi: isAuto || Boolean(this.#context.io.env["CI"]),
         cachePath: cacheDirectoryOf(this.#context.io),
-        untrackedPaths: sendsAll ? [path.path, ...this.#untrackedPaths] : this.#untrackedPaths,
+        untrackedPaths: sendsAll ? [{ path: path.path, except: [] }, ...this.#untrackedPaths] : this.#untrackedPaths,
+        hidden: hiddenNamesOf(path),
+        dataInside: isReadOnly ? [] : dataInside.map((each) => relative(path.path, each)),
         mountPoints: new Map(
           inner.map(([name, { Type, Source = "" }]) => [name, (Type === "bind" && localKindOf(Source)) || "directory"]),
         ),
       },
       git,
     );
+  }
+
+  /** The version from before `down`, if it may have files in live data that this deploy must neither send nor delete. */
+  async #withheldVersion({ stack, path }: PathState): Promise<string | undefined> {
+    if (!this.#untrackedPaths.some(({ except }) => except.some((each) => pathsOverlap(each, path.path))))
+      return undefined;
+    const repository = storedRepository(stack, path.name);
+    const stored = await this.#context.client.get<StoredImage[]>("/skep/v1/images", { query: { stack } });
+    return stored
+      .filter(({ ID, Ready }) => Ready && ID.startsWith(`${repository}@`))
+      .sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt))[0]?.ID;
   }
 
   async #isStoredAs(id: string, tag: string, { stack, path }: PathState): Promise<boolean> {
@@ -190,6 +205,17 @@ export class ContentsReader {
 /** Whether the tasks can mount the nodes' own path, if the files cannot be sent. */
 function mayStayOnNodes({ path, found, isPreview }: PathState, kind: MountPlan["kind"]): boolean {
   return kind === "copy" && !path.present && !isPreview && found.some(({ Having, Unknown }) => Having + Unknown > 0);
+}
+
+function openModesWarning({ shown }: ProjectPath, names: readonly string[]): readonly string[] {
+  if (names.length === 0) return [];
+  const list = listSome(
+    names.map((name) => (name ? `${shown}/${name}` : shown)),
+    namesShownMax,
+  );
+  return [
+    `every user on the node can write ${list}, as in this checkout. To prevent that, run 'chmod go-w' on them, or mount ${shown} with :ro`,
+  ];
 }
 
 function cacheDirectoryOf({ env: { XDG_CACHE_HOME: caches, HOME: home } }: CommandContext["io"]): string | undefined {

@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../../../../base/index.js";
 import type { Mount, VolumeRecord } from "../../../../docker/index.js";
-import { namesSentFiles } from "../../../../model/index.js";
+import { namesSentFiles, type PathRole, type ProjectLayout, pathRoleOf } from "../../../../model/index.js";
 import { type MountPlan, resolveMount } from "./resolve.js";
 
 interface Origin {
@@ -13,6 +13,9 @@ interface Origin {
 export interface PlannedMount extends Origin {
   readonly Target: string;
   readonly Reason: string;
+  /** Present for a bind mount of the Compose file. */
+  readonly Role?: PathRole["role"];
+  readonly RoleReason?: string;
   /** Present if the deploy changes the mount's source. */
   readonly Previous?: Origin;
 }
@@ -40,6 +43,12 @@ export function plannedMount(
   return Previous && !isSame ? { ...planned, Previous } : planned;
 }
 
+export function withRole(planned: PlannedMount, { Type, Source = "" }: Mount, layout: ProjectLayout): PlannedMount {
+  if (Type !== "bind") return planned;
+  const { role, reason } = pathRoleOf(Source, layout);
+  return { ...planned, Role: role, RoleReason: reason };
+}
+
 /** Adds the volumes that the service retains where its file names none, including those of its image's VOLUME. */
 export function withRetained(
   mounts: readonly PlannedMount[],
@@ -63,9 +72,10 @@ export function changesDelivery({ Kind, Previous }: PlannedMount): boolean {
   return kinds.size > 1 && (kinds.has("copy") || kinds.has("synced"));
 }
 
-export function mountLine(mount: PlannedMount): string {
+export function mountLine(mount: PlannedMount, showsRole = true): string {
   const change = mount.Previous ? `changes from ${textOf(mount.Previous)} to ` : "";
-  return escapeControls(`mount ${mount.Target}: ${change}${textOf(mount)} (${mount.Reason})`);
+  const role = showsRole && mount.Role ? ` [${mount.Role}: ${mount.RoleReason}]` : "";
+  return escapeControls(`mount ${mount.Target}: ${change}${textOf(mount)} (${mount.Reason})${role}`);
 }
 
 function originOf(mount: Mount): Origin {

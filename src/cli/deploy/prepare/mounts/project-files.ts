@@ -1,23 +1,28 @@
 // Resolves the mounts of a stack, and sends the project files that they need. A plan sends nothing.
 
-import { relative, resolve } from "node:path";
 import { append, escapeControls, listSome, mapAtMost, storedRepository } from "../../../../base/index.js";
 import type { Stack } from "../../../../compose/index.js";
 import { type Mount, mountsOf } from "../../../../docker/index.js";
-import { isWithin } from "../../../../model/index.js";
+import { isWithin, pathsOverlap } from "../../../../model/index.js";
 import type { CommandContext } from "../../../command.js";
-import { CliError } from "../../../errors.js";
 import { warn } from "../../../io.js";
+import type { UntrackedPath } from "../../../project-files/index.js";
 import type { ContentsReader, PathContents } from "./contents.js";
-import { changesDelivery, mountLine, type PlannedMount, plannedMount } from "./describe.js";
+import { changesDelivery, mountLine, type PlannedMount, plannedMount, withRole } from "./describe.js";
 import { withEarlierSources } from "./earlier-sources.js";
 import { isNodeDirectory, localContentOf, locatePaths } from "./path-presence.js";
 import { type Mounters, presentImageOf, projectPaths, withBinds } from "./project-paths.js";
+import { withReplaced } from "./replaced.js";
 import { type MountPlan, needsPresence, type PathState, resolveMount } from "./resolve.js";
+import { dataInside, mountedPathOf, type SentPath, withoutLiveData } from "./untracked-paths.js";
 
 interface FilesOptions extends Mounters, Pick<PathState, "isAuto" | "isPreview"> {
   /** The values of `--send-untracked`. */
   readonly untracked: readonly string[];
+  /** The values of `--replace-changed`. */
+  readonly replaced: readonly string[];
+  /** The user's answers to earlier deploys. */
+  readonly remembered: readonly SentPath[];
   readonly isPlan: boolean;
   readonly isQuiet: boolean;
 }
@@ -37,7 +42,8 @@ export class ProjectFiles {
   readonly unsent = new Map<string, string[]>();
   readonly #options: FilesOptions;
   readonly #context: CommandContext;
-  readonly #untrackedPaths: readonly string[];
+  readonly #sentPaths: readonly SentPath[];
+  #untrackedPaths: readonly UntrackedPath[] = [];
   /** By the path on this machine. */
   readonly #resolved = new Map<string, Resolved>();
   #reader: ContentsReader | undefined;
@@ -45,12 +51,17 @@ export class ProjectFiles {
   constructor(options: FilesOptions, context: CommandContext) {
     this.#options = options;
     this.#context = context;
-    this.#untrackedPaths = options.untracked.map((given) => untrackedPathOf(given, options.read));
+    const given = options.untracked.map((each) => mountedPathOf(each, options.read, "--send-untracked"));
+    this.#sentPaths = [...given.map((path) => ({ path, named: path })), ...options.remembered];
   }
 
   /** Replaces bind mounts with read-only copies. Call it before the leader validates the change to the stack's data. */
   async withCopies<S extends Stack>(given: S): Promise<S> {
-    const stack = this.#options.isPreview
+    const { read, members, isPreview } = this.#options;
+    this.#untrackedPaths = isPreview
+      ? this.#sentPaths.map(({ path }) => ({ path, except: [] }))
+      : await withoutLiveData(this.#sentPaths, read, members, this.#context.client);
+    const stack = isPreview
       ? given
       : await withEarlierSources(given, projectPaths(given, this.#options), this.#context.client);
     await this.#resolve(stack);
@@ -68,7 +79,8 @@ export class ProjectFiles {
     );
     this.#report();
     const required = this.#all.flatMap((each) => (this.#mustExist(each) ? each.plan.source : []));
-    return withBinds(stack, ({ BindOptions, ...mount }) => {
+    const paths = this.#all.map(({ state }) => state.path);
+    return withBinds(withReplaced(stack, this.#options.replaced, paths, this.#options), ({ BindOptions, ...mount }) => {
       if (!required.includes(mount.Source ?? "")) return undefined;
       const { CreateMountpoint: _, ...options } = BindOptions ?? {};
       return [Object.keys(options).length === 0 ? mount : { ...mount, BindOptions: options }];
@@ -86,7 +98,8 @@ export class ProjectFiles {
     const describe = (service: string, mount: Mount): PlannedMount => {
       const { plan = resolveMount(mount), state } = this.#resolved.get(mount.Source ?? "") ?? {};
       const before = current.get(service)?.find(({ Target }) => Target === mount.Target);
-      return plannedMount(mount.Target ?? "", plan, before, state && storedRepository(read.name, state.path.name));
+      const repository = state && storedRepository(read.name, state.path.name);
+      return withRole(plannedMount(mount.Target ?? "", plan, before, repository), mount, read);
     };
     return new Map(read.services.map(({ name, spec }) => [name, mountsOf(spec).map((mount) => describe(name, mount))]));
   }
@@ -97,9 +110,10 @@ export class ProjectFiles {
       const { path, shown, services } = state.path;
       const names = plan.isLeftBehind ? [shown] : (contents?.leftBehind ?? []);
       const outdated = contents?.outdated ?? [];
+      const facts = { isUntracked: !plan.isLeftBehind, hasDataInside: state.dataInside.length > 0 };
       return names.length === 0
         ? []
-        : { path, shown, names, outdated, isUntracked: !plan.isLeftBehind, services: services.map(({ name }) => name) };
+        : { path, shown, names, outdated, ...facts, services: services.map(({ name }) => name) };
     });
   }
 
@@ -130,7 +144,9 @@ export class ProjectFiles {
       this.#context.client,
     );
     for (const path of paths) {
-      const isRequested = this.#untrackedPaths.some((each) => overlaps(each, path.path));
+      const isRequested = this.#untrackedPaths.some(
+        ({ path: sent, except }) => pathsOverlap(sent, path.path) && !except.some((each) => isWithin(path.path, each)),
+      );
       const local = localContentOf(path.path);
       const state = {
         path,
@@ -141,6 +157,7 @@ export class ProjectFiles {
         isAuto,
         isPreview,
         isRequested,
+        dataInside: dataInside(path.path, read),
       };
       this.#resolved.set(path.path, { state, plan: resolveMount({ Type: "bind", Source: path.source }, state) });
     }
@@ -199,7 +216,9 @@ export class ProjectFiles {
       ({ state, contents }) => contents?.notes?.map((text) => `Files ${state.path.shown}: ${text}`) ?? [],
     );
     const changes = [...this.mounts].flatMap(([service, mounts]) =>
-      mounts.flatMap((mount) => (changesDelivery(mount) && !isPlan ? `Service ${service}, ${mountLine(mount)}` : [])),
+      mounts.flatMap((mount) =>
+        changesDelivery(mount) && !isPlan ? `Service ${service}, ${mountLine(mount, false)}` : [],
+      ),
     );
     if (!isQuiet) for (const line of [...notes, ...changes]) io.stderr.write(`${escapeControls(line)}\n`);
     const own = this.#all.flatMap(({ contents }) => contents?.warnings ?? []);
@@ -230,19 +249,3 @@ function leftBehindWarning(all: readonly Resolved[]): readonly string[] {
   );
   return parts.length === 0 ? [] : [`the deploy does not send ${parts.join(". Nor does it send ")}`];
 }
-
-/** Takes a path as the Compose file writes it, or else relative to the working directory. */
-function untrackedPathOf(given: string, { projectPaths: paths }: Stack): string {
-  const inFile = [...paths].flatMap(([path, shown]) =>
-    overlaps(resolve(given), resolve(shown)) ? resolve(path, relative(shown, given)) : [],
-  );
-  const [found] = [...inFile, resolve(given)].filter((each) => [...paths.keys()].some((path) => overlaps(each, path)));
-  if (given !== "" && found !== undefined) return found;
-  const choice =
-    paths.size === 0
-      ? "this stack mounts no project files"
-      : `name a mounted path, such as ${listSome([...paths.values()], 5)}`;
-  throw new CliError(escapeControls(`invalid argument "${given}" for "--send-untracked" flag: ${choice}`), 125);
-}
-
-const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);

@@ -57,6 +57,10 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
     const present =
       sent.find(({ Source, Target }) => targets.includes(Target) || Source === source) ??
       sent.find(({ Type }) => isUnique && Type === "image");
+    // A profile's service may write here at any time. A copy that tasks already have stays one until it does.
+    const isWrittenLater =
+      [...read.writtenPaths.keys()].some((each) => isWithin(each, path)) &&
+      (present?.Type !== "image" || presentMounts.some((mount) => isWithin(writtenPathOf(mount) ?? "", source)));
     const isCheckout = ({ Type, Source = "", Target, Files }: Mount) =>
       Type === "bind" && !Files && targets.includes(Target) && Source.endsWith(shown.replace(/^\.+(\/\.\.)*/, ""));
     return {
@@ -65,7 +69,7 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
       shown,
       name,
       services,
-      isWritten: writes(stack.services, source) || writes(others, path),
+      isWritten: writes(stack.services, source) || writes(others, path) || isWrittenLater,
       present,
       isBound: presentMounts.some((mount) => binds(source)(mount) && !mount.Files),
       boundCheckout: presentMounts.find(isCheckout)?.Source,
@@ -83,11 +87,23 @@ export function mountsInside({ path, services }: ProjectPath): readonly (readonl
   return services.flatMap(({ spec }) =>
     mountsOf(spec)
       .filter(binds(path))
-      .flatMap(({ Target: outer = "" }) =>
-        mountsOf(spec).map((mount) => [posix.relative(outer, mount.Target ?? ""), mount] as const),
-      )
-      .filter(([name]) => name !== "" && !isWithin(name, "..") && !name.includes("{{")),
+      .flatMap((outer) => namesInside(outer, mountsOf(spec))),
   );
+}
+
+/** The names below the path that every one of its mounts hides with another mount. */
+export function hiddenNamesOf(path: ProjectPath): readonly string[] {
+  const [first = [], ...others] = path.services.flatMap((service) => {
+    const mounts = mountsOf(service.spec);
+    return mounts.filter(binds(path.path)).map((outer) => namesInside(outer, mounts).map(([name]) => name));
+  });
+  return first.filter((name) => others.every((names) => names.some((each) => isWithin(name, each))));
+}
+
+function namesInside({ Target: outer = "" }: Mount, mounts: readonly Mount[]) {
+  return mounts
+    .map((mount) => [posix.relative(outer, mount.Target ?? ""), mount] as const)
+    .filter(([name]) => name !== "" && !isWithin(name, "..") && !name.includes("{{"));
 }
 
 /** Replaces each bind mount that `change` has an answer for. An empty list leaves the mount out. */

@@ -29,6 +29,8 @@ export interface PathState {
   readonly isPreview: boolean;
   /** Whether `--send-untracked` covers it. */
   readonly isRequested: boolean;
+  /** The directories inside it that are mounted without `:ro`. */
+  readonly dataInside: readonly string[];
 }
 
 export const readOnlyFix = "If no task writes it, mount it with :ro";

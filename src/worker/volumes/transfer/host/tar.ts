@@ -15,9 +15,9 @@ const blockBytes = 512;
 /** The comment is one argument of tar, and Linux allows 128 KiB for that. */
 const headBytesMax = 128 * 1024;
 const trailerStart = "skep-sha256:";
-const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
+export const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** tar ends with this code if a file changed while it was read. */
-const changedCode = 1;
+export const changedCode = 1;
 
 /** Writes the archive. An archive that failed gets no checksum, so no restore takes it. */
 export async function pack(volume: string, facts: ArchiveFacts, { order, signal, pipe }: Step): Promise<void> {

@@ -10,6 +10,7 @@ import type { EngineVolume } from "../../../../engine/index.js";
 import { Quiesce, type SavedTree, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
 import { isBindFolder } from "../../../../model/index.js";
 import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.js";
+import { hostCheckouts } from "./checkouts.js";
 import { hostFolders } from "./folders.js";
 import { HostIncrements } from "./increments.js";
 import { inside } from "./jail.js";
@@ -61,6 +62,7 @@ interface Installing {
 
 export class HostVolumeFiles implements VolumeFiles {
   readonly folders = hostFolders;
+  readonly checkouts = hostCheckouts;
   readonly increments: HostIncrements;
   readonly #notes: Notes;
 

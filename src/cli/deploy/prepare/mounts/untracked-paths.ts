@@ -1,0 +1,59 @@
+// Resolves the paths whose untracked files a deploy sends. A path never covers live data further inside.
+
+import { relative, resolve } from "node:path";
+import { escapeControls, listSome } from "../../../../base/index.js";
+import type { Stack } from "../../../../compose/index.js";
+import { mountsOf, type Service } from "../../../../docker/index.js";
+import { isWithin, pathsOverlap } from "../../../../model/index.js";
+import type { Client } from "../../../client.js";
+import { CliError } from "../../../errors.js";
+import type { UntrackedPath } from "../../../project-files/index.js";
+import { localKindOf, locateSources } from "./path-presence.js";
+
+/** A path whose untracked files the user wants to send. */
+export interface SentPath {
+  readonly path: string;
+  /** What the user has named: the path, or a directory above it. */
+  readonly named: string;
+}
+
+/** The directories strictly inside the path that some service mounts without `:ro`. */
+export function dataInside(path: string, { writtenPaths }: Pick<Stack, "writtenPaths">): readonly string[] {
+  return [...writtenPaths.keys()].filter(
+    (each) => each !== path && isWithin(each, path) && localKindOf(each) !== "file",
+  );
+}
+
+export async function withoutLiveData(
+  paths: readonly SentPath[],
+  stack: Stack,
+  members: readonly Service[],
+  client: Client,
+): Promise<readonly UntrackedPath[]> {
+  const mounted = members.flatMap(({ Spec }) => mountsOf(Spec)).map(({ Source = "" }) => Source);
+  // A service may keep the directory of an earlier checkout.
+  const sourcesOf = (path: string) => {
+    const tail = stack.folders.get(path);
+    return [path, ...mounted.filter((each) => tail && each.startsWith("/") && each.endsWith(tail))];
+  };
+  const found = await locateSources(paths.flatMap(({ named }) => dataInside(named, stack)).flatMap(sourcesOf), client);
+  const isLive = (path: string) =>
+    sourcesOf(path).some((each) => (found.get(each)?.Having ?? 0) + (found.get(each)?.Unknown ?? 0) > 0);
+  return paths.map(({ path, named }) => ({ path, except: dataInside(named, stack).filter(isLive) }));
+}
+
+/** Takes a path as the Compose file writes it, or else relative to the working directory. */
+export function mountedPathOf(given: string, { projectPaths: paths }: Stack, flag: string): string {
+  const inFile = [...paths].flatMap(([path, shown]) =>
+    pathsOverlap(resolve(given), resolve(shown)) ? resolve(path, relative(shown, given)) : [],
+  );
+  const [found] = [...inFile, resolve(given)].filter((each) =>
+    [...paths.keys()].some((path) => pathsOverlap(each, path)),
+  );
+  if (given !== "" && found !== undefined) return found;
+  const choice =
+    paths.size === 0
+      ? "this stack mounts no project files"
+      : `name a mounted path, such as ${listSome([...paths.values()], 5)}`;
+  throw new CliError(escapeControls(`invalid argument "${given}" for "${flag}" flag: ${choice}`), 125);
+}

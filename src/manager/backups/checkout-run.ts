@@ -1,0 +1,45 @@
+// Saves the paths of a project that no home covers, as one tar archive. It pauses nothing.
+
+import { newId, SwarmError, wallTime } from "../../base/index.js";
+import type { LastSnapshot } from "../../gen/skep/v1/backup_record.js";
+import { TransferStep } from "../../gen/skep/v1/transfer.js";
+import { checkoutTransferOf, nodeRepository } from "../../model/index.js";
+import { type BackupPlan, type Checkout, homedDirectories } from "../../store/index.js";
+import { beginSnapshot, type RunContext } from "./run.js";
+
+export async function saveCheckout(
+  { id, record }: BackupPlan,
+  { stack, nodeId, paths }: Checkout,
+  context: RunContext,
+): Promise<LastSnapshot> {
+  const { store, target, jobs, clock, random, signal, progress } = context;
+  await target.requireClaim(signal);
+  const { nodeKeyId, ...numbering } = await beginSnapshot(record, { source: undefined, isEmpty: false }, context);
+  const timeMs = Math.floor(clock.now());
+  // A deleted checkout must not replace its own backup. Tasks may empty their data.
+  const had = record.wantsConfirmation ? [] : (record.last?.paths?.saved ?? []);
+  const required = paths.flatMap(({ path, role }) => (role !== "data" && had.includes(path) ? path : []));
+  progress("uploading");
+  const result = await jobs.run(
+    nodeId,
+    {
+      step: TransferStep.SAVE_PATHS,
+      volume: checkoutTransferOf(stack),
+      moveId: newId(random),
+      paths: { names: paths.map(({ path }) => path), apart: homedDirectories(store), required },
+      repository: nodeRepository(target.restic, target.repositoryOf(id), nodeKeyId),
+      snapshot: { ...numbering, timeMs, hostname: jobs.nameOf(nodeId), writer: target.settings.claim },
+    },
+    signal,
+  );
+  const { saved, donePaths, leftPaths } = result;
+  if (saved === undefined) {
+    const text = `${Object.keys(leftPaths).join(", ")} no longer has files on ${jobs.nameOf(nodeId)}`;
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${text}: restore them with 'skep backup restore ${id}', or accept that with 'skep backup run --accept ${id}'`,
+    );
+  }
+  const facts = { isEmpty: false, pauseMs: 0, isDump: false, paths: { nodeId, saved: donePaths, left: leftPaths } };
+  return { id: saved.id, at: wallTime(timeMs), bytes: saved.bytes, ...facts };
+}

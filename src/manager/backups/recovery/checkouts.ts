@@ -1,0 +1,204 @@
+// Restores the paths of a project that no home covers. It fills only paths without files, so it needs no consent.
+
+import { listSome, newId, type Random, SwarmError } from "../../../base/index.js";
+import { encodeSnapshot, encodeVolumeNode, type LostVolume, type RestorePlan } from "../../../docker/index.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
+import { type Repository, TransferStep } from "../../../gen/skep/v1/transfer.js";
+import {
+  type ArchiveResult,
+  type BackupSnapshot,
+  checkoutTransferOf,
+  isResponsive,
+  isWithin,
+  type NodeVolumes,
+  nodeName,
+  placementConstraints,
+  type SnapshotChoice,
+  type SnapshotRestoreRequest,
+  satisfiesAll,
+} from "../../../model/index.js";
+import {
+  agentCan,
+  type BackupPlan,
+  backupPlansOf,
+  dataUserForSpec,
+  homedDirectories,
+  homedVolumesOf,
+  specOf,
+  type View,
+  type Writer,
+} from "../../../store/index.js";
+import type { ProgressReporter, TransferJobs } from "../../volumes/transfer/index.js";
+import { change } from "../records.js";
+import { isDown } from "./loss.js";
+import { liveHome } from "./node.js";
+
+export interface CheckoutModules {
+  readonly store: View;
+  readonly writer: Writer;
+  readonly random: Random;
+  readonly jobs: TransferJobs;
+  readonly volumes: Pick<NodeVolumes, "list">;
+}
+
+interface Target {
+  readonly snapshotOf: (id: string, choice: SnapshotChoice, signal: AbortSignal) => Promise<BackupSnapshot>;
+  readonly repositoryOf: (id: string) => Repository;
+}
+
+const namesShownMax = 5;
+
+export class CheckoutRecovery {
+  readonly #modules: CheckoutModules;
+  readonly #target: Target;
+  /** The warnings of `restoreBefore`, which the client's own request for those files gets. */
+  readonly #unreported = new Map<string, readonly string[]>();
+
+  constructor(modules: CheckoutModules, target: Target) {
+    this.#modules = modules;
+    this.#target = target;
+  }
+
+  async lost(signal: AbortSignal): Promise<readonly LostVolume[]> {
+    const lost: LostVolume[] = [];
+    for (const { id } of await this.#lostPlans())
+      lost.push(
+        await this.plan({ volume: id }, signal).then(
+          (Plan) => ({ Name: id, Plan }),
+          (error: unknown) => {
+            if (!(error instanceof SwarmError) || signal.aborted) throw error;
+            return { Name: id, Message: error.message };
+          },
+        ),
+      );
+    return lost;
+  }
+
+  async plan(request: SnapshotRestoreRequest, signal: AbortSignal): Promise<RestorePlan> {
+    const { volume, choice = {} } = request;
+    const Snapshot = encodeSnapshot(await this.#target.snapshotOf(volume, choice, signal));
+    if (request.wantsDump) return { Snapshot, Warnings: [] };
+    const { id } = this.#nodeFor(this.#planOf(request), request.nodeId);
+    return { Snapshot, Node: encodeVolumeNode(id, this.#modules.store.table("node")), Warnings: [] };
+  }
+
+  /** Restores the lost files of the services that use these volumes, so that no task starts on its data without them. */
+  async restoreBefore(volumes: readonly string[], nodeId: string, reporter: ProgressReporter): Promise<void> {
+    for (const plan of await this.#lostPlans()) {
+      if (!this.#homesOf(plan).some(({ id }) => volumes.includes(id))) continue;
+      // The data comes first. The files stay lost, and their own restore reports the error.
+      const result = await this.restore({ volume: plan.id, nodeId }, reporter).catch(() => undefined);
+      this.#unreported.set(plan.id, result?.warnings ?? []);
+    }
+  }
+
+  async restore(request: SnapshotRestoreRequest, { signal, progress }: ProgressReporter): Promise<ArchiveResult> {
+    const { store, writer, jobs, random } = this.#modules;
+    const plan = this.#planOf(request);
+    const { id, record, checkout } = plan;
+    const warnings = this.#unreported.get(id) ?? [];
+    this.#unreported.delete(id);
+    if (request.isOnlyIfLost && !(await this.#isLost(plan)))
+      return { nodeId: record.last?.paths?.nodeId ?? "", warnings };
+    const node = this.#nodeFor(plan, request.nodeId);
+    const snapshot = await this.#target.snapshotOf(id, request.choice ?? {}, signal);
+    const names = record.last?.paths?.saved ?? [];
+    progress("downloading", 0, snapshot.bytes);
+    const { donePaths, leftPaths } = await jobs.run(
+      node.id,
+      {
+        step: TransferStep.RESTORE_PATHS,
+        volume: checkoutTransferOf(checkout?.stack ?? ""),
+        moveId: newId(random),
+        paths: { names, apart: homedDirectories(store), required: [] },
+        repository: this.#target.repositoryOf(id),
+        snapshotId: snapshot.id,
+      },
+      signal,
+    );
+    await writer.update((tx) =>
+      change(tx, id, ({ last }) => ({
+        last: last?.paths ? { ...last, paths: { ...last.paths, nodeId: node.id } } : last,
+      })),
+    );
+    const kept = Object.keys(leftPaths);
+    const torn = (checkout?.paths ?? []).flatMap(({ path, role }) =>
+      role === "data" && donePaths.includes(path) ? path : [],
+    );
+    const keptText = `${nodeName(node)} already has files in ${listSome(kept, namesShownMax)}, which stay as they are. 'skep backup restore --stdout ${id} | tar -xi -C DIR' extracts the backup`;
+    const tornText = `${listSome(torn, namesShownMax)} had no home node, so the backup was made while tasks could write there`;
+    return {
+      nodeId: node.id,
+      warnings: [...(kept.length > 0 ? [keptText] : []), ...(torn.length > 0 ? [tornText] : [])],
+    };
+  }
+
+  #planOf({ volume, as, overwrites }: SnapshotRestoreRequest): BackupPlan {
+    const plan = backupPlansOf(this.#modules.store).find(({ id }) => id === volume);
+    if (plan?.record.last?.paths && as === undefined && !overwrites) return plan;
+    const text = `${volume} can only fill the empty paths of its project: --stdout writes it as a tar archive`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  async #lostPlans(): Promise<readonly BackupPlan[]> {
+    const plans = backupPlansOf(this.#modules.store).filter(({ checkout }) => checkout);
+    const areLost = await Promise.all(plans.map((plan) => this.#isLost(plan)));
+    return plans.filter((_, at) => areLost[at]);
+  }
+
+  async #isLost({ record, checkout }: BackupPlan): Promise<boolean> {
+    const { store, volumes } = this.#modules;
+    const { nodeId = "", saved = [] } = record.last?.paths ?? {};
+    const needed = (checkout?.paths ?? []).filter(({ path }) => saved.includes(path));
+    if (needed.length === 0) return false;
+    const node = store.table("node").get(nodeId);
+    if (node === undefined || isDown(node)) return true;
+    const [answer] = await volumes.list({ names: needed.map(({ path }) => path), nodeIds: [nodeId], isBrief: true });
+    const copies = answer?.copies;
+    return needed.some(({ path, role }) => {
+      const copy = copies?.find(({ name }) => name === path);
+      return copies !== undefined && (copy === undefined || (role !== "data" && copy.isEmpty));
+    });
+  }
+
+  #homesOf({ checkout }: BackupPlan) {
+    const { store } = this.#modules;
+    const paths = checkout?.paths ?? [];
+    const mounted = paths
+      .flatMap(({ services }) => services)
+      .flatMap((each) =>
+        homedVolumesOf(store, dataUserForSpec(store, { serviceId: each.id, slot: 1 }, specOf(store, each))),
+      );
+    const nested = [...store.table("volume").all()].filter(({ id }) => paths.some(({ path }) => isWithin(id, path)));
+    return [...mounted, ...nested];
+  }
+
+  /** The node with the services' data, or else with their tasks, or else one that their constraints allow. */
+  #nodeFor(plan: BackupPlan, given: string | undefined): Node {
+    const { store } = this.#modules;
+    const nodes = store.table("node");
+    const constraints = (plan.checkout?.paths ?? [])
+      .flatMap(({ services }) => services)
+      .flatMap((each) => placementConstraints(specOf(store, each)));
+    const allowed = [...nodes.all()].filter(
+      (node) =>
+        node.description?.engine &&
+        node.spec?.availability === NodeAvailability.ACTIVE &&
+        satisfiesAll(node, constraints),
+    );
+    const candidates =
+      given === undefined
+        ? [
+            ...this.#homesOf(plan).map((row) => liveHome(store, row)),
+            nodes.get(plan.checkout?.nodeId ?? ""),
+            ...allowed,
+          ]
+        : [nodes.get(given)];
+    const node = candidates.find(
+      (each) => each && !isDown(each) && isResponsive(each) && agentCan(each, "checkoutBackups"),
+    );
+    if (node) return node;
+    throw new SwarmError("FailedPrecondition", `no node with Skep 0.9 can take ${plan.id}: choose one with --node`);
+  }
+}

@@ -1,0 +1,164 @@
+// Cases that the generated projects lack. Those with a name in brackets are public reports on other tools.
+import * as fs from "node:fs";
+import { expect, test, vi } from "vitest";
+import { writeTree } from "../../support/project-files.js";
+import { problemsOf } from "../support/problems.js";
+import { startSwarm } from "./swarm.js";
+import { readTree, type Tree } from "./trees.js";
+
+vi.setConfig({ testTimeout: 120_000 });
+
+const service = (volumes: readonly string[], more = {}) => ({
+  image: "app:1",
+  volumes: [{ type: "tmpfs", target: "/tmp" }, ...volumes],
+  ...more,
+});
+
+const textsOf = (tree: Tree) =>
+  Object.entries(tree).flatMap(([name, { text }]) => (text ? [[name, text] as const] : []));
+const filesIn = (path: string) => textsOf(readTree(path));
+
+async function start(from: "laptop" | "server", file: object, tracked: Record<string, string>, ignored = {}) {
+  const swarm = await startSwarm(from);
+  swarm.save({ ...tracked, "compose.yaml": JSON.stringify({ name: "shop", ...file }) });
+  swarm.save(ignored, false);
+  const must = async (line: string) => {
+    const { exit, out } = await swarm.skep(line);
+    expect(exit, swarm.transcript.join("")).toBe(0);
+    return out;
+  };
+  const textsAt = (key: string) => Object.fromEntries(textsOf(swarm.seen()[key]?.tree ?? {}));
+  return { ...swarm, must, textsAt, onHost: swarm.realOn("w1")(swarm.checkout) };
+}
+
+test("a new server gets the configuration and the data [orca#185, claude-gateway#306], and the rest is listed [orca#83, restic-compose-backup#27]", async () => {
+  const volumes = ["./app.yaml:/app.yaml", "./data/photos:/photos", "/etc/ssl:/etc/ssl:ro", "./big:/big:ro"];
+  const services = { web: service(volumes, { deploy: { labels: { "skep.backup.unsaved": "/big" } } }) };
+  const { must, textsAt, ...swarm } = await start("server", { services }, { "big/model": "1" }, { "app.yaml": "key" });
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  expect(await must("backup run")).not.toContain("WARNING");
+  const [saved, unsaved] = (await must("backup ls")).split("NOT BACKED UP");
+  expect(saved).toMatch(/@files:shop +w1 +ok/);
+  expect(unsaved).toMatch(/\/etc\/ssl +shop_web +it is a host path\n\$PWD\/big +shop_web +the label/);
+  expect(unsaved).not.toContain("app.yaml");
+  await swarm.loseHosts();
+  await swarm.join("w2");
+  writeTree(swarm.realOn("w2")(swarm.checkout), { "big/model": "1" });
+  await must("backup restore --all --yes");
+  await swarm.cluster.advance(30_000);
+  expect([textsAt("web /app.yaml"), textsAt("web /photos")]).toEqual([{ "": "key" }, { "/by-web": "rows" }]);
+});
+
+test("a deleted checkout does not replace its backup, and a restore overwrites nothing [komodo#68]", async () => {
+  const services = { web: service(["./site:/www:ro", "./conf:/conf:ro"]) };
+  const { must, skep, checkout, save } = await start("server", { services }, { "site/index": "1", "conf/site": "1" });
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  await must("backup run");
+  fs.rmSync(`${checkout}/site`, { recursive: true });
+  save({ "conf/site": "2" });
+  const { exit, out } = await skep("backup run");
+  expect([exit, out]).toEqual([1, expect.stringContaining("$PWD/site no longer has files on w1")]);
+  expect(await must("backup restore --all")).toContain("w1 already has files in $PWD/conf, which stay as they are");
+  expect(["site/index", "conf/site"].map((name) => fs.readFileSync(`${checkout}/${name}`, "utf8"))).toEqual(["1", "2"]);
+  await must("backup run");
+  fs.rmSync(`${checkout}/site`, { recursive: true });
+  await must("backup run --accept @files:shop");
+});
+
+test("a source tree puts no placeholder into a database's directory [janeway#2775]", async () => {
+  const services = { web: service([".:/app"]), db: service(["./db/data:/pg"]) };
+  const { must, textsAt } = await start("laptop", { services }, { "app.py": "1", "db/data/.gitignore": "*" });
+  await must("compose up -d");
+  expect(textsAt("db /pg")).toEqual({ "/by-db": "rows" });
+});
+
+test("the flag for a parent never reaches live data, also after down", async () => {
+  const services = { web: service([".:/app"]), db: service(["./data:/pg"]) };
+  const { must, textsAt, save } = await start(
+    "laptop",
+    { services },
+    { "app.py": "1" },
+    { key: "1", "data/seed": "1" },
+  );
+  await must("compose up -d --send-untracked .");
+  save({ key: "2", "data/laptop": "1" }, false);
+  expect(await must("compose up -d --send-untracked .")).toContain("does not send ./data/");
+  await must("compose down");
+  await must("compose up -d --skip-unsent");
+  expect(textsAt("db /pg")).toEqual({ "/by-db": "rows", "/seed": "1" });
+  expect(textsAt("web /app")["/key"]).toBe("2");
+});
+
+test("a conflict is a problem until a flag or the node resolves it [converse.js#2146, Gitify#139]", async () => {
+  const services = { web: service([".:/app"]) };
+  const { must, textsAt, save, onHost, cluster, checkout } = await start(
+    "laptop",
+    { services },
+    { "a.lock": "1", "b.lock": "1" },
+  );
+  const problems = async () =>
+    problemsOf(cluster)
+      .join()
+      .replaceAll(checkout, () => "$PWD");
+  await must("compose up -d");
+  writeTree(onHost, { "a.lock": "task", "b.lock": "task" });
+  save({ "a.lock": "2", "b.lock": "2" });
+  expect(await must("compose up -d --wait")).toContain("deploy again with --replace-changed $PWD/a.lock --replace");
+  expect(await problems()).toContain("did not get the project's version of $PWD/a.lock, $PWD/b.lock");
+  await must("compose up -d --wait --replace-changed $PWD/a.lock");
+  expect(textsAt("web /app")).toMatchObject({ "/a.lock": "2", "/b.lock": "task" });
+  expect(filesIn(`${checkout}/../w1/replaced-files`)).toEqual([[expect.stringMatching(/shop\/a.lock$/), "task"]]);
+  const { revision } = [...cluster.store.table("service").all()][0] ?? {};
+  await must("compose up -d --wait");
+  expect([...cluster.store.table("service").all()]).toMatchObject([{ revision }]);
+  writeTree(onHost, { "b.lock": "2" });
+  await cluster.advance(90_000);
+  expect(await problems()).not.toContain("did not get");
+});
+
+test("a directory with an upload becomes a symlink only if the flag names it", async () => {
+  const services = { web: service(["./www:/www"]) };
+  const { must, save, onHost, checkout } = await start(
+    "laptop",
+    { services },
+    { "www/img/logo": "1", "www/index": "1" },
+  );
+  await must("compose up -d");
+  writeTree(onHost, { "www/img/upload": "photo" });
+  fs.rmSync(`${checkout}/www/img`, { recursive: true });
+  save({ "www/img": "" });
+  fs.rmSync(`${checkout}/www/img`);
+  fs.symlinkSync("index", `${checkout}/www/img`);
+  expect(await must("compose up -d --wait --replace-changed $PWD/www")).toContain("--replace-changed $PWD/www/img");
+  await must("compose up -d --wait --replace-changed $PWD/www/img");
+  expect(fs.readlinkSync(`${onHost}/www/img`)).toBe("index");
+  expect(filesIn(onHost)).toContainEqual([expect.stringMatching(/img.skep-aside-\w+\/upload$/), "photo"]);
+});
+
+test("restart and start name a renewed certificate [docker-lnmp#9, docker/docs#10105]", async () => {
+  const file = {
+    services: { web: service([], { secrets: ["cert"] }), db: service([]) },
+    secrets: { cert: { file: "./cert" } },
+  };
+  const { must, save } = await start("server", file, { cert: "old" });
+  await must("compose up -d");
+  expect(await must("compose restart")).not.toContain("WARNING");
+  save({ cert: "new" });
+  expect(await must("compose restart db")).not.toContain("WARNING");
+  const warning = "keep the old content of secret shop_cert. To apply the new content, run 'skep compose up -d web'";
+  for (const verb of ["restart", "start"]) expect(await must(`compose ${verb} web`)).toContain(warning);
+});
+
+test("a tool's directory gets a home, and a parent moves the homes inside it", async () => {
+  const services = { db: service(["./data/pg:/pg"]), tool: service(["./data/exports:/out"], { profiles: ["tools"] }) };
+  const { must, join, realOn, checkout } = await start("laptop", { services }, {});
+  await must("compose up -d");
+  await must("compose run --rm --interactive=false tool");
+  await must("backup init /mnt/backups");
+  expect(await must("backup run")).toContain("$PWD/data/exports: saved");
+  await join("w2");
+  await must("volume move $PWD/data w2");
+  expect(filesIn(realOn("w2")(`${checkout}/data`)).map(([name]) => name)).toEqual(["/exports/by-tool", "/pg/by-db"]);
+});

@@ -1,0 +1,182 @@
+// Takes a project through its life in one order of starts, as a user would who follows every remedy literally.
+
+import { isDeepStrictEqual } from "node:util";
+import { composeFileOf, isDirectory, type Project, type Service, shown } from "./projects.js";
+import { type SeenMount, type Swarm, startSwarm } from "./swarm.js";
+import { readTree, type Tree } from "./trees.js";
+
+export interface Life {
+  /** Each broken rule, with its details. */
+  readonly failures: readonly string[];
+  /** What must not depend on the order. */
+  readonly outcome: { readonly roles: readonly string[]; readonly unsaved: readonly string[]; readonly move: string };
+  readonly transcript: string;
+}
+
+const isInside = (name: string, directory: string): boolean =>
+  directory === "" || name === directory || name.startsWith(`${directory}/`);
+
+export async function live(project: Project, order: readonly Service[]): Promise<Life> {
+  const swarm = await startSwarm(project.from);
+  const user = new User(project, swarm);
+  const texts = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, "A=1"]));
+  swarm.save({ ...texts(project.tracked), "compose.yaml": composeFileOf(project) });
+  swarm.save(texts(project.ignored), false);
+  for (const { name, isTool } of order)
+    await user.deploy(isTool ? `run --rm --interactive=false FLAGS ${name}` : `up -d FLAGS ${name}`);
+  await user.deploy("up -d FLAGS");
+  const roles = await user.roles();
+  if (project.from === "laptop") {
+    // The developer runs the project on the laptop too.
+    swarm.save(texts(user.written.map((path) => `${path}/laptop-rows`.replace(/^\//, ""))), false);
+    await user.deploy("up -d FLAGS");
+    await user.must("compose down");
+    await user.deploy("up -d");
+  } else swarm.save({ "conf/site": "edited on the server" });
+  await user.must("backup init /mnt/backups");
+  const unsaved = await user.backUp();
+  const move = await user.move();
+  await user.loseEveryHost();
+  return { failures: user.failures, outcome: { roles, unsaved, move }, transcript: swarm.transcript.join("") };
+}
+
+class User {
+  readonly failures: string[] = [];
+  /** The directories that tasks write, the innermost first. */
+  readonly written: readonly string[];
+  readonly #project: Project;
+  readonly #swarm: Swarm;
+  /** The paths of `--send-untracked` that Skep has advised. They stay in the user's script. */
+  readonly #named = new Set<string>();
+
+  constructor(project: Project, swarm: Swarm) {
+    this.#project = project;
+    this.#swarm = swarm;
+    const mounts = project.services.flatMap(({ mounts }) =>
+      mounts.filter((each) => each.isWritable && isDirectory(each)),
+    );
+    this.written = [...new Set(mounts.map(({ path }) => path))].sort((a, b) => b.length - a.length);
+  }
+
+  async must(line: string): Promise<string> {
+    const { exit, out } = await this.#swarm.skep(line);
+    if (exit !== 0) this.failures.push(`a command succeeds: ${line}`);
+    return out;
+  }
+
+  /** `FLAGS` in the command stands for the flags of the user's script. */
+  async deploy(command: string): Promise<void> {
+    const before = this.#hostFiles();
+    const flagsOf = (paths: Iterable<string>) => [...paths].map((path) => ` --send-untracked ${path}`).join("");
+    let given = command.includes("FLAGS") ? [...this.#named] : [];
+    const line = () =>
+      `compose ${command.includes("FLAGS") ? command : `${command} FLAGS`}`.replace(" FLAGS", flagsOf(given));
+    const { exit, out } = await this.#swarm.skep(line());
+    if (out.includes("node_modules")) this.failures.push(`a hidden directory raises no question: ${line()}`);
+    if (exit !== 0) {
+      const advised = [...out.matchAll(/--send-untracked (\.\S*)/g)].map(([, path = ""]) => path);
+      for (const path of advised) this.#named.add(path);
+      given = [...new Set([...given, ...advised])];
+      await this.must(advised.length > 0 ? line() : line().replace(/^compose \w+/, "$& --skip-unsent"));
+    }
+    await this.#swarm.cluster.advance(7_000);
+    const named = [...this.#named].map((path) => path.replace(/^\.\/?|\/$/g, ""));
+    for (const name of this.#changedData(before, this.#hostFiles(), named))
+      this.failures.push(`no deploy changes data: ${name}, after ${line()}`);
+  }
+
+  /** The role of each mount. It must be the same with and without the profile. */
+  async roles(): Promise<readonly string[]> {
+    const read = async (flags: string) => {
+      const { out } = await this.#swarm.skep(`compose ${flags}--dry-run up -d --skip-unsent web db`);
+      return [...out.matchAll(/mount (\/m\d|\/etc\/ssl): .*\[(data|project file|host path):/g)].map(
+        ([, target, role]) => `${target} ${role}`,
+      );
+    };
+    const roles = await read("");
+    const expected = this.#project.services
+      .slice(0, 2)
+      .flatMap(({ mounts }) => [
+        "/etc/ssl host path",
+        ...mounts.map(({ path }, at) => `/m${at} ${this.#isData(path) ? "data" : "project file"}`),
+      ]);
+    if (!isDeepStrictEqual(roles.toSorted(), expected.toSorted()))
+      this.failures.push(`a plan shows the roles: ${roles}`);
+    if (!isDeepStrictEqual(roles, await read("--profile tools "))) this.failures.push("a profile changes no role");
+    return roles;
+  }
+
+  /** Resolves with the project's paths that `backup ls` lists as not saved. */
+  async backUp(): Promise<readonly string[]> {
+    await this.#swarm.skep("backup run");
+    const [, table = ""] = (await this.must("backup ls")).split("NOT BACKED UP");
+    if (!table.includes("/etc/ssl")) this.failures.push("a host path is listed");
+    const unsaved = [...table.matchAll(/^\$PWD\/?(\S*)/gm)].map(([, path = ""]) => path).sort();
+    const lacking = this.#project.from === "laptop" ? unsaved.filter((path) => this.written.includes(path)) : [];
+    if (lacking.length > 0) this.failures.push(`data is backed up: ${lacking}`);
+    return unsaved;
+  }
+
+  async move(): Promise<string> {
+    const [path] = this.written;
+    if (path === undefined) return "no data";
+    const before = this.#swarm.seen();
+    await this.#swarm.join("w2");
+    const { exit, out } = await this.#swarm.skep(`volume move $PWD${path && "/"}${path} w2`);
+    await this.#swarm.cluster.advance(10_000);
+    this.#requireSame("a move keeps the files", before, []);
+    if (exit !== 0 && this.#project.from === "laptop") this.failures.push(`data moves: ${out}`);
+    return exit === 0 ? "moved" : "refused";
+  }
+
+  async loseEveryHost(): Promise<void> {
+    const unsaved = await this.backUp();
+    const before = this.#swarm.seen();
+    await this.#swarm.loseHosts();
+    await this.#swarm.join("w3");
+    await this.must("backup restore --all --yes");
+    await this.#swarm.cluster.advance(30_000);
+    this.#requireSame("each task sees the same files after a restore", before, unsaved);
+  }
+
+  #isData(path: string): boolean {
+    const mounts = this.#project.services.flatMap(({ mounts }) => mounts);
+    return mounts.some((each) => each.isWritable && isInside(path, each.path));
+  }
+
+  #hostFiles(): Tree {
+    return readTree(this.#swarm.realOn("w1")(this.#swarm.checkout));
+  }
+
+  /** The files that have changed in a directory that a task had written, apart from those that the user has named. */
+  #changedData(before: Tree, after: Tree, named: readonly string[]): readonly string[] {
+    const mounted = this.#project.services.flatMap(({ mounts }) => mounts.map(({ path }) => path));
+    const isWritten = (directory: string) =>
+      Object.keys(before).some((name) => name.startsWith(`${directory && "/"}${directory}/by-`));
+    return Object.keys({ ...before, ...after }).flatMap((key) => {
+      const name = key.slice(1);
+      const directory = this.written.find((each) => isInside(name, each) && isWritten(each));
+      if (directory === undefined || before[key]?.text === after[key]?.text) return [];
+      const isNamed = named.some((each) => isInside(each, directory) && isInside(name, each));
+      const isProjectFile = this.#project.tracked.includes(name) || name === "compose.yaml" || mounted.includes(name);
+      const isWanted = /(^|\/)by-/.test(name) || (isProjectFile && !name.endsWith(".gitkeep"));
+      return isNamed || (isWanted && before[key] === undefined) ? [] : name;
+    });
+  }
+
+  #requireSame(rule: string, before: Readonly<Record<string, SeenMount>>, unsaved: readonly string[]): void {
+    const after = this.#swarm.seen();
+    for (const [key, { path, tree }] of Object.entries(before)) {
+      const isCompared = (name: string) =>
+        !name.includes(".skep-aside-") &&
+        (path === undefined || !unsaved.some((each) => isInside(`${path}${name}`.replace(/^\//, ""), each)));
+      const now = after[key]?.tree;
+      const differing = Object.keys({ ...tree, ...now }).filter(
+        (name) => isCompared(name) && !isDeepStrictEqual(tree[name], now?.[name]),
+      );
+      if (now === undefined) this.failures.push(`${rule}: ${key} has no task`);
+      else if (differing.length > 0)
+        this.failures.push(`${rule}: ${key} (${shown(path ?? "copy")}) differs in ${differing}`);
+    }
+  }
+}

@@ -1,0 +1,86 @@
+// The steps of moves and backups on a simulated host whose directories are real.
+
+import * as fs from "node:fs";
+import { readAll, singleChunk } from "../../../src/base/index.js";
+import type { EngineVolume } from "../../../src/engine/index.js";
+import { SendScope } from "../../../src/gen/skep/v1/transfer.js";
+import { isWithin } from "../../../src/model/index.js";
+import type { VolumeFiles } from "../../../src/worker/index.js";
+import { addTree, decode, encode, readTree, replaceTree, type Tree } from "./trees.js";
+
+const bytesOf = (source: AsyncIterable<Uint8Array>) => readAll(source, 1e7, () => new Error("too many bytes"));
+
+/** `real`: where a path of the host is on this machine. */
+export function transfersOn(real: (path: string) => string): Partial<VolumeFiles> {
+  const passes = new Map<string, string>();
+  const treeOf = ({ mountpoint }: EngineVolume) => readTree(real(mountpoint));
+  const fill = ({ mountpoint }: EngineVolume, tree: Tree) => replaceTree(real(mountpoint), tree);
+  const sizeOf = (volume: EngineVolume) => ({ bytes: 1, files: Object.keys(treeOf(volume)).length });
+  const digestOf = (volume: EngineVolume) => JSON.stringify(treeOf(volume));
+  const remove = (path: string) => fs.rmSync(real(path), { recursive: true, force: true });
+  const rename = (from: string, to: string) => {
+    replaceTree(real(to), readTree(real(from)));
+    remove(from);
+  };
+  const ownTreeOf = (path: string, skipped: readonly string[]) =>
+    readTree(real(path), (each) => each.includes(".skep-") || skipped.some((name) => each === real(`${path}/${name}`)));
+  return {
+    folders: {
+      resolve: async (path) => path,
+      exists: async (path) => fs.existsSync(real(path)),
+      requireReplaceable: async () => {},
+      make: async (path) => void fs.mkdirSync(real(path), { recursive: true }),
+      rename: async (from, to) => rename(from, to),
+      removeStaging: async (path) => remove(path),
+    },
+    prepare: async (staging) => ({ pass: passes.get(staging.name) ?? "", size: sizeOf(staging) }),
+    scan: async () => ({ runs: [{ scope: SendScope.TREE, hasHoles: false, isMostlyHoles: false }] }),
+    snapshot: (volume, staging, { order }, whileStill) =>
+      whileStill(async () => {
+        fill(staging, treeOf(volume));
+        passes.set(staging.name, order.pass);
+        return { isUnchanged: order.base !== "" };
+      }),
+    send: (volume, { pipe }) => bytesOf(pipe(singleChunk(encode(treeOf(volume))))).then(() => ({})),
+    receive: async (staging, { pipe }) => {
+      fill(staging, decode(await bytesOf(pipe(singleChunk(new Uint8Array())))));
+      return {};
+    },
+    digest: async (volume) => ({ digest: digestOf(volume) }),
+    commit: async (staging, { order }) => {
+      passes.set(staging.name, order.pass);
+      return { digest: digestOf(staging) };
+    },
+    snapshotPath: async ({ mountpoint }) => real(mountpoint),
+    fill: ({ mountpoint }, write, { signal }) => write(real(mountpoint), signal),
+    isEmpty: async (volume) => sizeOf(volume).files <= 1,
+    install: async ({ staging, target, aside }) => {
+      if (aside) rename(target.mountpoint, aside.mountpoint);
+      rename(staging.mountpoint, target.mountpoint);
+    },
+    checkouts: {
+      survey: async (path, apart) => {
+        const skipped = apart.flatMap((each) =>
+          each !== path && isWithin(each, path) ? each.slice(path.length + 1) : [],
+        );
+        const hasFiles = Object.values(ownTreeOf(path, skipped)).some(({ text }) => text !== undefined);
+        return { content: hasFiles ? "files" : "none", realPath: path, skipped };
+      },
+      pack: (path, { skipped }) => singleChunk(Buffer.from(`${JSON.stringify([path, ownTreeOf(path, skipped)])}\n`)),
+      unpack: async (path, archives) => {
+        const lines = Buffer.from(await bytesOf(archives))
+          .toString()
+          .split("\n")
+          .slice(0, -1);
+        const entries = lines.flatMap((line) => {
+          const [root, tree] = JSON.parse(line) as [string, Tree];
+          return Object.entries(tree).flatMap(([name, entry]) =>
+            isWithin(root + name, path) ? [[(root + name).slice(path.length), entry] as const] : [],
+          );
+        });
+        addTree(real(path), Object.fromEntries(entries));
+        return entries.length > 0;
+      },
+    },
+  };
+}
