@@ -39,15 +39,9 @@ function hasMovedAway(view: View, { Id, Labels }: TaskContainer): boolean {
   const tasks = [...view.table("task").by("service", Labels?.["com.docker.swarm.service.id"] ?? "")];
   const own = tasks.filter(({ status }) => status?.container?.containerId === Id);
   const lastMs = Math.max(...own.map(createdAtMs));
-  const [{ slot = 0, nodeId = "" } = {}] = own;
-  return (
-    slot > 0 &&
-    tasks.some(
-      (task) =>
-        task.slot === slot &&
-        task.nodeId !== nodeId &&
-        task.status?.container?.containerId &&
-        createdAtMs(task) > lastMs,
-    )
-  );
+  const [first] = own;
+  if (first === undefined || first.slot === 0) return false;
+  const isElsewhere = ({ slot, nodeId, status }: (typeof tasks)[number]) =>
+    slot === first.slot && nodeId !== first.nodeId && Boolean(status?.container?.containerId);
+  return tasks.some((task) => isElsewhere(task) && createdAtMs(task) > lastMs);
 }

@@ -131,12 +131,14 @@ function withPortsAndSite(
   const hasPublic = (ports: readonly PortConfig[]) => ports.some(({ HostIP }) => !isLoopbackOnly(HostIP));
   const source = hasPublic(Ports) === hasPublic(portsOf(spec)) ? spec : present;
   const address = source?.Labels?.[clientAddressLabel];
-  const moved = [...origins].filter(([id, origin]) => origin !== name && isTracked(id));
+  const moved = [...origins]
+    .filter(([id, origin]) => origin !== name && isTracked(id))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
   const labels = [
     ...Object.entries(base.Labels ?? {}).filter(([label]) => !belongsToNetworkOwner(label) && label !== originsLabel),
     ...site,
     ...(address === undefined ? [] : [[clientAddressLabel, address]]),
-    ...(movedKeys || moved.length > 0 ? [[originsLabel, JSON.stringify(Object.fromEntries(moved.sort()))]] : []),
+    ...(movedKeys || moved.length > 0 ? [[originsLabel, JSON.stringify(Object.fromEntries(moved))]] : []),
   ];
   const EndpointSpec = Ports.length + portsOf(base).length > 0 && { ...base.EndpointSpec, Ports };
   return { ...base, Labels: Object.fromEntries(labels), ...(EndpointSpec && { EndpointSpec }) };
