@@ -64,7 +64,7 @@ export function signInService(flags: readonly string[] = []): ComposeService {
     ...service,
     user: "1000",
     entrypoint: "oauth2-proxy",
-    command: [...(service.command ?? []), ...own, ...flags],
+    command: [...[service.command ?? []].flat(), ...own, ...flags],
   };
 }
 
