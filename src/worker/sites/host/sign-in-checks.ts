@@ -67,6 +67,7 @@ function ask(socketPath: string, address: SignInAddress, host: string): Promise<
     "x-forwarded-host": host,
     "x-forwarded-uri": "/.well-known/skep-check",
     "x-forwarded-for": stranger.client,
+    "x-real-ip": stranger.client,
   };
   const path = address.text.slice(address.name.length);
   return new Promise((resolve) => {
