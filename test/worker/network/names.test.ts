@@ -24,9 +24,14 @@ const taskOf = (id: string, nodeLocalNetworks: object[] = [], more = {}) => ({
 });
 
 /** Runs `Names` for one second, in a network where the host name `web` shadows the service. */
-async function run({ tasks = [] as ReturnType<typeof taskOf>[], plain = [] as object[], version = "20.10.24" }) {
+async function run({
+  tasks = [] as ReturnType<typeof taskOf>[],
+  plain = [] as object[],
+  version = "20.10.24",
+  head = {},
+}) {
   const rows = tasks.map(({ id }, at) => endpoint(`10.0.1.${at + 5}`, id, { names: [id, "web"] }));
-  const networks = [network("net", [service("web", "10.0.1.2"), ...rows])];
+  const networks = [network("net", [service("web", "10.0.1.2"), ...rows], head)];
   const clock = new VirtualClock();
   const updates: NameUpdate[] = [];
   const edited: string[] = [];
@@ -63,6 +68,18 @@ async function run({ tasks = [] as ReturnType<typeof taskOf>[], plain = [] as ob
 test("a task with a local network keeps the engine's resolv.conf", async () => {
   const { edited, mounted } = await run({ tasks: [taskOf("t1"), taskOf("t2", [{}])] });
   expect([edited, mounted]).toEqual([["t1"], [expect.stringContaining("ndots:1"), undefined]]);
+});
+
+test.each([
+  ["20.10.24", true, true],
+  ["20.10.24", false, false],
+  ["26.1.5", true, false],
+])("on Engine %s, in a network with internal=%s, Skep's server is second: %s", async (version, internal, isSecond) => {
+  const local = (isInternal: boolean) => [{ nodeLocal: { spec: { internal: isInternal } } }];
+  const tasks = [taskOf("t1"), taskOf("t2", local(true)), taskOf("t3", local(false))];
+  const { edited, mounted } = await run({ tasks, version, head: { internal, gateway: "10.0.1.1" } });
+  expect(mounted[0]?.match(/^nameserver .*/gm)?.slice(1)).toEqual(isSecond ? ["nameserver 10.0.1.1"] : []);
+  expect(edited).toEqual(isSecond ? ["t1", "t2"] : ["t1"]);
 });
 
 test("Skep forwards for a task whose local network is not internal", async () => {

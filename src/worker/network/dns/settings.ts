@@ -65,6 +65,12 @@ export function resolvConfOf(
   return `${[mark, ...lines.map((words) => words.join(" ").replace(/\s/g, " "))].join("\n")}\n`;
 }
 
+/** Clients ask this server when the engine's resolver fails, so an engine that forwards works as before. */
+export function withSecondServer(text: string, server: string): string {
+  const { nameservers } = parseResolvConf(text);
+  return nameservers.includes(server) ? text : text.replace(/^nameserver 127\.0\.0\.11$/m, `$&\nnameserver ${server}`);
+}
+
 export function withoutSearchDomain(text: string): string {
   return text.replace(added, "");
 }

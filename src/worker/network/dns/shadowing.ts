@@ -2,19 +2,32 @@
 // containers with the same name. In such a network, each container gets Skep's search domain. A new task gets a
 // mounted resolv.conf, because a program such as nginx asks as soon as it starts. Other containers get their file edited.
 // A container that also has a local network is exempt, because the engine's names of that network must stay first.
+//
+// Debian 12's engine, since its fix for CVE-2024-29018, forwards no query of a container that is only on internal
+// networks. Such a container gets Skep's server as its second one, in the same two ways.
 
-import { childController, messageOf, sleep, ThrottledLog, Wake } from "../../../base/index.js";
+import { childController, getOrInsert, messageOf, sleep, ThrottledLog, Wake } from "../../../base/index.js";
 import type { TaskAssignment } from "../../../gen/skep/v1/dispatcher.js";
-import { payloadUses, targetPath } from "../../../model/index.js";
+import { deepEqual, payloadUses, targetPath } from "../../../model/index.js";
 import type { EngineModules } from "../../engine-modules.js";
 import type { ContainerHost } from "../attach/adapt.js";
 import type { NetworkRows } from "../rows.js";
-import { type DnsOffer, resolvConfOf, resolvConfTarget, withSearchDomain } from "./settings.js";
+import { type DnsOffer, resolvConfOf, resolvConfTarget, withSearchDomain, withSecondServer } from "./settings.js";
 
 const retryMs = 1_000;
 /** Changes that come within this time are handled together. */
 const gatherMs = 20;
 const shortId = /^[0-9a-f]{12}$/;
+/** From this major version on, the engine's resolver is known to forward within an internal network. */
+const forwardsInternalFrom = 23;
+
+/** What a container's resolv.conf needs. */
+interface Amendment {
+  readonly needsSearchDomain: boolean;
+  readonly secondServer: string | undefined;
+}
+/** By the name of a task, or the ID of a plain container. */
+type Amendments = ReadonlyMap<string, Amendment>;
 
 /** Writes a task's file and returns its path. It removes the files of tasks that are no longer `assigned`. */
 export type WriteResolvConf = (taskId: string, text: string, assigned: () => ReadonlySet<string>) => Promise<string>;
@@ -24,7 +37,9 @@ export interface ShadowingModules extends EngineModules {
   readonly networks: () => readonly NetworkRows[];
   /** This host's data-path address. */
   readonly local: () => string;
-  readonly dnsClients?: { readonly tasks: () => readonly TaskAssignment[] } | undefined;
+  readonly dnsClients?:
+    | { readonly tasks: () => readonly TaskAssignment[]; readonly engineVersion: () => string | undefined }
+    | undefined;
 }
 
 export class Shadowing {
@@ -46,12 +61,14 @@ export class Shadowing {
   resolvConfFor({ addresses, spec, nodeLocalNetworks }: TaskAssignment, offer: DnsOffer): string | undefined {
     if (nodeLocalNetworks.length > 0) return undefined;
     const joined = this.#modules.networks().filter(({ id }) => addresses.some(({ networkId }) => networkId === id));
-    if (!joined.some((network) => this.#isShadowed(network))) return undefined;
+    const { needsSearchDomain, secondServer } = this.#amendmentIn(joined, []);
+    if (!needsSearchDomain && secondServer === undefined) return undefined;
     const targets = [
       ...(spec?.container?.mounts ?? []).map(({ target }) => targetPath("config", { name: target })),
       ...payloadUses(spec?.container).flatMap(({ kind, file }) => (file ? [targetPath(kind, file)] : [])),
     ];
-    return targets.includes(resolvConfTarget) ? undefined : resolvConfOf(spec?.container?.dns, offer);
+    const text = targets.includes(resolvConfTarget) ? undefined : resolvConfOf(spec?.container?.dns, offer);
+    return text && secondServer ? withSecondServer(text, secondServer) : text;
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -79,9 +96,10 @@ export class Shadowing {
 
   /** Resolves when no container is affected. */
   async #followRows(signal: AbortSignal): Promise<void> {
-    let done: ReadonlySet<string> = new Set();
+    let done: Amendments = new Map();
     for (let affected = this.#affected(); affected.size > 0; affected = this.#affected()) {
-      for (const container of affected) if (!done.has(container)) await this.#edit(container, affected, signal);
+      for (const [container, amendment] of affected)
+        if (!deepEqual(done.get(container), amendment)) await this.#edit(container, affected, signal);
       done = affected;
       await this.#nextChange(signal);
     }
@@ -92,28 +110,60 @@ export class Shadowing {
     await sleep(this.#modules.clock, gatherMs, signal);
   }
 
-  async #edit(idOrName: string, affected: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  async #edit(idOrName: string, affected: Amendments, signal: AbortSignal): Promise<void> {
     const { engine, containers } = this.#modules;
     const [container] = (await engine.attached?.(idOrName, signal)) ?? [];
     if (!container?.isRunning || container.resolvConf === undefined) return;
     const { id, name, resolvConf, networkCount, endpoints } = container;
-    if (!affected.has(name) && !(affected.has(id) && networkCount === endpoints.length)) return;
-    await containers?.edit(resolvConf, withSearchDomain).catch((error: unknown) => {
+    const { needsSearchDomain, secondServer } = affected.get(name) ?? affected.get(id) ?? {};
+    const getsDomain = needsSearchDomain && (affected.has(name) || networkCount === endpoints.length);
+    if (!getsDomain && secondServer === undefined) return;
+    const amend = (text: string): string => {
+      const served = secondServer === undefined ? text : withSecondServer(text, secondServer);
+      return getsDomain ? withSearchDomain(served) : served;
+    };
+    await containers?.edit(resolvConf, amend).catch((error: unknown) => {
       const fields = { container: name, error: messageOf(error) };
       this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
     });
   }
 
-  /** The names of tasks, and the ids of plain containers. */
-  #affected(): ReadonlySet<string> {
+  #affected(): Amendments {
     const { networks, local, dnsClients } = this.#modules;
-    const exempt = new Set(dnsClients?.tasks().flatMap((task) => (task.nodeLocalNetworks.length > 0 ? [task.id] : [])));
-    const endpoints = networks().flatMap((network) =>
-      this.#isShadowed(network) ? [...network.index.on(local())].filter(({ taskId }) => !exempt.has(taskId)) : [],
+    const isConcerned = (network: NetworkRows) => this.#isShadowed(network) || this.#mayNotForward(network);
+    if (!networks().some(isConcerned)) return new Map();
+    const localNetworks = new Map(dnsClients?.tasks().map((task) => [task.id, task.nodeLocalNetworks]));
+    const containers = new Map<string, { readonly taskId: string; readonly joined: NetworkRows[] }>();
+    for (const network of networks())
+      for (const { serviceId, taskId, names } of network.index.on(local())) {
+        const container = serviceId === "" ? taskId : (names[0] ?? "");
+        // An id with a slash is an attachment that has no container yet.
+        if (container === "" || container.includes("/")) continue;
+        getOrInsert(containers, container, () => ({ taskId, joined: [] })).joined.push(network);
+      }
+    return new Map(
+      [...containers]
+        .map(
+          ([container, { taskId, joined }]) =>
+            [container, this.#amendmentIn(joined, localNetworks.get(taskId) ?? [])] as const,
+        )
+        .filter(([, { needsSearchDomain, secondServer }]) => needsSearchDomain || secondServer !== undefined),
     );
-    const containers = endpoints.map(({ serviceId, taskId, names }) => (serviceId === "" ? taskId : (names[0] ?? "")));
-    // An id with a slash is an attachment that has no container yet.
-    return new Set(containers.filter((container) => container !== "" && !container.includes("/")));
+  }
+
+  #amendmentIn(joined: readonly NetworkRows[], localNetworks: TaskAssignment["nodeLocalNetworks"]): Amendment {
+    const own = joined.filter(({ head }) => !head.ingress);
+    const isCutOff =
+      own.every((network) => this.#mayNotForward(network)) &&
+      localNetworks.every(({ nodeLocal }) => nodeLocal?.spec?.internal);
+    return {
+      needsSearchDomain: localNetworks.length === 0 && joined.some((network) => this.#isShadowed(network)),
+      secondServer: isCutOff ? own[0]?.head.gateway : undefined,
+    };
+  }
+
+  #mayNotForward({ head }: NetworkRows): boolean {
+    return head.internal && Number.parseInt(this.#modules.dnsClients?.engineVersion() ?? "", 10) < forwardsInternalFrom;
   }
 
   #isShadowed(network: NetworkRows): boolean {
