@@ -96,7 +96,7 @@ function holderOf(view: View, query: FolderQuery): string | undefined {
 /** Whether the slot's data has moved away from unmodified project files, which its new home gets from the managers. */
 function isResent(view: View, { user, path, answers }: FolderQuery, last: Task): boolean {
   const isUnchanged = !isOnNode(last) && answers.get(last.nodeId)?.laid?.isUnchanged;
-  // A single file has no backup, so after a restore the project's version is the only one.
+  // A single file has no home, so a restore may leave the project's version as the only one.
   const isLost = (view.table("node").get(last.nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
   if (!(isLost ? syncsOneFile(view, user.spec, path) : isUnchanged && syncsFilesTo(user.spec, path))) return false;
   return [...homedVolumesOf(view, user), ...groupVolumesOf(view, user)].some(

@@ -101,7 +101,7 @@ class User {
         ...mounts.map(({ path }, at) => `/m${at} ${this.#isData(path) ? "data" : "project file"}`),
       ]);
     if (!isDeepStrictEqual(roles.toSorted(), expected.toSorted()))
-      this.failures.push(`a plan shows the roles: ${roles}`);
+      this.failures.push(`a plan shows the roles: ${roles.join()}`);
     if (!isDeepStrictEqual(roles, await read("--profile tools "))) this.failures.push("a profile changes no role");
     return roles;
   }
@@ -113,7 +113,7 @@ class User {
     if (!table.includes("/etc/ssl")) this.failures.push("a host path is listed");
     const unsaved = [...table.matchAll(/^\$PWD\/?(\S*)/gm)].map(([, path = ""]) => path).sort();
     const lacking = this.#project.from === "laptop" ? unsaved.filter((path) => this.written.includes(path)) : [];
-    if (lacking.length > 0) this.failures.push(`data is backed up: ${lacking}`);
+    if (lacking.length > 0) this.failures.push(`data is backed up: ${lacking.join()}`);
     return unsaved;
   }
 
@@ -176,7 +176,7 @@ class User {
       );
       if (now === undefined) this.failures.push(`${rule}: ${key} has no task`);
       else if (differing.length > 0)
-        this.failures.push(`${rule}: ${key} (${shown(path ?? "copy")}) differs in ${differing}`);
+        this.failures.push(`${rule}: ${key} (${shown(path ?? "copy")}) differs in ${differing.join()}`);
     }
   }
 }

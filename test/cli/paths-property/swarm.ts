@@ -130,7 +130,7 @@ export async function startSwarm(from: "laptop" | "server") {
     join,
     realOn,
     /** Writes files into the checkout. */
-    save(texts: Readonly<Record<string, string>>, isTracked = true): void {
+    save: (texts: Readonly<Record<string, string>>, isTracked = true): void => {
       writeTree(checkout, texts);
       for (const [name, text] of Object.entries(texts)) {
         files[`${checkout}/${name}`] = text;
@@ -138,7 +138,7 @@ export async function startSwarm(from: "laptop" | "server") {
       }
     },
     /** `$PWD` stands for the checkout, in the line and in the output. */
-    async skep(line: string) {
+    skep: async (line: string) => {
       const words = line.replace(/^compose/, "$& -f $PWD/compose.yaml").split(" ");
       const typed = words.map((word) => word.replace("$PWD", checkout));
       const result = await commandLine(typed, { files, runProgram: git, isMerged: true });
