@@ -87,8 +87,10 @@ export async function removeAll(w: World, line: string | undefined): Promise<voi
   if (line === undefined) return;
   const hadRow = w.row !== undefined;
   await deleting(w, () => w.skep(line, { interruptAtMs: 60_000 }));
-  // The whole volume is deleted, although a host that has left the swarm may still have a copy.
-  if (hadRow && w.row === undefined) w.ledger.release(w.ledger.owed);
+  if (!hadRow || w.row !== undefined) return;
+  // The whole volume is deleted, although a host that has left the swarm may still have a copy, and write to it.
+  w.ledger.release(w.ledger.owed);
+  for (const id of w.hosts.flatMap((host) => w.writersOn(host))) w.releasedTasks.add(id);
 }
 
 /** `docker container prune` and `docker volume prune -a`. Nothing protects an idle home, or a volume without a row. */
