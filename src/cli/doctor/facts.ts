@@ -23,6 +23,16 @@ export interface Disk {
   readonly freeInodes: number | undefined;
 }
 
+/** A connection from the host to a port of its load balancer. */
+export interface TaskProbe {
+  readonly port: number;
+  /**
+   * `connected`: a task has accepted it. `refused`: by the balancer or a task. `silent`: no response came. `blocked`:
+   * no packet left the host. `reply-blocked`: the response reached the host's device, but not the socket.
+   */
+  readonly outcome: string;
+}
+
 /** The facts that a shell finds. A field is undefined if its program is missing, or needs root. */
 export interface SystemFacts {
   readonly hostname: string;
@@ -60,6 +70,8 @@ export interface SystemFacts {
   readonly guard: { readonly port: number; readonly peers: readonly string[] } | undefined;
   /** The peers whose frames this host accepts only through the tunnel. */
   readonly tunnelPeers?: readonly string[];
+  /** Absent: the host has no load balancer, or no perl. */
+  readonly taskProbes?: readonly TaskProbe[] | undefined;
   /** The host's clock is ahead of the caller's by a time between these two. */
   readonly clockAheadMs: readonly [min: number, max: number];
   readonly isClockSynchronized: boolean | undefined;

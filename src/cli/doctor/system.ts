@@ -1,5 +1,7 @@
 // The shell script that describes a host, and the reader of its output. Pure.
-import { parseOutput } from "../../base/index.js";
+import { parseOutput, shellQuote } from "../../base/index.js";
+import { program as taskProbe } from "../../gen/perl/task-probe.js";
+import { firstHiddenPort } from "../../model/index.js";
 import type { Disk, Link, Route, SystemFacts } from "./facts.js";
 
 const programNames =
@@ -9,6 +11,8 @@ const programNames =
  * Its arguments are the socket of a containerd with images or "", the data folder, and other folders whose disks count.
  * The kernel's parts are tried in a network
  * namespace that ends with the trial. A listing of legacy iptables would create the table, so the script looks first.
+ * The highest ports of the balancer are those of sites, which only the proxy's user may use. Port 9 is for a balancer
+ * without ports.
  */
 export const systemScript = String.raw`
 part() { name=$1; shift; out=$("$@" 2>/dev/null </dev/null) && printf '@@%s\n%s\n' "$name" "$out"; }
@@ -22,6 +26,10 @@ containerd_folder() {
     files=$(ls -l "$(dirname $comm)/fd")
     case $files in *"socket:[$inode]"*) echo "$files" | sed -n 's|.* -> \(/.*\)/io.containerd.metadata.v1.bolt/meta.db$|\1|p';; esac
   done
+}
+task_ports() {
+  nsenter --net=/run/netns/skep-lb nft list map ip balancer ports | grep -oE 'tcp \. [0-9]+' | cut -d ' ' -f 3 | sort -rn |
+    awk 'NR <= 3 { print $1 ":" ($1 >= ${firstHiddenPort} ? 65529 : 0) } END { if (NR == 0) print "9:0" }'
 }
 socket=$(echo "$1" | sed 's|^/var/run/|/run/|'); shift
 part start date +%s
@@ -63,6 +71,8 @@ if [ "$(id -u)" = 0 ]; then
   part guard nft list chain ip skep c_guard
   part peers nft list set ip skep peers
   part sealed nft list set inet skep sealed
+  [ ! -e /run/netns/skep-lb ] ||
+    part task-probes briefly perl -e ${shellQuote(taskProbe)} skep0 169.254.202.2 $(task_ports 2>/dev/null </dev/null)
   if has ip && has unshare; then
     trial namespaces true
     trial vxlan ip link add trial type vxlan id 1 dstport 4789
@@ -134,6 +144,9 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     savedFastPaths: linesOf(text("saved-fast-path")),
     guard: guardedPort === undefined ? undefined : { port: Number(guardedPort), peers },
     tunnelPeers: text("sealed")?.match(/\d+(\.\d+){3}/g) ?? [],
+    taskProbes: text("task-probes")
+      ?.split("\n")
+      .map((line) => ({ port: Number.parseInt(line, 10), outcome: line.split(" ")[1] ?? "" })),
     // `date` drops the fraction of a second.
     clockAheadMs: [end * 1_000 - endedMs, (start + 1) * 1_000 - startedMs],
     isClockSynchronized: parts.has("synchronized") ? text("synchronized") === "yes" : undefined,

@@ -8,6 +8,7 @@ import { hostGatewayChains, untrackedRule } from "./gateway/rules.js";
 import { hiddenGuardChains } from "./hidden-guard.js";
 import { leaveZone } from "./host-firewall/firewalld.js";
 import { lossChains, lossCounters } from "./host-firewall/losses.js";
+import { aliasSubnet } from "./host-ports/tables.js";
 import type { FirewallRules, IngressIsolation } from "./kernel.js";
 import { legacyChains } from "./legacy/rules.js";
 import { type BaseChain, elementsText, noTableText, tableText } from "./nft.js";
@@ -17,6 +18,8 @@ import { balancerAddress, namePort, uplinkAddress, uplinkName, uplinkSubnet } fr
 const lockSeconds = "5";
 const inputChain = "SKEP-INPUT";
 const forwardChain = "SKEP-FORWARD";
+const outputChain = "SKEP-OUTPUT";
+const ownChains = [inputChain, forwardChain, outputChain];
 
 export function firewallChains(udpPort: number): readonly BaseChain[] {
   const publish = ["@ports", ". ip daddr @bound"].map(
@@ -70,10 +73,16 @@ export function acceptRules(udpPort: number): readonly string[] {
       (match) => `-A ${forwardChain} ${match} -j ACCEPT`,
     ),
     ...[`-p udp -m udp --dport ${udpPort}`, ...names].map((match) => `-A ${inputChain} ${match} -j ACCEPT`),
+    // After a translation, OUTPUT still sees the device of the original address. So these rules match the destination.
+    ...[uplinkSubnet, aliasSubnet].map((subnet) => `-A ${outputChain} -d ${subnet} -j ACCEPT`),
   ];
 }
 
-export const jumps = { input: `INPUT -j ${inputChain}`, forward: `FORWARD -j ${forwardChain}` } as const;
+export const jumps = {
+  input: `INPUT -j ${inputChain}`,
+  forward: `FORWARD -j ${forwardChain}`,
+  output: `OUTPUT -j ${outputChain}`,
+} as const;
 
 /** Uses one transaction, so that no frame is wrongly accepted or dropped in between. */
 export function firewallText({
@@ -113,15 +122,15 @@ export function portsText(verb: "add" | "delete", ports: Iterable<string>): stri
 }
 
 /**
- * A jump that exists keeps its place among the user's rules. A new jump comes last in FORWARD, so packets that the user
- * drops there or in DOCKER-USER stay dropped. host-firewall/ moves it before a rule that drops everything.
+ * A jump that exists keeps its place among the user's rules. A new jump comes last in FORWARD and OUTPUT, so packets
+ * that the user drops there or in DOCKER-USER stay dropped. host-firewall/ moves it before a rule that drops everything.
  */
 export function acceptBatches(udpPort: number): readonly Batch[] {
-  const chains = [`:${inputChain} - [0:0]`, `:${forwardChain} - [0:0]`, ...acceptRules(udpPort)];
+  const chains = [...ownChains.map((chain) => `:${chain} - [0:0]`), ...acceptRules(udpPort)];
   return [
     { command: ["iptables-restore", "-w", lockSeconds, "--noflush"], input: `*filter\n${chains.join("\n")}\nCOMMIT\n` },
     { ...iptables(`-I ${jumps.input}`), unless: iptables(`-C ${jumps.input}`) },
-    { ...iptables(`-A ${jumps.forward}`), unless: iptables(`-C ${jumps.forward}`) },
+    ...[jumps.forward, jumps.output].map((jump) => ({ ...iptables(`-A ${jump}`), unless: iptables(`-C ${jump}`) })),
   ];
 }
 
@@ -129,7 +138,7 @@ export const removeFirewall: readonly Batch[] = [
   nft(noTableText("ip skep")),
   ...leaveZone,
   ...Object.values(jumps).map((jump) => optional(iptables(`-D ${jump}`))),
-  ...[inputChain, forwardChain].flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
+  ...ownChains.flatMap((chain) => [iptables(`-F ${chain}`), iptables(`-X ${chain}`)]).map(optional),
 ];
 
 /**

@@ -24,6 +24,8 @@ interface KernelTablesModules extends Omit<Environment, "random"> {
   readonly isEngineShared?: () => boolean;
   /** Called when `fault` has changed. */
   readonly faultChanged: () => void;
+  /** Called after an attempt to write Skep's firewall rules. */
+  readonly firewallSet?: () => void;
 }
 
 export class KernelTables {
@@ -172,6 +174,8 @@ export class KernelTables {
       } catch (error) {
         failure = error;
         [this.#applied, this.#assumed] = [undefined, undefined];
+      } finally {
+        if (changes.some(({ kind }) => kind === "set firewall")) this.#modules.firewallSet?.();
       }
     }
   }

@@ -133,7 +133,7 @@ function remoteOf(forwarding: readonly Forwarding[], neighbours: readonly Neighb
 
 function firewallOf({ firewall, filter }: Listings): FirewallRules | undefined {
   const listed = parseListed(firewall);
-  const lines = filter.split("\n").filter((line) => /SKEP-(INPUT|FORWARD)/.test(line));
+  const lines = filter.split("\n").filter((line) => /SKEP-(INPUT|FORWARD|OUTPUT)/.test(line));
   if (listed.length === 0 && lines.length === 0) return undefined;
   const rules = rulesIn(listed);
   const matches = rules.flatMap(({ expr = [] }) => expr.flatMap(({ match }) => match ?? []));

@@ -66,6 +66,7 @@ export class Reconciler {
   readonly progress: Progress;
   readonly #modules: ReconcilerModules;
   readonly #tables: KernelTables;
+  #monitor: FirewallMonitor | undefined;
   readonly #changeOver: ChangeOver;
   /** Absent: the kernel is simulated. */
   readonly #fastPath: FastPath | undefined;
@@ -90,7 +91,11 @@ export class Reconciler {
     const call = modules.kernel?.call?.bind(modules.kernel);
     this.#fastPath = call && new FastPath({ ...modules, call });
     this.progress = new Progress(modules.clock);
-    this.#tables = new KernelTables({ ...modules, faultChanged: () => this.#warn() });
+    this.#tables = new KernelTables({
+      ...modules,
+      faultChanged: () => this.#warn(),
+      firewallSet: () => this.#monitor?.reloaded(),
+    });
     const texts = {
       // @log The engine is not responding, or the kernel rejected a command. Skep retries within 10 s.
       failureMessage: "cannot update overlay networks",
@@ -175,17 +180,17 @@ export class Reconciler {
       this.#tables.invalidate();
       this.#wake.notify();
       this.#fastPath?.invalidate();
-      monitor?.reloaded();
+      this.#monitor?.reloaded();
     };
     const call = this.#modules.kernel?.call?.bind(this.#modules.kernel);
-    const monitor = call && new FirewallMonitor({ ...this.#modules, call, onAltered: onReload });
+    this.#monitor = call && new FirewallMonitor({ ...this.#modules, call, onAltered: onReload });
     await Promise.all([
       this.#loop(signal),
       watchNetworks(this.#modules, () => engine.removedNetworks(signal), onRemoved, signal),
       engine.createdNetworks &&
         watchNetworks(this.#modules, () => engine.createdNetworks?.(signal) ?? [], onCreated, signal),
       this.uplinkReady.then(() => watchFirewall(this.#modules, onReload, signal)),
-      this.uplinkReady.then(() => monitor?.run(signal)),
+      this.uplinkReady.then(() => this.#monitor?.run(signal)),
       this.#fastPath?.run(signal),
     ]).finally(() => this.#deferTimer?.cancel());
   }

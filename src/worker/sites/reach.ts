@@ -4,7 +4,7 @@
 import { type Clock, listSome, sleep, Wake } from "../../base/index.js";
 import type { SiteReport } from "../../gen/skep/v1/sites.js";
 import { lostSitesText } from "../../model/index.js";
-import { uplinkName } from "../network/uplink.js";
+import { uplinkSubnet } from "../network/uplink.js";
 import type { Warnings } from "../network/warnings.js";
 import type { ConnectOutcome, SiteSet } from "./proxy.js";
 
@@ -147,7 +147,7 @@ export class Reach {
       ({ reachability, last }) => reachability === "unreachable" && last === "lost",
     );
     const names = listSome([...new Set(lost.map(({ name }) => name))], 3);
-    const text = `${lostSitesText}${names} get no response: check that the host's firewall lets packets out through ${uplinkName}, and from skn* to skn*`;
+    const text = `${lostSitesText}${names} get no response: check that the host's firewall lets packets out to ${uplinkSubnet}, and from skn* to skn*`;
     this.#modules.warnings.set("proxy", lost.length > 0 ? [text] : [], new Map([[text, { isProxyBlocked: true }]]));
   }
 }

@@ -144,7 +144,7 @@ END`,
     await untilAllWorks(h2, h1, outside);
     await delay(sweepMs + 2_000);
     expect(await repairs()).toBe(String(before + 1));
-    expect((await sh(h2, "nft list table ip filter")).match(/jump SKEP-\w+/g)).toHaveLength(2);
+    expect((await sh(h2, "nft list table ip filter")).match(/jump SKEP-\w+/g)).toHaveLength(3);
   });
 
   test("warns about a chain of its own that drops everything", async () => {

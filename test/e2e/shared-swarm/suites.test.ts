@@ -7,6 +7,7 @@ import "./deployer.js";
 import "./directory-owner.js";
 import "./front-door.js";
 import "./host-access.js";
+import "./link-local-firewall.js";
 import { endSharedSwarm } from "./swarm.js";
 import "./viewer.js";
 

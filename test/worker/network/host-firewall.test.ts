@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { closedNftChains } from "../../../src/base/index.js";
-import { closedIptablesChain, movedJump } from "../../../src/worker/network/host-firewall/chains.js";
+import { closedIptablesChain, movedJump, movedOutputJump } from "../../../src/worker/network/host-firewall/chains.js";
 import { lostTraffic } from "../../../src/worker/network/host-firewall/losses.js";
 import { despiteNativeRules } from "../../../src/worker/network/host-firewall/native-rules.js";
 
@@ -78,6 +78,29 @@ describe("the jump to SKEP-FORWARD", () => {
     ["missing", [reject]],
   ])("stays when it is %s", (_, rules) => {
     expect(movedJump(rules.join("\n"))).toBeUndefined();
+  });
+});
+
+describe("the jump to SKEP-OUTPUT", () => {
+  const oracle = "-d 169.254.0.0/16 -j InstanceServices";
+  const sandbox = "-A OUTPUT -m owner --uid-owner 1001 -j DROP";
+
+  test.each([
+    ["Oracle's rule", [sandbox, `-A OUTPUT ${oracle}`], "2"],
+    ["firewalld's chain with that rule", ["-A OUTPUT -j OUTPUT_direct", `-A OUTPUT_direct ${oracle}`], "1"],
+    [
+      "a rule that leaves those addresses to root",
+      ["-A OUTPUT -d 169.254.0.0/16 -m owner ! --uid-owner 0 -j DROP"],
+      "1",
+    ],
+    ["ufw's default action", [sandbox, "-A OUTPUT -j ufw-reject-output", "-A ufw-reject-output -j REJECT"], "2"],
+    ["no rule for one user", [sandbox, "-A OUTPUT -m owner --uid-owner 7 -j jail", "-A jail -j DROP"], undefined],
+    ["no rule for Skep's own address", ["-A OUTPUT -d 169.254.202.2/32 -j DROP"], undefined],
+    ["no rule for other addresses", ["-A OUTPUT ! -d 169.254.0.0/16 -j DROP"], undefined],
+    ["no later rule", ["-A OUTPUT -j SKEP-OUTPUT", `-A OUTPUT ${oracle}`], undefined],
+  ])("moves before %s", (_, rules, place) => {
+    const input = movedOutputJump([...rules, "-A OUTPUT -j SKEP-OUTPUT"].join("\n"));
+    expect(input?.match(/-I OUTPUT (\d)/)?.[1]).toBe(place);
   });
 });
 

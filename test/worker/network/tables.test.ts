@@ -161,7 +161,7 @@ describe("command lines", () => {
   test("a new network gets its firewall, then its port, then its endpoints; a new balancer does not wait", () => {
     const plan = planOf(changesBetween(nothing, tables({ "10.0.1.12": "10.30.0.2" })));
     expect(programs(plan)).toBe(
-      "(nft ip ((bridge | ip) | iptables-restore iptables iptables) | ip ip (nft | ip sh sh ip))",
+      "(nft ip ((bridge | ip) | iptables-restore iptables iptables iptables) | ip ip (nft | ip sh sh ip))",
     );
     const [firewall, ...rest] = inputs(plan);
     expect(firewall).toContain("udp dport 4789 ip saddr != @peers drop");
@@ -235,7 +235,13 @@ describe("the kernel's listing", () => {
       ],
     }),
     isolation: "",
-    filter: ["-P INPUT DROP", "-A INPUT -j SKEP-INPUT", "-A FORWARD -j SKEP-FORWARD", ...acceptRules(4789)].join("\n"),
+    filter: [
+      "-P INPUT DROP",
+      "-A INPUT -j SKEP-INPUT",
+      "-A FORWARD -j SKEP-FORWARD",
+      "-A OUTPUT -j SKEP-OUTPUT",
+      ...acceptRules(4789),
+    ].join("\n"),
     balancerRules: "",
     balancerRouting: "",
     hostPorts: "",
@@ -260,6 +266,7 @@ describe("the kernel's listing", () => {
     ["a rule that is gone", { firewall: JSON.stringify({ nftables: [{ table: { name: "skep" } }] }) }],
     ["INPUT that does not ask our chain", { filter: listings.filter.replace("-A INPUT -j SKEP-INPUT", "") }],
     ["FORWARD that does not ask our chain", { filter: listings.filter.replace("-A FORWARD -j SKEP-FORWARD", "") }],
+    ["OUTPUT that does not ask our chain", { filter: listings.filter.replace("-A OUTPUT -j SKEP-OUTPUT", "") }],
     ["a chain that is empty", { filter: listings.filter.replace(/-A SKEP-INPUT.*/g, "") }],
     ["a table that is gone", { firewall: "" }],
   ] as const) {

@@ -5,7 +5,7 @@ import { type CheckResult, failure, orOk, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
 import { iptablesRules, isUsersTable, nftRules } from "./firewall-listings.js";
 import { chainsThatDrop } from "./inbound.js";
-import { overlayRules } from "./overlay-rules.js";
+import { hostPortSubnet, overlayRules, uplinkSubnet } from "./overlay-rules.js";
 
 export function firewall(host: Host, context: Context): readonly CheckResult[] {
   if (!host.isRoot) return [];
@@ -25,10 +25,33 @@ export function firewall(host: Host, context: Context): readonly CheckResult[] {
     const remedy = `Use the same iptables backend for Docker and your rules, then run: iptables-${other} -P FORWARD ACCEPT`;
     problems.push(failure("iptables-variants", message, remedy));
   }
-  problems.push(...host.savedFastPaths.map(savedFastPath), ...overlayRules(rules, host, context));
+  problems.push(...host.savedFastPaths.map(savedFastPath), ...overlayRules(rules, host, context), ...taskPath(host));
   const sets = rules.filter(({ usesSet }) => usesSet).length;
   const unchecked = sets > 0 ? `. Not checked: the named sets of ${plural(sets, "rule")}` : "";
-  return orOk(problems, `No forward chain drops Skep's traffic, and no rule refers to an overlay address${unchecked}`);
+  const isReached = host.taskProbes?.some(({ outcome }) => outcome === "connected");
+  const reached = isReached ? ". The host reaches a task" : "";
+  return orOk(
+    problems,
+    `No forward chain drops Skep's traffic, and no rule refers to an overlay address${reached}${unchecked}`,
+  );
+}
+
+/** Evaluates the connections from the host to its tasks, which show a firewall of any kind. */
+function taskPath({ taskProbes = [] }: Host): readonly CheckResult[] {
+  const has = (outcome: string): boolean => taskProbes.some((each) => each.outcome === outcome);
+  const effect = "so sites fail, and the host cannot reach its published ports";
+  const subnets = `${uplinkSubnet}, ${hostPortSubnet}`;
+  if (has("blocked")) {
+    const remedy = `Accept them at the start of the output chain that 'nft list ruleset' shows: ip daddr { ${subnets} } accept`;
+    return [failure("tasks-blocked", `The firewall blocks the host's packets to ${uplinkSubnet}, ${effect}`, remedy)];
+  }
+  if (has("reply-blocked")) {
+    const remedy = "Accept established connections in the input chain: ct state established,related accept";
+    return [failure("tasks-blocked", `The firewall drops the replies of tasks to the host, ${effect}`, remedy)];
+  }
+  if (taskProbes.length === 0 || has("connected") || has("refused")) return [];
+  const message = "No task responds to the host's connections through the load balancer";
+  return [warning("tasks-silent", message, "Check the ports between the nodes with 'skep doctor --all'")];
 }
 
 /** The finding for a saved ruleset with Skep's tables. */

@@ -1,8 +1,10 @@
-// Reads the forward chains of iptables, to find those that drop every packet which no rule has accepted.
+// Reads the chains of iptables, to find the rules that drop Skep's traffic without being meant for it.
 
 import { grouped } from "../collections.js";
 
 const jump = "-j SKEP-FORWARD";
+const outputJump = "-j SKEP-OUTPUT";
+const linkLocalRule = /(?<!! )-d 169\.254\.0\.0\/16 .*-[jg] (?!ACCEPT|LOG|RETURN)/;
 /** ufw logs each packet that reaches this chain as blocked. Only its default action follows. */
 const ufwEnd = "-j ufw-after-logging-forward";
 const dropsAll = /^(-m comment --comment ("[^"]*"|\S+) )?-j (DROP|REJECT)\b/;
@@ -24,6 +26,26 @@ export function movedJump(listing: string): string | undefined {
   const end = forward.findIndex((rule) => dropsAll.test(rule) || rule.replace("ufw6", "ufw") === ufwEnd);
   if (end < 0 || forward.indexOf(jump) < end) return undefined;
   return `*filter\n-D FORWARD ${jump}\n-I FORWARD ${end + 1} ${jump}\nCOMMIT\n`;
+}
+
+/**
+ * Does the same in OUTPUT, where a rule for all link-local addresses counts too. Oracle Cloud's images have one, to
+ * protect the provider's services. `listing` has the whole table, because ufw and firewalld keep rules in other chains.
+ */
+export function movedOutputJump(listing: string): string | undefined {
+  const chains = rulesOf(listing);
+  const seen = new Set<string>();
+  const covers = (rule: string): boolean => {
+    if (dropsAll.test(rule) || linkLocalRule.test(rule)) return true;
+    const chain = /^-[jg] (\S+)$/.exec(rule)?.[1];
+    if (chain === undefined || seen.has(chain)) return false;
+    seen.add(chain);
+    return chains.get(chain)?.some(covers) ?? false;
+  };
+  const output = chains.get("OUTPUT") ?? [];
+  const end = output.findIndex(covers);
+  if (end < 0 || output.indexOf(outputJump) < end) return undefined;
+  return `*filter\n-D OUTPUT ${outputJump}\n-I OUTPUT ${end + 1} ${outputJump}\nCOMMIT\n`;
 }
 
 /** The chain in `iptables -S` that drops every forwarded packet before Skep's jump, if there is one. */

@@ -6,7 +6,7 @@ import { type Batch, optional } from "../batch.js";
 import { CheckPeriod } from "../check-period.js";
 import { iptables, jumps } from "../firewall.js";
 import type { Warnings } from "../warnings.js";
-import { closedIptablesChain, movedJump } from "./chains.js";
+import { closedIptablesChain, movedJump, movedOutputJump } from "./chains.js";
 import { joinZone } from "./firewalld.js";
 import { type Counts, countsIn, deviceOf, listCounters, lossWarning, lostTraffic, type Traffic } from "./losses.js";
 
@@ -39,7 +39,7 @@ export class FirewallMonitor {
     this.#modules = modules;
   }
 
-  /** Starts a check. Another program deleted rules. */
+  /** Starts a check. Another program deleted rules, or Skep has written its own again. */
   reloaded(): void {
     this.#adaptations = adaptationsMax;
     this.#wake.notify();
@@ -92,6 +92,9 @@ export class FirewallMonitor {
       if (await this.#change(program, input))
         log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
     }
+    const input = movedOutputJump((await call(optional(iptables("-S")))) ?? "");
+    if (input !== undefined && (await this.#change("iptables", input)))
+      log.info("moved SKEP-OUTPUT before a rule that covers Skep's addresses");
     for (const tries of joinZone) for (const batch of tries) if ((await call(batch)) !== undefined) break;
   }
 

@@ -12,6 +12,6 @@ export async function watchFirewall(onAltered: () => void, signal: AbortSignal):
   if (child.pid === undefined || !child.stdout) return;
   const forget = onAbort(signal, () => killGroup(child));
   for await (const line of createInterface({ input: child.stdout }))
-    if (/^delete rule (\w+ skep\w*|ip filter (SKEP-\w+|INPUT|FORWARD)) /.test(line)) onAltered();
+    if (/^delete rule (\w+ skep\w*|ip filter (SKEP-\w+|INPUT|FORWARD|OUTPUT)) /.test(line)) onAltered();
   forget();
 }
