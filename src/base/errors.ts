@@ -56,6 +56,8 @@ export type ErrorCode =
   | "outside-stacks"
   | "home-may-run"
   | "long-pause"
+  | "bad-backup"
+  | "download-cap"
   | "stack-locked"
   | "stack-held"
   | "stack-busy"

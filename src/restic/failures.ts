@@ -1,6 +1,6 @@
 // Turns restic's exit codes and error output into errors that name the remedy.
 
-import { type ErrorKind, SwarmError, tryParseJson } from "../base/index.js";
+import { type ErrorCode, type ErrorKind, SwarmError, tryParseJson } from "../base/index.js";
 import type { Repository } from "../gen/skep/v1/transfer.js";
 import { fieldOf } from "./tags.js";
 
@@ -16,10 +16,13 @@ export type Cause =
   | "noSnapshot"
   | "localFull"
   | "full"
+  | "capped"
   | "hostKey"
+  | "denied"
   | "refused"
   | "certificate"
   | "damaged"
+  | "unread"
   | "unreachable"
   | "failing";
 
@@ -41,8 +44,14 @@ const patterns: readonly (readonly [Cause, RegExp])[] = [
   ["noBucket", /bucket does not exist|NoSuchBucket/i],
   ["undeleted", undeleted],
   ["localFull", /restic-temp-pack.*(no space left|quota exceeded)/i],
-  ["full", /no space left|quota|insufficient storage|storage ?full|minimum free drive|cap exceeded|\(507\)/i],
+  ["capped", /(download|bandwidth|egress|transaction)[^:]{0,40}(cap|limit|quota)[ _](exceeded|reached)/i],
+  [
+    "full",
+    /no space left|quota|insufficient storage|storage ?full|minimum free drive|storage[ _]cap[ _]exceeded|\(507\)/i,
+  ],
   ["hostKey", /host key verification failed|no matching host key/i],
+  // The response to a HEAD request has no body that could name its reason.
+  ["denied", /Stat: Access Denied/],
   [
     "refused",
     /access ?denied|access key|signature we calculated|token has expired|unauthorized|forbidden|permission denied|read-only file system|load key "/i,
@@ -59,10 +68,22 @@ const patterns: readonly (readonly [Cause, RegExp])[] = [
   ["noSnapshot", /no matching ID found|failed to (find|load) snapshot.*(not exist|no such file)/],
   [
     "damaged",
-    /ciphertext verification failed|repository contains errors|invalid data returned|wrong data returned|is damaged|too short|not found in (index|repository)|<data\/\w+>.*(not exist|no such file)|unexpected file size|contains \d+ errors/i,
+    /ciphertext verification failed|invalid data returned|wrong data returned|too short|<data\/\w+>.*(not exist|no such file|range is not)|unexpected file size/i,
   ],
+  // A read that failed for any other reason. restic then also calls the repository damaged.
+  ["unread", /^Load\(<.*\) failed: (?!.*(not exist|no such file|context canceled))/],
+  ["damaged", /repository contains errors|is damaged|not found in (index|repository)|contains \d+ errors/i],
   ["failing", /returned error, retrying/],
 ];
+
+/** Tell the leader what a failure on a node means. */
+const codes: Readonly<Partial<Record<Cause, ErrorCode>>> = {
+  damaged: "bad-backup",
+  noSnapshot: "bad-backup",
+  noRepository: "bad-backup",
+  wrongPassword: "bad-backup",
+  capped: "download-cap",
+};
 
 const wordings: Readonly<Record<Cause, readonly [ErrorKind, (place: string) => string]>> = {
   noRepository: ["NotFound", (place) => `there is no backup repository at ${place}`],
@@ -82,6 +103,17 @@ const wordings: Readonly<Record<Cause, readonly [ErrorKind, (place: string) => s
   noSnapshot: ["NotFound", (place) => `the snapshot is not in ${place}`],
   localFull: ["ResourceExhausted", () => "restic ran out of disk space on this host"],
   full: ["ResourceExhausted", (place) => `the backup target is full: free some space for ${place}`],
+  capped: [
+    "DeadlineExceeded",
+    (place) =>
+      `the account of ${place} has reached its download or transaction cap: raise the cap, or wait until it resets`,
+  ],
+  denied: [
+    "FailedPrecondition",
+    (place) =>
+      `the backup target rejected the credentials or denied access to ${place}, as it also does at a download cap`,
+  ],
+  unread: ["Unknown", (place) => `the backup target failed a download from ${place}`],
   hostKey: ["FailedPrecondition", (place) => `the server of ${place} does not have the key in SFTP_HOST_KEY`],
   refused: ["FailedPrecondition", (place) => `the backup target rejected the credentials or denied access to ${place}`],
   certificate: ["FailedPrecondition", (place) => `TLS to ${place} failed: for a private CA, set TLS_CA_CERT`],
@@ -99,7 +131,12 @@ export class ResticFailure extends SwarmError {
 
   constructor(reason: Cause, repository: Repository, detail = "") {
     const [kind, wording] = wordings[reason];
-    super(kind, `${wording(placeOf(repository))}${detail === "" ? "" : ` (${shown(detail, repository)})`}`);
+    const code = codes[reason];
+    super(
+      kind,
+      `${wording(placeOf(repository))}${detail === "" ? "" : ` (${shown(detail, repository)})`}`,
+      code && { code },
+    );
     this.reason = reason;
   }
 }
@@ -131,7 +168,12 @@ export function parseComplaint(line: string): Complaint {
 }
 
 export function causeOf({ text }: Complaint): Cause | undefined {
-  return patterns.find(([, each]) => each.test(text))?.[0];
+  return patterns.find(([, each]) => each.test(withoutNames(text)))?.[0];
+}
+
+/** Blanks URLs and paths, because a bucket, a volume or a file may be called `quota` or `forbidden`. */
+function withoutNames(line: string): string {
+  return line.replace(/(?<=^|[\s"])(\w+:)*\/(?!\S*restic-temp-pack)\S+/g, "/");
 }
 
 /** `code` is undefined if restic did not end by itself. */
@@ -141,7 +183,7 @@ export function failureOf(repository: Repository, code: number | undefined, line
   // A request that failed once may have succeeded later, so restic's last words count first.
   for (const some of [lines.filter((line) => !line.includes("returned error, retrying")), lines]) {
     for (const [cause, pattern] of patterns) {
-      const line = some.findLast((each) => pattern.test(each));
+      const line = some.findLast((each) => pattern.test(withoutNames(each)));
       if (line === undefined) continue;
       const isLocal = cause === "full" && /\.skep-staging-/.test(line);
       return new ResticFailure(isLocal ? "localFull" : cause, repository, line);

@@ -29,7 +29,15 @@ const callMsMax = 24 * 60 * 60_000;
 const workMin: Work = { bytes: 256 * 1024, processorMs: 1_000 };
 
 /** A repeated request cannot succeed after these. */
-const lasting: readonly (Cause | undefined)[] = ["full", "localFull", "refused", "hostKey", "noBucket"];
+const lasting: readonly (Cause | undefined)[] = [
+  "full",
+  "localFull",
+  "capped",
+  "denied",
+  "refused",
+  "hostKey",
+  "noBucket",
+];
 
 export const usualPatience: Patience = { retryMs: retryMsMax, idleMs: idleMsMax };
 

@@ -36,6 +36,8 @@ export const additions = {
   "backup.check.isInconclusive": 5,
   "backup.check.hasRun": 5,
   "backup.check.restoreTest": 5,
+  "backup.check.restoreTest.isStuck": 9,
+  "backup.check.cappedAt": 9,
   "backup.loss": 5,
   "backup.cleanup": 5,
   "backup.restored": 5,

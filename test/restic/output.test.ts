@@ -10,6 +10,9 @@ import { freshSeed } from "../support/seeds.js";
 
 const repository = managerRepository({ url: "s3:s/b", env: { AWS_ACCESS_KEY_ID: "KEYID" } }, "state", "password");
 const retry = (reason: string): string => `Save(<data/1a>) returned error, retrying after 1.2s: ${reason}`;
+const failedLoad = (reason: string): string => `Load(<data/1a>, 0, 0) failed: ${reason}`;
+const hasErrors = "Fatal: repository contains errors";
+const b2Cap = "Cannot download file, download bandwidth or transaction (Class B) cap exceeded.";
 
 test.each([
   [[retry("client.PutObject: Storage backend has reached its minimum free drive threshold.")], "target is full"],
@@ -19,6 +22,15 @@ test.each([
   ],
   [["write /v/a.skep-staging-1/tree.download/tree/f: no space left on device"], "disk space on this host"],
   [[retry("connection refused"), "Fatal: ciphertext verification failed"], "is damaged"],
+  [[failedLoad(b2Cap), hasErrors], "has reached its download or transaction cap"],
+  [[retry("client.PutObject: Transaction cap exceeded, see the Caps & Alerts page")], "transaction cap:"],
+  [[retry("client.PutObject: Cannot upload files, storage cap exceeded.")], "target is full"],
+  [["Fatal: unable to open config file: Stat: Access Denied."], "as it also does at a download cap"],
+  [[failedLoad("The account is suspended"), hasErrors], "failed a download from s3:s/b/state (Load(<data/1a>"],
+  [[failedLoad("The specified key does not exist."), hasErrors], "is damaged"],
+  [["pack 1a: does not exist", hasErrors], "is damaged"],
+  [["ignoring error for /tree/quota/forbidden.html: ciphertext verification failed"], "is damaged"],
+  [['Fatal: Head "https://s/b/volume-quota/config": dial tcp: connection refused'], "is unreachable"],
   [["Fatal: something\u001b new"], "restic failed on s3:s/b/state: something new"],
 ])("%j becomes a clear message", (lines, text) => {
   expect(failureOf(repository, 1, lines).message).toContain(text);

@@ -1,6 +1,6 @@
 // Chooses how much data a check reads. Pure.
 
-import { isKind } from "../../base/index.js";
+import { hasErrorCode, isKind } from "../../base/index.js";
 import type { RepositoryCheck } from "../../gen/skep/v1/backup_record.js";
 
 export const quarters = 4;
@@ -26,8 +26,17 @@ export function isDamaged(check: RepositoryCheck | undefined): boolean {
   return check !== undefined && check.failure !== "" && !check.isInconclusive;
 }
 
-/** Whether the error is about the target, the network or a host, and says nothing about the data. */
-export function isInconclusive(error: Error): boolean {
+/** Whether restic or a comparison has found a fault in the backup. Any other error says nothing about the data. */
+export function isFinding(error: Error): boolean {
+  return hasErrorCode(error, "bad-backup") || oldFindings.test(error.message);
+}
+
+/** Older nodes send their findings without a code. @compat 0.8 */
+const oldFindings =
+  /^node \S+: (the (repository \S+ is damaged|snapshot is not in|restored files differ|backup has the wrong content|load |container that loads the dump))/;
+
+/** Whether the error comes from a busy or unreachable target, or from a host without capacity. */
+export function isTransient(error: Error): boolean {
   const kinds = ["DeadlineExceeded", "Unavailable", "Aborted", "ResourceExhausted"] as const;
   return kinds.some((kind) => isKind(error, kind));
 }

@@ -1,10 +1,10 @@
 // Proves a record's backups: tests a restore, checks the repository, and prunes a sound repository.
 
-import { isKind, wallTime } from "../../base/index.js";
+import { hasErrorCode, isKind, wallTime } from "../../base/index.js";
 import type { RepositoryCheck } from "../../gen/skep/v1/backup_record.js";
-import { isRestoreTestDue, stateId, testsRestores, verifyModeOf } from "../../model/index.js";
+import { downloadsArePaused, isRestoreTestDue, stateId, testsRestores, verifyModeOf } from "../../model/index.js";
 import { backupRecordOf } from "../../store/index.js";
-import { isDamaged, isInconclusive, quarters, subsetToRead } from "./check-scope.js";
+import { isDamaged, isFinding, quarters, subsetToRead } from "./check-scope.js";
 import { change } from "./records.js";
 import { testRestore } from "./restore-test.js";
 import { errorOf, type RunContext, repositoriesOf, textOf } from "./run.js";
@@ -17,10 +17,16 @@ export type CheckOccasion =
 export async function checkRepository(id: string, occasion: CheckOccasion, context: RunContext): Promise<void> {
   const { store, writer, clock, log, target, signal, progress } = context;
   const before = backupRecordOf(store, id).check;
-  const { restoreTest, ...wishes } = await testIfDue(id, occasion, before, context);
-  const subset = subsetToRead({ before, ...wishes });
+  const isPaused = occasion === "weekly" && downloadsArePaused(before, clock.now());
+  // Only a read of all data can clear a finding.
+  if (isPaused && before && isDamaged(before))
+    return writer.update((tx) => change(tx, id, () => ({ check: { ...before, at: wallTime(clock.now()) } })));
+  const { restoreTest, testError, hasTested, ...wishes } = await testIfDue(id, occasion, isPaused, context);
+  const subset = isPaused ? undefined : subsetToRead({ before, ...wishes });
   progress("checking");
   const error = await errorOf(context, async () => {
+    // The target would deny the check's first request without a reason.
+    if (hasErrorCode(testError, "download-cap")) throw testError;
     for (const repository of await repositoriesOf(id, context)) await target.restic.check(repository, subset, signal);
   });
   // A user may delete the repository of a volume that has left the swarm. The claim shows that the target is there.
@@ -33,27 +39,26 @@ export async function checkRepository(id: string, occasion: CheckOccasion, conte
   const pruneFailure = mayPrune
     ? textOf(await errorOf(context, () => prune(id, context)))
     : (before?.pruneFailure ?? "");
+  const hasDownloaded = error === undefined && (hasTested || subset !== undefined);
+  const earlierCap = hasDownloaded ? undefined : before?.cappedAt;
   const check: RepositoryCheck = {
     at: wallTime(clock.now()),
     quarter: subset?.parts === quarters && error === undefined ? subset.part : (before?.quarter ?? 0),
     hasReadAll: subset?.parts === 1,
     hasRun: true,
     failure: textOf(error),
-    isInconclusive: error !== undefined && isInconclusive(error) && !isDamaged(before),
+    isInconclusive: error !== undefined && !isFinding(error) && !isDamaged(before),
     pruneFailure,
     restoreTest,
+    cappedAt: hasErrorCode(error, "download-cap") ? wallTime(clock.now()) : earlierCap,
   };
   await writer.update((tx) => change(tx, id, () => ({ check })));
 }
 
 /** Runs the restore test if it is due, and says what is then left for the check to read. */
-async function testIfDue(
-  id: string,
-  occasion: CheckOccasion,
-  before: RepositoryCheck | undefined,
-  context: RunContext,
-) {
+async function testIfDue(id: string, occasion: CheckOccasion, isPaused: boolean, context: RunContext) {
   const { store, clock, target } = context;
+  const before = backupRecordOf(store, id).check;
   const mode = verifyModeOf(target.settings);
   const isWeekly = occasion === "weekly";
   const isInSwarm = id === stateId || store.table("volume").get(id) !== undefined;
@@ -61,14 +66,17 @@ async function testIfDue(
   // A failure that no later test can clear would stop the expiry for good.
   const earlier = before?.restoreTest && {
     ...before.restoreTest,
-    ...(isWeekly && !isTested && { failure: "", obstacle: "" }),
+    ...(isWeekly && !isTested && { failure: "", obstacle: "", isStuck: undefined }),
   };
-  const isDue = isWeekly ? isTested && isRestoreTestDue(earlier, clock.now()) : occasion.wantsRestoreTest;
-  const restoreTest = isDue ? await testRestore(id, earlier, context) : earlier;
+  const isDue = isWeekly ? isTested && !isPaused && isRestoreTestDue(earlier, clock.now()) : occasion.wantsRestoreTest;
+  const tested = isDue ? await testRestore(id, earlier, context) : undefined;
+  const restoreTest = tested?.restoreTest ?? earlier;
   // The state's test leaves out its images.
   const isProven = isTested && id !== stateId && !isRestoreTestDue(restoreTest, clock.now());
   return {
     restoreTest,
+    testError: tested?.error,
+    hasTested: tested !== undefined && tested.error === undefined,
     wantsAll: (!isWeekly && occasion.wantsCheck) || (!!restoreTest?.failure && !earlier?.failure),
     wantsQuarter: isWeekly && mode !== "off" && !isProven,
   };

@@ -13,6 +13,7 @@ import {
 } from "../../model/index.js";
 import { backupPlansOf, backupRecordOf, type View } from "../../store/index.js";
 import type { Archives } from "../volumes/transfer/index.js";
+import { isDamaged } from "./check-scope.js";
 import type { BackupModules } from "./modules.js";
 import { Target } from "./target.js";
 
@@ -103,7 +104,9 @@ function keptGenerations(view: View, id: string, snapshots: readonly BackupSnaps
     const last = own.at(-1);
     if (last === undefined || (isPresent && Generation === record.generation)) return [];
     const damage =
-      (record.check?.failure || record.check?.restoreTest?.failure) && "the newer backups failed their integrity check";
+      isDamaged(record.check) || record.check?.restoreTest?.failure
+        ? "the newer backups failed their integrity check"
+        : record.check?.failure && "the newer backups could not be checked";
     const Needed =
       Generation === latestSnapshot(snapshots)?.generation ? "it contains the volume's latest backup" : damage;
     const facts = { Name: id, Generation, Snapshots: own.length, Last: encodeSnapshot(last), Removed: !isPresent };

@@ -15,7 +15,7 @@ import {
 } from "../../model/index.js";
 import { backupPlansOf } from "../../store/index.js";
 import type { Order } from "../volumes/transfer/index.js";
-import { isInconclusive } from "./check-scope.js";
+import { isFinding, isTransient } from "./check-scope.js";
 import { loadObstacle } from "./load-capacity.js";
 import { type LoadOrders, loaderOf } from "./recovery/index.js";
 import { errorOf, type RunContext, textOf } from "./run.js";
@@ -24,13 +24,14 @@ export async function testRestore(
   id: string,
   before: RestoreTest | undefined,
   context: RunContext,
-): Promise<RestoreTest> {
+): Promise<{ readonly restoreTest: RestoreTest; readonly error?: Error }> {
   const { clock, log, target, signal, progress } = context;
   progress("testing");
   const error = await errorOf(context, async () => {
     const snapshots = await target.restic.snapshots(target.repositoryOf(id), signal);
     const snapshot = latestSnapshot(snapshots) ?? snapshots.at(-1);
-    if (snapshot === undefined) throw new SwarmError("NotFound", "the backup target has no snapshot");
+    if (snapshot === undefined)
+      throw new SwarmError("NotFound", "the backup target has no snapshot", { code: "bad-backup" });
     await (snapshot.kind === "files" ? restoreOnHome : readStream)(id, snapshot, context);
     if (snapshot.kind === "dump" && !isCheckoutId(id) && verifyModeOf(target.settings) === "load")
       await loadDump(id, snapshot, context);
@@ -39,15 +40,16 @@ export async function testRestore(
   const reason = textOf(error);
   if (error === undefined) {
     log.info("restore test passed", { name: id });
-    return { passedAt: wallTime(clock.now()), failure: "", obstacle: "" };
+    return { restoreTest: { passedAt: wallTime(clock.now()), failure: "", obstacle: "" } };
   }
-  if (isInconclusive(error)) {
+  if (!isFinding(error)) {
     log.info("restore test skipped", { name: id, reason });
-    return { passedAt, failure: before?.failure ?? "", obstacle: reason };
+    const skipped = { passedAt, failure: before?.failure ?? "", obstacle: reason };
+    return { restoreTest: isTransient(error) ? skipped : { ...skipped, isStuck: true }, error };
   }
   // @log The latest backup may not be restorable. No backup of that name expires until a test passes.
   log.warn("restore test failed", { name: id, reason });
-  return { passedAt, failure: reason, obstacle: "" };
+  return { restoreTest: { passedAt, failure: reason, obstacle: "" }, error };
 }
 
 async function loadDump(id: string, snapshot: BackupSnapshot, context: RunContext): Promise<void> {
@@ -100,5 +102,7 @@ async function readStream(
     progress("testing", length, snapshot.bytes);
   }
   if (length !== snapshot.bytes)
-    throw new SwarmError("FailedPrecondition", `${length} of ${snapshot.bytes} bytes were restored`);
+    throw new SwarmError("FailedPrecondition", `${length} of ${snapshot.bytes} bytes were restored`, {
+      code: "bad-backup",
+    });
 }

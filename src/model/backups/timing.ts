@@ -2,7 +2,7 @@
 // that lies in the future counts as long ago.
 
 import { millis, type WallTime } from "../../base/index.js";
-import type { BackupRecord, RestoreTest } from "../../gen/skep/v1/backup_record.js";
+import type { BackupRecord, RepositoryCheck, RestoreTest } from "../../gen/skep/v1/backup_record.js";
 import { dueAfter } from "../jobs/schedule/due-times.js";
 import type { CronPattern } from "../jobs/schedule/pattern.js";
 
@@ -54,6 +54,11 @@ export function isRestoreTestDue(test: RestoreTest | undefined, nowMs: number): 
   return (
     test?.passedAt === undefined || test.failure !== "" || nowMs - pastMs(test.passedAt, nowMs) >= restoreTestEveryMs
   );
+}
+
+/** A download that has hit a cap blocks backups and restores for the rest of the day, and would hit it again. */
+export function downloadsArePaused(check: RepositoryCheck | undefined, nowMs: number): boolean {
+  return check?.cappedAt !== undefined && nowMs - pastMs(check.cappedAt, nowMs) < restoreTestEveryMs;
 }
 
 /** The time between the next two due times. */

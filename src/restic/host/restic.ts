@@ -180,6 +180,7 @@ export class HostRestic implements Restic {
       throw new SwarmError(
         "FailedPrecondition",
         `snapshot ${snapshotId.slice(0, 8)} does not contain a volume's files`,
+        { code: "bad-backup" },
       );
     await rename(join(target, name), path);
   }

@@ -139,10 +139,15 @@ export class DumpLoader {
         hasEnded = true;
         const code = await command.exitCode();
         if (code !== 0)
-          throw new SwarmError("Unknown", `the load command exited with code ${code}${quoted(complaint)}`);
+          throw new SwarmError("Unknown", `the load command exited with code ${code}${quoted(complaint)}`, {
+            code: "bad-backup",
+          });
       };
       await Promise.all([send(), listen()]);
-      if (isUnread) throw new SwarmError("Unknown", "the load command exited before reading the whole dump");
+      if (isUnread)
+        throw new SwarmError("Unknown", "the load command exited before reading the whole dump", {
+          code: "bad-backup",
+        });
     } finally {
       life.abort();
     }
@@ -166,6 +171,7 @@ export class DumpLoader {
       throw new SwarmError(
         "FailedPrecondition",
         `the image declares a separate VOLUME at ${nested.path}: mount the volume there`,
+        { code: "bad-backup" },
       );
     if (state?.kind === "running") return state.pid;
     throw await this.#failure(
@@ -184,7 +190,9 @@ export class DumpLoader {
     } catch {
       // The engine may keep no logs.
     }
-    return new SwarmError("FailedPrecondition", `the container that loads the dump ${what}${quoted(text)}`);
+    return new SwarmError("FailedPrecondition", `the container that loads the dump ${what}${quoted(text)}`, {
+      code: "bad-backup",
+    });
   }
 }
 

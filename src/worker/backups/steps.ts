@@ -134,7 +134,9 @@ export class BackupSteps {
       const size = spaceFor(order, await files.room(staging));
       await restic.restoreFolder(repository, order.snapshotId, path, { size, verifies, signal, onProgress });
       if (verifies && order.tree && (await files.describe(path, step)).digest !== order.tree.digest)
-        throw new SwarmError("FailedPrecondition", "the restored files differ from the files that were saved");
+        throw new SwarmError("FailedPrecondition", "the restored files differ from the files that were saved", {
+          code: "bad-backup",
+        });
       if (verifies) await this.#compareWithLiveFiles(path, { ...step, signal });
     };
     await files.fill(staging, restore, step);
@@ -157,7 +159,7 @@ export class BackupSteps {
       // Only a mount of a volume gets its owner from the image.
       else await files.whileMountable?.(staging, () => loadInto({ Type: "volume", Source: staging.name }));
       if (await files.isEmpty({ ...staging, mountpoint: path }))
-        throw new SwarmError("FailedPrecondition", `the load left no files in ${load.path}`);
+        throw new SwarmError("FailedPrecondition", `the load left no files in ${load.path}`, { code: "bad-backup" });
     };
     // Files in the service's other volumes would be lost. A database that needs them fails once those are read-only.
     do {
@@ -193,6 +195,7 @@ export class BackupSteps {
     throw new SwarmError(
       "FailedPrecondition",
       `the backup has the wrong content for ${names}: the live data differs, but has not been modified since. Run a new backup, which will read all files`,
+      { code: "bad-backup" },
     );
   }
 

@@ -2,9 +2,10 @@
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { SwarmError, sleep } from "../../../src/base/index.js";
-import { TransferResult, TransferStep } from "../../../src/gen/skep/v1/transfer.js";
+import { Repository, TransferResult, TransferStep } from "../../../src/gen/skep/v1/transfer.js";
 import { createInsight } from "../../../src/manager/insight/index.js";
 import { latestSnapshot, type Restic } from "../../../src/model/index.js";
+import { ResticFailure } from "../../../src/restic/failures.js";
 import { MemoryRestic } from "../../../src/restic/index.js";
 import { contentOf } from "../../../src/sim/cluster/data/files.js";
 import { homeHost, prune } from "../../../src/sim/cluster/data/workload.js";
@@ -401,7 +402,8 @@ describe("faults", () => {
     w.storage.before = (method, { name }) => {
       if (name !== "volume-data" || !["check", "prune", "forget"].includes(method)) return;
       calls.push(method);
-      if (isDamaged && method === "check") throw new SwarmError("FailedPrecondition", "the repository is damaged");
+      if (isDamaged && method === "check")
+        throw new SwarmError("FailedPrecondition", "the repository is damaged", { code: "bad-backup" });
     };
     for (const quarter of [1, 2]) {
       await w.jump(7 * dayMs);
@@ -534,6 +536,48 @@ describe("the proof of a backup", () => {
     for (let count = 0; count < 3; count++) expect(await w.week()).toBe("restore,2/4");
     expect([w.snapshots().length, (await w.problems())[0]]).toEqual([3, "backup-check-failed"]);
   });
+
+  const failure = (cause: "capped" | "denied") => new ResticFailure(cause, Repository.fromPartial({ url, name: "x" }));
+
+  test("waits four weeks after a download cap, which is no damage and stops no expiry", async () => {
+    const w = await watched();
+    w.restores.mockRejectedValue(failure("capped"));
+    expect(await w.week()).toBe("restore");
+    expect((await w.skep("backup ls")).out).toContain("has reached its download or transaction cap");
+    for (let count = 0; count < 3; count++) expect(await w.week()).toBe("");
+    expect([w.snapshots().length, await w.state(), await w.problems()]).toEqual([3, "ok", ["backup-check-failed"]]);
+    await w.skep("backup update --verify off");
+    expect(await w.problems()).toEqual([]);
+    await w.skep("backup update --verify restore");
+    w.restores.mockReset();
+    expect([await w.week(), await w.problems()]).toEqual(["restore", []]);
+  });
+
+  test("keeps a finding while a cap prevents the read that could clear it", async () => {
+    const w = await watched();
+    w.checks.mockRejectedValue(new SwarmError("FailedPrecondition", "damaged", { code: "bad-backup" }));
+    await w.week();
+    w.checks.mockRejectedValue(failure("capped"));
+    await w.week();
+    w.checks.mockReset();
+    expect([await w.week(), await w.state(), w.snapshots().length]).toEqual(["", "check failed", 4]);
+  });
+
+  test.each([failure("denied"), new SwarmError("Unknown", "restic failed: something new")])(
+    "warns of an error that is no finding, and concludes nothing: $message",
+    async (error) => {
+      const w = await watched();
+      for (const spy of [w.restores, w.checks]) spy.mockRejectedValue(error);
+      for (let count = 0; count < 4; count++) expect(await w.week()).toBe("restore,1/4");
+      expect(w.record().check).toMatchObject({
+        isInconclusive: true,
+        failure: error.message,
+        restoreTest: { failure: "" },
+      });
+      expect(await w.problems()).toContain("backup-restore-test-failed");
+      expect(w.snapshots()).toHaveLength(3);
+    },
+  );
 });
 
 describe("a backup meets", () => {

@@ -200,7 +200,11 @@ export interface RepositoryCheck {
     | boolean
     | undefined;
   /** Absent: no test was tried. */
-  readonly restoreTest: RestoreTest | undefined;
+  readonly restoreTest:
+    | RestoreTest
+    | undefined;
+  /** When a download cap last stopped a test or a check. Absent: data has been downloaded since. */
+  readonly cappedAt?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -214,6 +218,8 @@ export interface RestoreTest {
   readonly failure: string;
   /** Why the last test could not run. Empty: it ran. */
   readonly obstacle: string;
+  /** The obstacle is an error that is not known to pass by itself. */
+  readonly isStuck?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1358,6 +1364,7 @@ function createBaseRepositoryCheck(): RepositoryCheck {
     isInconclusive: undefined,
     hasRun: undefined,
     restoreTest: undefined,
+    cappedAt: undefined,
   };
 }
 
@@ -1386,6 +1393,9 @@ export const RepositoryCheck = {
     }
     if (message.restoreTest !== undefined) {
       RestoreTest.encode(message.restoreTest, writer.uint32(66).fork()).ldelim();
+    }
+    if (message.cappedAt !== undefined) {
+      Timestamp.encode(message.cappedAt, writer.uint32(74).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1454,6 +1464,13 @@ export const RepositoryCheck = {
 
           message.restoreTest = RestoreTest.decode(reader, reader.uint32());
           continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.cappedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1479,12 +1496,15 @@ export const RepositoryCheck = {
     message.restoreTest = (object.restoreTest !== undefined && object.restoreTest !== null)
       ? RestoreTest.fromPartial(object.restoreTest)
       : undefined;
+    message.cappedAt = (object.cappedAt !== undefined && object.cappedAt !== null)
+      ? Timestamp.fromPartial(object.cappedAt)
+      : undefined;
     return message;
   },
 };
 
 function createBaseRestoreTest(): RestoreTest {
-  return { passedAt: undefined, failure: "", obstacle: "" };
+  return { passedAt: undefined, failure: "", obstacle: "", isStuck: undefined };
 }
 
 export const RestoreTest = {
@@ -1497,6 +1517,9 @@ export const RestoreTest = {
     }
     if (message.obstacle !== "") {
       writer.uint32(26).string(message.obstacle);
+    }
+    if (message.isStuck !== undefined) {
+      writer.uint32(32).bool(message.isStuck);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1530,6 +1553,13 @@ export const RestoreTest = {
 
           message.obstacle = reader.string();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isStuck = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1550,6 +1580,7 @@ export const RestoreTest = {
       : undefined;
     message.failure = object.failure ?? "";
     message.obstacle = object.obstacle ?? "";
+    message.isStuck = object.isStuck ?? undefined;
     return message;
   },
 };

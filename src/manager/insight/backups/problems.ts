@@ -87,28 +87,21 @@ export const swarmBackupKinds = {
     },
   },
   "backup-check-failed": {
-    about: "The integrity check of a backup repository failed, so its backups may be corrupt.",
-    find: (_, swarm) =>
-      [...plansOf(swarm).values()]
-        .filter(({ record }) => record.check?.failure)
-        .map(({ id, record }) => ({
-          severity: record.check?.isInconclusive ? "warning" : "failure",
-          message: record.check?.isInconclusive
-            ? `The integrity check of the backups of ${subjectOf(id)} could not finish. It is retried daily.`
-            : `The backups of ${subjectOf(id)} failed their integrity check. They may be corrupt.`,
-          remedies: [seeError, `'skep backup run --check ${shellQuote(id)}' after the repair`],
-          sinceMs: millis(record.check?.at),
-          key: id,
-        })),
+    about:
+      "The integrity check of a backup repository failed, so its backups may be corrupt. A warning: the check could not finish, or has hit a download cap.",
+    find: (_, swarm) => [...plansOf(swarm).values()].flatMap((plan) => capped(plan, swarm) ?? failedCheck(plan) ?? []),
   },
   "backup-restore-test-failed": {
-    about: "The latest backup of a volume or of the swarm state failed its restore test.",
+    about:
+      "The latest backup of a volume or of the swarm state failed its restore test. A warning: the test could not finish.",
     find: (_, swarm) =>
       [...plansOf(swarm).values()]
-        .filter(({ record }) => record.check?.restoreTest?.failure)
-        .map(({ id }) => ({
-          severity: "failure",
-          message: `The backup of ${subjectOf(id)} failed its restore test. Its older backups are kept until a test passes.`,
+        .filter(({ record: { check } }) => check?.restoreTest?.failure || check?.restoreTest?.isStuck)
+        .map(({ id, record: { check } }) => ({
+          severity: check?.restoreTest?.failure ? "failure" : "warning",
+          message: check?.restoreTest?.failure
+            ? `The backup of ${subjectOf(id)} failed its restore test. Its older backups are kept until a test passes.`
+            : `The restore test of ${subjectOf(id)} could not finish. It is retried weekly.`,
           remedies: [seeError, `'skep backup run --test-restore ${shellQuote(id)}' to back it up and test it again`],
           key: id,
         })),
@@ -141,6 +134,34 @@ function failed(plan: BackupPlan | undefined): ProblemReport | undefined {
     message: `The backup of ${subjectOf(plan.id)} failed. ${lastText(plan)}`,
     remedies: [seeError, `'skep backup run ${shellQuote(plan.id)}' to try again now`],
     sinceMs: millis(plan.record.failure.at),
+  };
+}
+
+function capped({ id, record: { check } }: BackupPlan, { view }: SwarmFacts): ProblemReport | undefined {
+  const isCorrupt = check?.failure && !check.isInconclusive;
+  if (check?.cappedAt === undefined || isCorrupt || view.cluster?.backups?.verify === "off") return undefined;
+  return {
+    severity: "warning",
+    message: `The backups of ${subjectOf(id)} are not verified, because the download has hit a cap of the backup target. Skep tries again after four weeks. A restore would hit the same cap.`,
+    remedies: [
+      `raise the cap at the provider, and run 'skep backup run --test-restore ${shellQuote(id)}'`,
+      "'skep backup update --verify off' to download no data",
+    ],
+    sinceMs: millis(check.cappedAt),
+    key: id,
+  };
+}
+
+function failedCheck({ id, record: { check } }: BackupPlan): ProblemReport | undefined {
+  if (!check?.failure) return undefined;
+  return {
+    severity: check.isInconclusive ? "warning" : "failure",
+    message: check.isInconclusive
+      ? `The integrity check of the backups of ${subjectOf(id)} could not finish. It is retried daily.`
+      : `The backups of ${subjectOf(id)} failed their integrity check. They may be corrupt.`,
+    remedies: [seeError, `'skep backup run --check ${shellQuote(id)}' after the repair`],
+    sinceMs: millis(check.at),
+    key: id,
   };
 }
 
