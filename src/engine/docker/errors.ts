@@ -74,6 +74,8 @@ export function withoutCredentials(error: SwarmError, registryAuth: string): Swa
 }
 
 const pullKinds: readonly (readonly [RegExp, ErrorKind])[] = [
+  // The containerd image store ends this text with "not found".
+  [/no matching manifest/, "FailedPrecondition"],
   [/manifest unknown|not found|name unknown|does not exist/i, "NotFound"],
   [/unauthorized|authentication required|no basic auth/i, "Unauthenticated"],
   [/denied|forbidden/i, "PermissionDenied"],

@@ -49,15 +49,16 @@ export class Images {
   ): Promise<void> {
     const name = familiarName(image);
     const fault = this.#faults.get(name);
-    onProgress({ status: `Pulling from ${name}`, currentBytes: 0, totalBytes: 0 });
+    const refusal = fault && "message" in fault ? new SwarmError("Unknown", fault.message) : registryError(name);
+    // An engine reports progress only once it has the manifest.
+    const report = refusal ? () => {} : onProgress;
+    report({ status: `Pulling from ${name}`, currentBytes: 0, totalBytes: 0 });
     if (fault && "hangs" in fault) await stall(image, engineRun, signal);
     for (let step = 1; step <= pullSteps; step++) {
       await engineRun.sleep(takesMs / pullSteps, signal);
       await engineRun.untilResponsive(signal);
-      onProgress({ status: "Downloading", currentBytes: step * stepBytes, totalBytes: pullSteps * stepBytes });
+      report({ status: "Downloading", currentBytes: step * stepBytes, totalBytes: pullSteps * stepBytes });
     }
-    if (fault && "message" in fault) throw new SwarmError("Unknown", fault.message);
-    const refusal = registryError(name);
     if (refusal) throw refusal;
   }
 }

@@ -48,5 +48,6 @@ function prePullOf(view: View, serviceId: string, { task, annotations }: Service
     image,
     registryAuth: loginAuthFor(view.table("login"), image) ?? registryAuth,
     policy: pullPolicyOf(annotations?.labels, image),
+    specVersion: view.table("service").get(serviceId)?.specVersion,
   };
 }

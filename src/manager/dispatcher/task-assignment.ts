@@ -112,6 +112,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(resolved?.container?.mounts.some(({ type }) => type === MountType.BIND) && {
       seniority: seniorityOf(view, task),
     }),
+    ...(mayPull(task) && { specVersion: view.table("service").get(task.serviceId)?.specVersion }),
     ...(keepsUnnamedFor && { keepsUnnamedFor }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
     ...(confinement && { confinement }),

@@ -8,6 +8,9 @@ const unknownName = /manifest[ _]unknown|name[ _]unknown|no such manifest|unknow
 
 const rateLimit = /toomanyrequests|too many requests|rate limit/i;
 
+/** Such an error may begin with "failed to authorize", or end with "permission denied". */
+const networkError = /dial tcp|i\/o timeout|connection reset|context deadline exceeded|TLS handshake|x509:/;
+
 /** `silent` also stands for any other response. */
 export type RegistryFault = "unknown" | "login" | "limit" | "silent";
 
@@ -17,6 +20,7 @@ export function registryFaultOf(image: string, reason: string): RegistryFault {
   const message = reason.replaceAll(`/${path}/`, "/");
   // Docker Hub's text for its limit contains "unauthenticated".
   if (rateLimit.test(message)) return "limit";
+  if (networkError.test(message)) return "silent";
   if (unknownName.test(message)) return "unknown";
   if (!loginRequest.test(message)) return "silent";
   // No official image is private. But a wrong password or a proxy can refuse its look-up.

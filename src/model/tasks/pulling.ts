@@ -1,5 +1,12 @@
 // The status of a task whose node pulls its image.
 
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+
+/** Whether the task has failed before it had a container, as after a failed pull. */
+export function isRejectedUnstarted({ status }: Task): boolean {
+  return status?.state === TaskState.REJECTED && !status.container?.containerId;
+}
+
 /** `progress`: such as `Downloading 1.0 of 8.0 MB, 12 %`. */
 export function pullingText(image: string, progress: string): string {
   return `preparing: pulling ${image}: ${progress}`;

@@ -20,6 +20,7 @@ import { pullPolicyOf } from "../../model/index.js";
 import type { EngineModules } from "../engine-modules.js";
 import type { AbortFanOut } from "../tasks/abort-fan-out.js";
 import { Semaphore } from "../tasks/semaphore.js";
+import { countsAgainstLimit, duringBackoff, pullBackoffMs } from "./backoff.js";
 import type { ImageCollector } from "./collector.js";
 
 /** How long a registry may take to answer at all while the image is here. */
@@ -52,6 +53,12 @@ interface Pull {
   /** It began ahead of the tasks. Its failure may have a cause that has passed, so each task gets a second try. */
   isAhead: boolean;
   endedMs: number | undefined;
+  /** The pulls in a row that have failed at the cost of the registry's rate limit, up to this one. */
+  failures: number;
+  /** The service's newest spec version when the pull began. */
+  readonly specVersion: number;
+  /** Set while this failed pull stands in for new ones. */
+  backoff?: { readonly untilMs: number; readonly error: Error };
 }
 
 /** A task that needs its image. */
@@ -124,6 +131,7 @@ export class Images {
     const removal = this.#modules.imageCollector?.removal;
     if (removal) await orAborted(removal, signal);
     if (isImageId(image) || this.#isUnresponsive(image) || wanted.policy === "never") return;
+    if (this.#backoffError(wanted)) return;
     if (isPulledOnce(wanted) && (await orAborted(this.#hasImage(image), signal))) return;
     const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
     pull.isAhead ||= pull.waiterCount === 0;
@@ -134,10 +142,20 @@ export class Images {
     return (this.#cooldownUntilMs.get(registryHost(image)) ?? 0) > this.#modules.clock.monotonic();
   }
 
+  /** The last pull's error, if no new pull may start yet. A deploy ends the backoff. */
+  #backoffError(wanted: PrePull): Error | undefined {
+    const { backoff, specVersion = 0 } = this.#pulls.get(pullKey(wanted)) ?? {};
+    const holds =
+      backoff && backoff.untilMs > this.#modules.clock.monotonic() && (wanted.specVersion ?? 0) <= specVersion;
+    return holds ? backoff.error : undefined;
+  }
+
   /** `failure`: the error of a pull that this task has already waited for. Then the registry is not asked again. */
   async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
     if (await orAborted(this.#hasImage(image), user.signal)) return;
     if (failure) throw failure;
+    const earlier = this.#backoffError(user.wanted);
+    if (earlier) throw duringBackoff(earlier);
     const pull = this.#getOrStartPull(user.wanted, user.order, 0);
     const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
     if (error && pull.isAhead) return this.#pullIfMissing(image, user);
@@ -149,6 +167,7 @@ export class Images {
    * does not count, because a user may have repaired its cause.
    */
   async #refresh(image: string, user: ImageUser): Promise<Error | undefined> {
+    if (this.#backoffError(user.wanted)) return undefined;
     const pull = this.#getOrStartPull(user.wanted, user.order, reuseMs);
     if (pull.endedMs !== undefined) return undefined;
     const error = await this.#withWaiter(pull, image, user, () =>
@@ -242,7 +261,7 @@ export class Images {
     const key = pullKey(wanted);
     const known = this.#pulls.get(key);
     if (known && this.#isFresh(known, withinMs)) return known;
-    const pull = this.#startPull(wanted.image, wanted.registryAuth, order);
+    const pull = this.#startPull(wanted, order, known);
     this.#pulls.delete(key);
     this.#pulls.set(key, pull);
     this.#evictOldest();
@@ -254,7 +273,9 @@ export class Images {
     return pull.endedMs === undefined || this.#modules.clock.monotonic() - pull.endedMs < withinMs;
   }
 
-  #startPull(image: string, auth: string, order: number): Pull {
+  #startPull(wanted: PrePull, order: number, previous: Pull | undefined): Pull {
+    const { image } = wanted;
+    const specVersion = Math.max(wanted.specVersion ?? 0, previous?.specVersion ?? 0);
     const startedMs = this.#modules.clock.monotonic();
     const { promise: ended, resolve: end } = deferred<Error | undefined>();
     const pull: Pull = {
@@ -267,14 +288,21 @@ export class Images {
       hasAnswered: false,
       isAhead: false,
       endedMs: undefined,
+      failures: previous?.specVersion === specVersion ? previous.failures : 0,
+      specVersion,
     };
     const settle = (error: Error | undefined): void => {
       pull.endedMs = this.#modules.clock.monotonic();
       pull.idleTimer?.cancel();
+      if (error === undefined) pull.failures = 0;
+      else if (!pull.stop.signal.aborted && countsAgainstLimit(image, error, pull.hasAnswered)) {
+        pull.failures += 1;
+        pull.backoff = { untilMs: pull.endedMs + pullBackoffMs(pull.failures), error };
+      }
       end(error);
     };
     this.#abortFanOut
-      .withSignal((signal) => this.#run(pull, image, auth, order, AbortSignal.any([signal, pull.stop.signal])))
+      .withSignal((signal) => this.#run(pull, wanted, order, AbortSignal.any([signal, pull.stop.signal])))
       .then(
         () => settle(undefined),
         (error: unknown) => {
@@ -289,14 +317,15 @@ export class Images {
     return pull;
   }
 
-  #run(pull: Pull, image: string, auth: string, order: number, signal: AbortSignal): Promise<void> {
+  #run(pull: Pull, wanted: PrePull, order: number, signal: AbortSignal): Promise<void> {
+    const { image, registryAuth: auth } = wanted;
     const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
     const { engine, imageCollector } = this.#modules;
     const pullAs = (login: string): Promise<void> => engine.pull(image, login, onProgress, signal);
-    // Registries reject an expired token even for a public image.
+    // Registries reject an expired token even for a public image. One that has sent the manifest has accepted it.
     const fetch = (): Promise<void> =>
       pullAs(auth).catch(async (error: unknown) => {
-        if (auth === "" || !isRejection(error) || isStoredImage(image)) throw error;
+        if (auth === "" || pull.hasAnswered || !isRejection(error) || isStoredImage(image)) throw error;
         await pullAs("").catch((second: unknown) => Promise.reject(isRejection(second) ? error : second));
       });
     return this.#semaphore.run(order, () => imageCollector?.recording(image, fetch, signal) ?? fetch(), signal);
@@ -315,7 +344,7 @@ export function pullKey({ serviceId, forceUpdate, image, registryAuth }: PrePull
   return JSON.stringify([serviceId, forceUpdate, image, registryAuth]);
 }
 
-export function pullOf({ serviceId, serviceLabels, spec }: TaskAssignment): PrePull {
+export function pullOf({ serviceId, serviceLabels, spec, specVersion }: TaskAssignment): PrePull {
   const { image = "", registryAuth = "" } = spec?.container ?? {};
   return {
     serviceId,
@@ -323,6 +352,7 @@ export function pullOf({ serviceId, serviceLabels, spec }: TaskAssignment): PreP
     image,
     registryAuth,
     policy: pullPolicyOf(serviceLabels, image),
+    specVersion,
   };
 }
 

@@ -2,6 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { SwarmError } from "../../../src/base/index.js";
+import { createInsight } from "../../../src/manager/insight/index.js";
 import { registryFaultOf } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../support/cluster.js";
@@ -55,6 +56,49 @@ test("a pull with a rejected login is retried anonymously", async () => {
   });
   expect([(await stack("deploy", db)).exit, running().length]).toEqual([0, 1]);
   expect(pulls.mock.calls.map(([, auth]) => auth === "")).toEqual([false, true]);
+});
+
+describe("a pull that keeps failing", () => {
+  const minuteMs = 60_000;
+
+  async function failing(message: string) {
+    const swarm = await start();
+    swarm.pulls.mockRejectedValue(new SwarmError("Unknown", message));
+    await swarm.stack("deploy -d", replicas);
+    return swarm;
+  }
+  const replicas = "image: reg.test/app:1, deploy: { replicas: 3 }";
+
+  function remediesIn({ leading, clock }: SimCluster): string {
+    const { control } = leading ?? expect.unreachable();
+    return JSON.stringify(createInsight(async () => undefined).problems(control, control.view, {}, clock.now()));
+  }
+
+  test("is tried again at once after a login, a deploy and a forced update", async () => {
+    const { cluster, pulls, skep, stack } = await failing("toomanyrequests: You have reached your pull rate limit");
+    for (const act of [
+      () => stack("deploy -d", replicas),
+      () => skep("registry login --no-verify -u ci --password-stdin reg.test", { stdin: "token" }),
+      () => skep("service update -d --force shop_db"),
+    ]) {
+      await cluster.advance(3 * minuteMs);
+      expect(remediesIn(cluster)).toMatch(/registry login .* reg.test', because a login has a rate limit/);
+      pulls.mockClear();
+      await act();
+      await cluster.advance(10_000);
+      expect(pulls).toHaveBeenCalled();
+    }
+  });
+
+  test("follows the restart policy if it costs no pull, and a refused login names its fix", async () => {
+    const { cluster, pulls, running } = await failing(texts.login);
+    await cluster.advance(3 * minuteMs);
+    expect(remediesIn(cluster)).toMatch(/registry login .* reg.test', because the registry requires/);
+    expect(remediesIn(cluster)).not.toContain("within 30 minutes");
+    pulls.mockRestore();
+    await cluster.advance(8 * minuteMs);
+    expect(running()).toHaveLength(3);
+  });
 });
 
 test.each(["missing", "never"])("a one-off task follows pull_policy: %s", async (policy) => {
@@ -181,7 +225,7 @@ describe("a mistyped tag", () => {
 
 test.each([
   ["login", "The registry needs a login for reg.test/db:3, or has no such repository: unauthorized"],
-  ["silent", "The registry did not respond for reg.test/db:3: Get"],
+  ["silent", "The registry returned no digest for reg.test/db:3: Get"],
 ] as const)("a registry fault of the kind %s is named, the nodes try, and the task stays", async (fault, line) => {
   const { stack, fail, running } = await start();
   await stack("deploy", db);
@@ -207,6 +251,7 @@ test.each([
   ["reg.test/authorizer:1", 'Head "https://reg.test/v2/authorizer/manifests/1": EOF', "silent"],
   ["app:1", "toomanyrequests: You have reached your pull rate limit", "limit"],
   ["app:1", "page not found", "silent"],
+  ["app:1", "failed to authorize: failed to fetch anonymous token: dial tcp: i/o timeout", "silent"],
 ])("the look-up of %s with the answer %j is of the kind %s", (image, reason, fault) => {
   expect(registryFaultOf(image, reason)).toBe(fault);
 });

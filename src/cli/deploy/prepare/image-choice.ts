@@ -92,7 +92,7 @@ export class Images {
       unknown: `does not know ${image}`,
       login: `needs a login for ${image}, or has no such repository`,
       limit: `has rate-limited the lookup of ${image}`,
-      silent: `did not respond for ${image}`,
+      silent: `returned no digest for ${image}`,
     }[fault];
     const remedy = fault === "login" || fault === "limit" ? `${lookupFix({ image, reason })}\n` : "";
     this.#context.io.stderr.write(`${unpinnedWarning(image)}The registry ${cause}: ${reasonText(reason)}\n${remedy}\n`);

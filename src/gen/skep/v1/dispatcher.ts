@@ -341,7 +341,11 @@ export interface PrePull {
     | AwaitedPull
     | undefined;
   /** `missing` or `never`. Absent: a tag is pulled also if the node has it. */
-  readonly policy?: string | undefined;
+  readonly policy?:
+    | string
+    | undefined;
+  /** As TaskAssignment.spec_version. */
+  readonly specVersion?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -608,6 +612,8 @@ export interface TaskAssignment {
     | undefined;
   /** For the sources of image mounts. Never logged, and never written to a disk. */
   readonly mountLogins: readonly ImageLogin[];
+  /** For a task that may pull: the service's `spec_version`. A higher one ends the node's backoff after failed pulls. */
+  readonly specVersion?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3120,6 +3126,7 @@ function createBasePrePull(): PrePull {
     registryAuth: "",
     awaited: undefined,
     policy: undefined,
+    specVersion: undefined,
   };
 }
 
@@ -3142,6 +3149,9 @@ export const PrePull = {
     }
     if (message.policy !== undefined) {
       writer.uint32(5450).string(message.policy);
+    }
+    if (message.specVersion !== undefined) {
+      writer.uint32(8880).uint64(message.specVersion);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3196,6 +3206,13 @@ export const PrePull = {
 
           message.policy = reader.string();
           continue;
+        case 1110:
+          if (tag !== 8880) {
+            break;
+          }
+
+          message.specVersion = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3219,6 +3236,7 @@ export const PrePull = {
       ? AwaitedPull.fromPartial(object.awaited)
       : undefined;
     message.policy = object.policy ?? undefined;
+    message.specVersion = object.specVersion ?? undefined;
     return message;
   },
 };
@@ -4603,6 +4621,7 @@ function createBaseTaskAssignment(): TaskAssignment {
     adoptedContainerId: undefined,
     stopOverride: undefined,
     mountLogins: [],
+    specVersion: undefined,
   };
 }
 
@@ -4697,6 +4716,9 @@ export const TaskAssignment = {
     }
     for (const v of message.mountLogins) {
       ImageLogin.encode(v!, writer.uint32(8802).fork()).ldelim();
+    }
+    if (message.specVersion !== undefined) {
+      writer.uint32(8880).uint64(message.specVersion);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4922,6 +4944,13 @@ export const TaskAssignment = {
 
           message.mountLogins.push(ImageLogin.decode(reader, reader.uint32()));
           continue;
+        case 1110:
+          if (tag !== 8880) {
+            break;
+          }
+
+          message.specVersion = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4991,6 +5020,7 @@ export const TaskAssignment = {
       ? StopOverride.fromPartial(object.stopOverride)
       : undefined;
     message.mountLogins = object.mountLogins?.map((e) => ImageLogin.fromPartial(e)) || [];
+    message.specVersion = object.specVersion ?? undefined;
     return message;
   },
 };

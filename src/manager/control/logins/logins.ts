@@ -2,7 +2,8 @@
 
 import { type AskCredentialHelper, type RegistryCredentials, SwarmError } from "../../../base/index.js";
 import type { Login } from "../../../gen/skep/v1/login.js";
-import { loginServer } from "../../../model/index.js";
+import { isRejectedUnstarted, isWanted, loginAuthFor, loginServer } from "../../../model/index.js";
+import { specOf, type Transaction } from "../../../store/index.js";
 import type { Writes } from "../write.js";
 
 /** @limit Images: registry logins */
@@ -45,6 +46,7 @@ export class Logins {
         );
       }
       tx.put("login", { ...login, meta: before?.meta, failure: "" });
+      retryPulls(tx, { ...login, meta: undefined, failure: "" });
       return login.id;
     });
   }
@@ -56,5 +58,17 @@ export class Logins {
       tx.delete("login", id);
       return id;
     });
+  }
+}
+
+/** Ends the backoff of the services that the login may repair, as an update to the same spec does. */
+function retryPulls(tx: Transaction, login: Login): void {
+  const only = new Map([[login.id, login]]);
+  for (const service of [...tx.table("service").all()]) {
+    if (loginAuthFor(only, specOf(tx, service).task?.container?.image ?? "") === undefined) continue;
+    const isFailing = [...tx.table("task").by("service", service.id)].some(
+      (task) => isWanted(task) && isRejectedUnstarted(task),
+    );
+    if (isFailing) tx.put("service", { ...service, specVersion: tx.version + 1 });
   }
 }

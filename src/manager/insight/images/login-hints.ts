@@ -1,6 +1,7 @@
-// Suggests a login when a registry refuses the pull of a task's image.
+// Suggests a fix when a registry refuses the pull of a task's image.
 
 import { parseImage } from "../../../base/index.js";
+import { isRejectedUnstarted, registryFaultOf } from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
 
 /** The words of Docker Hub, Distribution, GitHub, GitLab, Amazon, Google and Azure, through both image stores. */
@@ -12,13 +13,18 @@ export function loginHints(
   failures: readonly { readonly TaskID?: string; readonly Error: string }[],
 ): readonly string[] {
   return failures.flatMap(({ TaskID = "", Error }) => {
-    const task = refusal.test(Error) ? view.table("task").get(TaskID) : undefined;
-    // A task with a container has its image.
-    if (task === undefined || task.status?.container?.containerId) return [];
-    const registry = parseImage(taskSpecOf(view, task).task?.container?.image ?? "")?.domain;
+    const task = view.table("task").get(TaskID);
+    if (task === undefined || !isRejectedUnstarted(task)) return [];
+    const image = taskSpecOf(view, task).task?.container?.image ?? "";
+    const registry = parseImage(image)?.domain;
     if (registry === undefined) return [];
+    const login = `'skep registry login -u USER --password-stdin ${registry}'`;
+    const fault = registryFaultOf(image, Error);
+    if (fault === "limit")
+      return [`${login}, because a login has a rate limit of its own`, "wait until the registry's limit resets"];
+    if (fault === "silent" || !refusal.test(Error)) return [];
     return [
-      `'skep registry login -u USER --password-stdin ${registry}', because the registry requires a valid login`,
+      `${login}, because the registry requires a valid login`,
       "deploy with --with-registry-auth after 'docker login'",
       "correct the image's name",
     ];

@@ -44,6 +44,7 @@ import { recreateCommand } from "../explain/failures.js";
 import { waitCauseOf } from "../explain/waits.js";
 import { uncheckedMountFindings } from "../former-deployers.js";
 import { awaitsPull, lastHandoverMs } from "../handover.js";
+import { loginHints } from "../images/login-hints.js";
 import { imageKinds } from "../images/problems.js";
 import { hostname, slotName } from "../names.js";
 import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
@@ -62,19 +63,21 @@ const rescheduleMs = 2_000;
 export const serviceKinds = {
   "tasks-failing": {
     about: "Tasks of a service have failed, and their replacements have not run for five minutes yet.",
-    find(facts) {
+    find(facts, { view }) {
       const { service, spec } = facts;
       const ofUpdate = failuresOfPausedUpdate(facts);
       const failures = facts.failures.filter((each) => !ofUpdate.includes(each));
       const worst = failures.find(({ Recovered }) => !Recovered) ?? failures[0];
       if (worst === undefined || isJob(spec)) return undefined;
       const recreate = recreateCommand(facts.spec, failures);
+      const [pullHint, ...otherHints] = loginHints(view, [worst]);
       const more = failures.length > 1 ? " Other replicas have failed too." : "";
       return {
         severity: severityOf(facts),
         message: `${countText(facts)} ${failureText(worst)}${more}`,
         remedies: [
-          failureRemedy(service.name, worst),
+          pullHint ?? failureRemedy(service.name, worst),
+          ...otherHints,
           ...(recreate ? [`${recreate} for a new container, if a file in the kept one is the cause`] : []),
         ],
         sinceMs: firstFailureMs(facts),
@@ -246,7 +249,7 @@ export const serviceKinds = {
   },
   "job-failed": {
     about: "The last run of a job has failed or timed out, or its tasks are failing.",
-    find(facts) {
+    find(facts, { view }) {
       const { service, spec } = facts;
       if (!isJob(spec)) return undefined;
       const note = facts.warnings.find(isAboutFailedRun);
@@ -254,12 +257,16 @@ export const serviceKinds = {
       const text = note?.Message ?? (failure && failureText(failure));
       if (text === undefined) return undefined;
       const again = isScheduled(service) ? "skep job run" : "skep service update --force";
+      const [pullHint, ...otherHints] = loginHints(view, failure ? [failure] : []);
       // A run that works is not blamed for the run before it.
       const isLastWord = note !== undefined && runIn(service, "running") === undefined;
       return {
         severity: isLastWord || failure?.GivenUp ? "failure" : "warning",
         message: `The job ${service.name} has failed. ${text}`,
-        remedies: [`'skep service logs ${service.name}' to find the cause, and '${again} ${service.name}'`],
+        remedies: [
+          pullHint ?? `'skep service logs ${service.name}' to find the cause, and '${again} ${service.name}'`,
+          ...otherHints,
+        ],
         sinceMs: note ? Date.parse(note.At) : firstFailureMs(facts),
       };
     },

@@ -1,0 +1,34 @@
+// How many of Docker Hub's 100 pulls in six hours one failing service takes on a node.
+
+import { expect, test } from "vitest";
+import { silentLog } from "../../../src/base/index.js";
+import { pullFailure } from "../../../src/engine/docker/errors.js";
+import type { Engine } from "../../../src/engine/index.js";
+import { PrePull } from "../../../src/gen/skep/v1/dispatcher.js";
+import { VirtualClock } from "../../../src/sim/index.js";
+import { Images } from "../../../src/worker/images/pull.js";
+import { AbortFanOut } from "../../../src/worker/tasks/abort-fan-out.js";
+
+test.each([
+  ["fails in its layers", "failed to copy: 403 Forbidden", true, 18],
+  ["has no manifest for the node", "no matching manifest for linux/arm64 in the manifest list entries", false, 18],
+  ["meets the limit", "toomanyrequests: You have reached your pull rate limit", false, 18],
+  ["cannot reach the registry", "dial tcp: connection refused", false, 360],
+])("a service whose pull %s, and that gets a task each minute", async (_, message, hasManifest, expected) => {
+  const clock = new VirtualClock();
+  let pulls = 0;
+  const pull: Engine["pull"] = async (_image, _auth, onProgress) => {
+    pulls += 1;
+    if (hasManifest) onProgress({ status: "Pulling from library/app", currentBytes: 0, totalBytes: 0 });
+    throw pullFailure(message);
+  };
+  const engine = { pull, hasImage: async () => false } as unknown as Engine;
+  const images = new Images(new AbortFanOut(), { engine, clock, log: silentLog });
+  const wanted = PrePull.fromPartial({ serviceId: "s", image: "app:1", specVersion: 1 });
+  for (let minute = 0; minute < 360; minute++) {
+    await expect(images.ensure(wanted, new AbortController().signal, () => {})).rejects.toThrow(message);
+    await clock.advance(60_000);
+  }
+  expect(pulls).toBeLessThanOrEqual(expected);
+  expect(pulls).toBeGreaterThan(expected - 3);
+});
