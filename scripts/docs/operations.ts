@@ -374,6 +374,15 @@ export interface Operations {
     body: { Image: string };
     answer: { Presence: "present" | "absent" | "unknown" };
   };
+  /**
+   * Lends registry logins to the stack's pulls for 30 seconds, without storing them. A request with the same `ID` renews
+   * the loan, or ends it if `Logins` is empty. A stored login comes first, unless `Required` is set.
+   */
+  "POST /images/logins": {
+    query: ForStack;
+    body: { ID: string; Logins?: { Image: string; Auth: string; Required?: boolean }[] };
+    answer: Record<string, never>;
+  };
   /** Uploads the next chunk of a gzip-compressed config or layer. The caller chooses the upload ID. */
   "POST /uploads/{id}/input": {
     query: OfBlob &

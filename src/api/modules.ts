@@ -39,6 +39,7 @@ import {
   type Execs,
   type ImageIntake,
   type ImagePresence,
+  type LentLogin,
   type LogPart,
   type LogSelector,
   type NetworkAttacher,
@@ -216,6 +217,7 @@ export interface LeaderParts {
   readonly volumes: NodeVolumes;
   readonly accessLogs: { read(query: AccessLogQuery): Promise<SiteLog> };
   readonly nodeImages: { find(image: string): Promise<ImagePresence> };
+  readonly lentLogins: { lend(stack: string, id: string, logins: readonly LentLogin[]): void };
   readonly containers: {
     signal(tasks: readonly Task[], request: Pick<SignalRequest, "action" | "signal">): Promise<void>;
     writtenLayers(node: Node): Promise<readonly WrittenLayer[]>;

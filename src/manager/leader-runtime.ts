@@ -71,6 +71,7 @@ export class LeaderRuntime {
   readonly volumes: NodeVolumes;
   readonly accessLogs: AccessLogs;
   readonly nodeImages: { find(image: string): ReturnType<typeof findOnNodes> };
+  readonly lentLogins: Dispatcher["lentLogins"];
   readonly containers: TaskContainers;
   readonly nodePaths: { list(node: Node): ReturnType<typeof listPaths> };
   readonly ca: Ca;
@@ -111,6 +112,7 @@ export class LeaderRuntime {
     this.volumes = this.dispatcher.volumes;
     const proxies = this.dispatcher.sites;
     this.nodeImages = { find: (image) => findOnNodes(modules.store, this.dispatcher.calls, image) };
+    this.lentLogins = this.dispatcher.lentLogins;
     this.containers = new TaskContainers(modules.store, this.dispatcher.calls);
     this.nodePaths = { list: (node) => listPaths(modules.store, this.dispatcher.calls, node) };
     this.accessLogs = new AccessLogs(this.dispatcher.calls, proxies);

@@ -28,6 +28,7 @@ export * from "./backups/target.js";
 export * from "./certificates.js";
 export * from "./cluster/defaults.js";
 export type * from "./cluster/forwarded.js";
+export { type LentLogin, loanMs } from "./cluster/lent-login.js";
 export { loginAuthFor, loginId, loginServer } from "./cluster/login.js";
 export type { Quorum, QuorumManager } from "./cluster/quorum.js";
 export { type RegistryFault, registryFaultOf } from "./cluster/registry-errors.js";

@@ -1,10 +1,11 @@
 // Reads a login to a registry. No error quotes a value.
 
+import { parseImage } from "../../base/index.js";
 import type { Reader } from "../../docker/index.js";
 import type { LoginRequest } from "../../manager/control/index.js";
-import { loginId, nanosecondsOf } from "../../model/index.js";
+import { type LentLogin, loginId, nanosecondsOf } from "../../model/index.js";
 import { invalid } from "../texts.js";
-import { valueLengthMax } from "./registry-auth.js";
+import { decodeRegistryAuth, valueLengthMax } from "./registry-auth.js";
 
 const refreshDefaultMs = 5 * 60_000;
 /** @limit Images: shortest `--refresh` of a login */
@@ -27,6 +28,19 @@ export function decodeLogin(body: Reader): LoginRequest {
   if (Math.max(username.length, secret.length) > valueLengthMax)
     throw invalid(`Username and Password are limited to ${valueLengthMax} characters`);
   return { id, username, secret, helper, refreshMs: 0 };
+}
+
+export function decodeLoan(body: Reader): { readonly id: string; readonly logins: readonly LentLogin[] } {
+  const id = body.text("ID");
+  if (!/^[\w-]{1,64}$/.test(id)) throw invalid("invalid ID: use 1 to 64 letters, digits, _ and -");
+  const logins = body.objects("Logins").map((each) => {
+    const image = each.text("Image");
+    const auth = decodeRegistryAuth(each.text("Auth"));
+    if (parseImage(image) === undefined || auth === "")
+      throw invalid("each of Logins needs a valid Image, and an Auth in the format of X-Registry-Auth");
+    return { image, auth, isRequired: each.flag("Required") };
+  });
+  return { id, logins };
 }
 
 function parseRefreshMs(body: Reader): number {

@@ -18,6 +18,7 @@ import { type DeployerRule, filteredByHandler } from "../access/deployer-rules.j
 import type { LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
 import { decodeOffset, decodePiece } from "../decode/exec.js";
+import { decodeLoan } from "../decode/login.js";
 import { encodeImages } from "../encode/image.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
@@ -36,6 +37,7 @@ export const imageRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/images/platforms", ["plan", "image", "deploy", pushes], platforms),
   atLeader("POST", "/skep/v1/images/missing", ["plan", "image", "deploy", pushes], missing),
   atLeader("POST", "/skep/v1/images/presence", ["plan", "image", "deploy", pushes], presence),
+  atLeader("POST", "/skep/v1/images/logins", ["plan", "image", "deploy", pushes], lendLogins),
   atLeader("POST", "/skep/v1/images/create", ["create", "image", "deploy", pushes], create),
   atLeader("POST", "/skep/v1/images/prune", ["prune", "image", "deploy", filteredByHandler], prune),
   atLeader("POST", "/skep/v1/uploads/{id}/input", ["stream", "image", "deploy", pushes], input),
@@ -70,6 +72,13 @@ async function presence(call: LeaderCall): Promise<ApiResponse> {
   if (parseImage(image) === undefined)
     throw invalid(`Image: invalid reference format: ${JSON.stringify(printable(image))}`);
   return json({ Presence: await leaderPart(call, "nodeImages").find(image) });
+}
+
+/** The ID of the caller's choice names the loan, so that concurrent commands keep their own logins. */
+function lendLogins(call: LeaderCall): ApiResponse {
+  const { id, logins } = decodeLoan(readBody(call.request, "LoginsRequest"));
+  leaderPart(call, "lentLogins").lend(uploaderOf(call).stack, id, logins);
+  return json({});
 }
 
 async function input(call: LeaderCall): Promise<ApiResponse> {

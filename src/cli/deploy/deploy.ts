@@ -12,6 +12,7 @@ import { type Findings, type ProjectPlan, serviceOperations } from "./decide/ope
 import { planDeploy } from "./decide/plan.js";
 import { preflight } from "./decide/preflight.js";
 import { select } from "./decide/select.js";
+import { type Loan, prepareLoan, withLoan } from "./loan.js";
 import { type PlannedBuild } from "./prepare/builds.js";
 import { withUsableHooks } from "./prepare/hooks.js";
 import { withInterfaceNames } from "./prepare/interfaces.js";
@@ -27,19 +28,22 @@ export async function deployStack(
   file: ReadStack,
   request: DeployRequest,
   context: CommandContext,
-): Promise<{ readonly plan: ProjectPlan; readonly applied: Applied } | undefined> {
+): Promise<{ readonly plan: ProjectPlan; readonly applied: Applied; readonly loan: Loan } | undefined> {
+  let loan: Loan = { stack: file.name, logins: [] };
   const phases = {
     async plan(): Promise<ProjectPlan> {
       const { plan } = await makePlan(file, request, context);
       accept(plan, context);
       if (file.defaults === "compose") await confirmNewDefaults(plan, request, context.io);
+      loan = await prepareLoan(plan, request, context);
       return plan;
     },
-    apply: (plan: ProjectPlan, locked: CommandContext, lost: AbortSignal) => applyPlan(plan, locked, request, lost),
+    apply: (plan: ProjectPlan, locked: CommandContext, lost: AbortSignal) =>
+      withLoan(loan, context, () => applyPlan(plan, locked, request, lost)),
   };
   const done = await unlessSkipped(asRelease(file, request, phases, context), context.io);
   if (done && request.command !== "stack deploy") await untilSurplusStops(done.plan, context);
-  return done;
+  return done && { ...done, loan };
 }
 
 /** The plan of a deploy, with the builds that a dry run has left out. A refusal that ends a step is thrown. */

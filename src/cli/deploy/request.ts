@@ -31,6 +31,8 @@ type DeployFlags = FlagValues<typeof changeFlags & typeof buildFlags & typeof re
   readonly quiet?: boolean | undefined;
   /** Built images also get their Compose names, in the engine that builds. */
   readonly namesImages?: boolean;
+  /** The login of `docker login` serves the lookups and pulls of this command. */
+  readonly usesDockerLogin?: boolean;
   readonly pull?: string;
   /** `SERVICE=NUMBER` */
   readonly scale?: readonly string[];

@@ -5,6 +5,8 @@ import {
   authConfigOf,
   decodeLeniently,
   encodeAuthConfig,
+  getOrInsert,
+  isStoredImage,
   messageOf,
   registryServer,
 } from "../../base/index.js";
@@ -21,9 +23,28 @@ interface DockerConfig {
 
 /** The value of X-Registry-Auth for the image's registry. It holds `{}` if there is no login. */
 export async function registryAuth(image: string, io: Io): Promise<string> {
+  return encodeAuthConfig((await loginFor(registryOf(image), io)) ?? {});
+}
+
+/** Finds the logins that a command uses without being asked to. It asks a helper once for each registry. */
+export function implicitLogins(io: Io): (image: string) => Promise<string | undefined> {
+  // Most images need no login, so a broken helper is no reason for a warning.
+  const silent = { ...io, stderr: { ...io.stderr, write: () => {} } };
+  const logins = new Map<string, Promise<AuthConfig | undefined>>();
+  return async (image) => {
+    if (isStoredImage(image)) return undefined;
+    const login = await getOrInsert(logins, registryOf(image), () => loginFor(registryOf(image), silent));
+    return login && encodeAuthConfig(login);
+  };
+}
+
+function registryOf(image: string): string {
   const [first = "", ...rest] = image.split("/");
-  const registry = registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
-  return encodeAuthConfig(findLogin(configInEnv(io), registry) ?? (await storedLogin(registry, io)) ?? {});
+  return registryServer(rest.length > 0 && /[.:A-Z]|^localhost$/.test(first) ? first : "docker.io");
+}
+
+async function loginFor(registry: string, io: Io): Promise<AuthConfig | undefined> {
+  return findLogin(configInEnv(io), registry) ?? (await storedLogin(registry, io));
 }
 
 /** The user names that GitLab CI, Amazon ECR, Google Cloud and Azure give their temporary tokens. */

@@ -24,6 +24,7 @@ import {
   type TableName,
 } from "../../store/index.js";
 import { graceMinMs } from "./grace.js";
+import { LentLogins } from "./lent-logins.js";
 import { Liveness } from "./liveness.js";
 import { type LogRequests, noLogs } from "./log-requests.js";
 import { AttachmentReports } from "./networks/attachments.js";
@@ -66,6 +67,7 @@ export class Dispatcher {
   readonly calls: NodeCalls;
   readonly volumes: VolumeRequests;
   readonly sites: SiteFeed;
+  readonly lentLogins: LentLogins;
   readonly #modules: DispatcherModules;
   readonly #wakeup = new Wake();
   readonly #liveness: Liveness = new Liveness(
@@ -96,6 +98,10 @@ export class Dispatcher {
     this.#reports = new StatusReports(modules);
     this.#states = new SessionStates(store, () => modules.managers());
     this.#feeds = new NetworkFeeds(store);
+    this.lentLogins = new LentLogins((serviceId) => {
+      const service = store.table("service").get(serviceId);
+      return service && stackOf(specOf(store, service));
+    }, modules.clock);
     this.sites = new SiteFeed(store, modules.clock, (nodeId) => this.#sessions.of(nodeId)?.sites);
     this.#detach = new Detach({
       ...modules,
@@ -112,6 +118,7 @@ export class Dispatcher {
       feeds: this.#feeds,
       detach: this.#detach,
       sites: this.sites,
+      lentLogins: this.lentLogins,
       liveness: this.#liveness,
       rows: this.#rows,
       attachments: new AttachmentReports(modules.writer),

@@ -13,6 +13,7 @@ import type {
 import type { LogSubscriptions } from "../../gen/skep/v1/logs.js";
 import { deepEqual } from "../../model/index.js";
 import type { View } from "../../store/index.js";
+import type { LentLogins } from "./lent-logins.js";
 import { refusalsOf } from "./networks/attachments.js";
 import type { Detach } from "./networks/detach.js";
 import type { NetworkFeeds } from "./networks/feeds.js";
@@ -46,6 +47,7 @@ export interface SessionContext {
   readonly feeds: NetworkFeeds;
   readonly detach: Detach;
   readonly sites: SiteFeed;
+  readonly lentLogins: LentLogins;
 }
 
 type SessionEnd =
@@ -92,6 +94,7 @@ export class Session implements Sender {
       (task) =>
         taskAddresses(context.view, task).every(({ networkId, ip }) => this.#networks.knows(networkId, ip, task.id)),
       (task) => context.detach.delaysStop(task),
+      (assignment) => context.lentLogins.forTask(assignment),
     );
   }
 
@@ -339,7 +342,7 @@ export class Session implements Sender {
   #prePullsChange(): ManagerPayload | undefined {
     if (!this.#isPrePullsTouched) return undefined;
     this.#isPrePullsTouched = false;
-    const pulls = prePullsFor(this.#context.view, this.nodeId);
+    const pulls = prePullsFor(this.#context.view, this.nodeId).map((pull) => this.#context.lentLogins.forPrePull(pull));
     if (deepEqual(pulls, this.#sentPrePulls)) return undefined;
     this.#sentPrePulls = pulls;
     return { $case: "prePulls", value: { pulls } };

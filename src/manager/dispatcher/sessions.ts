@@ -27,6 +27,7 @@ import { isNodeAnswer, reportedDisksMax, type SessionPeer } from "../../model/in
 import { type LoopModules, NotLeader } from "../../store/index.js";
 import { Claims } from "./claims.js";
 import { neededImages } from "./images.js";
+import type { LentLogins } from "./lent-logins.js";
 import type { Liveness } from "./liveness.js";
 import type { LogRequests } from "./log-requests.js";
 import type { AttachmentReports } from "./networks/attachments.js";
@@ -75,6 +76,7 @@ export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly attachments: AttachmentReports;
   readonly detach: Detach;
   readonly sites: SiteFeed;
+  readonly lentLogins: LentLogins;
   /** Notified when there is something to store. */
   readonly wakeup: Wake;
 }
@@ -228,7 +230,7 @@ export class Sessions {
 
   /** no session, or an older one → this one. From now on the node is present. */
   #admit({ nodeId, address }: SessionPeer, open: AgentOpen): Session {
-    const { store, clock, random, states, logs, liveness, feeds, detach, sites } = this.#modules;
+    const { store, clock, random, states, logs, liveness, feeds, detach, sites, lentLogins } = this.#modules;
     this.#byNode.get(nodeId)?.refuse(superseded);
     liveness.open(nodeId, clock.monotonic(), heartbeatPeriodMs(store), open.engine);
     liveness.origins.set(nodeId, address);
@@ -243,6 +245,7 @@ export class Sessions {
       feeds,
       detach,
       sites,
+      lentLogins,
     });
     this.#byNode.set(nodeId, session);
     detach.connected(nodeId);

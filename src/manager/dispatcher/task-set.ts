@@ -27,6 +27,7 @@ export class TaskSet {
   readonly #isReady: (task: Task) => boolean;
   /** Whether the order to stop must wait. The task is touched again when the wait is over. */
   readonly #isStopDelayed: (task: Task) => boolean;
+  readonly #withLogin: (assignment: TaskAssignment) => TaskAssignment;
   /**
    * Tasks that wait until the agent knows their networks. None of them has ever run, so no other task waits for them.
    */
@@ -46,10 +47,12 @@ export class TaskSet {
     view: View,
     isReady: (task: Task) => boolean = () => true,
     isStopDelayed: (task: Task) => boolean = () => false,
+    withLogin: (assignment: TaskAssignment) => TaskAssignment = (assignment) => assignment,
   ) {
     this.#nodeId = nodeId;
     this.#isReady = isReady;
     this.#isStopDelayed = isStopDelayed;
+    this.#withLogin = withLogin;
     this.#agentVersions = new Map(known.map(({ id, version }) => [id, version]));
     this.touchAll(view);
     this.#initialSetLeft = this.#touched.size;
@@ -127,7 +130,7 @@ export class TaskSet {
     if (knownVersion === assignmentVersion(view, task)) return { kind: "same" };
     if (knownVersion !== undefined && this.#isStopDelayed(task)) return { kind: "same" };
     if (knownVersion === undefined && isWanted(task) && !this.#isReady(task)) return { kind: "keep" };
-    return { kind: "update", assignment: taskAssignment(view, task) };
+    return { kind: "update", assignment: this.#withLogin(taskAssignment(view, task)) };
   }
 }
 

@@ -150,6 +150,13 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   [/\/images\/platforms$/, () => ({ query: { stack: "shop" }, body: { Constraints: ["node.role==worker"] } })],
   [/\/images\/missing$/, () => ({ query: { stack: "shop" }, body: { Digests: [configDigest] } })],
   [/\/images\/presence$/, () => ({ query: { stack: "shop" }, body: { Image: "nginx:1" } })],
+  [
+    /\/images\/logins$/,
+    () => ({
+      query: { stack: "shop" },
+      body: { ID: "a", Logins: [{ Image: "nginx:1", Auth: btoa('{"username":"u"}') }] },
+    }),
+  ],
   [/\/images\/create$/, () => ({ query: { stack: "shop" }, body: { Name: "web", Tag: "1", Configs: [configDigest] } })],
   [/\/images(\/distribution)?$/, () => ({ query: { name: "skep.internal/shop/web:1" } })],
   [/\/uploads\//, () => ({ query: { stack: "shop", digest: configDigest, offset: "0", size: "100" } })],

@@ -96,7 +96,7 @@ type Printed = {
 };
 
 async function pinImages({ name = "", services = {} }: Printed, call: ConfigCall): Promise<void> {
-  const sources = new ImageSources(name, {}, call);
+  const sources = new ImageSources(name, { usesDockerLogin: true }, call);
   for (const service of Object.values(services)) {
     if (!service.image || hasDigest(service.image)) continue;
     const found = await sources.lookUp(service.image);

@@ -59,6 +59,7 @@ function requestOf(command: DeployRequest["command"], { flags, args, io }: Compo
       ...flags,
       ...(flags.pull === "always" && { "resolve-image": "always" }),
       namesImages: true,
+      usesDockerLogin: true,
       quiet: (flags.progress ?? io.env["COMPOSE_PROGRESS"]) === "quiet" || flags["quiet-build"],
     },
     file: flags.file?.[0],

@@ -30,7 +30,7 @@ import { readProject, withoutWarnings, withValues } from "./project.js";
 export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
   const { flags, client, io } = call;
   const { name, services, builds } = await readSelected(call, flags["include-deps"]);
-  const sources = new ImageSources(name, flags, { client, io });
+  const sources = new ImageSources(name, { ...flags, usesDockerLogin: true }, { client, io });
   const [members, known] = await Promise.all([listMembers(name, client), readRecord(name, client)]);
   const failures: string[] = [];
   const pullOne = async (service: StackService): Promise<readonly ServiceSpec[]> => {

@@ -5,6 +5,7 @@ import { parsePorts } from "../../../compose/index.js";
 import { capabilitiesToCreate, type PortConfig, type ServiceSpec, withContainer } from "../../../docker/index.js";
 import { serviceOperations } from "../../deploy/decide/operations.js";
 import { wholeSpecPrefix, withPayloadIds } from "../../deploy/decide/specs.js";
+import { withLoan } from "../../deploy/loan.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
 import { warn } from "../../io.js";
 import { RunSession } from "../service/run-session.js";
@@ -15,7 +16,7 @@ import { withValues } from "./project.js";
 
 /** Uses the service as the file describes it now, so a migration can run with the new image before `up`. */
 export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
-  const { flags, client, io } = call;
+  const { flags } = call;
   const [key = "", ...words] = call.args;
   const command = await bodyOf(call, words);
   const entrypoint = flags.entrypoint === undefined ? undefined : splitCommand(flags.entrypoint);
@@ -24,21 +25,29 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
   const ports = flags.publish && parsePorts(flags.publish);
   const service = await deployDependencies(key, call);
   if (service === undefined) return 0;
-  const { name, auth, project } = service;
   // A name that has no value in the project either unsets the variable, as in `docker run`.
-  const Env = withValues(command.Env, project.lookup);
+  const Env = withValues(command.Env, service.project.lookup);
   const unset = Env.filter((entry) => !entry.includes("="));
   warn(
     unset.map(
       (variable) =>
         `-e ${variable} has no value in the shell or .env, so it unsets a value from the service or its image`,
     ),
-    io,
+    call.io,
   );
-  const { Spec, Container } = withFlags(service.spec, ports, call);
+  const body = { ...command, ...replaced, Env, ShareData: true, ...withFlags(service.spec, ports, call) };
+  return withLoan(service.loan, call, () => runTask(service, body, call));
+}
+
+async function runTask(
+  { name, auth }: { readonly name: string | undefined; readonly auth: string | undefined },
+  body: Awaited<ReturnType<typeof bodyOf>> & ReturnType<typeof withFlags>,
+  { flags, client, io }: ComposeCall<typeof runFlags>,
+): Promise<number> {
+  const { Container } = body;
   const { ID, Name } = await client
     .post<{ readonly ID: string; readonly Name?: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
-      body: { ...command, ...replaced, Env, ShareData: true, Spec, Container },
+      body,
       headers: auth === undefined ? {} : { "X-Registry-Auth": auth },
     })
     .catch(needsNewerManagers("compose run"));
@@ -50,8 +59,8 @@ export async function run(call: ComposeCall<typeof runFlags>): Promise<number> {
   }
   const options = {
     path,
-    hasInput: command.AttachStdin,
-    hasTty: command.Tty,
+    hasInput: body.AttachStdin,
+    hasTty: body.Tty,
     detaches: flags.detach,
     isKept: Container?.Lifetime === "kept",
   };
@@ -101,5 +110,11 @@ async function deployDependencies(key: string, call: ComposeCall<typeof runFlags
   if (done === undefined) return undefined;
   const { name, oneOffSpec, auth } = serviceOperations(done.plan).find(({ goal }) => goal === "one-off") ?? {};
   if (oneOffSpec === undefined) throw new CliError(`no such service: ${key}`);
-  return { name, spec: withPayloadIds(oneOffSpec, done.applied.payloadIds), auth, project: done.project };
+  return {
+    name,
+    spec: withPayloadIds(oneOffSpec, done.applied.payloadIds),
+    auth,
+    project: done.project,
+    loan: done.loan,
+  };
 }

@@ -5,13 +5,15 @@ import { type ImagePresence, type RegistryFault, registryFaultOf } from "../../.
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { queryRegistry } from "../../registry/digest.js";
-import { isShortLived, registryAuth } from "../../registry/login.js";
+import { implicitLogins, isShortLived, registryAuth } from "../../registry/login.js";
 import { withSlowNotice } from "../../slow-notice.js";
 
 export interface ImageFlags {
   /** `always`, `changed` or `never` */
   readonly "resolve-image"?: string | undefined;
   readonly "with-registry-auth"?: boolean | undefined;
+  /** Lookups use the login of `docker login` even without that flag, as in Compose. */
+  readonly usesDockerLogin?: boolean | undefined;
 }
 
 export interface FailedLookUp {
@@ -24,6 +26,7 @@ export type LookUp = { readonly answer: DistributionInspect; readonly fault?: un
 export class ImageSources {
   readonly #stack: string;
   readonly #sendsAuth: boolean;
+  readonly #implicitLogin: ReturnType<typeof implicitLogins> | undefined;
   readonly #context: CommandContext;
   readonly #logins = new Map<string, Promise<string>>();
   readonly #lookUps = new Map<string, Promise<LookUp>>();
@@ -33,6 +36,7 @@ export class ImageSources {
   constructor(stack: string, flags: ImageFlags, context: CommandContext) {
     this.#stack = stack;
     this.#sendsAuth = flags["with-registry-auth"] === true;
+    this.#implicitLogin = flags.usesDockerLogin ? implicitLogins(context.io) : undefined;
     this.#context = context;
   }
 
@@ -45,7 +49,11 @@ export class ImageSources {
   lookUp(image: string): Promise<LookUp> {
     const { client, io } = this.#context;
     const ask = async (): Promise<LookUp> => {
-      const answer = await queryRegistry(image, await this.auth(image), client);
+      const answer = await queryRegistry(
+        image,
+        (await this.auth(image)) ?? (await this.#implicitLogin?.(image)),
+        client,
+      );
       return answer instanceof CliError
         ? { fault: registryFaultOf(image, answer.message), reason: answer.message }
         : { answer };

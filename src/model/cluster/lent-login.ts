@@ -1,0 +1,13 @@
+// A user's own registry login, which a Compose command lends to the pulls of its project. It is never stored.
+
+export interface LentLogin {
+  /** The login serves only this image's repository. */
+  readonly image: string;
+  /** The value of X-Registry-Auth. Secret. */
+  readonly auth: string;
+  /** The registry has refused the image without it, so it takes the place of a stored login. */
+  readonly isRequired: boolean;
+}
+
+/** @limit Images: time for which the leader remembers the registry login of an interrupted `compose` command */
+export const loanMs = 30_000;
