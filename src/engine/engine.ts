@@ -11,6 +11,8 @@ import type { EngineVolume } from "./volumes.js";
 /** Body of `POST /containers/create`. It uses Docker's own field names, so the real client sends it unchanged. */
 export interface CreateContainer {
   readonly Image: string;
+  /** A parameter of the call. Absent: the engine prefers its own platform. */
+  readonly Platform?: string;
   readonly Labels: Readonly<Record<string, string>>;
   readonly Entrypoint?: readonly string[];
   readonly Cmd?: readonly string[];
@@ -376,6 +378,7 @@ export interface Engine {
     registryAuth: string,
     onProgress: (progress: PullProgress) => void,
     signal: AbortSignal,
+    platform?: string,
   ): Promise<void>;
   /**
    * The driver and options of a container that names none. Only a container shows them, so the first call creates and

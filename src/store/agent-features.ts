@@ -22,6 +22,7 @@ export const firstLevels = {
   pathRedirects: 9,
   mountedBuilds: 9,
   checkoutBackups: 9,
+  emulation: 9,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -39,6 +40,7 @@ export interface AgentRequirement {
 /** Parts of a spec that an older agent would ignore, so it gets no task with them. Sorted by level. */
 const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
   { feature: "lifecycle", part: "post_start and pre_stop", isUsed: ({ task }) => task?.container?.hooks !== undefined },
+  { feature: "emulation", part: "a platform other than the node's", isUsed: ({ task }) => !!task?.container?.platform },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */
@@ -50,6 +52,7 @@ export function agentRequirementOf(
 ): AgentRequirement | undefined {
   if (speaksTls) return { feature: "tlsToTasks", part: "a route with /tls" };
   if (hasMountedBuild) return { feature: "mountedBuilds", part: "a mount of a built image" };
-  if (hasIndexedFiles) return { feature: "indexedFiles", part: "a large mount of project files" };
-  return requirements.findLast(({ isUsed }) => isUsed(spec));
+  const newest = requirements.findLast(({ isUsed }) => isUsed(spec));
+  if (!hasIndexedFiles || (newest && firstLevels[newest.feature] > firstLevels.indexedFiles)) return newest;
+  return { feature: "indexedFiles", part: "a large mount of project files" };
 }

@@ -173,6 +173,7 @@ export const additions = {
   "task.identity": 8,
   "task.stopOverride": 8,
   "revision.spec.task.container.hooks": 8,
+  "revision.spec.task.container.platform": 9,
   "secret.isKeptForReleases": 8,
   "config.isKeptForReleases": 8,
   "node.spec.movesDirectories": 8,

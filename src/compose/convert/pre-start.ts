@@ -44,7 +44,16 @@ export function withPreStart(key: string, owner: StackService, scope: Scope): re
     const sharesImage = spec.TaskTemplate.ContainerSpec?.Image === owner.spec.TaskTemplate.ContainerSpec?.Image;
     const precedes = { service: owner.name, sharesImage };
     const pullPolicy = sharesImage ? owner.pullPolicy : undefined;
-    return { name, key, origin: placeText(step.place), spec, dependencies, precedes, pullPolicy };
+    return {
+      name,
+      key,
+      origin: placeText(step.place),
+      spec,
+      dependencies,
+      precedes,
+      pullPolicy,
+      platform: owner.platform,
+    };
   });
   return [...jobs, { ...owner, dependencies: [...owner.dependencies, ...earlier] }];
 }

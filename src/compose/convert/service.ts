@@ -51,6 +51,8 @@ export interface StackService {
   /** The group on whose node it runs. */
   readonly group?: string | undefined;
   readonly pullPolicy?: PullPolicy | undefined;
+  /** The key `platform`, with its operating system. */
+  readonly platform?: string | undefined;
   /** A spec with the build of its tag that the service gets, in place of the one that it runs. */
   readonly currentBuild?: ServiceSpec;
   /** Set when a build has decided the image, so that no registry is asked. */
@@ -163,6 +165,10 @@ function convertPlacement(service: Value): Placement {
         ? undefined
         : [definedFields({ OS, Architecture: Architecture === "arm" ? undefined : Architecture })],
   });
+}
+
+export function platformOf(service: Value): string | undefined {
+  return convertPlatform(service.at("platform").text).join("/") || undefined;
 }
 
 /** Converts a platform. Compose also takes an architecture alone, as `amd64`. */

@@ -27,7 +27,7 @@ import { withPreStart } from "./pre-start.js";
 import { projectPathsOf, writtenPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
 import type { Defaults, Scope } from "./scope.js";
-import { convertService, type StackService } from "./service.js";
+import { convertService, platformOf, type StackService } from "./service.js";
 import { withSidecars } from "./sidecars.js";
 import { withLiteralBraces } from "./templates.js";
 import { unsupportedKeys } from "./unsupported.js";
@@ -186,6 +186,7 @@ async function convertServices(scope: Scope, leavesBridge: boolean): Promise<Rea
       key,
       origin: mergedPlaceText(service.place),
       pullPolicy: convertPullPolicy(service),
+      platform: platformOf(service),
       spec: await convertService(key, role, scope),
       dependencies,
       ...(scope.defaults === "compose" && {

@@ -133,9 +133,10 @@ export class DockerEngine implements Engine {
     registryAuth: string,
     onProgress: (progress: PullProgress) => void,
     signal: AbortSignal,
+    platform?: string,
   ): Promise<void> {
     const id = storedImageId(image);
-    const pull = (auth: string): Promise<void> => pullImage(this.#api, image, auth, onProgress, signal);
+    const pull = (auth: string): Promise<void> => pullImage(this.#api, image, auth, onProgress, signal, platform);
     return id !== undefined && this.#serveImage ? this.#serveImage(id, pull, signal) : pull(registryAuth);
   }
 
@@ -166,7 +167,7 @@ export class DockerEngine implements Engine {
     }
   }
 
-  async create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string> {
+  async create(name: string, { Platform, ...config }: CreateContainer, signal: AbortSignal): Promise<string> {
     const version = await this.#api.negotiateVersion(signal);
     rejectUnsupportedOptions(config, version);
     const named = await withNamedNetworkMode(this.#api, await withShortImageMounts(this.#api, config, signal), signal);
@@ -174,7 +175,8 @@ export class DockerEngine implements Engine {
       { ...withCreatingBinds(named, version), Image: engineNameOf(config.Image) },
       version,
     );
-    const request = { what: `create ${name}`, signal, query: { name }, body: joinPlan.config, boundMs: bounds.workMs };
+    const query = { name, ...(Platform && { platform: Platform }) };
+    const request = { what: `create ${name}`, signal, query, body: joinPlan.config, boundMs: bounds.workMs };
     const id = await this.#api.create("/containers/create", request);
     for (const [networkId, endpoint] of joinPlan.later) await this.connect(id, networkId, endpoint, signal);
     return id;

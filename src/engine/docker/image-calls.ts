@@ -86,12 +86,13 @@ export async function pullImage(
   registryAuth: string,
   onProgress: (progress: PullProgress) => void,
   signal: AbortSignal,
+  platform?: string,
 ): Promise<void> {
   const open = (end: AbortSignal) =>
     api.stream("POST", "/images/create", {
       what: `pull ${image}`,
       signal: AbortSignal.any([signal, end]),
-      query: { ...pullParts(image) },
+      query: { ...pullParts(image), ...(platform && { platform }) },
       headers: registryAuth === "" ? {} : { "X-Registry-Auth": registryAuth },
     });
   try {

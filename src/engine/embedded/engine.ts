@@ -90,6 +90,7 @@ export class EmbeddedEngine implements Engine {
     _registryAuth: string,
     onProgress: (progress: PullProgress) => void,
     signal: AbortSignal,
+    _platform?: string,
   ): Promise<void> {
     const engineRun = await this.#process.enter(signal);
     await this.#images.fetch(image, this.options.pullMs ?? 0, onProgress, engineRun, signal);

@@ -41,13 +41,14 @@ export function revisionToPull(service: Service | undefined): number | undefined
 }
 
 function prePullOf(view: View, serviceId: string, { task, annotations }: ServiceSpec): PrePull {
-  const { image = "", registryAuth = "" } = task?.container ?? {};
+  const { image = "", registryAuth = "", platform } = task?.container ?? {};
   return {
     serviceId,
     forceUpdate: task?.forceUpdate ?? 0,
     image,
     registryAuth: loginAuthFor(view.table("login"), image) ?? registryAuth,
     policy: pullPolicyOf(annotations?.labels, image),
+    platform,
     specVersion: view.table("service").get(serviceId)?.specVersion,
   };
 }

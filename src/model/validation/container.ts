@@ -14,6 +14,8 @@ export function validateContainer(container: ContainerSpec | undefined): void {
   if (container === undefined) throw rpcError("Unimplemented", "RuntimeSpec: unimplemented runtime in service spec");
   if (container.image === "") throw invalid("image reference must be provided");
   if (parseImage(container.image) === undefined) throw invalid(`"${container.image}" is not a valid repository/tag`);
+  if (container.platform && !/^linux(\/[\w.-]{1,32}){1,2}$/.test(container.platform))
+    throw invalid("Platform must be linux/ARCHITECTURE[/VARIANT], such as linux/amd64");
   validateMounts(container.mounts);
   validateReferences(container);
   if (container.healthcheck) validateHealth(container.healthcheck);

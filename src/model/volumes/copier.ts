@@ -17,7 +17,7 @@ export interface VolumeCopier {
   /** Makes sure that the node's engine has the image. */
   pull(
     order: Omit<CopyOrder, "isFinal">,
-    image: { readonly image: string; readonly registryAuth: string },
+    image: { readonly image: string; readonly registryAuth: string; readonly platform?: string | undefined },
     signal: AbortSignal,
   ): Promise<void>;
   /** Whether both nodes have the volume, no container runs on it, and the copies are alike. Never rejects. */

@@ -100,7 +100,9 @@ export function needsOf(
     plugins: pluginsOf(spec, networkDrivers),
     constraints,
     matches: constraintsMatcher(constraints),
-    platforms: placement?.platforms.filter(({ os, architecture }) => isPlatform(os, architecture)) ?? [],
+    platforms: spec.task?.container?.platform
+      ? []
+      : (placement?.platforms.filter(({ os, architecture }) => isPlatform(os, architecture)) ?? []),
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),

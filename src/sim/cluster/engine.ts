@@ -30,9 +30,9 @@ export function engineSeenBy(program: SimProgram, engine: Engine, onCall: OnEngi
     ping: (signal) => program.call(() => engine.ping(signal)),
     info: (signal) => program.call(() => engine.info(signal)),
     hasImage: (image, signal) => program.call(() => engine.hasImage(image, signal)),
-    pull: (image, auth, onProgress, signal) =>
+    pull: (image, auth, onProgress, signal, platform) =>
       change("pull", image, () =>
-        engine.pull(image, auth, (progress) => program.isDead || onProgress(progress), signal),
+        engine.pull(image, auth, (progress) => program.isDead || onProgress(progress), signal, platform),
       ),
     create: (name, config, signal) => change("create", name, () => engine.create(name, config, signal)),
     start: (id, signal) => change("start", id, () => engine.start(id, signal)),

@@ -30,6 +30,7 @@ export function containerConfig(task: TaskAssignment, node: NodeFacts, joining: 
   const grace = stopGraceSeconds(task);
   return {
     Image: spec.image,
+    ...(spec.platform && { Platform: spec.platform }),
     Labels: containerLabels(task, node),
     ...entrypointAndArgs(spec),
     ...unlessEmpty("Env", [...spec.env, ...genericEnv(task.assignedGeneric)]),

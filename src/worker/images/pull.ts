@@ -94,7 +94,7 @@ export class Images {
    * pull. Rejects with the error of the registry or of `create`.
    */
   async use(user: ImageUser, create: () => Promise<void>): Promise<void> {
-    const { image, policy } = user.wanted;
+    const { image, policy, platform } = user.wanted;
     const removal = this.#modules.imageCollector?.removal;
     if (removal) await orAborted(removal, user.signal);
     if (isImageId(image)) return create();
@@ -104,15 +104,21 @@ export class Images {
     }
     if (this.#isUnresponsive(image) || isPulledOnce(user.wanted)) {
       await this.#pullIfMissing(image, user);
-      return create();
+      return platform ? this.#createOrPull(user, create) : create();
     }
     const failure = await this.#refresh(image, user);
     if (isKind(failure, "Unavailable")) throw failure;
+    return this.#createOrPull(user, create, failure);
+  }
+
+  /** Only a create tells whether the engine has the image for another platform. */
+  async #createOrPull(user: ImageUser, create: () => Promise<void>, failure?: Error): Promise<void> {
+    const { image, platform } = user.wanted;
     try {
       await create();
     } catch (error) {
       if (!isKind(error, "NotFound")) throw error;
-      await this.#pullIfMissing(image, user, failure);
+      await (platform ? this.#pull(image, user, failure) : this.#pullIfMissing(image, user, failure));
       await create();
     }
   }
@@ -152,7 +158,10 @@ export class Images {
 
   /** `failure`: the error of a pull that this task has already waited for. Then the registry is not asked again. */
   async #pullIfMissing(image: string, user: ImageUser, failure?: Error): Promise<void> {
-    if (await orAborted(this.#hasImage(image), user.signal)) return;
+    if (!(await orAborted(this.#hasImage(image), user.signal))) await this.#pull(image, user, failure);
+  }
+
+  async #pull(image: string, user: ImageUser, failure?: Error): Promise<void> {
     if (failure) throw failure;
     const earlier = this.#backoffError(user.wanted);
     if (earlier) throw duringBackoff(earlier);
@@ -321,7 +330,7 @@ export class Images {
     const { image, registryAuth: auth } = wanted;
     const onProgress = (progress: PullProgress): void => notifyProgress(pull, progress);
     const { engine, imageCollector } = this.#modules;
-    const pullAs = (login: string): Promise<void> => engine.pull(image, login, onProgress, signal);
+    const pullAs = (login: string): Promise<void> => engine.pull(image, login, onProgress, signal, wanted.platform);
     // Registries reject an expired token even for a public image. One that has sent the manifest has accepted it.
     const fetch = (): Promise<void> =>
       pullAs(auth).catch(async (error: unknown) => {
@@ -340,12 +349,12 @@ export class Images {
 }
 
 /** Pulls with the same key are shared. */
-export function pullKey({ serviceId, forceUpdate, image, registryAuth }: PrePull): string {
-  return JSON.stringify([serviceId, forceUpdate, image, registryAuth]);
+export function pullKey({ serviceId, forceUpdate, image, registryAuth, platform }: PrePull): string {
+  return JSON.stringify([serviceId, forceUpdate, image, registryAuth, platform]);
 }
 
 export function pullOf({ serviceId, serviceLabels, spec, specVersion }: TaskAssignment): PrePull {
-  const { image = "", registryAuth = "" } = spec?.container ?? {};
+  const { image = "", registryAuth = "", platform } = spec?.container ?? {};
   return {
     serviceId,
     forceUpdate: spec?.forceUpdate ?? 0,
@@ -353,6 +362,7 @@ export function pullOf({ serviceId, serviceLabels, spec, specVersion }: TaskAssi
     registryAuth,
     policy: pullPolicyOf(serviceLabels, image),
     specVersion,
+    platform,
   };
 }
 

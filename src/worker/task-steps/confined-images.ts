@@ -16,7 +16,7 @@ export const confinedImagesStep: MakeTaskStep = (task, { engine }) => {
     const owner = isNameOfStoredImage(image) ? undefined : await otherBuilder(image, stacks, store, task.waits);
     if (owner === undefined) return;
     await engine
-      .pull(image, auth, () => {}, task.waits)
+      .pull(image, auth, () => {}, task.waits, task.assignment.spec?.container?.platform)
       .catch((error: unknown) => {
         if (!(error instanceof SwarmError) || error.kind === "Unavailable" || task.waits.aborted) throw error;
         const text = `this node has built the image ${image} for the stack ${owner}: build it in your own stack, or push it to a registry`;

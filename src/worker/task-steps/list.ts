@@ -5,6 +5,7 @@ import { closedPortsStep } from "./closed-ports.js";
 import { confinedImagesStep } from "./confined-images.js";
 import { confinedMountsStep } from "./confined-mounts.js";
 import { connectionDrainingStep } from "./connection-draining.js";
+import { emulationStep } from "./emulation.js";
 import { failedLogsStep } from "./failed-logs.js";
 import { healthAfterPauseStep } from "./health-after-pause.js";
 import { healthReportStep } from "./health-report.js";
@@ -64,6 +65,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   runOverlaysStep,
   canaryStep,
   connectionDrainingStep,
+  emulationStep,
   hooksStep,
   localRestartStep,
   healthAfterPauseStep,

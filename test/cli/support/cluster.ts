@@ -40,7 +40,7 @@ interface ClusterOptions {
   /** Each request waits for this. */
   readonly onRequest?: (path: string) => Promise<void>;
   /** Answers the look-up of an image, as the engine would. */
-  readonly registry?: (image: string) => ReturnType<typeof answer>;
+  readonly registry?: (image: string, auth: string | undefined) => ReturnType<typeof answer>;
 }
 
 export function commandLineOf(
@@ -53,7 +53,9 @@ export function commandLineOf(
     if (onRequest) await onRequest(request.path);
     if (lacks?.test(request.path.replace(/\?.*/, ""))) return answer(404, { message: "page not found" });
     const [, image] = /\/distribution\/(.+)\/json$/.exec(request.path) ?? [];
-    return registry && image ? registry(decodeURIComponent(image)) : api(address, request);
+    return registry && image
+      ? registry(decodeURIComponent(image), request.headers["X-Registry-Auth"])
+      : api(address, request);
   };
   return async (line: string | readonly string[], options: CommandOptions = {}) => {
     const { files = {}, stdin = "", env = {}, interruptAtMs, screen } = options;

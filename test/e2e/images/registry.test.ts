@@ -1,8 +1,11 @@
 // Pulls from registries: with credentials, without, with wrong ones, without the image, and without an answer. Each
 // host has a registry at its own 127.0.0.1, because engines use plain HTTP only there.
 
+import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { tarOf } from "../support/images.js";
 import { eventually, type Hosts, selectedDockerClis, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { allContainers, startSwarm, untilRunning } from "../support/swarm.js";
@@ -134,6 +137,59 @@ onRealHosts("images from a registry", () => {
     expect(tookMs).toBeLessThan(5_000);
   });
 
+  test("compose pulls with the login of docker login, and nothing keeps it", async () => {
+    const service = { image: `${registry}/web:1`, deploy: { placement: { constraints: ["node.hostname==h2"] } } };
+    const { code, stderr } = await compose("up -d", service);
+    expect([code, stderr]).toEqual([0, expect.stringContaining(`'skep registry login ${registry}'`)]);
+    await hosts
+      .host(1)
+      .skep([
+        "service",
+        "update",
+        "-d",
+        "--constraint-rm",
+        "node.hostname==h2",
+        "--constraint-add",
+        "node.hostname==h1",
+        "shop_web",
+      ]);
+    await untilTaskError("shop_web", /no basic auth credentials/);
+  });
+
+  test("compose refuses another processor's image, runs it with the key platform, and names the emulator", async () => {
+    const image = await pushForeignImage();
+    expect((await compose("up -d", { image })).stderr).toMatch(/no matching manifest.*'platform: linux\/s390x'/);
+    const { code, stderr } = await compose("up -d", { image, platform: "linux/s390x" });
+    expect(code, stderr).toBe(0);
+    const ran = await compose("run -T web echo emulated", { image, platform: "linux/s390x" });
+    expect(ran.stdout).toBe("emulated\n");
+    await compose("down", { image });
+    const foreign = await compose("up -d", {
+      image,
+      platform: "linux/s390x",
+      entrypoint: ["/bin/foreign"],
+      restart: "no",
+    });
+    expect([foreign.code, foreign.stderr]).toEqual([1, expect.stringContaining("apt-get install qemu-user-static")]);
+  });
+
+  test.each([
+    ["Docker Hub's limit", "limited", /because a login has a rate limit of its own/],
+    ["layers that cannot be downloaded", "blocked", /tries again within 30 minutes/],
+  ])("a node backs off after %s", async (_, name, words) => {
+    writeFileSync(
+      registryFile(`${name}@1`),
+      readFileSync(registryFile("web@1"))
+        .toString()
+        .replaceAll(/sha256:./g, "sha256:0")
+        .replaceAll(/sha256:0./g, "sha256:00"),
+    );
+    const flags = "-d --no-resolve-image --with-registry-auth --restart-delay 10ms --constraint node.hostname==h1";
+    await hosts.host(1).skep(`service create ${flags} --name ${name} ${registry}/${name}:1`.split(" "));
+    await untilTaskError(name, /tries again within 30 minutes/);
+    expect((await hosts.host(1).skep(["service", "explain", name], { mayFail: true })).stdout).toMatch(words);
+  });
+
   test("no log has the password", async () => {
     const encoded = Buffer.from(`user:${password}`).toString("base64");
     for (const host of hosts.all) {
@@ -151,6 +207,50 @@ interface Options {
 
 function docker(args: readonly string[], options: Options = {}) {
   return hosts.host(1).docker(args, { to: "skep", timeoutMs: 60_000, ...options });
+}
+
+function compose(words: string, service: object) {
+  const input = JSON.stringify({ name: "shop", services: { web: { stop_signal: "KILL", ...service } } });
+  const file = join(hosts.run.path, "compose.yaml");
+  writeFileSync(file, input);
+  return hosts.host(1).skep(["compose", "-f", file, ...words.split(" ")], { mayFail: true, timeoutMs: 120_000 });
+}
+
+async function untilTaskError(service: string, error: RegExp): Promise<void> {
+  const check = async () => expect((await docker(["service", "ps", "--no-trunc", service])).stdout).toMatch(error);
+  await eventually(() => check().then(() => true), {
+    what: `a task of ${service} fails`,
+    withinMs: 60_000,
+    everyMs: 300,
+  });
+}
+
+function registryFile(name: string): string {
+  return join(hosts.run.path, "registry", name.replace(":", "_"));
+}
+
+/** Pushes an index with only linux/s390x. Its programs are this machine's, so they run as under an emulator, except /bin/foreign. */
+async function pushForeignImage(): Promise<string> {
+  const name = `${registry}/foreign:1`;
+  const fill = async (root: string) => {
+    await web("1").fill(root);
+    const program = readFileSync(join(root, "bin/busybox"));
+    // The ELF header's e_machine.
+    program.writeUInt16LE(22, 18);
+    writeFileSync(join(root, "bin/foreign"), program, { mode: 0o755 });
+  };
+  const tar = await tarOf({ ...web("1"), recipe: "foreign-1", fill });
+  await docker(["import", "--platform", "linux/s390x", "-c", 'CMD ["/bin/serve"]', tar, name]);
+  await docker(["push", name]);
+  await docker(["rmi", name]);
+  const digestOf = (bytes: Buffer | string) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+  const manifest = readFileSync(registryFile("foreign@1"));
+  const { mediaType } = JSON.parse(manifest.toString());
+  const platform = { os: "linux", architecture: "s390x" };
+  const manifests = [{ mediaType, digest: digestOf(manifest), size: manifest.length, platform }];
+  const index = JSON.stringify({ schemaVersion: 2, mediaType: "application/vnd.oci.image.index.v1+json", manifests });
+  for (const file of ["foreign@1", digestOf(index)]) writeFileSync(registryFile(file), index);
+  return name;
 }
 
 /** The error in `service ps` for the single task of a service with that image. */

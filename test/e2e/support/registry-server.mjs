@@ -1,6 +1,7 @@
 // A Docker registry (v2, HTTP, basic auth) with only the calls that engines need; blobs and manifests are files in a folder.
 //   node registry-server.mjs PORT FOLDER USER:PASSWORD [BYTES_PER_SECOND]
 // Empty credentials allow everybody. The rate limits each download. The next port accepts connections and never answers.
+// The repository `limited` answers as Docker Hub does at its rate limit.
 import { createHash, randomBytes } from "node:crypto";
 import {
   createReadStream,
@@ -92,6 +93,7 @@ async function* throttle(chunks) {
 }
 
 function manifest(request, response, name, reference) {
+  if (name === "limited") return refuse(response, 429, "TOOMANYREQUESTS", "You have reached your pull rate limit.");
   const file = fileOf(reference.startsWith("sha256:") ? reference : `${name}@${reference}`);
   if (!existsSync(file)) return refuse(response, 404, "MANIFEST_UNKNOWN", "the test registry has no such manifest");
   const bytes = readFileSync(file);

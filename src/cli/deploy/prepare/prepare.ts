@@ -3,7 +3,7 @@
 
 import { escapeControls } from "../../../base/index.js";
 import type { StackService, Takeover } from "../../../compose/index.js";
-import { imageOf, type Service } from "../../../docker/index.js";
+import { imageOf, type Node, type Service } from "../../../docker/index.js";
 import { metadataLabels } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
@@ -19,6 +19,7 @@ import { withDataNodes } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
 import { withPresentMetadata } from "../decide/metadata.js";
 import { ownerSpec, receivedSpec } from "../decide/moved-keys.js";
+import { needsPlatform, platformError, withEmulation } from "../decide/platforms.js";
 import type { Selection } from "../decide/select.js";
 import {
   hasClientLabel,
@@ -95,12 +96,13 @@ export async function prepareServices(
   const images = new Images(stack.name, request.flags, context);
   const known = new Map(members.map((member) => [member.Spec.Name, member]));
   const left = new Set([...selection.roles].flatMap(([name, role]) => (role === "deploy" ? [] : name)));
-  const own = await Promise.all(
+  const chosen = await Promise.all(
     stack.services.map((service) => {
       const spec = left.has(service.name) ? service.spec : ownerSpec(service, members, left);
       return toCandidate({ ...service, spec }, selection, known, images);
     }),
   );
+  const own = await withPlatforms(chosen, request, client);
   const receivers = selection.receivers.map((receiver): Candidate => {
     const { service, present } = receiver;
     const spec = withoutPayloadIds(receivedSpec(receiver, networkNames, members), resources.ids);
@@ -215,6 +217,16 @@ async function toCandidate(
     ...faults,
     ...(service.missingMount && { missingImage: service.missingMount }),
   };
+}
+
+/** `stack deploy` waits for a node with the platform instead, as in Swarm. */
+async function withPlatforms(candidates: readonly Candidate[], request: DeployRequest, client: Client) {
+  const nodes = isCompose(request) && candidates.some(needsPlatform) ? await client.get<readonly Node[]>("/nodes") : [];
+  const described = nodes.filter(({ Description }) => Description.Platform.Architecture);
+  const all = candidates.map((candidate) => withEmulation(candidate, described));
+  const refusal = platformError(all, described);
+  if (refusal !== undefined) throw new CliError(refusal);
+  return all;
 }
 
 /** Only the manager's engine is asked. `doctor` reports SELinux on the other nodes. */

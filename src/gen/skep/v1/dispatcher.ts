@@ -345,7 +345,11 @@ export interface PrePull {
     | string
     | undefined;
   /** As TaskAssignment.spec_version. */
-  readonly specVersion?: number | undefined;
+  readonly specVersion?:
+    | number
+    | undefined;
+  /** As ContainerSpec.platform. */
+  readonly platform?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3127,6 +3131,7 @@ function createBasePrePull(): PrePull {
     awaited: undefined,
     policy: undefined,
     specVersion: undefined,
+    platform: undefined,
   };
 }
 
@@ -3152,6 +3157,9 @@ export const PrePull = {
     }
     if (message.specVersion !== undefined) {
       writer.uint32(8880).uint64(message.specVersion);
+    }
+    if (message.platform !== undefined) {
+      writer.uint32(8890).string(message.platform);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3213,6 +3221,13 @@ export const PrePull = {
 
           message.specVersion = longToNumber(reader.uint64() as Long);
           continue;
+        case 1111:
+          if (tag !== 8890) {
+            break;
+          }
+
+          message.platform = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3237,6 +3252,7 @@ export const PrePull = {
       : undefined;
     message.policy = object.policy ?? undefined;
     message.specVersion = object.specVersion ?? undefined;
+    message.platform = object.platform ?? undefined;
     return message;
   },
 };

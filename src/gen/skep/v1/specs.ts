@@ -436,7 +436,11 @@ export interface ContainerSpec {
   readonly hostAccess?: HostAccess | undefined;
   readonly secrets: readonly PayloadReference[];
   readonly configs: readonly PayloadReference[];
-  readonly hooks?: LifecycleHooks | undefined;
+  readonly hooks?:
+    | LifecycleHooks
+    | undefined;
+  /** The node pulls and runs the image for this platform, such as `linux/amd64`, whatever its own architecture is. */
+  readonly platform?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3362,6 +3366,7 @@ function createBaseContainerSpec(): ContainerSpec {
     secrets: [],
     configs: [],
     hooks: undefined,
+    platform: undefined,
   };
 }
 
@@ -3462,6 +3467,9 @@ export const ContainerSpec = {
     }
     if (message.hooks !== undefined) {
       LifecycleHooks.encode(message.hooks, writer.uint32(7522).fork()).ldelim();
+    }
+    if (message.platform !== undefined) {
+      writer.uint32(8882).string(message.platform);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3704,6 +3712,13 @@ export const ContainerSpec = {
 
           message.hooks = LifecycleHooks.decode(reader, reader.uint32());
           continue;
+        case 1110:
+          if (tag !== 8882) {
+            break;
+          }
+
+          message.platform = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3771,6 +3786,7 @@ export const ContainerSpec = {
     message.hooks = (object.hooks !== undefined && object.hooks !== null)
       ? LifecycleHooks.fromPartial(object.hooks)
       : undefined;
+    message.platform = object.platform ?? undefined;
     return message;
   },
 };

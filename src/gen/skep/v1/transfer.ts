@@ -155,6 +155,9 @@ export interface TransferOrder {
   /** PULL: the image of a task that follows the volume. The login is never logged, and never written to a disk. */
   readonly image: string;
   readonly registryAuth: string;
+  readonly platform?:
+    | string
+    | undefined;
   /** SNAPSHOT, PACK: how the node keeps the volume's writers still meanwhile. */
   readonly quiesce: Quiesce;
   /** SNAPSHOT: more volumes for the same pass and the same pause. Each has its own staging copy. */
@@ -449,6 +452,7 @@ function createBaseTransferOrder(): TransferOrder {
     base: "",
     image: "",
     registryAuth: "",
+    platform: undefined,
     quiesce: 0,
     companions: [],
     repository: undefined,
@@ -512,6 +516,9 @@ export const TransferOrder = {
     }
     if (message.registryAuth !== "") {
       writer.uint32(810).string(message.registryAuth);
+    }
+    if (message.platform !== undefined) {
+      writer.uint32(8882).string(message.platform);
     }
     if (message.quiesce !== 0) {
       writer.uint32(816).int32(message.quiesce);
@@ -674,6 +681,13 @@ export const TransferOrder = {
 
           message.registryAuth = reader.string();
           continue;
+        case 1110:
+          if (tag !== 8882) {
+            break;
+          }
+
+          message.platform = reader.string();
+          continue;
         case 102:
           if (tag !== 816) {
             break;
@@ -810,6 +824,7 @@ export const TransferOrder = {
     message.base = object.base ?? "";
     message.image = object.image ?? "";
     message.registryAuth = object.registryAuth ?? "";
+    message.platform = object.platform ?? undefined;
     message.quiesce = object.quiesce ?? 0;
     message.companions = object.companions?.map((e) => e) || [];
     message.repository = (object.repository !== undefined && object.repository !== null)

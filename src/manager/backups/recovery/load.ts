@@ -20,7 +20,7 @@ export type AssignmentOf = (view: View, task: Task) => TaskAssignment;
 
 /** Makes the fields of PULL and LOAD for the restore with this id. */
 export type LoadOrders = (moveId: string) => {
-  readonly pull: { readonly image: string; readonly registryAuth: string };
+  readonly pull: { readonly image: string; readonly registryAuth: string; readonly platform?: string | undefined };
   readonly load: LoadCommand;
   /** What the service's task would give a new volume. */
   readonly labels: Readonly<Record<string, string>>;
@@ -47,7 +47,7 @@ export function loaderOf(view: View, volume: string, taskAssignment: AssignmentO
   });
   return (id) => ({
     labels: mounts.find(({ target }) => target === path)?.volume?.labels ?? {},
-    pull: { image: container.image, registryAuth: container.registryAuth },
+    pull: { image: container.image, registryAuth: container.registryAuth, platform: container.platform },
     load: {
       argv: withPipefail(argv),
       path,

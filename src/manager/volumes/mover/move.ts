@@ -183,9 +183,9 @@ export class Move {
     const blocker = blockerTo(store, group, target, facts);
     if (blocker !== undefined) throw aborted(blocker);
     for (const { spec } of needingRoom(group)) {
-      const { image = "", registryAuth: own = "" } = spec.task?.container ?? {};
+      const { image = "", registryAuth: own = "", platform } = spec.task?.container ?? {};
       const registryAuth = loginAuthFor(store.table("login"), image) ?? own;
-      await this.#retrying((signal) => copier.pull(this.#order(first.id), { image, registryAuth }, signal));
+      await this.#retrying((signal) => copier.pull(this.#order(first.id), { image, registryAuth, platform }, signal));
     }
   }
 

@@ -21,7 +21,7 @@ export type StepOrder =
   | Step<TransferStep.SET_ASIDE>
   | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce">
   | Step<TransferStep.UNPACK>
-  | Step<TransferStep.PULL, "image" | "registryAuth">
+  | Step<TransferStep.PULL, "image" | "registryAuth", "platform">
   | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "expectsIdle" | "companions" | "parents">
   | Step<TransferStep.UPLOAD, "repository" | "snapshot">
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">

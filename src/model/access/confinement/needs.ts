@@ -228,6 +228,7 @@ const containerFields: Decisions<ContainerSpec> = {
   oomScoreAdj: (score) => needIf(score < 0, "a negative OOM score", "privileged"),
   isolation: harmless,
   shmSize: harmless,
+  platform: harmless,
   hooks: (hooks) => needIf(hasPrivilegedHook(hooks), "a privileged hook", "privileged"),
   hostAccess: (access, context) => decide(hostAccessFields, access, context),
   // Control decides on the objects that these name. A template reads only the task's own secrets and configs.

@@ -205,11 +205,11 @@ export class TransferSteps {
   }
 
   /** Pulls a missing image. The task pulls a tag again when it starts, and falls back to this image. */
-  async #pull({ order: { image, registryAuth }, signal }: Step): Promise<StepResult> {
+  async #pull({ order: { image, registryAuth, platform }, signal }: Step): Promise<StepResult> {
     const { engine } = this.#modules;
     if (await engine.hasImage(image, signal)) return {};
     await engine
-      .pull(image, registryAuth, () => {}, signal)
+      .pull(image, registryAuth, () => {}, signal, platform)
       .catch((error: unknown) => {
         throw new SwarmError("FailedPrecondition", `it could not pull the image ${image}: ${messageOf(error)}`);
       });

@@ -1,0 +1,56 @@
+// Decides what a Compose command does with a service whose platform no node has.
+
+import { imageOf, type Node, type ServiceSpec, withContainer } from "../../../docker/index.js";
+import { buildPlatformOf, supportsAnyPlatform } from "../../../model/index.js";
+import type { Candidate } from "./facts.js";
+
+/** Whether the answer for this service depends on the nodes. */
+export function needsPlatform({ spec }: Candidate): boolean {
+  return platformsOf(spec).length > 0;
+}
+
+/**
+ * With the key `platform`, the nodes emulate it if none has it. A service keeps its emulation when such a node joins,
+ * because its data and its project may be on another one. Without `nodes`, only that applies.
+ */
+export function withEmulation(candidate: Candidate, nodes: readonly Node[]): Candidate {
+  const { platform, spec, present } = candidate;
+  if (!platform?.startsWith("linux/")) return candidate;
+  const isEmulated = present?.Spec.TaskTemplate.ContainerSpec?.Platform === platform || lacksNode(spec, nodes);
+  return isEmulated ? { ...candidate, spec: withContainer(spec, { Platform: platform }) } : candidate;
+}
+
+/** Undefined: each service can run on some node. A global service just has no task on the others. */
+export function platformError(candidates: readonly Candidate[], nodes: readonly Node[]): string | undefined {
+  const offered = [...new Set(nodes.map((node) => buildPlatformOf(platformOf(node))))].join(" and ");
+  const lines = candidates.flatMap(({ origin, spec, platform, precedes }) => {
+    const hasTasks = !spec.Mode.Global && !spec.Mode.GlobalJob && spec.Mode.Replicated?.Replicas !== 0;
+    if (!hasTasks || precedes?.sharesImage || spec.TaskTemplate.ContainerSpec?.Platform || !lacksNode(spec, nodes))
+      return [];
+    const names = [...new Set(platformsOf(spec).map(({ os, architecture }) => `${os}/${architecture}`))];
+    const emulated = platform === undefined ? names.find((name) => name.startsWith("linux/")) : undefined;
+    const fix = emulated ? `, or set 'platform: ${emulated}' to run it under emulation` : "";
+    const cause = platform
+      ? `the key platform asks for ${platform}`
+      : `${imageOf(spec).split("@")[0]} is built for ${names.join(" and ")}`;
+    return `${origin}: no matching manifest for ${offered}: ${cause}, which no node has. Use an image for ${offered}${fix}.`;
+  });
+  return lines.length === 0 ? undefined : [...lines, "Nothing was changed."].join("\n");
+}
+
+function lacksNode(spec: ServiceSpec, nodes: readonly Node[]): boolean {
+  const wanted = platformsOf(spec);
+  const fits = (node: Node) => supportsAnyPlatform(platformOf(node), wanted);
+  return wanted.length > 0 && nodes.length > 0 && !nodes.some(fits);
+}
+
+function platformsOf({ TaskTemplate }: ServiceSpec) {
+  return (TaskTemplate.Placement?.Platforms ?? []).map(({ OS = "", Architecture = "" }) => ({
+    os: OS,
+    architecture: Architecture,
+  }));
+}
+
+function platformOf({ Description }: Node) {
+  return { os: Description.Platform.OS ?? "", architecture: Description.Platform.Architecture ?? "" };
+}
