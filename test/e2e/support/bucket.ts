@@ -161,8 +161,10 @@ export class StorageServer {
     return { ...target, url: target.url.replace(":8333", ":8400") };
   }
 
-  /** `throttle`, `deny`: patterns of `METHOD PATH`. Returns the requests for each repository since the last call. */
-  async relay(rules: { delayMs?: string; throttle?: string; deny?: string } = {}): Promise<Record<string, number>> {
+  /** All but `delayMs` are patterns of `METHOD PATH`. Returns the requests for each repository since the last call. */
+  async relay(
+    rules: Partial<Record<"delayMs" | "throttle" | "deny" | "cap" | "suspend", string>> = {},
+  ): Promise<Record<string, number>> {
     const url = `http://${address}:8400/_relay?${new URLSearchParams(rules).toString()}`;
     return JSON.parse((await this.exec(["curl", "-sS", "--noproxy", "*", url])).stdout);
   }

@@ -56,13 +56,13 @@ export class Engine {
     ];
   }
 
-  /** `extra` are further flags of `dockerd`. */
-  async start(extra: readonly string[] = []): Promise<void> {
+  /** `extra` are further flags of `dockerd`. `before` is a command that runs it. */
+  async start(extra: readonly string[] = [], before: readonly string[] = []): Promise<void> {
     const { namespaces, folder } = this.#options;
     // After a kill -9, these files name processes that are gone. dockerd would refuse to start or would wait.
     for (const stale of ["docker.pid", "exec/containerd/containerd.pid", "docker.sock"])
       rmSync(join(folder, stale), { force: true });
-    const engine = await namespaces.start([...this.command(), ...extra], join(folder, "docker.log"));
+    const engine = await namespaces.start([...before, ...this.command(), ...extra], join(folder, "docker.log"));
     this.#process = engine;
     await eventually(async () => (await this.http.get("/_ping")).status === 200 || !engine.isAlive, {
       what: `the engine in ${folder} answers\n${this.log(15)}`,

@@ -8,6 +8,13 @@ const agent = new Agent({ keepAlive: true });
 const refusals = {
   throttle: [503, "SlowDown", "Please reduce your request rate."],
   deny: [403, "AccessDenied", "Access Denied"],
+  // Backblaze B2 at its daily cap.
+  cap: [
+    403,
+    "AccessDenied",
+    "Cannot download file, download bandwidth or transaction (Class B) cap exceeded. See the Caps &amp; Alerts page to increase your cap.",
+  ],
+  suspend: [403, "AccessDenied", "The account is suspended"],
 };
 let rules = new URLSearchParams();
 let counts = {};

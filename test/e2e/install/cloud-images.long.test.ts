@@ -1,0 +1,136 @@
+// The stock settings of cloud images. h1 has Oracle's firewall. h2 has the network and kernel settings of the other
+// providers all at once, and h3 is their router and resolver.
+
+import { writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { firewallFindings, loadOracleRules } from "../support/cloud-images.js";
+import { documentedPorts, sh } from "../support/firewalls.js";
+import { type Host, type Hosts, startHosts, web } from "../support/index.js";
+import { published, startWebSwarm, untilAllWorks } from "../support/neighbours.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { Pebble } from "../support/pebble.js";
+import { docker, lookUp, soon, taskOn } from "../support/plain-containers.js";
+
+const ports = ["80/tcp", "443/tcp", ...documentedPorts("manager", "private")];
+/** From Google's 60-gce-network-security.conf. Its images apply it again when the network restarts. */
+const googleSysctls = ["ip_forward=0", "conf.all.rp_filter=1", "conf.default.rp_filter=1", "conf.all.send_redirects=0"]
+  .map((each) => `sysctl -qw net.ipv4.${each}`)
+  .join("; ");
+
+onRealHosts(...needs(["haproxy", "pebble", "curl", "perl"], "cloud images", { timeout: 400_000 }), () => {
+  let hosts: Hosts;
+  let pebble: Pebble;
+  let [oracle, other, outside] = [] as unknown as [Host, Host, Host];
+
+  beforeAll(async () => {
+    hosts = await startHosts(3, { images: [web("1")] });
+    [oracle, other, outside] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+    pebble = await Pebble.start(hosts);
+    await Promise.all(hosts.all.map((host) => host.engine.stop()));
+    for (const host of hosts.all) await sh(host, "nft flush ruleset");
+    await loadOracleRules(oracle, ports);
+    // The resolver of an AWS network with the addresses 10.0.0.0/16, which lies in the ingress network.
+    await sh(outside, "ip addr add 10.0.0.2/32 dev lo; sysctl -qw net.ipv4.ip_forward=1");
+    const resolver = [process.execPath, resolve("test/e2e/support/names/upstream.mjs"), "10.0.0.2=7"];
+    await outside.start(resolver, join(outside.folder, "dns.log"));
+    writeFileSync(join(other.folder, "resolv.conf"), "nameserver 10.0.0.2\n");
+    await sh(
+      other,
+      `# Hetzner and Google: a /32 behind a gateway, and an MTU below 1500.
+      ip addr flush dev eth0; ip addr add ${other.address}/32 dev eth0; ip link set eth0 mtu 1450
+      ip route add ${outside.address} dev eth0; ip route add default via ${outside.address}
+      ${googleSysctls}
+      # DigitalOcean: an anchor address beside the public one.
+      ip addr add 10.48.0.5/16 dev eth0
+      # Some small providers disable IPv6.
+      sysctl -qw net.ipv6.conf.all.disable_ipv6=1 net.ipv6.conf.default.disable_ipv6=1
+      # Azure's agent guards one address in the table security. This is a documentation address in its place.
+      iptables -t security -A OUTPUT -d 192.0.2.16 -p tcp -m conntrack --ctstate INVALID,NEW -j DROP`,
+    );
+    await Promise.all([oracle.startEngine(), other.startEngine()]);
+    await startWebSwarm([oracle, other], outside);
+    await oracle.skep(["swarm", "update", ...pebble.flags]);
+  }, 600_000);
+  afterEach(({ task }) => {
+    if (task.result?.state === "fail")
+      for (const host of [oracle, other]) console.error(host.name, host.daemon.log(15));
+  });
+  afterAll(() => hosts?.end());
+
+  const deploy = (name: string, route: string, ...flags: readonly string[]) =>
+    oracle.skep(
+      [
+        ..."service create --no-resolve-image --constraint node.role==manager".split(" "),
+        ...flags,
+        "--name",
+        name,
+        "--label",
+        `skep.http=${route}`,
+        "web:1",
+      ],
+      { timeoutMs: 200_000 },
+    );
+  async function serves(node: Host): Promise<void> {
+    const site = ["curl", "-s", "-m", "3", "-H", "Host: shop.test", `http://${node.address}/`];
+    await soon(async () => expect((await outside.exec(site)).stdout).toContain("web 1"));
+    await soon(async () => expect(await published(node, node)).toContain("web 1"));
+    await soon(async () => expect(await published(outside, node)).toContain("web 1"));
+  }
+
+  test("a first site and all other traffic work on both, and doctor has no finding", async () => {
+    await deploy("shop", "http://shop.test:80");
+    for (const [node, peer] of [
+      [oracle, other],
+      [other, oracle],
+    ] as const) {
+      await serves(node);
+      await untilAllWorks(node, peer, outside);
+      expect(await firewallFindings(node)).toMatch(/^ok: .*The host reaches a task/);
+    }
+    expect(await lookUp(other, await taskOn(other, "web"), "who.test")).toEqual(["192.0.2.7"]);
+  });
+
+  test("a large response passes the smaller MTU", async () => {
+    await docker(oracle, `exec ${await taskOn(oracle, "web")} sh -c`, "head -c 1000000 /dev/zero > /www/large");
+    const script = "timeout 30 wget -qO- http://on-h1/large | wc -c";
+    expect(await docker(other, `exec ${await taskOn(other, "web")} sh -c`, script)).toBe("1000000");
+  });
+
+  test("they work after Oracle's rules and Google's sysctls are loaded again, and Oracle's rules are intact", async () => {
+    await Promise.all([loadOracleRules(oracle, ports), sh(other, googleSysctls)]);
+    await Promise.all([serves(oracle), serves(other)]);
+    expect((await sh(oracle, "iptables -S OUTPUT")).split("\n").slice(1)).toEqual([
+      "-A OUTPUT -j SKEP-OUTPUT",
+      "-A OUTPUT -d 169.254.0.0/16 -j InstanceServices",
+    ]);
+    expect((await sh(oracle, "iptables -S InstanceServices")).match(/^-A/gm)).toHaveLength(3);
+  });
+
+  test("Oracle's host works after a reboot", async () => {
+    await oracle.shutDown("power cut");
+    await oracle.powerOn();
+    await loadOracleRules(oracle, ports);
+    await oracle.startEngine();
+    await oracle.startDaemon();
+    await serves(oracle);
+  });
+
+  test("doctor finds an input chain that drops the replies of tasks", async () => {
+    await sh(oracle, `nft 'table inet own { chain in { type filter hook input priority 0; iifname "skep0" drop; }; }'`);
+    expect(await firewallFindings(oracle)).toMatch(/^tasks-blocked: The firewall drops the replies/);
+    await sh(oracle, "nft delete table inet own");
+  });
+
+  test("the record of a Down node is named when it fails a certificate's order", async () => {
+    await other.shutDown("power cut");
+    await soon(async () => expect(await docker(oracle, "node ls")).toContain("Down"));
+    await pebble.point("new.test", [other, oracle]);
+    await deploy("new", "new.test:80", "-d");
+    await soon(async () => {
+      const { stdout } = await oracle.skep(["system", "status"], { mayFail: true });
+      expect(stdout).toContain(`Delete the A record ${other.address} (node h2 is down) of new.test`);
+    });
+  });
+});
