@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { listSome, parseImage } from "../../base/index.js";
-import { imageOf } from "../../docker/index.js";
+import { imageOf, mountsOf } from "../../docker/index.js";
 import { type LentLogin, loanMs, registryFaultOf } from "../../model/index.js";
 import type { Client } from "../client.js";
 import type { CommandContext } from "../command.js";
@@ -26,9 +26,9 @@ export async function prepareLoan(plan: ProjectPlan, { flags }: DeployRequest, c
   const { client, io } = context;
   const services = flags.usesDockerLogin && !flags["with-registry-auth"] ? serviceOperations(plan) : [];
   const loginFor = implicitLogins(io);
-  const changed = new Set(flags["resolve-image"] === "never" ? [] : services.filter(mayPull).map(tagOf));
+  const changed = new Set(flags["resolve-image"] === "never" ? [] : services.filter(mayPull).flatMap(tagsOf));
   const found = await Promise.all(
-    [...new Set(services.map(tagOf))].map(async (image) => {
+    [...new Set(services.flatMap(tagsOf))].map(async (image) => {
       const auth = await loginFor(image);
       if (auth === undefined) return [];
       return [{ image, auth, isRequired: changed.has(image) && (await needsLogin(image, auth, client)) }];
@@ -82,8 +82,10 @@ function mayPull({ action, present, spec, pullPolicy }: ServiceOperation): boole
 }
 
 /** The manager remembers the lookup of a tag, so that a second one costs no pull. */
-function tagOf({ spec }: ServiceOperation): string {
-  return imageOf(spec).replace(/(:[^/@]+)@.*/, "$1");
+function tagsOf({ spec }: ServiceOperation): readonly string[] {
+  const mounted = mountsOf(spec).flatMap(({ Type, Source }) => (Type === "image" && Source ? Source : []));
+  const images = [imageOf(spec), ...mounted].filter((image) => parseImage(image) !== undefined);
+  return images.map((image) => image.replace(/(:[^/@]+)@.*/, "$1"));
 }
 
 /** A lookup without a login has what the nodes will have later. */

@@ -4,6 +4,7 @@
 import { type Clock, parseImage, SwarmError } from "../../base/index.js";
 import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
+import { MountType } from "../../gen/skep/v1/specs.js";
 import { type LentLogin, loanMs } from "../../model/index.js";
 
 /** @limit Images: concurrent `compose` commands of one project that use a registry login */
@@ -42,9 +43,15 @@ export class LentLogins {
   forTask(assignment: TaskAssignment): TaskAssignment {
     const { serviceId, spec, status, desiredState } = assignment;
     const mayPull = desiredState <= TaskState.RUNNING && (status?.state ?? TaskState.NEW) < TaskState.RUNNING;
-    const registryAuth = mayPull && spec?.container ? this.#authFor(serviceId, spec.container) : undefined;
-    if (!spec?.container || registryAuth === undefined) return assignment;
-    return { ...assignment, spec: { ...spec, container: { ...spec.container, registryAuth } } };
+    if (!mayPull || !spec?.container || this.#current().length === 0) return assignment;
+    const registryAuth = this.#authFor(serviceId, spec.container) ?? spec.container.registryAuth;
+    const mountLogins = spec.container.mounts.flatMap(({ type, source: image }) => {
+      if (type !== MountType.IMAGE) return [];
+      const stored = assignment.mountLogins.find((each) => each.image === image)?.registryAuth ?? "";
+      const auth = this.#authFor(serviceId, { image, registryAuth: stored }) ?? stored;
+      return auth === "" ? [] : { image, registryAuth: auth };
+    });
+    return { ...assignment, mountLogins, spec: { ...spec, container: { ...spec.container, registryAuth } } };
   }
 
   forPrePull(pull: PrePull): PrePull {

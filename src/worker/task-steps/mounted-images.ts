@@ -15,7 +15,11 @@ export const mountedImagesStep: MakeTaskStep = (task, { images }) => {
         if (Type !== "image" || image === undefined) continue;
         const registryAuth = assignment.mountLogins.find((each) => each.image === image)?.registryAuth ?? "";
         const policy = pullPolicyOf(assignment.serviceLabels, image) ?? "missing";
-        await images.ensure({ ...pullOf(assignment), image, registryAuth, policy }, task.waits, () => {});
+        await images.ensure(
+          { ...pullOf(assignment), image, registryAuth, policy, platform: undefined },
+          task.waits,
+          () => {},
+        );
       }
       return config;
     },

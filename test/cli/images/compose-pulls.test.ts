@@ -84,6 +84,13 @@ describe("after docker login", () => {
     expect([(await skep("compose up -d", app, ann)).exit, pullers()]).toEqual([0, ["reg.test/app ann"]]);
   });
 
+  test("the source of an image mount is pulled with it too", async () => {
+    const { skep, pullers } = await start();
+    const mount = "{ type: image, source: reg.test/app:1, target: /app, read_only: true }";
+    await skep("compose up -d", `web: { image: other.test/web:1, volumes: [${mount}] }`, ann);
+    expect(pullers()).toEqual(["other.test/web nobody", "reg.test/app ann"]);
+  });
+
   test("stack deploy does not use it", async () => {
     const { skep, pullers } = await start();
     expect(await skep("stack deploy shop", app, ann)).toMatchObject({ exit: 1 });

@@ -7,7 +7,7 @@ import { imageOf, type Node, type Service } from "../../../docker/index.js";
 import { metadataLabels } from "../../../model/index.js";
 import type { Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { CliError } from "../../errors.js";
+import { CliError, ignoreCliError } from "../../errors.js";
 import { requireKnownLabels } from "../../flags/labels.js";
 import { warn } from "../../io.js";
 import { checkRotations } from "../../releases/manual.js";
@@ -221,7 +221,8 @@ async function toCandidate(
 
 /** `stack deploy` waits for a node with the platform instead, as in Swarm. */
 async function withPlatforms(candidates: readonly Candidate[], request: DeployRequest, client: Client) {
-  const nodes = isCompose(request) && candidates.some(needsPlatform) ? await client.get<readonly Node[]>("/nodes") : [];
+  const isAsked = isCompose(request) && candidates.some(needsPlatform);
+  const nodes = (isAsked && (await client.get<readonly Node[]>("/nodes").catch(ignoreCliError))) || [];
   const described = nodes.filter(({ Description }) => Description.Platform.Architecture);
   const all = candidates.map((candidate) => withEmulation(candidate, described));
   const refusal = platformError(all, described);
