@@ -96,7 +96,10 @@ export class Memory {
     const kept = this.#images.get(name)?.filter((each) => each.startsWith(`${settings?.tag}@`));
     // `stack deploy` looks for a newer build under Swarm's defaults, and for a service that it creates.
     const keepsBuild = verb !== "deploy" || (old !== undefined && after.services[name]?.rest.includes("compose"));
-    if (fate?.isDeployed && keepsBuild) yield* oneOf("a project keeps its images until a pull", subject, image, kept);
+    // A pull chooses the image for the next `up` or `run`, so `stack deploy` may keep the present one.
+    const allowed = verb === "deploy" && old && kept?.length ? [...kept, old] : kept;
+    if (fate?.isDeployed && keepsBuild)
+      yield* oneOf("a project keeps its images until a pull", subject, image, allowed);
     else if (fate?.isDeployed || (fate && verb === "service pin"))
       yield* oneOf("what a command names is in effect", subject, image, [
         `${settings?.tag}@${digestOf(fate.isDeployed ? build : 1)}`,
