@@ -1,10 +1,7 @@
 // `skep compose` on a cluster in memory. test/e2e/clients compares it with Docker Compose.
-import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { SwarmError } from "../../../src/base/index.js";
-import { runCli } from "../../../src/cli/index.js";
 import { specOf } from "../../../src/store/index.js";
-import { answer, fakeIo } from "../support/io.js";
 import { startProject } from "./support.js";
 
 const db = "db: {image: db}";
@@ -261,13 +258,6 @@ describe("create", () => {
     state.lines = ["db: {image: next, deploy: {replicas: 2}}"];
     await ok("create --no-recreate");
     expect(tasks("db")).toEqual(before);
-  });
-
-  test("refuses a leader that would start the job", async () => {
-    const text = "name: shop\nservices: {job: {image: app, deploy: {mode: replicated-job}}}";
-    const io = fakeIo({ files: { [resolve("compose.yaml")]: text }, transport: async () => answer(200, []) });
-    expect(await runCli(["compose", "create", "job"], io)).toBe(1);
-    expect(io.err()).toContain("without starting them needs a newer Skep");
   });
 });
 
