@@ -1,6 +1,6 @@
 // Turns a request into an answer: decides who handles it and in which API version, and turns failures into answers.
 
-import { type Histogram, httpStatusOf, InvariantError, messageOf, SwarmError } from "../base/index.js";
+import { type Histogram, InvariantError, messageOf, SwarmError } from "../base/index.js";
 import { checkVersionSupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
 import type { Rights } from "../gen/skep/v1/access.js";
 import type { Control } from "../manager/control/index.js";
@@ -30,6 +30,7 @@ import {
   errorResponse,
   type ForwardedRequest,
   jsonText,
+  refusal,
 } from "./http.js";
 import { LeaderWatch } from "./leader-watch.js";
 import type { ApiModules, ApiOptions, NotLeading } from "./modules.js";
@@ -342,10 +343,6 @@ async function answerHere(call: Call, route: LocalRoute): Promise<HandlerResult>
 async function answerByLeader(call: Call, route: LeaderRoute): Promise<HandlerResult> {
   const answer = await callLeader(route.prepare ? await route.prepare(call) : call, route);
   return route.finish === undefined || "passToEngine" in answer ? answer : route.finish(answer);
-}
-
-function refusal(error: SwarmError): ApiResponse {
-  return errorResponse(httpStatusOf[error.kind], error.dockerMessage, error.code);
 }
 
 function pageNotFound(): ApiResponse {

@@ -1,6 +1,6 @@
 // A request and its answer, independent of their transport. Node's HTTP server, forwarding and tests use these types.
 
-import type { ErrorCode } from "../base/index.js";
+import { type ErrorCode, httpStatusOf, type SwarmError } from "../base/index.js";
 import { type ForwardAnswer, type ForwardBody, type ForwardRequest } from "../model/index.js";
 import type { Caller } from "./caller.js";
 
@@ -62,4 +62,8 @@ export function errorResponse(status: number, message: string, code?: ErrorCode)
   const text = message.length > messageLengthMax ? `${message.slice(0, messageLengthMax - 1)}…` : message;
   const response = jsonText(JSON.stringify({ message: text }), status);
   return code ? { ...response, headers: { ...jsonHeaders, "Skep-Error": code } } : response;
+}
+
+export function refusal(error: SwarmError): ApiResponse {
+  return errorResponse(httpStatusOf[error.kind], error.dockerMessage, error.code);
 }

@@ -186,9 +186,12 @@ export interface SwarmNode {
   quorum(): Quorum | undefined;
   /**
    * Reads this manager's own store, for events, and for answers while there is no leader. The object stays the same
-   * while the manager runs; its signal aborts at the end. Undefined until the store is loaded.
+   * while the manager runs; its signal aborts at the end. Undefined until the store is loaded, and on a new manager
+   * until it has caught up with a leader.
    */
   localControl(): Control | undefined;
+  /** `localControl()` lacks no change that is older than this. */
+  stateAgeMs(): number | undefined;
   /**
    * Resolves when `control()` reads everything that any manager acknowledged before the call (a ReadIndex round).
    * Rejects with SwarmError when this node no longer leads.

@@ -11,11 +11,11 @@ import { lostLeadership } from "../manager/control/index.js";
 import { rightsOf } from "./access/authorize.js";
 import { handleConfined } from "./access/confine.js";
 import { withRecord } from "./audit/with-record.js";
-import type { Call, HandlerResult } from "./call.js";
+import type { Call, HandlerResult, LeaderCall } from "./call.js";
 import { encodeCaller } from "./caller.js";
 import { withChangeLog } from "./changes.js";
 import { collect } from "./collect.js";
-import type { ApiRequest, ApiResponse, ForwardedRequest } from "./http.js";
+import { type ApiRequest, type ApiResponse, type ForwardedRequest, refusal } from "./http.js";
 import { currentLeader, isSameLeader, type LeaderTarget } from "./leader-watch.js";
 import type { LeaderParts, NotLeading, SwarmNode } from "./modules.js";
 import { noLeaderText } from "./no-leader.js";
@@ -128,7 +128,8 @@ export function refuseNonManager(node: SwarmNode, failure?: SwarmError): void {
   const text = nonManagerError(node);
   if (text === undefined) return;
   // If the manager stopped during a write, the error names the cause, such as a full disk.
-  throw failure !== undefined && lostLeadership(failure) === "unknown" ? failure : unavailable(text);
+  if (failure !== undefined && lostLeadership(failure) === "unknown") throw failure;
+  throw new SwarmError("Unavailable", text, node.quorum()?.hasLeader === false ? { code: "no-leader" } : {});
 }
 
 function nonManagerError(node: SwarmNode): string | undefined {
@@ -278,12 +279,8 @@ async function answerWithoutLeader(
   const { node } = call.shared.modules;
   const quorum = node.quorum();
   const control = isReadOnly(call.request) && !isLinearizable(call.request) ? node.localControl() : undefined;
-  // A manager that has not received the swarm's state would show an empty swarm.
-  if (control?.view.cluster !== undefined) {
-    const answer = await withChangeLog(route, call, control.view, () => handleConfined(route, { ...call, control }));
-    const seconds = String(Math.ceil((quorum?.noLeaderForMs ?? leaderWaitMs) / 1000));
-    return "passToEngine" in answer ? answer : { ...answer, headers: { ...answer.headers, "Skep-Stale": seconds } };
-  }
+  // The first manager of a new swarm has no rows until it leads.
+  if (control?.view.cluster !== undefined) return answerFromOwnStore({ ...call, control }, route);
   if (failure === undefined) refuseNonManager(node);
   const outcome = failure === undefined || isReadOnly(call.request) ? undefined : outcomeText(failure);
   // A leader that is known and does not answer is a different problem from having none.
@@ -294,6 +291,21 @@ async function answerWithoutLeader(
   const text = noLeaderText(quorum, "nodeId" in state ? state.nodeId : "");
   if (outcome === undefined) throw rpcError("Unknown", text, "no-leader");
   throw rpcError("Unknown", `${outcome}\n${text}`, "outcome-unknown");
+}
+
+/** A refusal has an age too: an object that is not found may have been created since. */
+async function answerFromOwnStore(call: LeaderCall, route: LeaderRoute): Promise<HandlerResult> {
+  const { node } = call.shared.modules;
+  const ageMs = Math.max(node.stateAgeMs() ?? 0, node.quorum()?.noLeaderForMs ?? leaderWaitMs);
+  let answer: HandlerResult;
+  try {
+    answer = await withChangeLog(route, call, call.control.view, () => handleConfined(route, call));
+  } catch (error) {
+    if (!(error instanceof SwarmError)) throw error;
+    answer = refusal(error);
+  }
+  if ("passToEngine" in answer) return answer;
+  return { ...answer, headers: { ...answer.headers, "Skep-Stale": String(Math.ceil(ageMs / 1000)) } };
 }
 
 /** For a write that may have reached a leader; undefined if it certainly had no effect. */

@@ -127,7 +127,7 @@ export class Member {
   watchAddress(onMoved: () => void): void {
     const isAlone = (): boolean | undefined => {
       if (this.#isLeaving || !this.isConnected) return undefined;
-      return this.manager?.store.table("node").size === 1;
+      return this.manager?.caughtUpStore?.table("node").size === 1;
     };
     this.#scope.start("own address", (signal) => watchOwnAddress({ ...this.#modules, isAlone, onMoved }, signal));
   }
@@ -430,7 +430,7 @@ export class Member {
     return {
       local: () => this.manager?.leading?.ca,
       managers: () => this.#modules.connector.managers,
-      store: () => this.manager?.store,
+      store: () => this.manager?.caughtUpStore,
     };
   }
 

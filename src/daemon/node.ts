@@ -150,7 +150,12 @@ export class LocalNode implements SwarmNode {
   }
 
   localControl(): Control | undefined {
-    return this.member?.manager?.localControl;
+    const manager = this.member?.manager;
+    return manager?.caughtUpStore && manager.localControl;
+  }
+
+  stateAgeMs(): number | undefined {
+    return this.member?.manager?.stateAgeMs;
   }
 
   async readIndex(signal: AbortSignal): Promise<void> {
@@ -232,7 +237,7 @@ export class LocalNode implements SwarmNode {
   async backup(_signal?: AbortSignal, key?: string): Promise<AsyncIterable<Uint8Array>> {
     const { member } = this;
     const manager = member?.manager;
-    if (member === undefined || manager === undefined) throw new SwarmError("Unavailable", managerStarting);
+    if (member === undefined || !manager?.caughtUpStore) throw new SwarmError("Unavailable", managerStarting);
     const { clock, log, version } = this.#modules;
     const { createBackup } = await loadManager();
     return createBackup({ nodeId: member.membership.nodeId, skepVersion: version, key }, { manager, clock, log });

@@ -25,6 +25,7 @@ import {
   raftTickSettings,
   raiseLevel,
   removeOtherMembers,
+  StateAge,
   snapshotSettings,
 } from "./members/index.js";
 import { namedLog } from "./named-log.js";
@@ -46,7 +47,7 @@ export interface ManagerOptions {
   readonly peers?: readonly KnownManager[];
   /** Called when this manager cannot continue: its disk failed, or there is a bug. */
   readonly onFatal: (error: Error) => void;
-  /** Called when the leader may have changed, and when this manager's leading work begins or ends. */
+  /** Called when the leader may have changed, when this manager's leading work begins or ends, and when it has caught up. */
   readonly onLeader?: () => void;
   /** Freezes every row deeply, for simulations. */
   readonly freezeRows?: boolean;
@@ -85,6 +86,7 @@ export class Manager {
   readonly #managerStatuses: ManagerStatuses;
   readonly #peerActivity: PeerActivity;
   readonly #quorum: QuorumWatch;
+  readonly #stateAge: StateAge;
   readonly #lifetime = new AbortController();
   #localControl: Control | undefined;
   #leaderRuntime: LeaderRuntime | undefined;
@@ -135,6 +137,13 @@ export class Manager {
     const seen = { raftId, directory: this.#directory, peerActivity: this.#peerActivity };
     this.#managerStatuses = managerStatusesOf({ ...seen, consensus: this.#raft });
     this.#quorum = new QuorumWatch({ ...seen, clock, metrics, store: this.store, status: () => this.#raft.status });
+    this.#stateAge = new StateAge({
+      raftId,
+      clock,
+      store: this.store,
+      consensus: this.#raft,
+      onFirstConfirmation: () => options.onLeader?.(),
+    });
     this.#raft.onLeadership(({ leading, term }) => (leading ? this.#becomeLeader(term) : this.#stepDown()));
     this.#raft.onLeader(() => this.#quorum.leaderChanged());
     this.#raft.onLeader(() => options.onLeader?.());
@@ -161,6 +170,16 @@ export class Manager {
 
   get term(): number {
     return this.#raft.term;
+  }
+
+  /** The store for every reader that is not the leader. Undefined while it has only a part of the swarm's history. */
+  get caughtUpStore(): Store | undefined {
+    return this.#stateAge.hasCaughtUp ? this.store : undefined;
+  }
+
+  /** The store lacks no change that is older than this. Undefined until this manager has caught up. */
+  get stateAgeMs(): number | undefined {
+    return this.#stateAge.ms;
   }
 
   /** Reads the state applied here, whether there is a leader or not. Every write is refused. */
@@ -227,6 +246,7 @@ export class Manager {
     this.#startedMs = this.#modules.clock.monotonic();
     this.#checkLogOwner();
     this.#quorum.start();
+    if (!this.#lifetime.signal.aborted) this.#stateAge.start();
     const source = {
       view: this.store,
       managerStatuses: this.#managerStatuses,
@@ -248,6 +268,7 @@ export class Manager {
     await Promise.race([this.handOver(), sleep(clock, handOverMs, this.#lifetime.signal)]);
     this.#restart?.cancel();
     this.#quorum.stop();
+    this.#stateAge.stop();
     this.#lifetime.abort(new Error("the manager is stopping"));
     await this.#leaderRuntime?.stop("the manager is stopping");
     await this.#raft.stop();
@@ -266,7 +287,7 @@ export class Manager {
 
   /** Resolves once this manager's store has everything that was acknowledged before the call. */
   readIndex(): Promise<number> {
-    return this.#raft.readIndex();
+    return this.#stateAge.readIndex();
   }
 
   /** Takes a message of another member. */

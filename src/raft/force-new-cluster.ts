@@ -21,7 +21,7 @@ export function forcedBatch(
   applied: number,
 ): (Batch & Pick<Loaded, "hardState">) | undefined {
   const last = log.entries.at(-1) ?? log.base;
-  if (last.index === 0) {
+  if (!wasMember(id, log.entries, membership)) {
     throw new SwarmError(
       "FailedPrecondition",
       "this manager never received the swarm's state: it cannot start a new cluster",
@@ -40,6 +40,14 @@ export function forcedBatch(
     }),
   );
   return { hardState: { term, vote: 0, commit: last.index + entries.length }, entries };
+}
+
+/** The entry that adds a member follows the history before its join. A log without it has only a part of that. */
+function wasMember(id: number, entries: readonly Entry[], { voters, learners }: Membership): boolean {
+  return (
+    [...voters, ...learners].includes(id) ||
+    entries.some(({ kind, data }) => kind === EntryKind.CONF_CHANGE && ConfChange.decode(data).member === id)
+  );
 }
 
 /** The membership after the last entry, committed or not. */

@@ -68,6 +68,7 @@ export class FakeNode implements SwarmNode {
   leading: SwarmNode["leading"] = () => this.parts;
   quorum: SwarmNode["quorum"] = absent;
   localControl: SwarmNode["localControl"] = absent;
+  stateAgeMs: SwarmNode["stateAgeMs"] = absent;
   attacher: SwarmNode["attacher"] = absent;
   readIndex: SwarmNode["readIndex"] = async () => undefined;
   backup: SwarmNode["backup"] = unavailable;

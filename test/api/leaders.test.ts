@@ -204,6 +204,25 @@ describe("without a leader", () => {
     expect((await swarm.ask(0, "GET", "/services/none")).status).toBe(404);
   });
 
+  test("a manager that was off for a week gives the age of its state, also when an object is not found", async () => {
+    swarm.depose();
+    const [node] = swarm.nodes;
+    if (node) Object.assign(node, { noLeaderForMs: 4_000, stateAgeMs: () => 604_800_000 });
+    const headers = { "Skep-Stale": "604800" };
+    expect(await swarm.ask(0, "GET", "/services")).toMatchObject({ status: 200, headers });
+    expect(await swarm.ask(0, "GET", "/secrets/new")).toMatchObject({ status: 404, headers });
+  });
+
+  test("a new manager that has not caught up says that it has no leader", async () => {
+    swarm.depose();
+    const [node] = swarm.nodes;
+    if (node) Object.assign(node, { hasStore: false, current: { ...node.current, manager: "starting" } });
+    expect(await swarm.ask(0, "GET", "/services")).toMatchObject({
+      status: 503,
+      headers: { "Skep-Error": "no-leader" },
+    });
+  });
+
   test("reads wait for an election that may be under way", async () => {
     swarm.depose();
     swarm.clock.after(200, () => swarm.elect(1));

@@ -200,6 +200,7 @@ export class ManagerNode implements SwarmNode {
   /** Whether reads work without a leader. */
   hasStore = true;
   noLeaderForMs = 0;
+  stateAgeMs = () => 0;
   readIndex: (signal: AbortSignal) => Promise<void> = async () => undefined;
   readonly unreachable = new Set<number>();
   parts: { -readonly [Name in keyof LeaderParts]?: LeaderParts[Name] } = {};

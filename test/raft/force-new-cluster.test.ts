@@ -56,6 +56,12 @@ describe("the batch that forces a new cluster", () => {
     expect(of([entry(5, 5)], 4, { voters: [2], learners: [] })?.hardState.commit).toBe(5);
   });
 
+  test("cannot be made from the part of the log before this member joined", () => {
+    const before = { voters: [1], learners: [] };
+    expect(() => of([entry(5, 5)], 5, before)).toThrow("never received the swarm's state");
+    expect(changesOf(of([confEntry(5, 5, "ADD_LEARNER", 2)], 4, before))).toEqual(["6@6 add 2", "7@6 remove 1"]);
+  });
+
   test("cannot be made from an empty log", () => {
     const empty = { hardState: { term: 1, vote: 0, commit: 0 }, base: { index: 0, term: 0 }, entries: [] };
     expect(() => forcedBatch(2, empty, { voters: [], learners: [] }, 0)).toThrow("never received the swarm's state");

@@ -8,7 +8,7 @@ import type { Call, HandlerResult } from "../call.js";
 import { printable } from "../decode/body.js";
 import { Filters } from "../filters.js";
 import { type ApiResponse, bytesOf, errorResponse } from "../http.js";
-import type { EngineResponse } from "../modules.js";
+import type { EngineResponse, SwarmNode } from "../modules.js";
 import { publicEngineEvents, publicEventQuery, publicSwarmEvents } from "../redact/events.js";
 import { seesHost } from "../redact/sight.js";
 import { isRelayed, relayFor } from "../relay/worker.js";
@@ -58,6 +58,7 @@ export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   // A manager's own store has every change, whichever manager leads. So clients need not connect again when the leader
   // changes.
   const control = relayed ? undefined : (node.localControl() ?? node.control());
+  if (!relayed && !control && node.quorum()) endOnceCaughtUp(node, end, signal);
   const reading = AbortSignal.any([signal, over.signal]);
   const ours = control && swarmLines(shownEvents(call, control, reading), filters, period, nanoseconds(clock.now()));
   endAt(clock, period.until, over, end, signal);
@@ -70,6 +71,14 @@ export async function swarmEventStream(call: Call): Promise<HandlerResult> {
   const isHistory = period.since !== undefined || period.until !== undefined;
   const stream = isHistory ? mergeByTime(sources, clock, signal) : merge(sources, signal);
   return eventResponse(stream, isBelow(call.version, "1.52") ? "" : request.headers["accept"]);
+}
+
+/** A new manager has no swarm events yet. Its client gets them when it connects again. */
+function endOnceCaughtUp(node: SwarmNode, end: AbortController, signal: AbortSignal): void {
+  const unlisten = node.onLeaderChange(() => {
+    if (node.localControl()) end.abort();
+  });
+  signal.addEventListener("abort", unlisten, { once: true });
 }
 
 /** Hides texts before the filters see them. */

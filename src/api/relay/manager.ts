@@ -12,6 +12,8 @@ import { routeHeaders } from "./worker.js";
 
 /** An open stream ends within this time after its task lost the right to it. */
 const recheckMs = 1_000;
+/** A manager with an older state leaves a task that it does not know to the other managers. */
+const currentForMs = 5_000;
 
 type Modules = Pick<ApiModules, "node" | "clock">;
 
@@ -26,11 +28,13 @@ export interface RelayedRequest {
 /** Stands for a task of another node. No task has this id, so the request is refused like that of an ended task. */
 const noTask = "";
 
-/** Throws Unavailable while this manager has no store, so that the node asks another manager. */
+/** Throws Unavailable if this manager cannot judge the task, so that the node asks another manager. */
 export function relayedRequest({ nodeId, taskId, request }: RelayedRequest, modules: Modules): ApiRequest {
   const view = viewOf(modules);
   if (view?.cluster === undefined) throw unavailable("this manager does not have the swarm's state yet");
   const task = view.table("task").get(taskId);
+  if (task === undefined && (modules.node.stateAgeMs() ?? 0) > currentForMs)
+    throw unavailable("this manager's state may be older than the task");
   const service = task?.nodeId === nodeId ? view.table("service").get(task.serviceId) : undefined;
   const caller: TaskCaller =
     task && service

@@ -41,7 +41,7 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
   const [engine, workerWarnings] = await Promise.all([engineStatus(modules), containerWarnings(modules)]);
   const member = modules.member();
   const manager = member?.manager;
-  const view = manager?.store;
+  const view = manager?.caughtUpStore;
   const data = view?.cluster && summarizeData(view);
   const AdminSockets = view ? adminSockets(view) : [];
   return {
@@ -155,6 +155,9 @@ function warnings({ state, member, engineAddress }: StatusModules, engineError: 
       ? [
           `The swarm has had no leader for ${Math.floor(quorum.noLeaderForMs / 1000)} s: the data shown may be stale and changes are refused, but running containers are not stopped. ${quorumAdvice(quorum, member()?.membership.nodeId ?? "")}`,
         ]
+      : []),
+    ...(quorum !== undefined && !member()?.manager?.caughtUpStore
+      ? ["This manager has not received the swarm's state yet: ask another manager."]
       : []),
     ...(local.local === "error" ? [`This node cannot participate in its swarm: ${local.error}`] : []),
     ...(member()?.supervisor.failure !== undefined

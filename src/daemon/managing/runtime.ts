@@ -235,7 +235,9 @@ export class ManagerRuntime {
   #renewUnrecordedCertificate(signal: AbortSignal): Promise<never> {
     const { clock, identity } = this.#modules;
     const recorded = (): string | undefined =>
-      this.hasLeader ? this.manager.store.table("node").get(identity.nodeId)?.certificate?.fingerprint : undefined;
+      this.hasLeader
+        ? this.manager.caughtUpStore?.table("node").get(identity.nodeId)?.certificate?.fingerprint
+        : undefined;
     return renewUnrecordedCertificate({ clock, identity, recorded }, signal);
   }
 
@@ -263,7 +265,7 @@ export class ManagerRuntime {
     const { manager } = this;
     const { images } = manager;
     const calls: ManagerCalls = {
-      root: () => manager.store.cluster?.rootCa?.certificate ?? identity.current.root,
+      root: () => manager.caughtUpStore?.cluster?.rootCa?.certificate ?? identity.current.root,
       leader: () => manager.leading,
       leaderAddr: () => manager.leaderAddr(),
     };

@@ -14,3 +14,4 @@ export { QuorumWatch } from "./quorum.js";
 export { raftTickSettings, snapshotSettings } from "./raft-settings.js";
 export { removeOtherMembers } from "./remove-others.js";
 export { RoleManager, raiseLevel, retireRaftIds } from "./role-manager.js";
+export { StateAge } from "./state-age.js";
