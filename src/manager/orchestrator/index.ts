@@ -23,6 +23,6 @@ export { rejections } from "./enforcer/violations.js";
 export { Cron } from "./jobs/schedule/cron.js";
 export { Orchestrator } from "./orchestrator.js";
 export { Reaper } from "./reaper/reaper.js";
-export { hasUpdate, isRollingBack, isUpdating } from "./service-context.js";
+export { hasUpdate, isDraining, isRollingBack, isUpdating } from "./service-context.js";
 export { progressDeadlineMs } from "./update/deadline.js";
 export { diskWaits } from "./update/disks.js";

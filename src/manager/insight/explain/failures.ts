@@ -10,17 +10,22 @@ import {
   effectiveRestartPolicy,
   hasFailed,
   isActive,
+  isGlobal,
+  isJob,
   isTerminal,
   isWanted,
   keepsContainers,
   mayRestart,
+  placementConstraints,
+  satisfiesAll,
   serviceRestartPolicy,
   shownState,
   stateOf,
   statusAtMs,
   wasCutShort,
 } from "../../../model/index.js";
-import { taskSpecOf, type View } from "../../../store/index.js";
+import { specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { isDraining } from "../../orchestrator/index.js";
 import { compareNatural, hostname, slotName, timeText } from "../names.js";
 
 /** Slots listed; further ones are only counted. */
@@ -53,6 +58,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   if (last === undefined) return undefined;
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
   if (next === undefined ? !isNewest(last, tasks, nowMs) : hasRecovered(next, last, nowMs)) return undefined;
+  if (next === undefined && hasLostSlot(view, service, last)) return undefined;
   // A task that ended while it was delayed is replaced when its own delay is over.
   const pending =
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
@@ -81,6 +87,15 @@ export function recreateCommand(spec: ServiceSpec, failures: readonly ExplainedF
   const isLooping = failures.some(({ Ended, ExitCode, Recovered }) => Ended > 1 && ExitCode && !Recovered);
   const key = spec.task?.container?.labels[composeServiceLabel];
   return isLooping && key && keepsContainers(spec) ? `'skep compose up -d --force-recreate ${key}'` : undefined;
+}
+
+/** Whether a global service no longer belongs on the task's node, so that no task is meant to follow. */
+function hasLostSlot(view: View, service: Service, last: Task): boolean {
+  const spec = specOf(view, service);
+  // A job's attempt that ran and failed stays a failure of that run.
+  if (!isGlobal(spec) || (isJob(spec) && stateOf(last) === TaskState.FAILED)) return false;
+  const node = view.table("node").get(last.nodeId);
+  return node === undefined || isDraining(node) || !satisfiesAll(node, placementConstraints(spec));
 }
 
 const forwardStates: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.PAUSED, UpdateState.COMPLETED];
