@@ -20,7 +20,6 @@ import {
   networkLackingNodeAddress,
   predecessorOf,
   revisionId,
-  specOf,
   type View,
 } from "../manager/control/index.js";
 import {
@@ -106,7 +105,7 @@ export class RowJsonCache {
   }
 
   #shownService(view: View, service: Service): Service {
-    return withVirtualIps(view, this.#isRedacted ? withPublicMessages(service) : service);
+    return withEndpoint(view, this.#isRedacted ? withPublicMessages(service) : service);
   }
 
   #shownSpec(spec: ServiceSpec): ServiceSpec {
@@ -162,12 +161,12 @@ function isSame(one: readonly unknown[], other: readonly unknown[]): boolean {
   return one.length === other.length && one.every((each, at) => each === other[at]);
 }
 
-/** The same row if the service has no virtual addresses. */
-function withVirtualIps(view: View, service: Service): Service {
+/** The row stores only the ingress ports. Docker's endpoint also has the host ports and the virtual addresses. */
+function withEndpoint(view: View, service: Service): Service {
   const virtualIps = virtualIpsOf(view, service);
-  if (virtualIps.length === 0) return service;
-  const spec = specOf(view, service).endpoint;
+  const spec = revisionIn(view, service.id, service.revision)?.spec?.endpoint;
   const onHosts = spec?.ports.filter(({ publishMode }) => publishMode === PublishMode.HOST) ?? [];
+  if (virtualIps.length + onHosts.length === 0) return service;
   return { ...service, endpoint: { spec, ports: [...(service.endpoint?.ports ?? []), ...onHosts], virtualIps } };
 }
 

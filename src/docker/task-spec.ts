@@ -7,6 +7,7 @@ import type {
   PlacementPreference,
   TaskSpec as TaskModel,
 } from "../gen/skep/v1/specs.js";
+import { forceUpdateOf } from "../model/index.js";
 import { type ContainerSpec, containerSpec } from "./container.js";
 import { conditionNames } from "./enum-names.js";
 import {
@@ -140,7 +141,13 @@ export const taskSpec = table("swarm.TaskSpec", {
   Placement: object("placement", placement),
   Networks: objects("networks", networkAttachment),
   LogDriver: object("logDriver", driver),
-  ForceUpdate: count("forceUpdate", { shown: true, since: "1.25" }),
+  ForceUpdate: custom(
+    "forceUpdate",
+    "int",
+    (from, name) => forceUpdateOf(from.bigCount(name)),
+    (token): number => token,
+    { since: "1.25" },
+  ),
   /** Only a service's template has it. A task's own spec does not. */
   Runtime: unused<string>("string"),
 });

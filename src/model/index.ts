@@ -105,6 +105,7 @@ export * from "./services/autoscale.js";
 export * from "./services/canary.js";
 export { confinedLabel, defaultsLabel, hostRoutesLabel, stoppedLabel } from "./services/compose-defaults.js";
 export * from "./services/defaults.js";
+export { forceUpdateOf, nextForceUpdate } from "./services/force-update.js";
 export { generatedName, validateName } from "./services/names.js";
 export * from "./services/notes.js";
 export * from "./services/policy.js";

@@ -170,6 +170,7 @@ export const additions = {
   "stackLock.declared": 8,
   "service.isPlaceholder": 8,
   "service.restartedFrom": 8,
+  "service.restartedTo": 9,
   "task.identity": 8,
   "task.stopOverride": 8,
   "revision.spec.task.container.hooks": 8,

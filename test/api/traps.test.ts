@@ -95,6 +95,35 @@ describe("the quirks of Docker's API", () => {
     );
   });
 
+  test("the endpoint lists host ports, also without a virtual address", async () => {
+    const Ports = [{ Protocol: "tcp", TargetPort: 80, PublishedPort: 8080, PublishMode: "host" }];
+    await ask("POST", "/services/create", serviceBody("direct", { EndpointSpec: { Ports } }));
+    expect((await ask("GET", "/services/direct")).at("Endpoint")).toEqual({ Spec: { Mode: "vip", Ports }, Ports });
+    await ask("DELETE", "/services/direct");
+  });
+
+  test("ForceUpdate takes any uint64, and a JavaScript client can add 1 to what it reads", async () => {
+    const body = (token: string) =>
+      `{"Name": "forced", "TaskTemplate": {"ContainerSpec": {"Image": "busybox"}, "ForceUpdate": ${token}}}`;
+    const update = async (token: string) =>
+      ask("POST", `/services/forced/update?version=${await versionOf("/services/forced")}`, body(token));
+    const read = async () => Number((await ask("GET", "/services/forced")).at("Spec.TaskTemplate.ForceUpdate"));
+    await ask("POST", "/services/create", body("0"));
+    const edges = [2n ** 53n, 2n ** 53n - 1n, 2n ** 63n, 2n ** 64n - 1n];
+    for (const token of [...edges, 17989039616473215n, 17989039616473216n, 1798903961647399n]) {
+      const before = await read();
+      expect((await update(`${token}`)).status).toBe(200);
+      const stored = await read();
+      await update(`${token}`);
+      expect([stored === before, await read()]).toEqual([false, stored]);
+      await update(`${stored + 1}`);
+      expect(await read()).not.toBe(stored);
+      await update(`${token}`);
+    }
+    expect((await update(`${2n ** 64n}`)).at("message")).toContain("TaskTemplate.ForceUpdate of type uint64");
+    await ask("DELETE", "/services/forced");
+  });
+
   test("8: structs stay, scalars go when zero, durations are integers, times end in Z", async () => {
     const service = await ask("GET", "/services/Web");
     expect(service.at("Endpoint")).toEqual({ Spec: {} });

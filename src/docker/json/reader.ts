@@ -72,6 +72,12 @@ export class Reader {
     return this.#integer(name, "uint64", 0n, 2n ** 64n - 1n);
   }
 
+  /** All 64 bits, without a sign. */
+  bigCount(name: string): bigint {
+    const value = this.#value(name);
+    return value === undefined ? 0n : expectBigInt(value, this.#at(name), "uint64", 0n, 2n ** 64n - 1n);
+  }
+
   /** 32 bits: modes, ports, subnet sizes. */
   smallCount(name: string): number {
     return this.#integer(name, "uint32", 0n, 2n ** 32n - 1n) ?? 0;

@@ -12,6 +12,7 @@ import {
   isStopped,
   isUpdating,
   isWanted,
+  nextForceUpdate,
   stagedText,
   stoppedText,
 } from "../../model/index.js";
@@ -24,7 +25,7 @@ export function restartService(tx: Transaction, service: Service, isInPlace = fa
   const refusal = refusalOf(tx, service);
   if (refusal) throw new SwarmError("FailedPrecondition", refusal);
   const spec = specOf(tx, service);
-  const task = spec.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 };
+  const task = spec.task && { ...spec.task, forceUpdate: nextForceUpdate(spec.task.forceUpdate) };
   const isRestart = isInPlace || effectiveUpdateConfig(spec, false).order !== UpdateOrder.START_FIRST;
   // The same spec needs no trial.
   putSpec(tx, service, spec, { ...spec, task }, undefined, { hasCanaries: false, isRestart });

@@ -157,8 +157,8 @@ export function putSpec(
   const spec = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
   checkReplacementsCanStart(tx, service, spec);
   const autoscaledReplicas = hasDerivedReplicas(spec) ? service.autoscaledReplicas : undefined;
-  const restartedFrom = restartedFromAfter(service, stored, spec, isRestart);
-  const touched = { ...service, restartedFrom, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
+  const restarts = restartsAfter(service, stored, spec, isRestart);
+  const touched = { ...service, ...restarts, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
   const put = (row: Service): void =>
     tx.put("service", withRunningUpdate(tx, service, hasCanaries ? withRollout(tx, service, row) : row));
   keepUnnamedVolumes(tx, service.id, spec);
@@ -171,14 +171,21 @@ export function putSpec(
   put(withLastGood(tx, service, revised));
 }
 
-function restartedFromAfter({ restartedFrom }: Service, before: ServiceSpec, after: ServiceSpec, isRestart: boolean) {
+/** The range of `ForceUpdate` that only restarts have covered. Other clients may set the token to any value. */
+function restartsAfter(
+  { restartedFrom, restartedTo }: Service,
+  before: ServiceSpec,
+  after: ServiceSpec,
+  isRestart: boolean,
+): Pick<Service, "restartedFrom" | "restartedTo"> {
   const count = before.task?.forceUpdate ?? 0;
-  if (after.task?.forceUpdate === count) return restartedFrom;
+  const next = after.task?.forceUpdate ?? 0;
+  if (next === count) return { restartedFrom, restartedTo };
   // A file that asks for start-first wants no downtime, which takes a second container.
   const { order, isDefaultOrder } = effectiveUpdateConfig(after, false);
   return isRestart && keepsContainers(after) && (isDefaultOrder || order !== UpdateOrder.START_FIRST)
-    ? Math.min(count, restartedFrom ?? count)
-    : undefined;
+    ? { restartedFrom: Math.min(count, restartedFrom ?? count), restartedTo: Math.max(next, restartedTo ?? next) }
+    : { restartedFrom: undefined, restartedTo: undefined };
 }
 
 function rollBack(tx: Transaction, service: Service, now: WallTime): void {

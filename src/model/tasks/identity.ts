@@ -41,14 +41,19 @@ export function keepsContainers(spec: ServiceSpec): boolean {
 }
 
 /** Whether a task of the spec `to` may start a container that was created for `from`. */
-export function sharesContainer({ restartedFrom }: Service, from: ServiceSpec, to: ServiceSpec): boolean {
+export function sharesContainer(service: Service, from: ServiceSpec, to: ServiceSpec): boolean {
   if (!from.task || !to.task?.container) return false;
   const { forceUpdate, container } = to.task;
   if ([container.hostname, ...container.mounts.map(({ source }) => source)].some(namesTask)) return false;
   if (from.task.container?.hooks && !deepEqual(from.task.container.hooks, container.hooks)) return false;
   if (from.task.forceUpdate === forceUpdate) return !replacesAllTasks(from, to);
-  if (restartedFrom === undefined || Math.min(from.task.forceUpdate, forceUpdate) < restartedFrom) return false;
+  if (![from.task.forceUpdate, forceUpdate].every((token) => isAmongRestarts(service, token))) return false;
   return !replacesAllTasks({ ...from, task: { ...from.task, forceUpdate } }, to);
+}
+
+/** Release 0.8 stored no upper bound. */
+function isAmongRestarts({ restartedFrom, restartedTo = Number.POSITIVE_INFINITY }: Service, token: number): boolean {
+  return restartedFrom !== undefined && token >= restartedFrom && token <= restartedTo;
 }
 
 /** Returns the task that has the replica's current container. `tasks`: those of one slot, oldest first. */

@@ -485,8 +485,9 @@ export interface Service {
   readonly isPlaceholder?:
     | boolean
     | undefined;
-  /** Every forced update since this count was a restart, which keeps the containers. */
+  /** Every forced update within this range of `force_update` was a restart, which keeps the containers. */
   readonly restartedFrom?: number | undefined;
+  readonly restartedTo?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3199,6 +3200,7 @@ function createBaseService(): Service {
     scaledFrom: undefined,
     isPlaceholder: undefined,
     restartedFrom: undefined,
+    restartedTo: undefined,
   };
 }
 
@@ -3284,6 +3286,9 @@ export const Service = {
     }
     if (message.restartedFrom !== undefined) {
       writer.uint32(7520).uint64(message.restartedFrom);
+    }
+    if (message.restartedTo !== undefined) {
+      writer.uint32(8560).uint64(message.restartedTo);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3485,6 +3490,13 @@ export const Service = {
 
           message.restartedFrom = longToNumber(reader.uint64() as Long);
           continue;
+        case 1070:
+          if (tag !== 8560) {
+            break;
+          }
+
+          message.restartedTo = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3549,6 +3561,7 @@ export const Service = {
     message.scaledFrom = object.scaledFrom ?? undefined;
     message.isPlaceholder = object.isPlaceholder ?? undefined;
     message.restartedFrom = object.restartedFrom ?? undefined;
+    message.restartedTo = object.restartedTo ?? undefined;
     return message;
   },
 };

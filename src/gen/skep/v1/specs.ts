@@ -248,7 +248,7 @@ export interface TaskSpec {
   readonly placement: Placement | undefined;
   readonly logDriver: LogDriver | undefined;
   readonly networks: readonly NetworkAttachmentConfig[];
-  /** Counts forced updates: with a different number, otherwise equal specs differ. */
+  /** Changes with each forced update: with a different number, otherwise equal specs differ. */
   readonly forceUpdate: number;
   /** The task gets an API socket with a role. Control derives it from the label skep.socket; clients cannot set it. */
   readonly socket?:

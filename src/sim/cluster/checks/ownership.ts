@@ -74,6 +74,7 @@ const owners: Readonly<
       notes: ["cron", "rebalancer", "control", "orchestrator", "autoscaler", "traffic"],
       stoppedAt: ["control"],
       restartedFrom: ["control"],
+      restartedTo: ["control"],
       scaledFrom: ["control"],
       isPlaceholder: ["control"],
       onlyReadVersion: ["control"],
