@@ -24,7 +24,7 @@ import {
 } from "../../gen/skep/v1/dispatcher.js";
 import { NodeState } from "../../gen/skep/v1/objects.js";
 import { isNodeAnswer, reportedDisksMax, type SessionPeer } from "../../model/index.js";
-import { type LoopModules, NotLeader } from "../../store/index.js";
+import { isLeadershipLost, type LoopModules } from "../../store/index.js";
 import { Claims } from "./claims.js";
 import { neededImages } from "./images.js";
 import type { LentLogins } from "./lent-logins.js";
@@ -156,6 +156,10 @@ export class Sessions {
       if (refusal === tooOld) await this.#noteTooOld(peer.nodeId, open);
       if (refusal) yield { message: { $case: "refusal", value: refusal } };
       else yield* this.#serveNode(peer, open, messages, signal);
+    } catch (error) {
+      // Any write for the node may be under way when this manager steps down.
+      if (!isLeadershipLost(error)) throw error;
+      yield { message: { $case: "refusal", value: notLeading } };
     } finally {
       this.#streams -= 1;
       // The iterator may be waiting for a message that never comes, so its end is not awaited.
@@ -187,7 +191,8 @@ export class Sessions {
   }
 
   #refusalFor({ nodeId, address }: SessionPeer, open: AgentOpen): Refusal | undefined {
-    const refusal = this.#isClosed ? notLeading : refusalFor(nodeId, open, this.#modules.store);
+    if (this.#isClosed) return notLeading;
+    const refusal = refusalFor(nodeId, open, this.#modules.store);
     // @log The cluster refused a node. `reason` gives the cause.
     if (refusal) this.#rejectionLog.warn("session refused", { node: nodeId, address, reason: refusal.message });
     return refusal;
@@ -257,14 +262,9 @@ export class Sessions {
     const { rows, liveness, clock } = this.#modules;
     const addr =
       open.advertiseAddr === "" ? peer.address : (splitHostPort(open.advertiseAddr, 0)?.host ?? open.advertiseAddr);
-    try {
-      const isNode = await rows.write(session.nodeId, { description: open.description, addr, seenAddr: peer.address });
-      if (!isNode) this.endRemoved(session.nodeId);
-      if (!session.isOver) liveness.recordActivity(session.nodeId, clock.monotonic());
-    } catch (error) {
-      if (error instanceof NotLeader) session.refuse(notLeading);
-      else throw error;
-    }
+    const isNode = await rows.write(session.nodeId, { description: open.description, addr, seenAddr: peer.address });
+    if (!isNode) this.endRemoved(session.nodeId);
+    if (!session.isOver) liveness.recordActivity(session.nodeId, clock.monotonic());
   }
 
   /** Never rejects: an error ends the session. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Queue, wallTime } from "../../../src/base/index.js";
 import { type AgentMessage, GoodbyeReason, RefusalKind } from "../../../src/gen/skep/v1/dispatcher.js";
-import { NodeState, TaskState } from "../../../src/gen/skep/v1/objects.js";
+import { NodeDescription, NodeState, TaskState } from "../../../src/gen/skep/v1/objects.js";
 import { additions } from "../../../src/store/format.js";
 import { newestLevel, tooOldText } from "../../../src/store/index.js";
 import {
@@ -598,6 +598,23 @@ describe("an engine that does not answer", () => {
 });
 
 describe("losing leadership", () => {
+  test.each([
+    { $case: "description", value: NodeDescription.fromPartial({ hostname: "renamed" }) },
+    { $case: "goodbye", value: { reason: GoodbyeReason.LEAVE } },
+  ] as const)("while a node's report is stored ends its session with a refusal", async (message) => {
+    for (const isInFlight of [false, true]) {
+      const slow = aSlowStore();
+      const leader = await leaderOn(slow, "n");
+      const agent = only(await join(leader, "n"));
+      if (isInFlight) slow.loseNext();
+      else slow.store.stepDown();
+      agent.say(message);
+      await leader.clock.settle();
+      expect([agent.over, agent.lastRefusal]).toEqual(["", expect.stringMatching(/^NOT_LEADER/)]);
+      await leader.stop();
+    }
+  });
+
   test("stops the dispatcher, and the sessions get the reason", async () => {
     const leader = await leaderOf("n");
     await putTask(leader, { id: "t", nodeId: "n" });
