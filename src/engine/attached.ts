@@ -15,7 +15,7 @@ export interface AttachedContainer {
   readonly nameservers: readonly string[];
   /** The path of the container's resolv.conf on the host; undefined: the user mounted another file there. */
   readonly resolvConf: string | undefined;
-  /** The path of the container's network namespace. */
+  /** The path of the container's network namespace, while it runs. */
   readonly namespace: string;
   /** The number of all its networks. */
   readonly networkCount: number;

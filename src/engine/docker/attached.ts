@@ -28,7 +28,8 @@ export function parseAttachedContainer(value: unknown): AttachedContainer {
     labels: object(object(json["Config"])["Labels"]),
     nameservers: items(object(json["HostConfig"])["Dns"]).map(text),
     resolvConf: resolvConf.endsWith(`/${id}/resolv.conf`) ? resolvConf : undefined,
-    namespace: text(object(json["NetworkSettings"])["SandboxKey"]),
+    // `SandboxKey` names a mount of the engine, which is an empty file here if the engine has its own mount namespace.
+    namespace: `/proc/${Number(state["Pid"])}/ns/net`,
     networkCount: endpointsIn(json).length,
     endpoints: endpointsIn(json).flatMap(parseAttachedEndpoint),
     published: parsePublishedPorts(json, isRunning),

@@ -189,7 +189,7 @@ async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal
   try {
     return await Promise.all(
       copies.map(async (copy) => {
-        const path = hostPathOf(copy);
+        const path = (await isMountHidden(copy, files)) ? undefined : hostPathOf(copy);
         const usage = path === undefined ? undefined : await files?.measure(path, limit.signal);
         const idleMs = usage?.lastWrite && Math.max(0, Math.floor(clock.now() - millis(usage.lastWrite)));
         return { ...copy, usage: usage && { ...usage, idleMs } };
@@ -199,6 +199,12 @@ async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal
     timer.cancel();
     limit.abort();
   }
+}
+
+/** An engine with a mount namespace of its own mounts a volume's device where this daemon sees an empty folder. */
+async function isMountHidden(copy: VolumeCopy, files: HostFiles | undefined): Promise<boolean> {
+  if (copy.options["device"] === undefined || hostPathOf(copy) !== copy.mountpoint) return false;
+  return (await files?.submounts?.(copy.mountpoint.replace(/\/[^/]*$/, "")))?.length === 0;
 }
 
 /** Undefined: the files are not on this host, or are visible only while a container mounts them. */
