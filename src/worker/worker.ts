@@ -14,6 +14,7 @@ import { requestHandlers } from "./agent/requests.js";
 import type { Connection } from "./agent/session.js";
 import { DumpLoader } from "./backups/dump-loader.js";
 import type { ApiSocket } from "./container/api-socket.js";
+import { sweepCheckContainers } from "./container/check-containers.js";
 import { DiskWatch } from "./disks.js";
 import { EngineWatch } from "./engine-watch.js";
 import { type AwaitingClient, ExecRun } from "./exec.js";
@@ -376,6 +377,7 @@ export class Worker {
       this.#transfers.run(signal),
       this.#anonymous?.run(signal),
       this.#newerCopies.run(signal),
+      sweepCheckContainers(this.#modules, signal),
     ]);
   }
 

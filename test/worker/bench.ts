@@ -7,7 +7,7 @@ import { TaskState, type TaskStatus } from "../../src/gen/skep/v1/objects.js";
 import { SeededRandom, VirtualClock } from "../../src/sim/index.js";
 import { Reporter } from "../../src/worker/agent/reporter.js";
 import { EngineWatch } from "../../src/worker/engine-watch.js";
-import { notJoining } from "../../src/worker/network/networks.js";
+import { type Joining, notJoining } from "../../src/worker/network/networks.js";
 import type { RunProbe } from "../../src/worker/probe/probe.js";
 import { type LocalState, MemoryState } from "../../src/worker/state.js";
 import { Tasks, type TasksOptions } from "../../src/worker/tasks/tasks.js";
@@ -21,6 +21,7 @@ export interface BenchOptions {
   readonly state?: LocalState;
   readonly runProbe?: RunProbe;
   readonly tasks?: Partial<TasksOptions>;
+  readonly joining?: () => Promise<Joining>;
 }
 
 /** One life of a worker's daemon. */
@@ -54,7 +55,7 @@ export class Bench {
       log: silentLog,
       metrics: silentMetrics,
       state: this.state,
-      joining: () => Promise.resolve(notJoining),
+      joining: options.joining ?? (() => Promise.resolve(notJoining)),
       askNodes: (nodeIds: readonly string[]) => void this.asked.push(...nodeIds),
       reporter,
       runProbe: options.runProbe,

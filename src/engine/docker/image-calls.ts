@@ -51,10 +51,19 @@ export function imageUsersOf(api: EngineApi, images: ImageInspector, remove: Eng
     remove,
     archive: async (id, file, signal) => {
       const request = { what: `read ${file} in ${id}`, signal, query: { path: file }, boundMs: bounds.workMs };
-      const answer = await ignoreNotFound(api.send("GET", path`/containers/${id}/archive`, request));
+      const read = api.send("GET", path`/containers/${id}/archive`, request);
+      // After a prune, every file seems to be missing, and the task's files would go to the wrong user.
+      await read.catch(() => requireContainer(api, id, signal));
+      const answer = await ignoreNotFound(read);
       return answer && Buffer.from(answer.body);
     },
   });
+}
+
+async function requireContainer(api: EngineApi, id: string, signal: AbortSignal): Promise<void> {
+  const { body } = await api.send("GET", path`/containers/${id}/json`, { what: `inspect ${id}`, signal, quick: true });
+  if (object(object(tryParseJson(body))["State"])["Status"] === "removing")
+    throw new SwarmError("NotFound", `No such container: ${id}`);
 }
 
 export async function hasImage(api: EngineApi, image: string, signal: AbortSignal): Promise<boolean> {

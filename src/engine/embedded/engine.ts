@@ -344,6 +344,14 @@ export class EmbeddedEngine implements Engine {
     this.#images.fail(image, fault);
   }
 
+  /** As `docker container prune`, `network prune` and `image prune --all`. Only running containers hold a network. */
+  prune(what: "containers" | "networks" | "images"): void {
+    if (what === "images") return this.#images.keepOnly(this.containers.map(({ config }) => config.Image));
+    if (what === "networks") return this.#networks.prune(this.containers);
+    for (const { id, phase } of this.containers)
+      if (phase.kind !== "running") this.#containerTable.remove(this.#containerTable.get(id));
+  }
+
   /** Plants a fault. The next `count` changes are made, but their answers get lost (Unavailable). */
   loseAnswers(count: number): void {
     this.#responsesToDrop = count;

@@ -34,6 +34,12 @@ export class Images {
     this.#all.set(name, { name, id: this.#all.get(name)?.id ?? newId, pulledWallMs });
   }
 
+  /** Removes all images but these. */
+  keepOnly(images: readonly string[]): void {
+    const kept = new Set(images.map(familiarName));
+    for (const name of this.#all.keys()) if (!kept.has(name)) this.#all.delete(name);
+  }
+
   fail(image: string, fault: PullFault | undefined): void {
     if (fault) this.#faults.set(familiarName(image), fault);
     else this.#faults.delete(familiarName(image));

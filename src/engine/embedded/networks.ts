@@ -31,12 +31,16 @@ export class LocalNetworks {
   remove(id: string, containers: readonly EmbeddedContainer[]): void {
     const network = this.#all.get(id);
     if (!network) return;
-    if (containers.some((container) => container.phase.kind === "running" && networkIds(container).includes(id))) {
+    if (isInUse(id, containers)) {
       const why = `error while removing network: network ${network.name} id ${id} has active endpoints`;
       throw new SwarmError("PermissionDenied", why);
     }
     this.#all.delete(id);
     this.removals.push(id);
+  }
+
+  prune(containers: readonly EmbeddedContainer[]): void {
+    for (const { id } of this.all) if (!isInUse(id, containers)) this.remove(id, containers);
   }
 
   /** Refuses a container that names a missing network. */
@@ -45,6 +49,10 @@ export class LocalNetworks {
       if (!this.#all.has(id)) throw new SwarmError("NotFound", `network ${id} not found`);
     }
   }
+}
+
+function isInUse(id: string, containers: readonly EmbeddedContainer[]): boolean {
+  return containers.some((container) => container.phase.kind === "running" && networkIds(container).includes(id));
 }
 
 function networkIds({ config }: EmbeddedContainer): readonly string[] {

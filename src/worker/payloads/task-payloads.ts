@@ -38,7 +38,8 @@ export class TaskPayloads {
   /** Whether a leader must send the payloads before a task in this state can go on. */
   areMissing(state: TaskState): boolean {
     if (isTerminal(state) || this.#payloads) return false;
-    return state < TaskState.READY || !this.#hasFiles;
+    // A prepared container may have to be created again.
+    return state <= TaskState.READY || !this.#hasFiles;
   }
 
   /** Picks the task's own payloads from the payloads that came with its assignment. */

@@ -19,9 +19,12 @@ export const oneOffStep: MakeTaskStep = (task, { awaitingClient }) => {
     [started, containerId] = [undefined, undefined];
   };
   return {
-    prepare: (config) => ({ ...config, StdinOnce: true }),
-    // A new container would run without the client.
-    canPrepare: () => false,
+    prepare(config) {
+      stopWaiting();
+      return { ...config, StdinOnce: true };
+    },
+    // A new container would run without the client that has attached.
+    canPrepare: () => started === undefined,
     async guardStart(start, signal) {
       if (started) {
         const starting = start().finally(stopWaiting);

@@ -6,7 +6,7 @@ import { TaskState } from "../../gen/skep/v1/objects.js";
 import { isTerminal, sidecarIn } from "../../model/index.js";
 import { inNamespacesOf } from "../container/namespaces.js";
 import { type Neighbour } from "../tasks/neighbours.js";
-import { isRunning, toFailure } from "../tasks/step.js";
+import { isAbsent, isRunning, toFailure } from "../tasks/step.js";
 import { endTask, startOf } from "../tasks/stop-once.js";
 import type { MakeTaskStep } from "./task-step.js";
 
@@ -56,7 +56,8 @@ export const sidecarStep: MakeTaskStep = (task, { neighbours, engine, clock }) =
     async prepare(config) {
       for (; ; await task.wake.wait(task.waits)) {
         const owner = currentOwner()?.task;
-        if (owner && owner.status.state >= TaskState.READY)
+        // After a prune, the owner creates its container again too.
+        if (owner && owner.status.state >= TaskState.READY && !isAbsent(owner.container.observed))
           return inNamespacesOf(owner.memo.adoption?.containerId ?? owner.name, sidecar.options, config);
       }
     },

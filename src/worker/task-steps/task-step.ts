@@ -22,7 +22,7 @@ export interface TaskStep {
   follow?(signal: AbortSignal): Promise<void> | undefined;
   /** Runs before each create, when the image is there. Returns the container to create. */
   prepare?(config: CreateContainer): Promise<CreateContainer> | CreateContainer;
-  /** False: `prepare` would need a leader now. */
+  /** False: `prepare` cannot run again now, so a container that is lost before its start fails the task. */
   canPrepare?(): boolean;
   /** Surrounds a start with all its hooks. If it does not call `start`, the run decides again. */
   guardStart?(start: () => Promise<void>, signal: AbortSignal): Promise<void>;

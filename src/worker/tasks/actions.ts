@@ -1,7 +1,7 @@
 // Carries out the decisions of step.ts on the engine, and calls the hooks of the task's steps around them.
 
 import { isKind, sleep } from "../../base/index.js";
-import type { PullProgress } from "../../engine/index.js";
+import type { CreateContainer, PullProgress } from "../../engine/index.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { engineCrashedTwiceError, isTerminal } from "../../model/index.js";
 import { containerConfig } from "../container/config.js";
@@ -17,6 +17,10 @@ import { stopOnce } from "./stop-once.js";
 
 /** An engine may send the `oom` event after the `die` event. On a busy host it was 30 ms late. */
 const oomEventWaitMs = 250;
+/** `docker system prune` removes containers, networks and images one after the other, so it may spoil several tries. */
+const triesMax = 4;
+/** The time in which the node hears that a network was removed, and creates it again. */
+const retryMs = 200;
 
 export class TaskActions {
   readonly #task: LocalTask;
@@ -25,6 +29,10 @@ export class TaskActions {
   readonly #outages: TaskOutages;
   readonly #pullReports = new PullProgressThrottle();
   #hasWaitedForOomEvent = false;
+  /** Whether the container was started. `unknown`: an earlier daemon may have done it. */
+  #started: "no" | "unknown" | "maybe";
+  /** The engine's IDs or names of the networks that the last start needed. */
+  #networks: readonly string[] = [];
 
   constructor(task: LocalTask, steps: readonly TaskStep[], modules: StepModules) {
     this.#task = task;
@@ -32,6 +40,16 @@ export class TaskActions {
     this.#modules = modules;
     // Nobody watched the engine before this process began.
     this.#outages = new TaskOutages(task.status.state >= TaskState.STARTING);
+    this.#started = task.status.state >= TaskState.STARTING ? "unknown" : "no";
+  }
+
+  /** A container that may have run is never replaced within its task, or a job would run twice. */
+  get mayRecreate(): boolean {
+    return this.#started === "no" && !this.#task.memo.adoption && this.#canPrepare;
+  }
+
+  get #canPrepare(): boolean {
+    return this.#steps.every((step) => step.canPrepare?.() ?? true);
   }
 
   onEngineDisconnect(): void {
@@ -69,6 +87,8 @@ export class TaskActions {
     if (!task.memo.adoption && "id" in observed && observed.labels[taskLabel] !== task.id)
       await recallAdoption(task, observed);
     if (isRunning(observed)) task.markResumed();
+    if (isRunning(observed) || hasEnded(observed)) this.#started = "maybe";
+    else if (this.#started === "unknown" && task.container.isFresh) this.#started = "no";
     this.#noteLiveRestore();
     const completed = withAnonymousVolumes(task.status, observed);
     if (completed) task.report({ state: completed.state, message: completed.message }, completed);
@@ -103,7 +123,26 @@ export class TaskActions {
     this.#task.report(report, status);
   }
 
+  /** A prune may remove the image, a network or a container that examines the image, between any two calls. */
   async #prepare(): Promise<void> {
+    const task = this.#task;
+    if (task.status.state > TaskState.PREPARING)
+      this.#modules.log.info("creating container again", { task: task.name });
+    for (let tries = 1; ; tries++) {
+      let createError: unknown;
+      try {
+        await this.#pullAndCreate((error) => (createError = error));
+        return task.markRecreated();
+      } catch (error) {
+        // An image that its registry lacks is NotFound too.
+        if (error !== createError || !isKind(error, "NotFound") || tries >= triesMax) throw error;
+      }
+      await sleep(this.#modules.clock, retryMs, task.waits);
+      await task.container.discard(task.calls);
+    }
+  }
+
+  async #pullAndCreate(onCreateError: (error: unknown) => void): Promise<void> {
     const task = this.#task;
     const { joining, node, images, clock, report } = this.#modules;
     const networks = await joining(task.assignment, task.waits);
@@ -112,15 +151,20 @@ export class TaskActions {
       const status = this.#pullReports.next(task.status, plain.Image, progress, clock.monotonic());
       if (status) report(task.id, status);
     };
-    await images.use(
-      { wanted: pullOf(task.assignment), order: task.order, onProgress, signal: task.waits },
-      async () => {
-        let config = plain;
-        for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
-        if (task.assignment.adoptedContainerId && (await planAdoption(task, config, this.#modules))) return;
-        await task.container.create(config, task.waits, task.calls);
-      },
+    await images.use({ wanted: pullOf(task.assignment), order: task.order, onProgress, signal: task.waits }, () =>
+      this.#create(plain).catch((error: unknown) => {
+        onCreateError(error);
+        throw error;
+      }),
     );
+  }
+
+  async #create(plain: CreateContainer): Promise<void> {
+    const task = this.#task;
+    let config = plain;
+    for (const step of this.#steps) if (step.prepare) config = await step.prepare(config);
+    if (task.assignment.adoptedContainerId && (await planAdoption(task, config, this.#modules))) return;
+    await task.container.create(config, task.waits, task.calls);
   }
 
   /** Starts the container inside the steps' guards. The guard of the first step is the outermost. */
@@ -133,15 +177,7 @@ export class TaskActions {
 
   async #start(signal: AbortSignal): Promise<void> {
     const task = this.#task;
-    const mayRecreate =
-      task.container.isFresh && !task.memo.adoption && this.#steps.every((step) => step.canPrepare?.() ?? true);
-    await this.#startContainer().catch(async (error: unknown) => {
-      // A prune on the engine's socket may have deleted the container, or the bridge that it names.
-      if (!mayRecreate || !isKind(error, "NotFound") || task.assignment.addresses.length === 0) throw error;
-      await task.container.remove(signal);
-      await this.#prepare();
-      await this.#startContainer();
-    });
+    await this.#startDespitePrunes();
     task.markStarted();
     for (const step of this.#steps) if (step.afterStart) await step.afterStart(signal);
     await this.#inspect(signal);
@@ -151,10 +187,40 @@ export class TaskActions {
     task.report({ state: TaskState.RUNNING, message: messages[TaskState.RUNNING] });
   }
 
+  /** Before the task's first start, a prune may remove its container, or a network that the container names. */
+  async #startDespitePrunes(): Promise<void> {
+    const task = this.#task;
+    const isFirst = this.#started === "no" || task.container.isFresh || task.memo.adoption?.isPending === true;
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.#startContainer();
+      } catch (error) {
+        if (!isFirst || !this.#canPrepare || tries >= triesMax || !(await this.#wasPruned(error))) throw error;
+      }
+      this.#started = "no";
+      await sleep(this.#modules.clock, retryMs, task.waits);
+      // An adopted container has files to keep. The next try connects it again, or finds that it is gone.
+      if (task.memo.adoption) continue;
+      await task.container.discard(task.calls);
+      await this.#prepare();
+    }
+  }
+
+  /** If a prune overlaps the start, the engine refuses with a conflict or an internal error, so this asks what is left. */
+  async #wasPruned(error: unknown): Promise<boolean> {
+    if (isKind(error, "NotFound")) return true;
+    if (!isKind(error, "FailedPrecondition") && !isKind(error, "Unknown")) return false;
+    const { container, calls } = this.#task;
+    if (await container.isGone(calls)) return true;
+    const present = this.#networks.length > 0 ? await this.#modules.engine.networks({}, calls) : [];
+    return this.#networks.some((each) => !present.some(({ id, name }) => each === id || each === name));
+  }
+
   async #startContainer(): Promise<void> {
     const task = this.#task;
     // After a reboot the kernel has none of the networks' entries yet.
     const networks = await this.#modules.joining({ ...task.assignment, id: task.creatorId }, task.waits);
+    this.#networks = [...networks.places.map(({ bridge }) => bridge), ...(networks.localNames?.values() ?? [])];
     if (task.memo.adoption?.isPending) {
       const config = containerConfig(task.assignment, this.#modules.node(), networks);
       if (!(await adopt(task, config, this.#modules))) await this.#prepare();
@@ -163,6 +229,7 @@ export class TaskActions {
     task.setOomEvent(false);
     task.setKillEvent(false);
     this.#hasWaitedForOomEvent = false;
+    this.#started = "maybe";
     await task.container.start(task.waits, task.calls);
   }
 

@@ -178,6 +178,21 @@ export class TaskContainer {
     this.#observed = absent;
   }
 
+  /** Asks the engine whether the container was removed, or is being removed. */
+  async isGone(signal: AbortSignal): Promise<boolean> {
+    const found = await this.#modules.engine.inspect(this.#ref, signal);
+    return found === undefined || found.state.kind === "removing";
+  }
+
+  /** Makes room for another create. A container that has run stays, and that create finds it. */
+  async discard(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#modules;
+    const found = await engine.inspect(this.#options.name, signal);
+    if (this.#isOurs(found) && ["created", "removing"].includes(found.state.kind))
+      await engine.remove(found.id, signal);
+    this.invalidate();
+  }
+
   async #createOrAdopt(config: CreateContainer, signal: AbortSignal): Promise<void> {
     const { engine } = this.#modules;
     const { name } = this.#options;
@@ -190,6 +205,7 @@ export class TaskContainer {
     } catch (error) {
       if (!isKind(error, "AlreadyExists")) throw error;
       const found = await engine.inspect(name, signal);
+      if (found === undefined) throw new SwarmError("NotFound", `No such container: ${name}`);
       if (!this.#isOurs(found)) throw error;
       this.#id = found.id;
       await this.#connectMissing(found, config, signal);

@@ -202,6 +202,14 @@ export class LocalTask {
     this.#startedMs = this.#modules.clock.monotonic();
   }
 
+  /** Takes the ID of a new container. The next report has it, so users still see what the task waits for. */
+  markRecreated(): void {
+    const { observed } = this.container;
+    const { container } = this.#status;
+    if (container && "id" in observed)
+      this.#status = { ...this.#status, container: { ...container, containerId: observed.id } };
+  }
+
   /** Stores facts for the next daemon. */
   note(facts: ContainerMemo): void {
     this.#memo = { ...this.#memo, ...facts };

@@ -157,6 +157,7 @@ export class TaskRun {
       container: container.observed,
       isConfirmed,
       isInterrupted,
+      mayRecreate: this.#actions.mayRecreate,
       runsOnce:
         assignment.desiredState === TaskState.COMPLETE && assignment.spec?.restart?.condition === RestartCondition.NONE,
       mustRestart:

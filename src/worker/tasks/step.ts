@@ -20,6 +20,8 @@ export interface StepInput {
   readonly isConfirmed: boolean;
   /** Whether the machine or its engine restarted while the container ran. Then the task is started again, once. */
   readonly isInterrupted: boolean;
+  /** Whether the container has never run, and another one can take its place. A prune removes such containers. */
+  readonly mayRecreate?: boolean;
   /** Whether the task is a job's only attempt. Its program never starts a second time. */
   readonly runsOnce?: boolean;
   /** Whether the running container must stop and start again, for a backup or for a new API socket. */
@@ -92,6 +94,8 @@ export function nextStep(input: StepInput): Step {
   switch (status.state) {
     case TaskState.PREPARING:
       return preparingStep(input);
+    case TaskState.READY:
+      return readyStep(input);
     case TaskState.STARTING:
       return startingStep(input);
     case TaskState.RUNNING:
@@ -179,11 +183,20 @@ function preparingStep({ container, isConfirmed }: StepInput): Step {
   return isConfirmed ? { kind: "prepare" } : wait;
 }
 
+/** READY → STARTING when the leader says so. A lost container is replaced before that, while the old task still serves. */
+function readyStep({ desired, container, isConfirmed, mayRecreate }: StepInput): Step {
+  if (!isConfirmed) return wait;
+  if (mayRecreate && isAbsent(container)) return { kind: "prepare" };
+  if (desired > TaskState.READY) return report(TaskState.STARTING);
+  return mayRecreate && isUnknown(container) ? inspect : wait;
+}
+
 /** ST3, ST5: STARTING → RUNNING once the container runs. With a healthcheck it must be healthy, too. */
 function startingStep(input: StepInput): Step {
   const { container, status } = input;
   if (isUnknown(container)) return inspect;
-  if (isAbsent(container)) return destroyedStep(status);
+  if (isAbsent(container) && !input.mayRecreate) return destroyedStep(status);
+  if (isAbsent(container)) return input.isConfirmed ? { kind: "prepare" } : wait;
   const { state } = container;
   switch (state.kind) {
     case "created":
@@ -270,7 +283,7 @@ function isUnknown(container: ObservedContainer): container is { readonly kind: 
   return "kind" in container && container.kind === "unknown";
 }
 
-function isAbsent(container: ObservedContainer): container is { readonly kind: "absent" } {
+export function isAbsent(container: ObservedContainer): container is { readonly kind: "absent" } {
   return "kind" in container && container.kind === "absent";
 }
 

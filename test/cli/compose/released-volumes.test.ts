@@ -1,6 +1,5 @@
 // What happens to an anonymous volume between `down` and the next start of its service.
 import { expect, test } from "vitest";
-import { sweepCheckContainers } from "../../../src/worker/volumes/anonymous/check-containers.js";
 import { addImageVolumes } from "../volumes/image-volumes.js";
 import { startProject } from "./support.js";
 
@@ -75,19 +74,6 @@ test("a volume in use keeps its files, with a warning", async () => {
   await cluster.do(host.engine.start(id, signal));
   expect(await filesAfterUp()).toEqual(["v1", "own"]);
   expect(row().warning?.message).toContain("instead of the image's");
-});
-
-test("the second sweep removes the check containers that a killed daemon left", async () => {
-  const { cluster } = await startProject();
-  const host = cluster.host("w1");
-  await cluster.do(host.engine.pull("tool", "", () => {}, signal));
-  for (const name of ["skep-image-check.1", "mine"])
-    await cluster.do(host.engine.create(name, { Image: "tool", Labels: {}, HostConfig: {} }, signal));
-  let seen: readonly string[] = [];
-  for (const names of [["mine", "skep-image-check.1"], ["mine"]]) {
-    seen = await cluster.do(sweepCheckContainers(host.engine, seen, signal));
-    expect(host.engine.containers.map(({ name }) => name)).toEqual(names);
-  }
 });
 
 test.each([

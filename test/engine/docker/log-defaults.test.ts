@@ -15,3 +15,15 @@ test("tasks that start together share one container that reveals the log default
   );
   expect([creates, results.flat()]).toEqual([2, [LogConfig, LogConfig, LogConfig]]);
 });
+
+test("a prune during the look-up of an image's user is not taken for an image without /etc/passwd", async () => {
+  const fake = await FakeEngine.start();
+  onTestFinished(() => fake.close());
+  fake.answers["GET /images/web/json"] = json({ Id: "i1", Config: { User: "1000" } });
+  fake.answers["POST /containers/create"] = json({ Id: "c1" }, 201);
+  const resolve = () =>
+    fake.client.resolveUser({ image: "web", user: "", name: "check" }, new AbortController().signal);
+  await expect(resolve()).rejects.toThrow("not found");
+  fake.answers["GET /containers/c1/json"] = json({ State: { Status: "created" } });
+  expect(await resolve()).toEqual({ uid: 1000, gid: 0 });
+});

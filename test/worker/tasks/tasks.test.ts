@@ -701,3 +701,84 @@ test("a long pause is no fault while a backup holds a volume", async () => {
   await bench.clock.advance(31_000);
   expect(container()?.health).toBe("unhealthy");
 });
+
+describe("a prune", () => {
+  test("of a prepared container is repaired while the task still waits", async () => {
+    const bench = await Bench.start();
+    await bench.assign(task("t1", "", { desiredState: READY }));
+    await bench.until(READY, "t1");
+    bench.engine.prune("containers");
+    bench.engine.prune("images");
+    await bench.clock.advance(1_000);
+    expect(bench.containers("created")).toEqual(["web.1.t1"]);
+    await bench.assign(task("t1"));
+    await bench.until(RUNNING, "t1");
+    expect(bench.statuses.get("t1")?.container?.containerId).toBe(bench.engine.containers[0]?.id);
+  });
+
+  test("while the daemon is down is repaired by the next one", async () => {
+    const first = await Bench.start();
+    await first.assign(task("t1", "", { desiredState: READY }));
+    await first.until(READY, "t1");
+    await first.end();
+    first.engine.prune("containers");
+    const bench = await Bench.start({ clock: first.clock, engine: first.engine, state: first.state });
+    await bench.assign(task("t1"));
+    await bench.until(RUNNING, "t1");
+  });
+
+  test("that is still removing the container when it should start is repaired too", async () => {
+    let starts = 0;
+    const seenAs = withOverrides((engine) => ({
+      start(...args) {
+        if (++starts > 1) return engine.start(...args);
+        engine.prune("containers");
+        return Promise.reject(new SwarmError("FailedPrecondition", "container is marked for removal"));
+      },
+    }));
+    const bench = await Bench.start({ seenAs });
+    await bench.assign(task("t1"));
+    await bench.until(RUNNING, "t1");
+  });
+
+  test.each([
+    [true, RUNNING],
+    [false, FAILED],
+  ])("explains an internal error of the start only if a network is gone: %s", async (isGone, state) => {
+    let starts = 0;
+    const seenAs = withOverrides((engine) => ({
+      networks: async () => (isGone ? [] : [{ id: "1", name: "lan", labels: {}, device: undefined }]),
+      start: (...args) =>
+        ++starts > 1 ? engine.start(...args) : Promise.reject(new SwarmError("Unknown", "no bridge")),
+    }));
+    const joining = async () => ({ places: [], nameservers: [], localNames: new Map([["lan", "lan"]]) });
+    const bench = await Bench.start({ seenAs, joining });
+    await bench.assign(task("t1"));
+    await bench.until(state, "t1");
+  });
+
+  test("of a container that has run unseen does not run the job again", async () => {
+    let starts = 0;
+    const seenAs = withOverrides((engine) => ({
+      async start(id, signal) {
+        starts += 1;
+        await engine.start(id, signal);
+        await sleep(engine.clock, 100);
+        engine.prune("containers");
+        throw new SwarmError("Unavailable", "the response was lost");
+      },
+    }));
+    const bench = await Bench.start({ seenAs });
+    await bench.assign(task("t1", "exit=0", { desiredState: COMPLETE }));
+    await bench.until(FAILED, "t1");
+    expect([starts, bench.statuses.get("t1")?.err]).toEqual([1, "dockerexec: container destroyed"]);
+  });
+
+  test("does not explain a start that never finds its network", async () => {
+    const start = () => Promise.reject(new SwarmError("NotFound", "network lan not found"));
+    const bench = await Bench.start({ seenAs: withOverrides(() => ({ start })) });
+    await bench.assign(task("t1"));
+    await bench.until(FAILED, "t1");
+    expect(bench.statuses.get("t1")?.err).toContain("network lan not found");
+  });
+});

@@ -1,5 +1,6 @@
 // Finds the paths at which an image has files. The engine fills a new volume with them when it creates a container.
 
+import { SwarmError } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
 import type { AnonymousKeeper } from "./keeper.js";
 
@@ -16,10 +17,14 @@ export async function pathsWithImageFiles(
   // A daemon that ended here has left the container.
   await engine.remove(name, signal);
   try {
-    const container = await engine.inspect(await engine.create(name, config, signal), signal);
+    const id = await engine.create(name, config, signal);
+    const container = await engine.inspect(id, signal);
     const found: string[] = [];
     for (const { path, folder } of container?.anonymous?.mounts ?? [])
       if (paths.includes(path) && (await anonymous.hasFiles(folder, signal))) found.push(path);
+    // `docker rm -v` takes the files with the container.
+    if ((await engine.inspect(id, signal))?.state.kind !== "created")
+      throw new SwarmError("NotFound", `No such container: ${name}`);
     return found;
   } finally {
     await engine.remove(name, new AbortController().signal);

@@ -28,7 +28,6 @@ import { Semaphore } from "../../tasks/semaphore.js";
 import { type HostFiles, toCopyUser } from "../copies.js";
 import { removeOnPurpose, type VolumeMarks } from "../marks.js";
 import type { VolumeFiles } from "../transfer/files.js";
-import { sweepCheckContainers } from "./check-containers.js";
 import { upperLayerOf } from "./layers.js";
 import { type AnonymousCopy, surplusCopies } from "./surplus.js";
 
@@ -73,11 +72,9 @@ export class AnonymousKeeper {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    let checks: readonly string[] = [];
     for (;;) {
       await sleep(this.#modules.clock, sweepMs, signal);
       await this.#turns.run(0, () => this.#sweep(signal), signal);
-      checks = await sweepCheckContainers(this.#modules.engine, checks, signal).catch(() => checks);
     }
   }
 
