@@ -1,6 +1,6 @@
 // Runs one command of `service exec` on this node: passes the leader's orders to the engine, and the output back.
 
-import { asBuffer, type Log, messageOf, Queue, SwarmError, Wake } from "../base/index.js";
+import { asBuffer, isKind, type Log, messageOf, Queue, SwarmError, Wake } from "../base/index.js";
 import type { Engine, ExecProcess } from "../engine/index.js";
 import type { ExecCommand, ExecOffer, ExecOrder, ExecReport, TerminalSize } from "../gen/skep/v1/exec.js";
 import {
@@ -147,7 +147,11 @@ export class ExecRun {
   }
 
   #fail(error: unknown): void {
-    this.#report({ $case: "failure", value: messageOf(error) });
+    const isOutcomeUnknown = isKind(error, "Unavailable") || isKind(error, "DeadlineExceeded");
+    this.#reports.push({
+      report: { $case: "failure", value: messageOf(error) },
+      ...(isOutcomeUnknown && { isOutcomeUnknown }),
+    });
   }
 
   #report(report: ExecReport["report"]): void {

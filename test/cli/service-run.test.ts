@@ -3,14 +3,16 @@ import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { singleChunk } from "../../src/base/index.js";
 import { Client } from "../../src/cli/client.js";
+import type { CommandContext } from "../../src/cli/command.js";
 import { sendInput } from "../../src/cli/commands/service/exec-streams.js";
 import { parsePorts } from "../../src/cli/commands/service/port-forward.js";
+import { RunSession } from "../../src/cli/commands/service/run-session.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { specOf } from "../../src/store/index.js";
 import { batchDelayMs } from "../../src/worker/agent/reporter.js";
 import { freshSeed } from "../support/seeds.js";
 import { startShop } from "./releases/support.js";
-import { answer, fakeIo } from "./support/io.js";
+import { answer, daemon, fakeIo } from "./support/io.js";
 
 async function deployed(services: readonly string[]) {
   const shop = await startShop({ hosts: 3 });
@@ -192,3 +194,38 @@ test("input states its length, and is sent again after a stall of the leader", a
     ["input?offset=0 4 dump", "input?offset=0 4 dump", "close"].map((end) => `/skep/v1/exec/e/${end}`),
   );
 });
+
+test("a run whose container is pruned waits for its client in a new one", async () => {
+  const { cluster, run, pass } = await deployed(["web: {image: a}"]);
+  const { renew } = await run("web");
+  for (const { engine } of cluster.hosts) engine.prune("containers");
+  await pass(3_000);
+  const [created] = cluster.containers().filter(({ isRunning }) => !isRunning);
+  expect(await renew()).toEqual({ State: "ready" });
+  expect(cluster.store.table("task").get(created?.taskId ?? "")?.status?.container?.containerId).toBe(
+    created?.containerId ?? "",
+  );
+});
+
+test.each([
+  [503, "no confirmation. The command may have started", "outcome-unknown", true],
+  [404, "no such exec", "", true],
+  [503, "node h2 did not start the command", "", false],
+])(
+  "a run whose start ends with %i '%s' says whether the command may have started",
+  async (status, message, code, mayHave) => {
+    const transport = daemon((_, path) => {
+      if (path.endsWith("/start")) return answer(status, { message }, { "skep-error": code });
+      return answer(200, { State: "ready", ID: "e" });
+    });
+    const io = fakeIo({ transport });
+    const context = {
+      io,
+      client: new Client({ address: { kind: "unix", path: "" }, host: "" }, io),
+    } as unknown as CommandContext;
+    const run = new RunSession({ path: "/skep/v1/runs/r", hasInput: false, hasTty: false }, context).run();
+    await expect(run).rejects.toMatchObject({ exitCode: 125 });
+    const shown = await run.catch(String);
+    expect([/may have started/.test(`${shown}`), /failed to start/.test(`${shown}`)]).toEqual([mayHave, !mayHave]);
+  },
+);

@@ -22,10 +22,14 @@ import {
   execMessagesMax,
   execPieceBytesMax,
   execWindowsOf,
+  mayHaveStartedText,
 } from "../../model/index.js";
 import type { ExecTarget } from "./target.js";
 
-/** The time from the creation until the command runs. */
+/**
+ * The time from the creation until the command runs.
+ * @limit Requests: timeout for a node to confirm that the command of an `exec` or a `run` has started; it may still run after that
+ */
 const startTimeoutMs = 20_000;
 /** A write waits this long for the command to read. Then the client asks again, so that no request runs too long. */
 const writeTimeoutMs = 10_000;
@@ -75,9 +79,10 @@ export class Relay implements ExecHandle {
     this.#isInputOpen = request.command.hasInput;
     const copy = request.command.copy && { ...request.command.copy, mayHaveExited: target.hasEnded };
     this.#order({ $case: "start", value: { ...request.command, copy, containerId: target.containerId } });
-    this.#startTimer = modules.clock.after(startTimeoutMs, () =>
-      this.fail(`node ${target.nodeName} did not start the command within ${startTimeoutMs / 1000} s`),
-    );
+    this.#startTimer = modules.clock.after(startTimeoutMs, () => {
+      const what = this.#phase === "attached" ? "confirm the start of" : "start";
+      this.fail(`node ${target.nodeName} did not ${what} the command within ${startTimeoutMs / 1000} s`);
+    });
   }
 
   get request(): ExecRequest {
@@ -151,10 +156,17 @@ export class Relay implements ExecHandle {
     return this.#orders;
   }
 
-  /** Ends the exec with an error. The default kind tells the client that the node or the leader was out of reach. */
-  fail(reason: string, kind: ErrorKind = "Unavailable"): void {
+  /**
+   * Ends the exec with an error. The default kind tells the client that the node or the leader was out of reach. An
+   * attached node has the order to start, so only its own report can rule out that the command runs.
+   */
+  fail(reason: string, kind: ErrorKind = "Unavailable", isOutcomeUnknown = true): void {
     if (this.#phase === "over") return;
-    this.#failure = new SwarmError(kind, reason);
+    const { port, copy } = this.#options.request.command;
+    this.#failure =
+      this.#phase === "attached" && isOutcomeUnknown && !port && !copy
+        ? new SwarmError(kind, `${reason}. ${mayHaveStartedText}`, { code: "outcome-unknown" })
+        : new SwarmError(kind, reason);
     this.#end({ reason });
   }
 
@@ -163,11 +175,12 @@ export class Relay implements ExecHandle {
       const step = await reports.next();
       if (this.#phase === "over") return;
       if (step.done) throw new SwarmError("Unavailable", "the stream has ended");
-      if (step.value.report) this.#handleReport(step.value.report);
+      this.#handleReport(step.value);
     }
   }
 
-  #handleReport(report: NonNullable<ExecReport["report"]>): void {
+  #handleReport({ report, isOutcomeUnknown = false }: ExecReport): void {
+    if (report === undefined) return;
     switch (report.$case) {
       case "execId":
         return;
@@ -188,7 +201,7 @@ export class Relay implements ExecHandle {
         this.#output.push(report);
         return this.#end({ exitCode: report.value });
       case "failure":
-        return this.fail(`node ${this.#options.target.nodeName}: ${report.value}`, "Aborted");
+        return this.fail(`node ${this.#options.target.nodeName}: ${report.value}`, "Aborted", isOutcomeUnknown);
       default:
         return report satisfies never;
     }

@@ -92,3 +92,5 @@ export interface Execs {
   /** Notes a sign of life from the client of a `service run`. */
   renew(jobId: string): void;
 }
+
+export const mayHaveStartedText = "The command may have started: check its effects before you run it again.";

@@ -113,6 +113,25 @@ test("another node does not get the command, and a silent node ends it (X3)", as
   expect(await failure).toContain("new.lan did not start the command");
 });
 
+test.each([
+  ["stays silent", undefined, true],
+  ["cannot tell", true, true],
+  ["reports a failure", false, false],
+])(
+  "if a node has the order and %s, the error says whether the command may have started",
+  async (_, isOutcomeUnknown, mayHave) => {
+    const exec = create();
+    const failure = exec.start(signal).catch((error: unknown) => error);
+    const reports = new Queue<ExecReport>("reports", 100);
+    reports.push({ report: { $case: "execId", value: exec.id } });
+    if (isOutcomeUnknown !== undefined) reports.push({ report: { $case: "failure", value: "no" }, isOutcomeUnknown });
+    await broker.attach("new", reports).next();
+    await clock.advance(20_000);
+    expect(await failure).toMatchObject({ code: mayHave ? "outcome-unknown" : undefined });
+    expect(String(await failure).includes("The command may have started")).toBe(mayHave);
+  },
+);
+
 test("a node without a session is unavailable", async () => {
   isConnected = false;
   await expect(create().start(signal)).rejects.toMatchObject({

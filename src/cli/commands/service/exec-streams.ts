@@ -1,9 +1,9 @@
 // Connects this process with a command in a container: output, input, and the size of the terminal.
 import { messageOf, singleChunk } from "../../../base/index.js";
-import { execPieceBytesMax } from "../../../model/index.js";
+import { execPieceBytesMax, mayHaveStartedText } from "../../../model/index.js";
 import { type Client } from "../../client.js";
 import type { CommandContext } from "../../command.js";
-import { CliError, DaemonError, isNotFound } from "../../errors.js";
+import { CliError, ConnectionError, DaemonError, hasCode, isNotFound } from "../../errors.js";
 import type { Io } from "../../io.js";
 import { rawFrames } from "./log-frames.js";
 
@@ -32,6 +32,9 @@ export class ExecInterrupted extends CliError {
   }
 }
 
+/** The wait for the start has ended without an answer, so a script must not simply repeat the command. */
+export class StartUnconfirmed extends CliError {}
+
 /** Starts the command, and resolves with its exit code. */
 export async function runExec(
   { hasInput, hasTty, ...exec }: CreatedExec,
@@ -44,7 +47,7 @@ export async function runExec(
   const { signal } = over;
   // An unknown exec has ended, and its output says how.
   const fail = (error: unknown): void => (isNotFound(error) ? undefined : over.abort(error));
-  const { body } = await client.stream(`${path}/start`, { isEndless: true, signal }, "POST");
+  const { body } = await startExec(exec, client, signal);
   const restore = hasTty && hasInput ? await io.terminal.makeRaw() : undefined;
   // The terminal must be restored before the same signal closes the input.
   signal.addEventListener("abort", () => restore?.(), { once: true });
@@ -60,6 +63,17 @@ export async function runExec(
   } finally {
     over.abort();
   }
+}
+
+/** Rejects with StartUnconfirmed unless it is certain that the command has not started. */
+export function startExec(exec: NewExec, client: Client, signal: AbortSignal): ReturnType<Client["stream"]> {
+  return client.stream(`${execPath(exec)}/start`, { isEndless: true, signal }, "POST").catch((error: unknown) => {
+    if (hasCode(error, "outcome-unknown")) throw new StartUnconfirmed(error.message);
+    // A manager repeats a request whose answer was lost. The leader then knows the exec as started, or not at all.
+    const isLost =
+      error instanceof ConnectionError || (error instanceof DaemonError && [404, 409].includes(error.status));
+    throw isLost ? new StartUnconfirmed(`${error.message.replace(/[^.?]$/, "$&.")} ${mayHaveStartedText}`) : error;
+  });
 }
 
 async function showOutput(body: AsyncIterable<Uint8Array>, { stdout, stderr }: Io): Promise<number> {

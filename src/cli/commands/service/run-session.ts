@@ -5,7 +5,14 @@ import { oneOffLeaseMs } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
 import { retryDuringOutage, shortPollMs } from "../../progress/wait.js";
-import { connectionLostCode, ExecInterrupted, execPath, type NewExec, runExec } from "./exec-streams.js";
+import {
+  connectionLostCode,
+  ExecInterrupted,
+  type NewExec,
+  runExec,
+  StartUnconfirmed,
+  startExec,
+} from "./exec-streams.js";
 
 /** @limit Requests: timeout for a `service run` container to start, including the pull */
 const startWaitMaxMs = 30 * 60_000;
@@ -59,7 +66,7 @@ export class RunSession {
     try {
       await this.#untilReady();
       const code = await this.#attach(this.#run.hasInput).catch((error: unknown) =>
-        error instanceof ExecInterrupted ? this.#resume(error) : Promise.reject(notStarted(messageOf(error))),
+        error instanceof ExecInterrupted ? this.#resume(error) : Promise.reject(startError(error)),
       );
       stays = Boolean(this.#run.detaches || this.#run.isKept);
       if (this.#run.mayDiscard) await this.#warnOfDiscarded().catch(ignoreCliError);
@@ -152,7 +159,7 @@ export class RunSession {
     const query = { h, w, stdin: hasInput && !this.#run.detaches };
     const created = await client.post<NewExec>(`${this.#run.path}/attach`, { query });
     if (this.#run.detaches) {
-      await client.stream(`${execPath(created)}/start`, { isEndless: true, signal: this.#over.signal }, "POST");
+      await startExec(created, client, this.#over.signal);
       await this.#untilStarted();
       return 0;
     }
@@ -210,12 +217,18 @@ export class RunSession {
   }
 }
 
+function startError(error: unknown): CliError {
+  if (!(error instanceof StartUnconfirmed)) return notStarted(messageOf(error));
+  return new CliError(`${withoutPrefix(error.message)}\nThe one-off task is being removed.`, codes.notStarted);
+}
+
 function notStarted(reason: string): CliError {
   const fault = /exec: .*(not found|no such file|permission denied)/.exec(reason)?.[1];
   const code =
     fault === undefined ? codes.notStarted : fault === "permission denied" ? codes.notExecutable : codes.notFound;
-  return new CliError(
-    `the command failed to start: ${escapeControls(reason.replace("Error response from daemon: ", ""))}`,
-    code,
-  );
+  return new CliError(`the command failed to start: ${withoutPrefix(reason)}`, code);
+}
+
+function withoutPrefix(reason: string): string {
+  return escapeControls(reason.replace("Error response from daemon: ", ""));
 }

@@ -90,7 +90,11 @@ export interface ExecReport {
     | { readonly $case: "inputBytesTaken"; readonly value: number }
     | undefined;
   /** In the first message: the node uses the window of the offer. */
-  readonly hasWindow?: boolean | undefined;
+  readonly hasWindow?:
+    | boolean
+    | undefined;
+  /** With a failure: the engine did not respond, so it may have started the command. */
+  readonly isOutcomeUnknown?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -567,7 +571,7 @@ export const ExecOrder = {
 };
 
 function createBaseExecReport(): ExecReport {
-  return { report: undefined, hasWindow: undefined };
+  return { report: undefined, hasWindow: undefined, isOutcomeUnknown: undefined };
 }
 
 export const ExecReport = {
@@ -597,6 +601,9 @@ export const ExecReport = {
     }
     if (message.hasWindow !== undefined) {
       writer.uint32(64).bool(message.hasWindow);
+    }
+    if (message.isOutcomeUnknown !== undefined) {
+      writer.uint32(80).bool(message.isOutcomeUnknown);
     }
     writeUnknown(message, writer);
     return writer;
@@ -665,6 +672,13 @@ export const ExecReport = {
 
           message.hasWindow = reader.bool();
           continue;
+        case 10:
+          if (tag !== 80) {
+            break;
+          }
+
+          message.isOutcomeUnknown = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -704,6 +718,7 @@ export const ExecReport = {
       message.report = { $case: "inputBytesTaken", value: object.report.value };
     }
     message.hasWindow = object.hasWindow ?? undefined;
+    message.isOutcomeUnknown = object.isOutcomeUnknown ?? undefined;
     return message;
   },
 };
