@@ -20,7 +20,7 @@ export { createInsight } from "./insight.js";
 export { listPaths } from "./networks/paths.js";
 export { plan } from "./plan/plan.js";
 export { publicProblems } from "./problems/public-list.js";
-export { problemKinds } from "./problems/scan.js";
+export { problemKinds, scan } from "./problems/scan.js";
 export { watchProblems } from "./problems/watch.js";
 export { releaseEvaluator } from "./releases.js";
 export { AccessLogs } from "./sites/access-logs.js";

@@ -353,6 +353,8 @@ export class SimCluster {
     this.#lastChecked = { changeCount, atMs: nowMs };
     const { store, leader } = this.managers;
     this.#checkLeaders(leader);
+    for (const what of this.#machines.stateAges.check(this.managers.all))
+      this.checks.add("no state is older than its manager claims", what);
     this.data?.check();
     this.data?.checkRecovery(this.clock.monotonic());
     this.checks.check(this.hosts, store, this.#machines.instant, {

@@ -12,6 +12,7 @@ import { SimAuthority } from "./authority.js";
 import { SimBackupTarget } from "./backup-target.js";
 import type { Checks } from "./checks/checks.js";
 import type { Instant } from "./checks/slots.js";
+import { StateAgeCheck } from "./checks/state-age.js";
 import type { SimData } from "./data/data.js";
 import { SimHost } from "./host.js";
 import type { SimHostOptions } from "./host-options.js";
@@ -60,6 +61,7 @@ export class Machines {
   readonly network = new SimNetwork((machine) => this.#hosts.get(machine)?.link.isCut ?? false);
   readonly managers: SimManagers;
   readonly lines: RaftLines;
+  readonly stateAges: StateAgeCheck;
   readonly observer: Observer;
   readonly prometheus = new SimPrometheus();
   readonly webhook = new SimWebhook();
@@ -79,6 +81,7 @@ export class Machines {
     this.#modules = modules;
     const { clock, random, checks, trace } = modules;
     this.authority = new SimAuthority(clock);
+    this.stateAges = new StateAgeCheck(clock, this.#clocks);
     const { network } = this;
     const { linkDelayMs: delayMs, isEncoded } = options;
     this.observer = new Observer({
@@ -220,7 +223,10 @@ export class Machines {
           trace.wrote(written);
           checks.written(written, view);
         },
-        onApply: (version, entry) => checks.applied(version, entry),
+        onApply: (version, entry) => {
+          checks.applied(version, entry);
+          this.stateAges.applied(version);
+        },
         onSynced: () => trace.say("raft", name === firstManager ? "the log is synced" : `${name} has synced`),
         plant,
         onMachineDead: () => this.#hosts.get(name)?.powerOff(),

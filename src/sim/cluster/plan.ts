@@ -50,6 +50,8 @@ const policyPausesMs = [400, 1_500, 4_000, 10_000];
 const dataPausesMs = [400, 1_500, 1_500, 4_000];
 const dataWorkShare = 0.7;
 const cutShare = 1 / 2;
+const pruneShare = 1 / 3;
+const labelShare = 1 / 2;
 const hugeShare = 1 / 50;
 const largeShare = 1 / 12;
 const encodedShare = 1 / 16;
@@ -80,7 +82,7 @@ export function drawPlan(seed: number, stepsWanted?: number): Plan {
     snapshotEntries: random.pick([20, 60, 10_000]) ?? 60,
     tickMs: random.chance(shortTickShare) ? 100 : 200,
     stableMs: random.chance(longStableShare) ? 12_000 : 1_500,
-    steps: withCutPaths(drawSteps(random, count, false), seed),
+    steps: withLabels(withPrunes(withCutPaths(drawSteps(random, count, false), seed), seed), seed),
   };
 }
 
@@ -126,7 +128,7 @@ export function drawDataPlan(seed: number, stepsWanted?: number): Plan {
     isForced: false,
     tickMs: 200,
     hasData: true,
-    steps: [...firsts, ...others],
+    steps: withPrunes([...firsts, ...others], seed),
   };
 }
 
@@ -146,7 +148,14 @@ export function drawGroupPlan(seed: number, stepsWanted?: number): Plan {
       lastsMs: drawLastsMs(random),
     };
   });
-  return { ...drawPlan(seed, 0), managers: 1, hosts: 2 + random.int(2), isForced: false, tickMs: 200, steps };
+  return {
+    ...drawPlan(seed, 0),
+    managers: 1,
+    hosts: 2 + random.int(2),
+    isForced: false,
+    tickMs: 200,
+    steps: withPrunes(steps, seed),
+  };
 }
 
 function drawSteps(random: SeededRandom, count: number, hasPolicies: boolean): readonly Step[] {
@@ -190,6 +199,26 @@ function withCutPaths(steps: readonly Step[], seed: number): readonly Step[] {
     if (step === update) return both;
     return steps[at - 1] === update ? { ...step, afterMs: step.afterMs + random.int(lastsMs) } : step;
   });
+}
+
+/** Follows some of the user's changes with a prune, while their containers wait to start. Later steps keep their times. */
+function withPrunes(steps: readonly Step[], seed: number): readonly Step[] {
+  const random = new SeededRandom(seed).fork("prunes");
+  if (!random.chance(pruneShare)) return steps;
+  return steps.flatMap((step, at): readonly Step[] => {
+    if (steps[at - 1]?.kind !== "user" || !random.chance(0.5)) return [step];
+    const afterMs = random.int(1 + Math.min(1_500, step.afterMs));
+    const prune = { kind: "fault", what: "prune", detail: random.uint32(), afterMs, lastsMs: 0 } as const;
+    return [prune, { ...step, afterMs: step.afterMs - afterMs }];
+  });
+}
+
+/** Labels all nodes at the start, and takes the label from one of them at the end. */
+function withLabels(steps: readonly Step[], seed: number): readonly Step[] {
+  const random = new SeededRandom(seed).fork("labels");
+  if (steps.length === 0 || !random.chance(labelShare)) return steps;
+  const step = (what: string): Step => ({ kind: "user", what, detail: random.uint32(), afterMs: 0, lastsMs: 0 });
+  return [step("label all"), ...steps, step("remove label")];
 }
 
 function drawLastsMs(random: SeededRandom): number {

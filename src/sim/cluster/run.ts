@@ -7,6 +7,7 @@ import { hasCrashedEngine } from "../../model/index.js";
 import { SeededRandom } from "../random.js";
 import { digestMismatch } from "./checks/network.js";
 import { misroutedPacket } from "./checks/packets.js";
+import { checkNoProblemLeft } from "./checks/problems.js";
 import { checkSameRows } from "./checks/same.js";
 import { SimCluster } from "./cluster.js";
 import { checkReturn, restartDatabase } from "./data/settle.js";
@@ -102,6 +103,7 @@ export async function runPlan(plan: Plan, isTraced = false): Promise<SeedResult>
     for (const step of plan.steps) await run.step(step);
     await run.endAll();
     convergedInMs = await run.converge(plan.stableMs);
+    await checkNoProblemLeft(cluster);
     if (plan.isForced) await run.force(new SeededRandom(seed).fork("survivor"), plan.stableMs);
   } catch (error) {
     failure = error;

@@ -50,13 +50,13 @@ export class User {
     const secretId =
       serviceOptions.secret === undefined
         ? undefined
-        : await this.#createSecret(serviceOptions.name, serviceOptions.secret);
+        : await this.createSecret(serviceOptions.name, serviceOptions.secret);
     return this.#request((control, requestId) =>
       control.services.create(requestId, serviceSpec(serviceOptions, secretId)),
     );
   }
 
-  #createSecret(name: string, content: string): Promise<string> {
+  createSecret(name: string, content: string): Promise<string> {
     const spec = { annotations: { name, labels: {} }, data: Buffer.from(content), templating: undefined };
     return this.#request((control, requestId) => control.payloads.create(requestId, "secret", spec));
   }
@@ -180,10 +180,14 @@ export class User {
     return this.updateNode(name, (spec) => ({ ...spec, availability: NodeAvailability[availability] }));
   }
 
-  setLabel(name: string, key: string, value: string): Promise<void> {
+  setLabel(name: string, key: string, value: string | undefined): Promise<void> {
     return this.updateNode(name, (spec) => {
       const { name: ownName = "", labels = {} } = spec.annotations ?? {};
-      return { ...spec, annotations: { name: ownName, labels: { ...labels, [key]: value } } };
+      const { [key]: _, ...others } = labels;
+      return {
+        ...spec,
+        annotations: { name: ownName, labels: value === undefined ? others : { ...labels, [key]: value } },
+      };
     });
   }
 

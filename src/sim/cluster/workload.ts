@@ -47,6 +47,9 @@ const workload: Workload = {
   demote: [1, demote],
 };
 
+/** The actions that a plan places itself, so that a label is removed while tasks depend on it. */
+const planned: Workload = { "label all": [0, labelAll], "remove label": [0, removeLabel] };
+
 const policyWorkload: Workload = Object.assign({}, ...Object.values(policies).map((policy) => policy.workload));
 
 export function workNames(hasPolicies: boolean): readonly (readonly [name: string, weight: number])[] {
@@ -68,7 +71,7 @@ export const groupWorkNames: readonly (readonly [name: string, weight: number])[
 ];
 
 export function workNamed(name: string): RequestGenerator | undefined {
-  return (workload[name] ?? policyWorkload[name] ?? dataWorkload[name] ?? groupWorkload[name])?.[1];
+  return (workload[name] ?? planned[name] ?? policyWorkload[name] ?? dataWorkload[name] ?? groupWorkload[name])?.[1];
 }
 
 function create(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
@@ -174,6 +177,17 @@ function setLabel(cluster: SimCluster, model: Model, random: SeededRandom): Prom
   const host = idleHost(cluster, model, random);
   const zone = random.pick(zones) ?? "a";
   return host && model.markBusy(host.nodeId, cluster.user.setLabel(host.nodeId, zoneLabel, zone));
+}
+
+function labelAll({ members, user }: SimCluster, model: Model): Promise<void> {
+  const idle = members.filter(({ nodeId }) => !model.isBusy(nodeId));
+  const labelled = idle.map(({ nodeId }) => model.markBusy(nodeId, user.setLabel(nodeId, zoneLabel, "a")));
+  return Promise.all(labelled).then(() => undefined);
+}
+
+function removeLabel(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {
+  const host = idleHost(cluster, model, random);
+  return host && model.markBusy(host.nodeId, cluster.user.setLabel(host.nodeId, zoneLabel, undefined));
 }
 
 function moveVolume(cluster: SimCluster, model: Model, random: SeededRandom): Promise<void> | undefined {

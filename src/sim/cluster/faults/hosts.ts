@@ -18,6 +18,17 @@ export const hostFaults: Faults = {
   "fail pulls": [2, failPulls],
 };
 
+/** `docker container prune` or `system prune --all` on every host, as from cron. Plans put it just after a change. */
+export const prune: Fault = (cluster, random) => {
+  const kinds = random.chance(0.5) ? (["containers"] as const) : (["containers", "networks", "images"] as const);
+  for (const host of cluster.members.filter(({ isPowered }) => isPowered)) {
+    host.disturb();
+    if (kinds.length > 1) host.kernel.wasAltered();
+    for (const kind of kinds) host.engine.prune(kind);
+  }
+  return { what: `all hosts prune their ${kinds.join(", ")}` };
+};
+
 function killContainer(cluster: SimCluster, random: SeededRandom): ReturnType<Fault> {
   const victim = random.pick(cluster.containers().filter(({ isRunning }) => isRunning));
   if (!victim) return undefined;

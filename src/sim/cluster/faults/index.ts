@@ -3,12 +3,15 @@
 import { clockFaults } from "./clocks.js";
 import type { Fault } from "./fault.js";
 import { freezeFaults } from "./freezes.js";
-import { hostFaults } from "./hosts.js";
+import { hostFaults, prune } from "./hosts.js";
 import { cutPaths, kernelFaults } from "./kernels.js";
 import { managerFaults } from "./managers.js";
 import { networkFaults } from "./network.js";
 
 const all = { ...hostFaults, ...managerFaults, ...networkFaults, ...kernelFaults, ...clockFaults, ...freezeFaults };
+
+/** The faults that a plan places beside the user's changes. */
+const planned: Readonly<Record<string, Fault>> = { "cut paths": cutPaths, prune };
 
 export type { EndFault } from "./fault.js";
 
@@ -17,5 +20,5 @@ export const faultNames: readonly (readonly [name: string, weight: number])[] = 
 );
 
 export function faultNamed(name: string): Fault | undefined {
-  return name === "cut paths" ? cutPaths : all[name]?.[1];
+  return planned[name] ?? all[name]?.[1];
 }
