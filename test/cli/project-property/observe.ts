@@ -51,8 +51,9 @@ export async function observe(swarm: Swarm): Promise<Seen> {
   // `run` may leave a service without replicas.
   const services = all.filter(({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0 && Spec.Name !== stepName);
   const job = all.find(({ Spec }) => Spec.Name === stepName)?.Spec.TaskTemplate.ContainerSpec ?? undefined;
+  const defaults = all.find(({ Spec }) => Spec.Name === stepName)?.Spec.Labels?.["skep.stack.defaults"];
   const step = job && {
-    settings: JSON.stringify([job.Image, job.Env, job.Args, job.Mounts, job.Healthcheck, job.Labels]),
+    settings: JSON.stringify([job.Image, job.Env, job.Args, job.Mounts, job.Healthcheck, job.Labels, defaults]),
     fails: job.Args?.[0] === "false",
   };
   const configs: Payload[] = [];
