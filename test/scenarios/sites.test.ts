@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { TaskState, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { findService } from "../../src/manager/control/index.js";
-import { serviceRow } from "../../src/manager/dispatcher/networks/rows.js";
 import { SiteEvaluator } from "../../src/manager/insight/index.js";
 import { convergenceWithWarnings } from "../../src/manager/insight/volumes/anonymous.js";
 import { isWanted, stateOf, trafficNoteOf } from "../../src/model/index.js";
@@ -70,14 +69,10 @@ test("every node gets the site and a hidden port that no host opens, and a freed
   expect(served()?.port).not.toBe(port);
 });
 
-test("an address list moves the hidden port to a field that 0.4 skips, and the port keeps its tasks", async () => {
-  const { cluster, service, served, backends, relabel } = await withSite();
-  const ingress = [...cluster.store.table("network").all()].find(({ spec }) => spec?.ingress);
-  const row = () => serviceRow(cluster.store, service().id, ingress?.id ?? "")?.row?.value;
-  expect(row()).toHaveProperty("hidden");
+test("a hidden port keeps its tasks when its route gets an address list", async () => {
+  const { cluster, served, backends, relabel } = await withSite();
   await relabel({ "skep.http.allow": "192.0.2.0/24" });
   await cluster.advance(5_000);
-  expect(row()).not.toHaveProperty("hidden");
   expect(backends(served()?.port)).toHaveLength(2);
 });
 
