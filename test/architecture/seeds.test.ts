@@ -12,6 +12,7 @@ const seededBy: Readonly<Record<string, string>> = {
   "e2e/support/compose/story.ts": "e2e/clients/compose.long.test.ts",
   "e2e/upgrade/old-scripts/operations.ts": "e2e/upgrade/old-scripts/seeds.ts",
   "e2e/upgrade/old-scripts/script.ts": "e2e/upgrade/old-scripts/seeds.ts",
+  "sim/copies/draw.ts": "sim/copies.test.ts",
 };
 
 const read = (path: string): string => readFileSync(`test/${path}`, "utf8");

@@ -41,6 +41,7 @@ interface Lookup {
   readonly awaited: Set<string>;
   readonly sinceMs: number;
   untilMs: number;
+  readAtMs: number;
   isConcluded: boolean;
   /** A search for the data's home is still waiting for a node. */
   isHeld?: boolean;
@@ -61,8 +62,10 @@ export class Survey {
   answersOf(id: string, measure: boolean): Answers {
     const nowMs = this.#modules.clock.monotonic();
     let lookup = this.#lookups.get(id);
+    // A task that is removed while it waits leaves its lookup open, and no node is asked twice.
+    if (lookup && nowMs - lookup.readAtMs > cacheTtlMs) lookup = undefined;
     if (lookup === undefined || (measure && !lookup.measure)) {
-      const times = { sinceMs: nowMs, untilMs: nowMs + lookupMaxMs };
+      const times = { sinceMs: nowMs, readAtMs: nowMs, untilMs: nowMs + lookupMaxMs };
       lookup = {
         id,
         measure,
@@ -75,6 +78,7 @@ export class Survey {
       this.#lookups.set(id, lookup);
       this.#unsent.add(lookup);
     }
+    lookup.readAtMs = nowMs;
     return {
       copies: lookup.copies,
       isMeasured: lookup.measure,
