@@ -2,6 +2,7 @@
 // The tests run in order. A failure leaves logs in .cache/postgres.
 
 import { readFileSync } from "node:fs";
+import { loadavg } from "node:os";
 import { resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { blocksOf, exampleOf, missingLines } from "../../support/manual.js";
@@ -9,6 +10,7 @@ import { needs } from "../../support/programs.js";
 import { StorageServer } from "../support/bucket.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
+import { overload } from "../support/overload.js";
 import { Database, type Members, until } from "../support/postgres/database.js";
 import { boot, type Fault, faults, thaw, thawBesideFreeLock } from "../support/postgres/faults.js";
 import { longestPauseMs, splitBrainRows } from "../support/postgres/rows.js";
@@ -23,6 +25,7 @@ const roundFaults = scaled<Record<string, Fault>>({
   release: { drain: faults.drain, update: faults.update },
   soak: faults,
 });
+const overloadedRounds = scaled({ release: 0, soak: 3 });
 const pauseMaxMs = 40_000;
 const sections = readFileSync("docs/guides/postgres.md", "utf8").split("\n## ");
 
@@ -70,7 +73,8 @@ onRealHosts(
       const pauseMs = Math.max(...others.map(({ name }) => longestPauseMs(rowsOf(name), fromMs, toMs)));
       const title = expect.getState().currentTestName?.split(" > ").at(-1);
       const figures = `${rows.length} rows, ${lost.length} lost, ${competitors.length} of a rival, pause ${pauseMs} ms`;
-      process.stdout.write(`${new Date(fromMs).toISOString()} ${title} (${host.name}): ${figures}\n`);
+      const load = `load ${loadavg()[0]?.toFixed()}`;
+      process.stdout.write(`${new Date(fromMs).toISOString()} ${title} (${host.name}): ${figures}, ${load}\n`);
       return { lost, competitors, pauseMs };
     }
 
@@ -275,5 +279,13 @@ onRealHosts(
       test.each(Object.entries(roundFaults))(`round ${round}: %s of the primary`, (_, fault) =>
         survive(fault, "leader"),
       );
+
+    // Every step takes longer there, so the pause has no bound.
+    for (let round = 1; round <= overloadedRounds; round++)
+      test.each(["cut", "freeze"] as const)(`overloaded, round ${round}: %s of the primary`, async (name) => {
+        await using _ = await overload(30);
+        const { pauseMs: _pauseMs, ...wrong } = await suffer(faults[name], "leader");
+        expect(wrong).toEqual({ lost: [], competitors: [] });
+      });
   },
 );
