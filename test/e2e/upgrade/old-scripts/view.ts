@@ -44,10 +44,6 @@ export function viewChanges(before: readonly string[], after: readonly string[])
   });
 }
 
-export function keyOf({ service, subject, attribute }: ViewChange): string {
-  return `${service} ${subject} ${attribute}`;
-}
-
 export function valueIn(view: readonly string[], key: string): string {
   const facts = view.filter((fact) => fact.startsWith(`${key}=`));
   return facts.length === 0 ? "absent" : facts.map((fact) => fact.slice(key.length + 1)).join(" and ");
