@@ -191,8 +191,8 @@ test.each(cases.map(([name, allowed, ...bugs]) => ({ name, allowed, bugs })))(
   },
 );
 
-/** These rows describe the commands. No difference between containers may hide behind them. */
-const ofCommands = ["`run`", "waiting", "output", "labels", "not supported"];
+/** These rows describe the commands, and what they start or refuse. No difference between containers may hide behind them. */
+const ofCommands = ["`run`", "`create`", "`pre_start`", "`platform`", "waiting", "output", "labels", "not supported"];
 
 /** `cited`: the rows that the allowances name. */
 function tableErrors(rows: readonly string[], cited: readonly string[]): readonly string[] {
