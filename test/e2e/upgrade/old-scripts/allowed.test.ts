@@ -3,17 +3,47 @@
 import { expect, test } from "vitest";
 import { allowed } from "./allowed.js";
 import { differencesOf, type Ran } from "./compare.js";
+import { aService } from "./project.js";
+import type { Step } from "./step.js";
 
 /** A story is a list of steps. Its last step has the differences. */
 type Story = readonly Ran[];
 
 /** An empty fact is absent. */
-function view(was: string, is = was): Ran {
+function view(was: string, is = was, context?: Step["context"]): Ran {
   const outcome = (text: string) => ({ code: 0, facts: text.split(", ").filter(Boolean), output: "" });
-  return { step: { kind: "view", line: "", stack: "shop", reads: "view" }, was: outcome(was), is: outcome(is) };
+  return {
+    step: { kind: "view", line: "", stack: "shop", reads: "view", ...(context && { context }) },
+    was: outcome(was),
+    is: outcome(is),
+  };
 }
 
-const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonly<Record<string, Story>> }[] = [];
+function contextOf(mounts = ["./conf:/conf:ro", ".:/app:ro"], place = "laptop"): Step["context"] {
+  const project = { services: [aService("web", { mounts })], version: 4, generated: ["alice.key"] };
+  return { project, workflow: { place } } as unknown as Step["context"];
+}
+
+const removal: Ran = { ...view(""), step: { kind: "stack rm", line: "skep stack rm shop", stack: "shop" } };
+const conf = (version: number) => `web /conf/app.conf content=version ${version}`;
+
+const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonly<Record<string, Story>> }[] = [
+  {
+    entry: "synced parent",
+    fixes: [
+      [removal, view(conf(3), conf(4), contextOf())],
+      [removal, view("", "web /conf/alice.key mode=600", contextOf())],
+    ],
+    planted: {
+      "a task gets older files": [removal, view(conf(4), conf(3), contextOf())],
+      "a file is lost": [removal, view("web /conf/alice.key mode=600", "", contextOf())],
+      "a revoked key returns": [removal, view("", "web /conf/bob.key mode=600", contextOf())],
+      "files differ without a removal": [view(conf(3), conf(4), contextOf())],
+      "files differ without a parent": [removal, view(conf(3), conf(4), contextOf(["./conf:/conf:ro"]))],
+      "a checkout on the server is replaced": [removal, view(conf(3), conf(4), contextOf(undefined, "server"))],
+    },
+  },
+];
 
 /** For each difference of the story's last step, the entry that covers it. */
 function entriesFor(story: Story): readonly (string | undefined)[] {
