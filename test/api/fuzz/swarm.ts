@@ -14,6 +14,7 @@ import { Recovery } from "../../../src/manager/backups/recovery/index.js";
 import { settingsFor } from "../../../src/manager/ca/settings.js";
 import type { Control } from "../../../src/manager/control/index.js";
 import { taskAssignment } from "../../../src/manager/dispatcher/index.js";
+import { LentLogins } from "../../../src/manager/dispatcher/lent-logins.js";
 import { NodeCalls } from "../../../src/manager/dispatcher/node-calls.js";
 import { ExecBroker } from "../../../src/manager/exec/index.js";
 import { createInsight, listPaths } from "../../../src/manager/insight/index.js";
@@ -134,7 +135,12 @@ export class FuzzedSwarm {
     const intake = fuzzedIntake({ ...loops, signal: leading.signal });
     const recovery = new Recovery({ ...environment, archives, volumes, taskAssignment });
     const logs = { subscribe: nothing };
-    const parts = { imageIntake: intake, backups, execs, usage, mover: moves, archives, volumes, recovery, logs };
+    const images = {
+      imageIntake: intake,
+      nodeImages: { find: async () => "absent" as const },
+      lentLogins: new LentLogins(() => undefined, clock),
+    };
+    const parts = { ...images, backups, execs, usage, mover: moves, archives, volumes, recovery, logs };
     const pathless = { call: async () => ({ number: 0, paths: [] }) } as unknown as NodeCalls;
     const nodePaths = { list: (node: Node) => listPaths(control.view, pathless, node) };
     const engine = new EmbeddedEngine({}, { clock, random });
