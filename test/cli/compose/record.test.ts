@@ -134,13 +134,13 @@ test("of more than 1,000 removed projects, the oldest without an external volume
   expect(left).toEqual([1_000, "external", 0]);
 });
 
-test("after a deploy that is killed before its first change, only the second rollback goes back", async () => {
+test("after a deploy that is killed before its first change, only its user's second rollback goes back", async () => {
   const { cluster, state, ok, build } = await start();
   await ok("compose up -d");
   state.build = 2;
   await ok("compose up -d --pull always");
   const { control } = cluster.leading ?? expect.unreachable();
-  const request = { origin: ReleaseOrigin.fromPartial({ author: "ci" }), isRemoval: false };
+  const request = { origin: ReleaseOrigin.fromPartial({ author: "local" }), isRemoval: false };
   await cluster.do(control.releases.lock(control.requestId(), "shop", request));
   await cluster.advance(31_000);
   await ok("stack rollback shop");
