@@ -8,7 +8,7 @@ import { allInOrder } from "../../parallel.js";
 import { stackPath } from "../../releases/path.js";
 import { whenUnlocked } from "../../releases/when-unlocked.js";
 import { withSlowNotice } from "../../slow-notice.js";
-import { precededBy } from "../decide/keys.js";
+import { precededBy } from "../decide/preceded.js";
 import { withForceUpdate } from "../decide/specs.js";
 import type { StartOperation, StartPlan } from "../decide/start.js";
 import { hasStarted } from "../decide/started.js";

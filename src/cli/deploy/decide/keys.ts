@@ -1,7 +1,7 @@
 // Relates the services of the swarm to the keys of a Compose file. Pure.
 import type { ServiceOutline, VolumeOutline } from "../../../compose/index.js";
-import { composeServiceLabel, modelOf, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
-import { preStartOfLabel, preStartOwnerOf } from "../../../model/index.js";
+import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.js";
+import { preStartOfLabel } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
 
 /** What a command knows about a project without converting its file. The parts are undefined if it has only the name. */
@@ -36,9 +36,6 @@ export function ownerKeyOf(spec: ServiceSpec, services?: Outline["services"]): s
   const [key] = [...(services ?? [])].find(([, { name }]) => name === spec.Name || name === owner) ?? [];
   return key ?? keyOf(spec).replace(stepSuffix, "");
 }
-
-/** The name of the service that this `pre_start` step precedes. Undefined: the spec is not a step. */
-export const precededBy = (spec: ServiceSpec): string | undefined => preStartOwnerOf(modelOf(spec));
 
 const stepSuffix = /-pre-start-\d+$/;
 

@@ -6,7 +6,8 @@ import { imageOf, isJob, type Service, type StackHistory, type StackRelease } fr
 import { objectName } from "../read/members.js";
 import type { StartRequest } from "../request.js";
 import type { ProjectState } from "./facts.js";
-import { keyOf, precededBy } from "./keys.js";
+import { keyOf } from "./keys.js";
+import { precededBy } from "./preceded.js";
 
 /** Each map is by the name of a service. */
 export interface JobVerdicts {
