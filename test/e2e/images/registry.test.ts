@@ -138,7 +138,9 @@ onRealHosts("images from a registry", () => {
   });
 
   test("compose pulls with the login of docker login, and nothing keeps it", async () => {
-    const service = { image: `${registry}/web:1`, deploy: { placement: { constraints: ["node.hostname==h2"] } } };
+    // No host has an image of this name, so each has to ask the registry.
+    writeFileSync(registryFile("lent@1"), readFileSync(registryFile("web@1")));
+    const service = { image: `${registry}/lent:1`, deploy: { placement: { constraints: ["node.hostname==h2"] } } };
     const { code, stderr } = await compose("up -d", service);
     expect([code, stderr]).toEqual([0, expect.stringContaining(`'skep registry login ${registry}'`)]);
     await hosts
