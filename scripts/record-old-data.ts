@@ -20,7 +20,8 @@ const steps = [
   "swarm update --task-history-limit 3 --dispatcher-heartbeat 7s",
   "node update --label-add zone=a old",
   `${create} --name web --replicas 3 --env A=1 --label tier=front --constraint node.labels.zone==a web:1`,
-  "service update --detach --no-resolve-image --image web:2 --update-order start-first web",
+  // The update must have ended, or the last good revision would still change.
+  "service update --quiet --no-resolve-image --image web:2 --update-order start-first web",
   `${create} --name agent --mode global --mount type=volume,src=data,dst=/data --limit-memory 64M agent:1`,
   `${create} --name waits --constraint node.labels.zone==b --restart-condition on-failure web:1`,
 ];
