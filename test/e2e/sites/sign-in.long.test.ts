@@ -1,5 +1,5 @@
-// A private swarm gets a wildcard certificate, and Chromium signs in to one of its sites through oauth2-proxy. Neither
-// host has a DNS record, so the authority cannot reach them.
+// A private swarm gets a wildcard certificate, and Chromium signs in to one of its sites through oauth2-proxy. No host
+// has a DNS record, so the authority cannot reach them. h2 runs 0.8, and h3 runs 0.7.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -7,6 +7,8 @@ import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { cloudflareNameServer, cloudflareToken } from "../../support/acme/cloudflare.js";
 import { needs, programPath } from "../../support/programs.js";
+import { newPage, startBrowser, startUi } from "../support/browser.js";
+import { skepProgram } from "../support/daemon.js";
 import {
   deployFile,
   frontDoorImage,
@@ -18,9 +20,10 @@ import {
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
-import { eighthRelease, releasedProgram } from "../support/release.js";
+import { eighthRelease, releasedProgram, seventhRelease } from "../support/release.js";
 import { siteImage } from "../support/site-traffic/index.js";
 import { startSwarm } from "../support/swarm.js";
+import { Tmux } from "../support/tmux.js";
 
 const patiently = { timeout: 120_000, interval: 1_000 };
 const wiki = "https://wiki.example.com";
@@ -47,10 +50,10 @@ const provider = nginxService(
 );
 
 onRealHosts(
-  ...needs(["haproxy", "pebble", "chromium", ...frontDoorPrograms], "a private swarm", { timeout: 600_000 }),
+  ...needs(["haproxy", "pebble", "chromium", "tmux", ...frontDoorPrograms], "a private swarm", { timeout: 600_000 }),
   () => {
     beforeAll(async () => {
-      hosts = await startHosts(2, { images: [] });
+      hosts = await startHosts(3, { images: [] });
       first = hosts.host(1);
       for (const image of [frontDoorImage, siteImage]) await first.importImage(image);
       pebble = await Pebble.start(hosts);
@@ -61,6 +64,7 @@ onRealHosts(
       vi.stubEnv("SKEP_CLOUDFLARE_API", `http://${pebble.address}:8080/client/v4`);
       for (const name of ["no_proxy", "NO_PROXY"]) vi.stubEnv(name, "*");
       hosts.host(2).daemon.program = releasedProgram(eighthRelease);
+      hosts.host(3).daemon.program = releasedProgram(seventhRelease);
       await startSwarm(hosts);
       await first.skep(["secret", "create", "dns-token", "-"], { input: `${cloudflareToken}\n` });
       const dns = "--acme-dns-domain example.com --acme-dns-secret cloudflare:dns-token";
@@ -72,7 +76,7 @@ onRealHosts(
       await hosts?.end();
     });
 
-    test("three sites share one order, and the deploy names the node that runs 0.8", async () => {
+    test("three sites share one order, and the deploy names the older nodes", async () => {
       const app = { ...recipeOf("sign-in", "wiki").service, image: siteImage.name, user: "1000" };
       const placement = { constraints: ["node.role==manager"] };
       const services = Object.entries({ login: signInService(), provider: provider.service, wiki: app }).map(
@@ -82,9 +86,12 @@ onRealHosts(
       const { code, stdout, stderr } = await deployFile(first, "office", file);
       expect([code, stderr], stdout).toEqual([
         1,
-        expect.stringMatching(/wiki.example.com: .*\(h2\).*upgrade that node/),
+        expect.stringMatching(/wiki.example.com: .*\(h[23]\b.*upgrade that node/),
       ]);
-      expect([await statusAt(first), await statusAt(hosts.host(2)), pebble.orders]).toEqual(["302", "404", 1]);
+      expect([await Promise.all(hosts.all.map((host) => statusAt(host))), pebble.orders]).toEqual([
+        ["302", "404", "404"],
+        1,
+      ]);
       await expect.poll(apiLog, patiently).toBe("listening\n1 records\n0 records\n");
       for (const { folder } of hosts.all)
         expect(readFileSync(join(folder, "skep.log"), "utf8")).not.toContain(cloudflareToken);
@@ -117,6 +124,41 @@ onRealHosts(
       const other = await page.goto(`https://login.example.com/oauth2/sign_out?rd=${wiki}/page`);
       expect(other?.url()).toMatch(/^https:\/\/id.example.com\//);
       expect(await page.evaluate(echo)).toBe("refused");
+    });
+
+    test("both dashboards show the sign-in, the wildcard, TLS to tasks and a redirect", async () => {
+      const site = ["--http", "admin.example.com:443/tls", "--label", "skep.http.redirect-paths=/ /admin/"];
+      await first.skep([..."service create -d --no-resolve-image --replicas 0 --name admin".split(" "), ...site, "a"]);
+      await using browser = await startBrowser();
+      const ui = startUi(first.daemon.socketPath);
+      onTestFinished(async () => void (await ui.stop()));
+      const { page, errors } = await newPage(browser);
+      await page.goto(await ui.nextAddress());
+      await page.getByRole("link", { name: "Sites", exact: true }).first().click();
+      for (const text of ["Single sign-on", "*.example.com", "admin:443/tls", "redirects / to /admin/"])
+        await expect.poll(() => page.innerText("body")).toContain(text);
+      expect(errors).toEqual([]);
+      await using tmux = await Tmux.start(140, 30);
+      await tmux.press(`${skepProgram.join(" ")} -H unix://${first.daemon.socketPath} top`, "Enter");
+      await tmux.shows(/office_wiki/);
+      await tmux.press("w");
+      await tmux.shows(/redirects . to .admin., TLS to tasks.*single sign-on, certificate \*\.example\.com/s);
+    });
+
+    test("a restore of the swarm keeps the sign-in, the redirect and the certificate", async () => {
+      const backup = join(first.folder, "swarm.backup");
+      await skep(`system backup ${backup}`);
+      await skep("swarm leave --force");
+      await skep(`system restore --advertise-addr ${first.address} ${backup}`);
+      const seen = new Set<string>();
+      const look = async () => seen.add(await statusAt(first)).has("302");
+      await expect.poll(look, { ...patiently, interval: 100 }).toBe(true);
+      const targets = await skep("site ls --format {{.Target}}");
+      expect([seen.has("200"), pebble.orders, targets]).toEqual([
+        false,
+        1,
+        expect.stringContaining("admin:443/tls, redirects /"),
+      ]);
     });
 
     test("a health check as the address, and a removed sign-in service, keep the site closed", async () => {
