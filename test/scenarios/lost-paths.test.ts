@@ -84,8 +84,8 @@ test("a scheduler that only ranks by lost paths chooses a node that cannot take 
 
 test("a manager that a single worker does not reach gets the new tasks", () => {
   const [manager, worker] = ["m", "w"].map((id, at) => {
-    const texts: readonly string[] = at === 0 ? [lostPathWarning("10.0.0.1", 4789)] : [];
-    const overlay = { dataPathAddr: `10.0.0.${at}`, warnings: { texts } };
+    const lost = { texts: [lostPathWarning("10.0.0.1", 4789)], causes: [{ lostPeer: "10.0.0.1" }] };
+    const overlay = { dataPathAddr: `10.0.0.${at}`, warnings: at === 0 ? lost : undefined };
     const row = {
       id,
       description: { overlay },
