@@ -15,7 +15,7 @@ export async function overload(load: number): Promise<AsyncDisposable> {
   );
   return {
     async [Symbol.asyncDispose]() {
-      await Promise.all(loops.map((loop) => loop.kill("SIGKILL") && once(loop, "exit")));
+      await Promise.all(loops.filter((loop) => loop.kill("SIGKILL")).map((loop) => once(loop, "exit")));
     },
   };
 }
