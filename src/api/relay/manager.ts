@@ -28,7 +28,7 @@ export interface RelayedRequest {
 /** Stands for a task of another node. No task has this id, so the request is refused like that of an ended task. */
 const noTask = "";
 
-/** Throws Unavailable if this manager cannot judge the task, so that the node asks another manager. */
+/** Throws Unavailable if this manager cannot authorize the task yet, so that the node asks another manager. */
 export function relayedRequest({ nodeId, taskId, request }: RelayedRequest, modules: Modules): ApiRequest {
   const view = viewOf(modules);
   if (view?.cluster === undefined) throw unavailable("this manager does not have the swarm's state yet");

@@ -28,7 +28,7 @@ export function problemsOfVolume(record: Facts, circumstances: Circumstances): r
   );
 }
 
-/** The remedy that gets a user the files of one copy of the volume `id`. `purpose` follows the command. */
+/** The command that extracts the files of one copy of the volume `id`. `purpose` follows the command. */
 export function copyRemedy(id: string, { name, hostname }: CopyPlace, purpose: string): string {
   if (name !== undefined) return `'skep volume backup ${shellQuote(name)} --node ${hostname} -o FILE' ${purpose}`;
   return isBindFolder(id)

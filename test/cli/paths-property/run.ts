@@ -1,4 +1,4 @@
-// Takes a project through its life in one order of starts, as a user would who follows every remedy literally.
+// Takes a project through its life in one order of starts, as a user would who runs every suggested command as printed.
 
 import { isDeepStrictEqual } from "node:util";
 import { composeFileOf, isDirectory, type Project, type Service, shown } from "./projects.js";

@@ -153,7 +153,7 @@ function originsInFile({ name, spec, movedKeys = [] }: StackService): Origins {
   return new Map(idsOf(spec).map((id) => [id, moved.get(id) ?? name]));
 }
 
-/** A deploy before 0.9 stored no origins. A key that has left the file since then has none, so any deploy removes it. */
+/** Without stored origins, a key that is not in the file has none, so any deploy removes it. */
 function originsInSwarm(present: ServiceSpec, inFile: Origins, members: readonly Service[]): Origins {
   const { Name: name = "" } = present;
   const stored = tryParseJson(present.Labels?.[originsLabel] ?? "");

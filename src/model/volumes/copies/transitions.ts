@@ -27,7 +27,7 @@ export type HomeChange = { readonly to: string } & (
   | { readonly by: "rejoin" }
   /** The node has another copy, which may lack the former home's writes after `since`. */
   | { readonly by: "takeover"; readonly since: WallTime | undefined }
-  /** A user has replaced the data by a backup from `restoredMs`, or by nothing. 0: any write may be missing. */
+  /** The data is replaced with a backup from `restoredMs`, or with nothing. 0: any write may be missing. */
   | { readonly by: "restore" | "forget"; readonly restoredMs: number; readonly isInstalled: boolean }
 );
 

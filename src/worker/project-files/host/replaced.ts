@@ -1,4 +1,4 @@
-// Lets the project's version win a conflict, and keeps what the node had for some days.
+// Resolves a conflict in favour of the project, and keeps the replaced file on the node for some days.
 
 import { constants } from "node:fs";
 import { mkdir, open, readdir, rename, rm, symlink, writeFile } from "node:fs/promises";
