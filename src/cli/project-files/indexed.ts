@@ -1,17 +1,15 @@
 // Packs a large path as an indexed image, and reads such an image. model/file-index.ts describes the format.
 
 import { createHash } from "node:crypto";
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
 import { type IndexEntry, type IndexedLayers, readFileIndex, sentPlatform } from "../../model/index.js";
 import type { ImageSource, SourceBlob } from "../images/source.js";
 import type { Contents } from "./archive.js";
 import { chunksOf, hashOf, newScratch } from "./content.js";
 import { type Entries, type Entry, emptyDirectory } from "./entries.js";
+import { gzipMember } from "./gzip.js";
 import { type Base, type Layout, textOf } from "./layout.js";
 
 const batchesAhead = 2;
-const gzipSlackBytes = 1_024;
 
 /** Depends only on the files, whereas the layers depend on the earlier versions too. */
 export function indexedTagOf(entries: Entries): string {
@@ -103,9 +101,8 @@ function blobOf(chunks: () => Iterable<Buffer>, length: number): SourceBlob {
     async *gzip(onRead) {
       const members: Promise<Buffer>[] = [];
       let read = 0;
-      for (const batch of batched(chunks())) {
-        // With room for all of its output, zlib needs no turn of the event loop.
-        members.push(promisify(gzip)(Buffer.from(batch), { level: 1, chunkSize: batch.length + gzipSlackBytes }));
+      for (const batch of batched(chunks(), batchesAhead + 1)) {
+        members.push(gzipMember(batch));
         yield* members.splice(0, members.length - batchesAhead);
         read += batch.length;
         onRead(read);
@@ -115,14 +112,17 @@ function blobOf(chunks: () => Iterable<Buffer>, length: number): SourceBlob {
   };
 }
 
-/** Yields at least one batch. Each overwrites the last. */
-function* batched(chunks: Iterable<Buffer>): Generator<Buffer> {
-  const batch = newScratch();
+/** Yields at least one batch. They take turns in `count` buffers, so each overwrites an earlier one. */
+function* batched(chunks: Iterable<Buffer>, count = 1): Generator<Buffer> {
+  const used: Buffer[] = [];
+  let batch = newScratch();
   let bytes = 0;
   for (const chunk of chunks)
     for (let at = 0; at < chunk.length; ) {
       if (bytes === batch.length) {
         yield batch;
+        used.push(batch);
+        batch = (used.length === count && used.shift()) || newScratch();
         bytes = 0;
       }
       const copied = chunk.copy(batch, bytes, at);
