@@ -34,7 +34,7 @@ export async function openSentFiles(source: ManagerSource, imageId: string, sign
   if (indexed === undefined) throw noFiles();
   if (layers.slice(0, indexed.indexes.length).reduce((sum, { size }) => sum + size, 0) > indexBytesMax)
     throw new SwarmError("InvalidArgument", "the index of the project files is too large");
-  return { ...indexed, layer };
+  return { ...indexed, layer, pack: (digest) => source.blob(imageId, digest, 0, signal) };
 }
 
 const noFiles = () => new SwarmError("InvalidArgument", "the image contains no project files");

@@ -33,11 +33,15 @@ const indexed: Format = async (files) => {
     .map((line) => `${JSON.stringify(line)}\n`)
     .join("");
   const layer = (name: string) => singleChunk(Buffer.from(name === sha256(index) ? index : name));
-  return { indexes: [sha256(index)], packs: Object.values(files), layer };
+  return { indexes: [sha256(index)], packs: Object.values(files), layer, pack: layer };
 };
 
 /** Deploys the version `new` after `old`, or first, and checks the disk of each moment. Resolves with the number of cuts. */
-async function cutEverywhere(format: Format, count: number, { isFirst = false } = {}): Promise<number> {
+async function cutEverywhere(
+  format: Format,
+  count: number,
+  { isFirst = false, isPacked = false } = {},
+): Promise<number> {
   const top = newFolder();
   const path = join(top, "disk/app");
   const sh = (script: string) => execFileSync("sh", ["-ec", script], { cwd: top });
@@ -52,9 +56,9 @@ async function cutEverywhere(format: Format, count: number, { isFirst = false } 
   });
   const directories = new HostSyncedDirectories(join(top, "disk/records"), silentLog);
   const deploy = async (version: string) => {
-    const source = await copies.provide(version, owner, signal);
+    const source = await copies.provide(version, isPacked ? undefined : owner, signal);
     const expected = treeOf(writeTree(newFolder(), filesOf(version)));
-    expect(treeOf(source), "a copy is whole").toEqual(expected);
+    if (!isPacked) expect(treeOf(source), "a copy is whole").toEqual(expected);
     const conflicts = await directories.sync({ source, path, user, hasOlderTasks: false, async *otherVersions() {} });
     expect([conflicts, treeOf(path)]).toEqual([[], expected]);
     expect(readdirSync(join(top, "disk")).filter((name) => name.startsWith(".skep"))).toEqual([]);
@@ -96,6 +100,10 @@ onRealHosts("a power cut", { timeout: 600_000 }, () => {
       ["an indexed image with one flush", indexed, 20],
     ])("of %s leaves the old or the new files, and the next sync completes either", async (_, format, count) => {
       expect(await cutEverywhere(format, count)).toBeGreaterThan(20);
+    });
+
+    test.each([false, true])("from packs leaves whole files (first sync: %s)", async (isFirst) => {
+      expect(await cutEverywhere(indexed, 2, { isFirst, isPacked: true })).toBeGreaterThan(15);
     });
 
     test.each([2, 20])("of a new directory with %i files leaves all of them or none", async (count) => {

@@ -1,7 +1,7 @@
 // Versions of a large mount, from the CLI's layout to a node's copy.
 
 import { createHash, randomBytes } from "node:crypto";
-import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -9,6 +9,7 @@ import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
 import tar from "tar-stream";
 import { expect, test } from "vitest";
+import { silentLog } from "../../../src/base/index.js";
 import { pack } from "../../../src/cli/project-files/archive.js";
 import { LocalFile } from "../../../src/cli/project-files/content.js";
 import {
@@ -16,6 +17,7 @@ import {
   type Entries,
   type Entry,
   emptyDirectory,
+  isSameEntries,
   readEntries,
   totalBytesOf,
 } from "../../../src/cli/project-files/entries.js";
@@ -29,8 +31,8 @@ import {
   tarHeaderOf,
   tarPaddingOf,
 } from "../../../src/model/index.js";
-import { HostSentCopies } from "../../../src/worker/host/index.js";
-import { entriesOf } from "../../../src/worker/project-files/host/copy-entries.js";
+import { HostSentCopies, HostSyncedDirectories } from "../../../src/worker/host/index.js";
+import { readSource } from "../../../src/worker/project-files/host/source.js";
 import { onThread } from "../../../src/worker/project-files/host/thread.js";
 import { newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
 
@@ -46,21 +48,23 @@ function project(leaves: Readonly<Record<string, Entry>>): Entries {
   return entries;
 }
 
-function newSwarm() {
+function newSwarm(use: "mounted" | "synced" = "mounted") {
   const blobs = new Map<string, Buffer>();
   const images: IndexedLayers[] = [];
   const moved = { uploaded: 0, downloaded: 0 };
   async function* layer(digest: string) {
     const bytes = blobs.get(digest) ?? expect.unreachable();
     moved.downloaded += bytes.length;
-    for (let at = 0; at < bytes.length; at += 301) yield bytes.subarray(at, at + 301);
+    const step = Math.max(301, bytes.length >> 4);
+    for (let at = 0; at < bytes.length; at += step) yield bytes.subarray(at, at + step);
   }
   const directory = newFolder();
   const copies = new HostSentCopies(directory, {
-    open: async (id) => ({ ...(images[Number(id)] ?? expect.unreachable()), layer }),
+    open: async (id) => ({ ...(images[Number(id)] ?? expect.unreachable()), layer, pack: layer }),
     otherVersions: async () => [],
   });
-  const provide = (layers: IndexedLayers) => copies.provide(String(images.push(layers) - 1), owner, signal);
+  const provide = (layers: IndexedLayers) =>
+    copies.provide(String(images.push(layers) - 1), use === "mounted" ? owner : undefined, signal);
   let base: Base | undefined;
   return {
     directory,
@@ -87,6 +91,14 @@ function newSwarm() {
       for (const text of [index, content]) blobs.set(sha256(text), Buffer.from(text));
       return provide({ indexes: [sha256(index)], packs: [sha256(content)] });
     },
+  };
+}
+
+function newSync() {
+  const user = { ...owner, service: "web", role: "writer" } as const;
+  return {
+    directories: new HostSyncedDirectories(join(newFolder(), "records"), silentLog),
+    request: { path: join(newFolder(), "app"), user, hasOlderTasks: false, async *otherVersions() {} },
   };
 }
 
@@ -155,7 +167,7 @@ test("a damaged archive yields no more bytes than it has, or fails with the read
 });
 
 test("files of any size pass through the reused buffers, and one that changes meanwhile stops the upload", async () => {
-  const texts = [0, 1, 2 ** 20, 2 ** 20 + 7, 9].map((size) => randomBytes(size).toString("hex").slice(0, size));
+  const texts = [0, 1, 2 ** 20, 2 ** 22 + 7, 9].map((size) => randomBytes(size).toString("hex").slice(0, size));
   const root = writeTree(newFolder(), Object.fromEntries(texts.entries()));
   const files = texts.map((text, at) => ({ ...file(""), content: new LocalFile(`${root}/${at}`, text.length) }));
   const contents = { entries: project(Object.fromEntries(files.entries())), senders: undefined };
@@ -185,12 +197,38 @@ test("after any changes, each copy has exactly its version's files, and its inde
         }
         const entries = project({ ...changing, vendor: file("v".repeat(700)) });
         const path = await swarm.deploy(entries);
-        expect(await entriesOf(path)).toEqual(await onThread("readTree", path, "files"));
+        expect((await readSource(path)).entries).toEqual(await onThread("readTree", path, "files"));
         for (const [copy, expected] of made.set(path, entries)) expect(readEntries(copy).entries).toEqual(expected);
       }
     },
   );
   await fc.assert(property, { numRuns: 8 });
+});
+
+test("after any changes, a directory that is synced from packs has exactly its version's files", async () => {
+  const large = file("2".repeat(300_000));
+  const entry = fc.constantFrom(file(""), file("1"), file("1", 0o755), large, symlink, emptyDirectory);
+  const leaves = fc.dictionary(fc.constantFrom("a", "d", "d-1", "d/a", "d/e/ü\n"), entry);
+  const property = fc.asyncProperty(fc.array(leaves, { minLength: 3, maxLength: 4 }), async (versions) => {
+    const swarm = newSwarm("synced");
+    const { directories, request } = newSync();
+    for (const [at, changing] of versions.entries()) {
+      const entries = project({ ...changing, vendor: file("v".repeat(700)) });
+      const source = await swarm.deploy(entries);
+      await swarm.copies.keepOnly(() => [String(at)]);
+      expect(await directories.sync({ ...request, source })).toEqual([]);
+      expect(isSameEntries(readEntries(request.path).entries, entries)).toBe(true);
+      expect(await directories.describe(request.path)).toEqual({ isUnchanged: true });
+    }
+  });
+  await fc.assert(property, { numRuns: 4 });
+});
+
+test("a one-line change to a synced directory moves only that file", async () => {
+  const swarm = newSwarm("synced");
+  const vendor = file("v".repeat(20_000));
+  for (const app of [file("1"), file("2")]) await swarm.deploy(project({ vendor, app }));
+  expect(swarm.moved.uploaded + swarm.moved.downloaded).toBeLessThan(1_000);
 });
 
 test("a one-line change moves only that file, and an edit on the node does not reach the next copy", async () => {
@@ -258,9 +296,19 @@ test.each<[string, readonly object[], string]>([
   ["too many bytes", [root, { ...listed, size: 2 ** 31 + 1 }], "exceeds the limit"],
   ["nothing", [], "is empty"],
 ])("an index with %s is refused, and leaves nothing", async (_, lines, text) => {
-  const swarm = newSwarm();
-  await expect(swarm.upload(lines, "x")).rejects.toThrow(text);
-  expect(readdirSync(swarm.directory)).toEqual([]);
+  // A sync checks each file's hash as it reads the pack, in any order.
+  const isCheckedBySync = ["does not match", "overlap"].includes(text);
+  for (const swarm of [newSwarm(), ...(isCheckedBySync ? [] : [newSwarm("synced")])]) {
+    await expect(swarm.upload(lines, "x")).rejects.toThrow(text);
+    expect(readdirSync(swarm.directory)).toEqual([]);
+  }
+});
+
+test("a sync writes no file from a pack that does not match its hash", async () => {
+  const { directories, request } = newSync();
+  const source = await newSwarm("synced").upload([root, listed], "y");
+  await expect(directories.sync({ ...request, source })).rejects.toThrow("a file does not match its hash");
+  expect(existsSync(join(request.path, "a"))).toBe(false);
 });
 
 test("an image gets no file of another copy whose pack it lacks", async () => {

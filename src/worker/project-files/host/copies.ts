@@ -8,10 +8,12 @@ import { sentRootName } from "../../../model/index.js";
 import { Semaphore } from "../../tasks/semaphore.js";
 import type { Owner } from "../ownership.js";
 import type { FetchOptions, SentCopies } from "../storage.js";
-import { assemble, type IndexedImage } from "./assemble.js";
+import { assemble } from "./assemble.js";
 import { ignoring } from "./entries.js";
 import { flushDirectory } from "./flush.js";
+import { type IndexedImage, layersName } from "./layers.js";
 import { NewCopy } from "./new-copy.js";
+import { keepPacks } from "./packed-copy.js";
 import { sharedCalls } from "./shared-calls.js";
 import { onThread } from "./thread.js";
 import { restoreModes, unpack } from "./unpack.js";
@@ -31,6 +33,7 @@ export type SentImage = IndexedImage | { readonly archive: AsyncIterable<Uint8Ar
 const downloadsMax = 4;
 /** Each start of 0.6 made every copy private, including the directory around it. This mode shows that none has since. */
 const intactMode = 0o755;
+const packedSuffix = "-packs";
 const never = new AbortController().signal;
 
 export class HostSentCopies implements SentCopies {
@@ -54,8 +57,7 @@ export class HostSentCopies implements SentCopies {
     const wanted = join(this.#directory, hashOf(imageId) + suffixOf(owner));
     return this.#locked(hashOf(imageId), signal, async () => {
       const found = (await this.#intactCopies(imageId, signal, options)).find((copy) => !owner || copy === wanted);
-      if (found === undefined) await this.#fetch(imageId, wanted, owner, signal, options).catch(failure(signal));
-      return join(found ?? wanted, sentRootName);
+      return join(found ?? (await this.#fetch(imageId, owner, signal, options).catch(failure(signal))), sentRootName);
     });
   }
 
@@ -91,7 +93,8 @@ export class HostSentCopies implements SentCopies {
     const names = (await this.#names()).filter((name) => name.startsWith(prefix));
     const copies: string[] = [];
     for (const copy of names.map((name) => join(this.#directory, name))) {
-      if (!(await lstat(join(copy, sentRootName)).catch(ignoring("ENOENT")))) continue;
+      const needed = copy.endsWith(packedSuffix) ? layersName : sentRootName;
+      if (!(await lstat(join(copy, needed)).catch(ignoring("ENOENT")))) continue;
       copies.push(copy);
       if (((await lstat(copy)).mode & 0o777) === intactMode) continue;
       const restore = () => this.#downloads.run(0, () => this.#restoreModes(imageId, copy, signal), signal);
@@ -110,31 +113,36 @@ export class HostSentCopies implements SentCopies {
     await copy.flush();
   }
 
-  async #fetch(imageId: string, path: string, owner: Owner | undefined, signal: AbortSignal, options: FetchOptions) {
+  /** Resolves with the directory of the new copy. */
+  async #fetch(imageId: string, owner: Owner | undefined, signal: AbortSignal, options: FetchOptions): Promise<string> {
     const { turns = new Semaphore(() => 1), onProgress = () => {} } = options;
     const work = this.#workPathOf(hashOf(imageId));
     const copy = new NewCopy(work, owner);
-    const download = async (): Promise<readonly string[]> => {
+    const download = async (): Promise<{ readonly suffix: string; readonly written: readonly string[] }> => {
       const image = await this.#source.open(imageId, signal);
-      if ("archive" in image) return unpack(image.archive, copy).then(() => []);
-      const others = (await this.#names()).filter((name) => name.endsWith(suffixOf(owner)));
-      return assemble(
-        image,
-        copy,
-        others.map((name) => join(this.#directory, name)),
-        onProgress,
+      if ("archive" in image) {
+        await unpack(image.archive, copy);
+        return { suffix: suffixOf(owner), written: copy.names };
+      }
+      const [suffix, build] = owner ? [suffixOf(owner), assemble] : [packedSuffix, keepPacks];
+      const others = (await this.#names()).flatMap((name) =>
+        name.endsWith(suffix) ? join(this.#directory, name) : [],
       );
+      return { suffix, written: await build(image, copy, others, onProgress) };
     };
     try {
-      for (const each of [work, path]) await remove(each);
+      await remove(work);
       await makeFolders(work, 0o700);
       await chmod(work, intactMode);
-      const written = await turns.run(0, () => this.#downloads.run(0, download, signal), signal);
+      const { suffix, written } = await turns.run(0, () => this.#downloads.run(0, download, signal), signal);
       // The task's other downloads go first, so that one flush covers them.
       await turns.run(1, () => Promise.resolve(), signal);
       await copy.flush(written);
+      const path = join(this.#directory, hashOf(imageId) + suffix);
+      await remove(path);
       await onThread("rename", work, path);
       await flushDirectory(this.#directory);
+      return path;
     } catch (error) {
       await remove(work).catch(() => undefined);
       throw error;

@@ -1,13 +1,12 @@
 // Syncs the directories of this host, starting from what its records know about them.
 
-import { lstat, opendir } from "node:fs/promises";
+import { opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Log, messageOf, SwarmError } from "../../../base/index.js";
 import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
 import { deepEqual, sentRootName, withParents } from "../../../model/index.js";
 import { type Claimant, isSameOwner, nextOwner, type User } from "../ownership.js";
 import type { SyncedDirectories, SyncRequest } from "../storage.js";
-import { entriesOf } from "./copy-entries.js";
 import { CreatedDirectories, createdMode } from "./created.js";
 import { Deletions } from "./deletions.js";
 import { directoryContent, type Entries, isFileContent } from "./entries.js";
@@ -17,6 +16,7 @@ import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
 import { settleNestedOwners } from "./nested-owners.js";
 import { birthOf, PathRecords, type SyncRecord } from "./records.js";
 import { ReplacedFiles } from "./replaced.js";
+import { readSource } from "./source.js";
 import { recover, sync } from "./sync.js";
 import { onThread } from "./thread.js";
 import { Tree, visitByDirectory } from "./tree.js";
@@ -123,9 +123,11 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const { path, source, user, onlyIf } = request;
     if (onlyIf === "filled" || (await onThread("describe", path, false)) || (await this.#records.read(path)))
       return false;
-    if ((await this.#isFromOtherMount(path)) || !(await lstat(source)).isDirectory()) return false;
+    if (await this.#isFromOtherMount(path)) return false;
+    const files = await readSource(source);
+    if (files.entries.get(sentRootName)?.content !== directoryContent) return false;
     await this.#created.createParents(path);
-    if (!(await this.#first.run(request))) return false;
+    if (!(await this.#first.run(request, files))) return false;
     await settleNestedOwners(this.#records, path, user, false);
     return true;
   }
@@ -158,7 +160,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   /** Gives root's entries the owner, and created directories the mode, that a first sync would have given them. */
   async #claimEntries({ path, source, user }: SyncRequest): Promise<void> {
     await using tree = new Tree(path, user, () => createdMode);
-    await visitByDirectory(await entriesOf(source), async (name, { content, mode }) => {
+    await visitByDirectory((await readSource(source)).entries, async (name, { content, mode }) => {
       const found = await tree.find(name, false);
       if (found === undefined) return;
       const created =
@@ -179,7 +181,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
   ): Promise<readonly string[]> {
     const { path, source } = request;
     if (state !== "known") await this.#first.removeUnfinished(path);
-    const wanted = await entriesOf(source);
+    const files = await readSource(source);
+    const wanted = files.entries;
     await using tree = new Tree(path, owner, (name) => wanted.get(name)?.mode ?? 0o755);
     const fetched = state === "replaced" ? await this.#fetchHistory(request) : [];
     const history = [
@@ -219,8 +222,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     }
     const result = await sync({
       tree,
-      source,
-      wanted,
+      source: files,
       base,
       begin: (pending) => save(base, { pending: [...pending] }),
     });
@@ -232,7 +234,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   async #fetchHistory(request: SyncRequest): Promise<History | undefined> {
     let history: History = [];
     try {
-      for await (const copy of request.otherVersions()) history = distinct([...history, ...(await entriesOf(copy))]);
+      for await (const copy of request.otherVersions()) history = distinct([...history, ...(await readSource(copy)).entries]);
       return history;
     } catch (error) {
       this.#log.debug("fetching earlier project files failed", { path: request.path, error });

@@ -8,6 +8,7 @@ import type { SyncRequest } from "../storage.js";
 import { createdMode } from "./created.js";
 import { flushDirectory } from "./flush.js";
 import { birthOf, type PathRecords, type SyncRecord } from "./records.js";
+import type { Source } from "./source.js";
 import { onThread } from "./thread.js";
 import { Tree, temporaryPrefix } from "./tree.js";
 
@@ -21,10 +22,10 @@ export class FirstSync {
   }
 
   /** For a path without a record. False: it has failed, or the path exists by now, and nothing has changed. */
-  async run(request: SyncRequest): Promise<boolean> {
+  async run(request: SyncRequest, files: Source): Promise<boolean> {
     const { path } = request;
     await this.removeUnfinished(path);
-    if (await this.#build(request).catch(() => false)) {
+    if (await this.#build(request, files).catch(() => false)) {
       await flushDirectory(dirname(path));
       return true;
     }
@@ -38,10 +39,10 @@ export class FirstSync {
     await onThread("removeExposedTree", await this.#temporaryPathOf(path));
   }
 
-  async #build({ path, source, user: owner }: SyncRequest): Promise<boolean> {
+  async #build({ path, source, user: owner }: SyncRequest, files: Source): Promise<boolean> {
     const temporary = await this.#temporaryPathOf(path);
     await using tree = new Tree(temporary, owner, () => createdMode);
-    const base = await tree.copyFrom(source);
+    const base = await tree.createFrom(files);
     await tree.flush();
     await this.#records.write(path, { birth: await birthOf(temporary), base, pending: [], history: [], owner, source });
     const [isRenamed = false] = await onThread("replaceAll", `${dirname(path)}/`, [

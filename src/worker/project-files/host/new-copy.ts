@@ -42,11 +42,15 @@ export class NewCopy {
       await onThread("writeAll", this.directory, writes.slice(at, at + entriesPerBatch), this.#owner);
   }
 
-  /** Resolves when the entries, and these other names in the directory, survive a power failure. */
-  async flush(others: readonly string[] = []): Promise<void> {
+  /** The names of the validated entries. */
+  get names(): readonly string[] {
+    return [...this.#kinds.keys()];
+  }
+
+  /** Resolves when these names in the directory survive a power failure. */
+  async flush(names = this.names): Promise<void> {
     if (this.#kinds.size === 0) throw new Error("the archive is empty");
-    const names = [...this.#kinds.keys(), ...others, ""];
-    await flushAll(this.directory, names, (name) => onThread("fsync", join(this.directory, name)));
+    await flushAll(this.directory, [...names, ""], (name) => onThread("fsync", join(this.directory, name)));
   }
 }
 

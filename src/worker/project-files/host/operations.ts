@@ -13,13 +13,11 @@ export type Write = { readonly name: string; readonly mode: number } & (
   | { readonly type: "file"; readonly bytes: Uint8Array; readonly isFirst: boolean; readonly isLast: boolean }
 );
 
-type Copy = readonly [name: string, source: string, isFile: boolean, uid: number, gid: number];
+/** Where a copy has the content of a file: in a file of its own, or in a part of a pack. */
+export type Origin = readonly [path: string, offset?: number, size?: number];
+export type NewEntry = readonly [name: string, entry: Entry, origin: Origin, owner: Owner];
+type NewDirectory = Owner & { readonly mode: number };
 type Replacement = readonly [name: string, staged: string, stamp: string | undefined];
-
-interface CopiedTree {
-  readonly entries: (readonly [name: string, Entry])[];
-  readonly left: (readonly [directory: string, files: readonly string[]])[];
-}
 
 /** What a path leads to. */
 export interface Inspected {
@@ -111,17 +109,13 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     return entries;
   }
 
-  /** A small file comes with its `bytes`, which last until the next read. */
-  function readFile(fd: number): Entry & { readonly bytes: Uint8Array | undefined } {
+  function fileEntryOf(fd: number): Entry {
     const { mode, size } = fs.fstatSync(fd);
     const isWhole = size <= buffer.length && fs.readSync(fd, buffer, 0, size, 0) === size;
-    const bytes = isWhole ? buffer.subarray(0, size) : undefined;
-    return { content: `file:${bytes ? hashOnce("sha256", bytes) : hashOf(fd)}`, mode: mode & 0o777, bytes };
-  }
-
-  function fileEntryOf(fd: number): Entry {
-    const { content, mode } = readFile(fd);
-    return { content, mode };
+    return {
+      content: `file:${isWhole ? hashOnce("sha256", buffer.subarray(0, size)) : hashOf(fd)}`,
+      mode: mode & 0o777,
+    };
   }
 
   /** Whether each entry has its stamp in `stamps`, where a directory has `folder`. */
@@ -172,16 +166,18 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
   const withEntry = (path: string, use: (fd: number) => void) =>
     ignoring(["ENOENT", "ELOOP", "ENXIO"], () => withOpen(path, readFlags, use));
 
+  function makeDirectory(path: string, { uid, gid, mode }: NewDirectory): void {
+    fs.mkdirSync(path, 0o700);
+    withOpen(path, readFlags | O_DIRECTORY, (fd) => {
+      ignoring(["EPERM"], () => fs.fchownSync(fd, uid, gid));
+      fs.fchmodSync(fd, mode);
+    });
+  }
+
   /** `created`: the attributes of the directory, if a missing one is to be created. */
-  function openDirectory(path: string, created?: Owner & { readonly mode: number }) {
-    const flags = readFlags | O_DIRECTORY;
-    const isNew = created !== undefined && succeeds(["EEXIST"], () => fs.mkdirSync(path, 0o700));
-    if (isNew)
-      withOpen(path, flags, (fd) => {
-        ignoring(["EPERM"], () => fs.fchownSync(fd, created.uid, created.gid));
-        fs.fchmodSync(fd, created.mode);
-      });
-    const fd = ignoring(["ENOENT", "ENOTDIR", "ELOOP"], () => fs.openSync(path, flags));
+  function openDirectory(path: string, created?: NewDirectory) {
+    const isNew = created !== undefined && succeeds(["EEXIST"], () => makeDirectory(path, created));
+    const fd = ignoring(["ENOENT", "ENOTDIR", "ELOOP"], () => fs.openSync(path, readFlags | O_DIRECTORY));
     if (fd === undefined) return undefined;
     const { uid, gid } = fs.fstatSync(fd);
     return { fd, uid, gid, isNew };
@@ -191,73 +187,64 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
   const inDirectory = <T>(path: string, use: (directory: string) => T): T =>
     withOpen(path, readFlags | O_DIRECTORY, (fd) => use(`/proc/self/fd/${fd}`));
 
-  /** Returns the stamp of the new file or symlink. */
-  function copy(path: string, source: string, isFile: boolean, owner: Owner): string | undefined {
-    if (isFile) fs.copyFileSync(source, path, COPYFILE_EXCL);
-    else fs.symlinkSync(fs.readlinkSync(source), path);
+  /** Creates entries in the directory that `steps` lead to, and follows no symlink. Returns the stamps of files and links. */
+  function createAll(
+    directory: string,
+    steps: readonly string[],
+    entries: readonly NewEntry[],
+  ): (string | undefined)[] {
+    const [next, ...rest] = steps;
+    if (next !== undefined) return inDirectory(directory + next, (inner) => createAll(`${inner}/`, rest, entries));
+    const packs = new Map<string, number>();
+    const packAt = (path: string): number => {
+      const fd = packs.get(path) ?? fs.openSync(path, readFlags);
+      packs.set(path, fd);
+      return fd;
+    };
+    try {
+      return entries.map(([name, ...rest]) => create(directory + name, ...rest, packAt));
+    } finally {
+      for (const fd of packs.values()) fs.closeSync(fd);
+    }
+  }
+
+  function create(
+    path: string,
+    { content, mode }: Entry,
+    origin: Origin,
+    owner: Owner,
+    packAt: (path: string) => number,
+  ) {
+    if (content === "folder") return void makeDirectory(path, { ...owner, mode });
+    const [source, offset = 0, size] = origin;
+    if (content.startsWith("link:")) fs.symlinkSync(content.slice("link:".length), path);
+    else if (size === undefined) fs.copyFileSync(source, path, COPYFILE_EXCL);
+    else
+      return withOpen(path, "wx", (fd) => {
+        if (copyBytes(packAt(source), fd, offset, size) !== content) throw new Error("a file does not match its hash");
+        fs.fchmodSync(fd, mode);
+        return handOver(path, fs.fstatSync(fd, { bigint: true }), owner);
+      });
     return handOver(path, lstat(path), owner);
+  }
+
+  /** Returns the `content` of what it has copied. */
+  function copyBytes(from: number, to: number, offset: number, size: number): string {
+    const copyAt = (at: number): Uint8Array => {
+      const bytes = buffer.subarray(0, fs.readSync(from, buffer, 0, Math.min(buffer.length, size - at), offset + at));
+      writeBytes(to, bytes);
+      return bytes;
+    };
+    if (size <= buffer.length) return `file:${hashOnce("sha256", copyAt(0))}`;
+    const hash = createHash("sha256");
+    for (let at = 0; at < size; at += buffer.length) hash.update(copyAt(at));
+    return `file:${hash.digest("hex")}`;
   }
 
   /** Gives a new entry its owner, and returns its stamp. */
   function handOver(path: string, stats: Fs.BigIntStats | undefined, owner: Owner): string | undefined {
     if (Number(stats?.uid) !== owner.uid || Number(stats?.gid) !== owner.gid) chown(path, owner);
     return stampOf(stats);
-  }
-
-  /** Copies a directory of a copy to a new path. After `entriesMax` entries it leaves the files to `copyFiles`. */
-  function copyTree(
-    path: string,
-    source: string,
-    name: string,
-    owner: Owner,
-    entriesMax: number,
-    tree: CopiedTree = { entries: [], left: [] },
-  ) {
-    const mode = fs.lstatSync(source).mode & 0o777;
-    const files: string[] = [];
-    tree.entries.push([name, { content: "folder", mode }]);
-    fs.mkdirSync(path, 0o700);
-    inDirectory(path, (directory) => {
-      ignoring(["EPERM"], () => fs.chownSync(directory, owner.uid, owner.gid));
-      fs.chmodSync(directory, mode);
-      for (const child of fs.readdirSync(source, { withFileTypes: true })) {
-        const to = `${directory}/${child.name}`;
-        const from = `${source}/${child.name}`;
-        if (child.isDirectory()) copyTree(to, from, `${name}/${child.name}`, owner, entriesMax, tree);
-        else if (child.isFile() && tree.entries.length >= entriesMax) files.push(child.name);
-        else tree.entries.push([`${name}/${child.name}`, copyEntry(to, from, child.isFile(), owner)]);
-      }
-    });
-    if (files.length > 0) tree.left.push([name, files]);
-    return tree;
-  }
-
-  /** Copies files into the directory that `steps` lead to from `root`, and follows no symlink. `source` ends with a slash. */
-  function copyFiles(
-    source: string,
-    root: string,
-    steps: readonly string[],
-    files: readonly string[],
-    owner: Owner,
-  ): Entry[] {
-    const [next, ...rest] = steps;
-    return inDirectory(root, (directory) =>
-      next === undefined
-        ? files.map((file) => copyEntry(`${directory}/${file}`, source + file, true, owner))
-        : copyFiles(source, `${directory}/${next}`, rest, files, owner),
-    );
-  }
-
-  function copyEntry(path: string, source: string, isFile: boolean, owner: Owner): Entry {
-    if (!isFile)
-      return { content: `link:${fs.readlinkSync(source)}`, mode: 0o777, stamp: copy(path, source, false, owner) };
-    const { content, mode, bytes } = withOpen(source, readFlags, readFile);
-    if (bytes === undefined) return { content, mode, stamp: copy(path, source, true, owner) };
-    return withOpen(path, "wx", (fd) => {
-      writeBytes(fd, bytes);
-      fs.fchmodSync(fd, mode);
-      return { content, mode, stamp: handOver(path, fs.fstatSync(fd, { bigint: true }), owner) };
-    });
   }
 
   /** Unlike `removeTree`, it follows no symlink that a task creates meanwhile. */
@@ -273,8 +260,6 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
 
   return {
     openDirectory,
-    copyTree,
-    copyFiles,
     removeExposedTree,
     describe,
     readTree,
@@ -321,12 +306,8 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
       return stats && succeeds(["ENOTEMPTY", "EEXIST", "EBUSY"], () => remove(path));
     },
 
-    /** Both directories end with a slash. Returns the stamps of the new files and symlinks. */
-    copyAll(directory: string, sourceDirectory: string, files: readonly Copy[]): (string | undefined)[] {
-      return files.map(([name, source, isFile, uid, gid]) =>
-        copy(directory + name, sourceDirectory + source, isFile, { uid, gid }),
-      );
-    },
+    /** The first path only names the batch. `directory` ends with a slash. */
+    createAll: (_path: string, ...call: Parameters<typeof createAll>) => createAll(...call),
 
     /** Gives each staged entry its name, unless that has another stamp by now. Tells for each if it did. */
     replaceAll(directory: string, files: readonly Replacement[]): boolean[] {

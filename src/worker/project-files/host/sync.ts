@@ -4,20 +4,21 @@
 import { dirname } from "node:path";
 import { mapAtMost } from "../../../base/index.js";
 import { directoryContent, type Entries, type Entry, type Found } from "./entries.js";
+import type { Source } from "./source.js";
 import { batchesByDirectory, type NewFile, type StagedFile, type Tree, visitByDirectory } from "./tree.js";
 
 export interface Sync {
   readonly tree: Tree;
-  /** The node's copy of the version. */
-  readonly source: string;
-  readonly wanted: Entries;
+  /** The wanted version. */
+  readonly source: Source;
   /** What earlier syncs have written. */
   readonly base: Entries;
   /** Stores the changes before any is made, so that a crash cannot turn a project file into a task's. */
   begin(pending: Entries): Promise<void>;
 }
 
-export async function sync({ tree, source, wanted, ...job }: Sync): Promise<{ base: Entries; conflicts: string[] }> {
+export async function sync({ tree, source, ...job }: Sync): Promise<{ base: Entries; conflicts: string[] }> {
+  const wanted = source.entries;
   const base = new Map(job.base);
   const changed = [...wanted].filter(
     ([name, { content, mode }]) => base.get(name)?.content !== content || base.get(name)?.mode !== mode,

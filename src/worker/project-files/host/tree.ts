@@ -8,7 +8,7 @@ import { sentRootName } from "../../../model/index.js";
 import { isSameOwner, type Owner } from "../ownership.js";
 import { type Entry, type Found, isFileContent } from "./entries.js";
 import { flushAll } from "./flush.js";
-import { entriesPerBatch } from "./new-copy.js";
+import type { Source } from "./source.js";
 import { onThread } from "./thread.js";
 
 /** The name of the directory that contains the tree. */
@@ -94,37 +94,47 @@ export class Tree {
     return directory !== undefined;
   }
 
-  /** Creates the whole tree from a copy, and resolves with its entries. They are incomplete until a `flush`. */
-  async copyFrom(source: string): Promise<readonly (readonly [string, Entry])[]> {
-    const path = (await this.locate(sentRootName)) ?? this.#path;
-    const { entries, left } = await onThread("copyTree", path, source, sentRootName, this.#owner, entriesPerBatch);
-    // Each directory of a large tree is a batch of its own, so two threads share the work.
-    const copies = left.map(async ([name, files]) => {
-      const steps = name.split("/").slice(1);
-      const copied = await onThread("copyFiles", [source, ...steps, ""].join("/"), path, steps, files, this.#owner);
-      for (const [at, entry] of copied.entries()) entries.push([`${name}/${files[at]}`, entry]);
-    });
-    // After a failure the caller removes the tree, so no thread may still write to it.
-    await Promise.allSettled(copies);
-    await Promise.all(copies);
-    for (const [name] of entries) this.#dirty.add(name);
-    return entries;
+  /** Creates the whole tree, and resolves with its entries. They are incomplete until a `flush`. */
+  async createFrom({ entries, originOf }: Source): Promise<readonly (readonly [string, Entry])[]> {
+    const parent = await this.#enter(parentName, false);
+    if (parent === undefined) throw new Error(`${dirname(this.#path)} does not exist`);
+    const created: (readonly [string, Entry])[] = [];
+    const stepsTo = (name: string) => name.split("/").with(0, basename(this.#path)).slice(0, -1);
+    const create = async ([directory, siblings]: readonly [string, readonly (readonly [string, Entry])[]]) => {
+      const all = siblings.map(
+        ([name, entry]) => [this.#lastNameOf(name), entry, originOf(name), this.#owner] as const,
+      );
+      const steps = stepsTo(siblings[0]?.[0] ?? "");
+      const stamps = await onThread("createAll", `${this.#path}/${directory}/`, pathOf(parent), steps, all);
+      for (const [at, [name, entry]] of siblings.entries()) created.push([name, { ...entry, stamp: stamps[at] }]);
+    };
+    // Each directory is a batch of its own, so two threads share a large tree.
+    const directories = groupBy(entries, ([name]) => dirname(name));
+    const levels = groupBy(directories, ([name]) => (name === parentName ? 0 : name.split("/").length));
+    for (let depth = 0; depth < levels.size; depth++) {
+      const calls = (levels.get(depth) ?? []).map(create);
+      // After a failure the caller removes the tree, so no thread may still write to it.
+      await Promise.allSettled(calls);
+      await Promise.all(calls);
+    }
+    for (const [name] of created) this.#dirty.add(name);
+    return created;
   }
 
   /**
-   * Copies files and symlinks of one directory from `source`, under temporary names. It leaves out what it cannot place,
-   * as when a symlink has replaced their directory.
+   * Writes files and symlinks of one directory under temporary names. It leaves out what it cannot place, as when a
+   * symlink has replaced their directory.
    */
-  async stage(files: readonly NewFile[], source: string): Promise<readonly StagedFile[]> {
+  async stage(files: readonly NewFile[], { originOf }: Source): Promise<readonly StagedFile[]> {
     const directory = files[0] && (await this.#enter(dirname(files[0].name), true));
     if (directory === undefined) return [];
     const copies = files.map(({ name, entry, replaced }) => {
       const temporary = this.#temporaryNameOf(name);
       this.#dirty.add(`${directory.name}/${temporary}`);
       const { uid, gid } = replaced && isFileContent(replaced.content) ? replaced : this.#ownerIn(directory);
-      return [temporary, basename(name), isFileContent(entry.content), uid, gid] as const;
+      return [temporary, entry, originOf(name), { uid, gid }] as const;
     });
-    const stamps = await onThread("copyAll", pathOf(directory), `${dirname(source)}/${directory.name}/`, copies);
+    const stamps = await onThread("createAll", pathOf(directory), pathOf(directory), [], copies);
     return files
       .map(({ name, entry: { content, mode }, replaced }, at) => ({
         name,

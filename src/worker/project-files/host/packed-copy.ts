@@ -1,0 +1,42 @@
+// Builds the copy of an indexed image that no task mounts. A sync reads from its packs, so each file is created only once.
+
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import { groupBy } from "../../../base/index.js";
+import { type IndexedFile, sentBytesMax } from "../../../model/index.js";
+import { addIndex, addLayer, closestCopy, type IndexedImage, layersName, listLayers, sizeText } from "./layers.js";
+import type { NewCopy } from "./new-copy.js";
+
+/** The CLI repacks an image whose packs have twice the size of its files. */
+const packBytesMax = 2 * sentBytesMax;
+
+/** `others`: the complete packed copies. Resolves with the names that it has written. */
+export async function keepPacks(
+  image: IndexedImage,
+  copy: NewCopy,
+  others: readonly string[],
+  onProgress: (text: string) => void,
+): Promise<readonly string[]> {
+  const earlier = await closestCopy(image, others);
+  const { files } = await addIndex(image, copy, earlier);
+  const packs = groupBy(files, ({ pack }) => image.packs[pack] ?? "");
+  const total = [...packs].reduce((sum, [digest, own]) => sum + (earlier?.packs.includes(digest) ? 0 : endOf(own)), 0);
+  let done = 0;
+  async function* download(digest: string): AsyncGenerator<Uint8Array> {
+    for await (const chunk of image.pack(digest)) {
+      done += chunk.length;
+      if (done > packBytesMax) throw new Error(`the packs have more than ${sizeText(packBytesMax)}`);
+      onProgress(`${sizeText(done)} of ${sizeText(Math.max(done, total))}`);
+      yield chunk;
+    }
+  }
+  for (const [digest, own] of packs) {
+    await addLayer(digest, () => download(digest), copy, earlier);
+    if ((await stat(join(copy.directory, digest))).size < endOf(own)) throw new Error("a file lies outside its pack");
+  }
+  await listLayers(copy, { ...image, isPacked: true });
+  return [...image.indexes, ...packs.keys(), layersName];
+}
+
+const endOf = (files: readonly IndexedFile[]): number =>
+  files.reduce((end, { offset, size }) => Math.max(end, offset + size), 0);

@@ -1,0 +1,35 @@
+// Reads a copy of sent files for a sync, from its index if it has one. No task can change a copy.
+
+import { dirname, join } from "node:path";
+import { type IndexEntry, sentRootName } from "../../../model/index.js";
+import { directoryContent, type Entries, type Entry } from "./entries.js";
+import { indexIn, nameInCopy, readCopy } from "./layers.js";
+import { safeModeOf } from "./new-copy.js";
+import type { Origin } from "./operations.js";
+import { onThread } from "./thread.js";
+
+export interface Source {
+  readonly entries: Entries;
+  readonly originOf: (name: string) => Origin;
+}
+
+export async function readSource(path: string): Promise<Source> {
+  const ownFileOf = (name: string): Origin => [path + name.slice(sentRootName.length)];
+  const copy = await readCopy(dirname(path));
+  if (copy === undefined) return { entries: await onThread("readTree", path, sentRootName), originOf: ownFileOf };
+  const index = await indexIn(copy.directory, copy);
+  const packs = copy.packs.map((digest) => join(copy.directory, digest));
+  return {
+    entries: new Map(Array.from(index.values(), (entry) => [nameInCopy(entry), entryOf(entry)])),
+    originOf(name) {
+      const entry = copy.isPacked ? index.get(name.slice(sentRootName.length + 1)) : undefined;
+      return entry?.type === "file" ? [packs[entry.pack] ?? "", entry.offset, entry.size] : ownFileOf(name);
+    },
+  };
+}
+
+function entryOf(entry: IndexEntry): Entry {
+  if (entry.type === "symlink") return { content: `link:${entry.target}`, mode: 0o777 };
+  const content = entry.type === "file" ? `file:${entry.hash}` : directoryContent;
+  return { content, mode: safeModeOf(entry.type, entry.mode) };
+}
