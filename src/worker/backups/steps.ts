@@ -14,6 +14,7 @@ import {
 } from "../../model/index.js";
 import { taskIdOf, taskLabel } from "../container/names.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
+import { keepSyncStates, type SyncStateModules, syncStatesOf } from "../volumes/transfer/sync-state.js";
 import { restorePaths, savePaths } from "./checkouts.js";
 import type { DumpLoader } from "./dump-loader.js";
 import { sizeChecked } from "./dump-size.js";
@@ -31,7 +32,7 @@ export interface MarkedExecs {
   end(variable: string): Promise<void>;
 }
 
-export interface BackupStepsModules extends Omit<InPlaceModules, "restic"> {
+export interface BackupStepsModules extends Omit<InPlaceModules, "restic">, SyncStateModules {
   readonly nodeId: string;
   readonly execs?: MarkedExecs | undefined;
   readonly engine: Engine;
@@ -113,15 +114,18 @@ export class BackupSteps {
     }
   }
 
-  savePaths(step: Step): Promise<StepResult> {
+  async savePaths(step: Step): Promise<StepResult> {
     const { order } = step;
-    const facts = factsOf(order, "dump", { labels: {}, idMapping: "" });
+    const labels = await syncStatesOf(order.paths?.names ?? [], this.#modules);
+    const facts = factsOf(order, "dump", { labels, idMapping: "" });
     const save = (archives: Bytes) => this.#restic().saveStream(repositoryOf(order), archives, facts, step);
     return savePaths(step, this.#modules.files.checkouts, save);
   }
 
-  restorePaths(step: Step): Promise<StepResult> {
-    return restorePaths(step, this.#modules.files.checkouts, () => this.#savedDump(step));
+  async restorePaths(step: Step): Promise<StepResult> {
+    const result = await restorePaths(step, this.#modules.files.checkouts, () => this.#savedDump(step));
+    await keepSyncStates(result.donePaths ?? [], step.order.labels, this.#modules);
+    return result;
   }
 
   /** `verifies`: also compares the files with what the backup saw, and a sample with the live files. */

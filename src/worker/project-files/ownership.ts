@@ -1,5 +1,7 @@
 // Decides who owns the project files in a directory that several services mount. Pure.
 
+import { isRecord } from "../../base/index.js";
+
 /** The IDs on the host, which differ from a container's under `userns-remap`. */
 export interface Owner {
   readonly uid: number;
@@ -19,6 +21,13 @@ export interface User extends Claimant {
 
 /** In ascending order of the need to own the files. Root can usually write them anyway. */
 const roles = ["root reader", "reader", "root writer", "job", "writer"] as const;
+
+export function isUser(value: unknown): value is User {
+  if (!isRecord(value)) return false;
+  const { uid, gid, service, role, seniority = "" } = value;
+  const hasIds = [uid, gid].every((id) => Number.isSafeInteger(id) && Number(id) >= 0);
+  return hasIds && typeof service === "string" && typeof seniority === "string" && roles.some((each) => each === role);
+}
 
 export function roleOf(use: { isRoot: boolean; isJob: boolean; writes: boolean }): User["role"] {
   if (!use.writes) return use.isRoot ? "root reader" : "reader";

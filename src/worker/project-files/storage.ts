@@ -5,7 +5,7 @@ import type { Claimant, Owner, User } from "./ownership.js";
 
 /** The node's immutable copies of the files that deploys have sent. */
 export interface SentCopies {
-  /** Fetches the files unless the node has them, and resolves with their path. Without `owner`, any copy will do. */
+  /** Fetches the files unless the node has them, and resolves with their path. Without `owner`, only a sync can read it. */
   provide(imageId: string, owner: Owner | undefined, signal: AbortSignal, options?: FetchOptions): Promise<string>;
   /** Restores the modes in the image's copies, if an earlier version of Skep may have changed them. */
   repair(imageId: string, signal: AbortSignal, options?: FetchOptions): Promise<void>;
@@ -30,10 +30,10 @@ export interface SyncedDirectories {
   create(path: string, owner: Claimant, claims: boolean, writingService?: string): Promise<void>;
   /** Whether the node created the directory, and no older task has needed to own it. */
   mayClaim?(path: string, seniority: string | undefined): Promise<boolean>;
-  /** Lists the project files that were deleted on the node, if there are any. */
-  exportDeletions?(path: string): Promise<string | undefined>;
-  /** Keeps those files deleted in the directory `staging`, which is about to be renamed to `path`. */
-  importDeletions?(path: string, staging: string, list: string): Promise<void>;
+  /** Describes the deleted and modified project files and their owner. Undefined: the path has no project files. */
+  exportState?(path: string): Promise<string | undefined>;
+  /** Applies that to `staging`, which is about to be renamed to `path`. */
+  importState?(path: string, staging: string, list: string): Promise<void>;
 }
 
 export interface SyncRequest {

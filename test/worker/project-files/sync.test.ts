@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
 import { decodeNames, encodeNames } from "../../../src/worker/project-files/host/name-list.js";
+import { isNote, ownerNote } from "../../../src/worker/project-files/host/notes.js";
 import { PathRecords, type SyncRecord } from "../../../src/worker/project-files/host/records.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
 import type { SyncRequest } from "../../../src/worker/project-files/storage.js";
@@ -20,6 +21,8 @@ const flushTree = Reflect.get(Tree.prototype, "flush");
 const commitFiles = Reflect.get(Tree.prototype, "commit");
 
 type Files = Readonly<Record<string, string>>;
+
+const deletedIn = (list = "[]") => decodeNames(list).filter((each) => !isNote(each));
 
 function newNode() {
   const top = newFolder();
@@ -158,14 +161,14 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     const files = { page: "1", setup: "1", "install/a/b": "1", "lib/a": "1", "lib/b": "1" };
     let node = newNode();
     await node.sync(files);
-    expect(await node.directories.exportDeletions(node.path)).toBeUndefined();
+    expect(deletedIn(await node.directories.exportState(node.path))).toEqual([]);
     for (const name of ["setup", "install", "lib/b"]) fs.rmSync(join(node.path, name), { recursive: true });
     for (let move = 0; move < moves; move++) {
-      const list = (await node.directories.exportDeletions(node.path)) ?? "";
+      const list = (await node.directories.exportState(node.path)) ?? "";
       const left = node.texts();
       node = newNode();
       writeTree(`${node.path}.staging`, left);
-      await node.directories.importDeletions(node.path, `${node.path}.staging`, list);
+      await node.directories.importState(node.path, `${node.path}.staging`, list);
       fs.renameSync(`${node.path}.staging`, node.path);
     }
     await node.sync({ a: "1", b: "1" }, { path: join(node.path, "lib") });
@@ -179,6 +182,30 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     node.write({ page: "1" });
     await node.sync(files);
     expect(node.texts()).toEqual(files);
+  });
+
+  test("after a move, a modified file is a conflict only if the project has changed it", async () => {
+    const from = newNode();
+    const to = newNode();
+    const files = { lock: "2", reverted: "2", both: "2" };
+    await from.sync(files);
+    from.write({ lock: "by a task", reverted: "old", both: "by a task" });
+    writeTree(to.path, from.texts());
+    await to.directories.importState(to.path, to.path, (await from.directories.exportState(from.path)) ?? "[]");
+    async function* otherVersions() {
+      yield to.copyOf({ reverted: "old" });
+    }
+    expect([await to.sync({ ...files, both: "3" }, { otherVersions }), to.texts()]).toEqual([["both"], from.texts()]);
+  });
+
+  test("the notes of a forged label neither set an owner nor exceed the label", async () => {
+    const node = newNode();
+    node.write({ page: "1" });
+    const forged = [ownerNote("files", { ...user, uid: -1 }), `owner:${randomBytes(30_000).toString("hex")}`];
+    await node.directories.importState(node.path, node.path, JSON.stringify(forged));
+    expect(await node.directories.exportState(node.path)).toBe("[]");
+    expect(await node.sync({ page: "1" })).toEqual([]);
+    expect((await new PathRecords<SyncRecord>(node.records).read(node.path))?.owner?.uid).not.toBe(-1);
   });
 
   test("thousands of deletions fit into the label, and beyond that their directories do", () => {
@@ -196,10 +223,10 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     const to = newNode();
     await from.sync(files);
     for (const name of names) fs.rmSync(join(from.path, name));
-    const list = (await from.directories.exportDeletions(from.path)) ?? "[]";
-    expect(decodeNames(list)).toHaveLength(1);
+    const list = (await from.directories.exportState(from.path)) ?? "[]";
+    expect(deletedIn(list)).toHaveLength(1);
     writeTree(`${to.path}.staging`, kept);
-    await to.directories.importDeletions(to.path, `${to.path}.staging`, list);
+    await to.directories.importState(to.path, `${to.path}.staging`, list);
     fs.renameSync(`${to.path}.staging`, to.path);
     await to.sync(files);
     expect(to.texts()).toEqual(kept);
@@ -216,10 +243,10 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
       await from.sync(files, { path });
       fs.rmSync(join(path, "setup"));
     }
-    const list = (await from.directories.exportDeletions(from.path)) ?? "[]";
-    expect(JSON.parse(list)).toHaveLength(1);
+    const list = (await from.directories.exportState(from.path)) ?? "[]";
+    expect(deletedIn(list)).toHaveLength(1);
     writeTree(`${to.path}.staging`, from.texts());
-    await to.directories.importDeletions(to.path, `${to.path}.staging`, list);
+    await to.directories.importState(to.path, `${to.path}.staging`, list);
     fs.renameSync(`${to.path}.staging`, to.path);
     await to.sync(files, { path: join(to.path, "www") });
     expect(to.texts()).toEqual({ "www/page": "1" });

@@ -114,6 +114,7 @@ export class CheckoutRecovery {
         paths: { names, apart: homedDirectories(store), required: [] },
         repository: this.#target.repositoryOf(id),
         snapshotId: snapshot.id,
+        labels: snapshot.labels,
       },
       signal,
     );

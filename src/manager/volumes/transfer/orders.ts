@@ -27,7 +27,7 @@ export type StepOrder =
   | Step<TransferStep.LOAD, "repository" | "snapshotId" | "load">
   | Step<TransferStep.DUMP, "repository" | "snapshot" | "dump">
   | Step<TransferStep.SAVE_PATHS, "repository" | "snapshot" | "paths">
-  | Step<TransferStep.RESTORE_PATHS, "repository" | "snapshotId" | "paths">
+  | Step<TransferStep.RESTORE_PATHS, "repository" | "snapshotId" | "paths" | "labels">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">

@@ -7,8 +7,8 @@ import type { LaidFiles } from "../../../gen/skep/v1/copies.js";
 import { deepEqual, sentRootName, withParents } from "../../../model/index.js";
 import { type Claimant, isSameOwner, nextOwner, type User } from "../ownership.js";
 import type { SyncedDirectories, SyncRequest } from "../storage.js";
+import { type Carried, CarriedStates } from "./carried.js";
 import { CreatedDirectories, createdMode } from "./created.js";
-import { Deletions } from "./deletions.js";
 import { directoryContent, type Entries, isFileContent } from "./entries.js";
 import { FirstSync } from "./first-sync.js";
 import { distinct, type History, recognize, superseded } from "./history.js";
@@ -27,7 +27,7 @@ const root: User = { uid: 0, gid: 0, service: "", role: "root writer" };
 export class HostSyncedDirectories implements SyncedDirectories {
   readonly #records: PathRecords<SyncRecord>;
   readonly #created: CreatedDirectories;
-  readonly #deletions: Deletions;
+  readonly #carried: CarriedStates;
   readonly #replaced: ReplacedFiles;
   readonly #first: FirstSync;
   readonly #log: Log;
@@ -35,7 +35,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
   constructor(recordsDirectory: string, log: Log) {
     this.#records = new PathRecords(recordsDirectory);
     this.#created = new CreatedDirectories(join(recordsDirectory, "created"));
-    this.#deletions = new Deletions(join(recordsDirectory, "deleted"), log);
+    this.#carried = new CarriedStates(join(recordsDirectory, "deleted"), log);
     this.#replaced = new ReplacedFiles(join(dirname(recordsDirectory), "replaced-files"), log);
     this.#first = new FirstSync(this.#records, dirname(recordsDirectory));
     this.#log = log;
@@ -87,12 +87,12 @@ export class HostSyncedDirectories implements SyncedDirectories {
     return undefined;
   }
 
-  exportDeletions(path: string): Promise<string | undefined> {
-    return this.#deletions.export(path, this.#records);
+  exportState(path: string): Promise<string | undefined> {
+    return this.#carried.export(path, this.#records);
   }
 
-  importDeletions(path: string, staging: string, list: string): Promise<void> {
-    return this.#deletions.import(path, staging, list);
+  importState(path: string, staging: string, list: string): Promise<void> {
+    return this.#carried.import(path, staging, list);
   }
 
   /** Never rejects. */
@@ -100,7 +100,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     await Promise.all([
       this.#records.prune(),
       this.#created.prune(),
-      this.#deletions.prune(),
+      this.#carried.prune(),
       this.#replaced.prune(),
     ]).catch((error: unknown) => this.#log.debug("pruning sync records failed", { error }));
   }
@@ -141,15 +141,17 @@ export class HostSyncedDirectories implements SyncedDirectories {
     // Emptying a directory resets it, unless the last version had no files.
     const isKnown = record?.birth === birth && (!isEmpty || (birth !== "" && record.base.length === 1));
     if (onlyIf === "filled" && isEmpty && !isKnown) return [];
-    const isShared = record === undefined && (await this.#isFromOtherMount(path));
-    const owner = (isEmpty && !isKnown) || isShared ? user : nextOwner(record?.owner ?? root, user);
+    const carried = isKnown || isEmpty ? undefined : await this.#carried.of(path);
+    const previous = carried?.owner ?? record?.owner;
+    const isShared = record === undefined && previous === undefined && (await this.#isFromOtherMount(path));
+    const owner = (isEmpty && !isKnown) || isShared ? user : nextOwner(previous ?? root, user);
     if (isEmpty) await this.#created.createParents(path);
     if (isShared) await this.#claimEntries(request);
     const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
-    const state = isKnown ? "known" : isEmpty ? "empty" : "replaced";
+    const state = carried ?? (isKnown ? "known" : "empty");
     const conflicts = isCurrent ? [] : await this.#update(request, record, state, owner);
     if (!isCurrent)
-      await settleNestedOwners(this.#records, path, owner, isShared || !isSameOwner(record?.owner ?? owner, owner));
+      await settleNestedOwners(this.#records, path, owner, isShared || !isSameOwner(previous ?? owner, owner));
     if (birth === "" && !hasOlderTasks)
       // @log A task edited a mounted file while an update replaced it. Merge `file` into `path`, and delete it.
       for (const file of await releaseInodes(path))
@@ -173,10 +175,11 @@ export class HostSyncedDirectories implements SyncedDirectories {
     await tree.flush();
   }
 
+  /** `state` is what the directory has brought along, if it has replaced the one that the record describes. */
   async #update(
     request: SyncRequest,
     record: SyncRecord | undefined,
-    state: "known" | "empty" | "replaced",
+    state: "known" | "empty" | Carried,
     owner: User,
   ): Promise<readonly string[]> {
     const { path, source } = request;
@@ -184,7 +187,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const files = await readSource(source);
     const wanted = files.entries;
     await using tree = new Tree(path, owner, (name) => wanted.get(name)?.mode ?? 0o755);
-    const fetched = state === "replaced" ? await this.#fetchHistory(request) : [];
+    const carried = typeof state === "object" ? state : undefined;
+    const fetched = carried ? await this.#fetchHistory(request) : [];
     const history = [
       ...(fetched ?? []),
       ...(record?.history ?? []),
@@ -192,9 +196,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
       ...(record?.pending ?? []),
     ];
     const recovered = await recover(tree, new Map(state === "known" ? record?.base : []), new Map(record?.pending));
-    const base = new Map(state === "replaced" ? await recognize(tree, history) : recovered);
-    if (state === "replaced")
-      for (const [name, entry] of await this.#deletions.among(wanted, path, tree)) base.set(name, entry);
+    const base = new Map(carried ? await recognize(tree, history, wanted, carried) : recovered);
+    if (carried) for (const [name, entry] of await carried.deletedAmong(wanted, tree)) base.set(name, entry);
     const save = async (entries: Entries, rest: Pick<SyncRecord, "pending" | "source">): Promise<void> => {
       // Without the managers' versions the directory stays unknown, so the next sync asks again.
       const birth = fetched ? await birthOf(path) : "unknown";
@@ -206,7 +209,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
         ...rest,
       });
     };
-    const previous = state === "empty" ? root : (record?.owner ?? root);
+    const previous = state === "empty" ? root : (carried?.owner ?? record?.owner ?? root);
     if (!isSameOwner(previous, owner) && (state !== "empty" || (await birthOf(path)) !== ""))
       await visitByDirectory(new Set([sentRootName, ...base.keys()]).entries(), (name) =>
         tree.takeFrom(previous, name),
@@ -234,7 +237,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
   async #fetchHistory(request: SyncRequest): Promise<History | undefined> {
     let history: History = [];
     try {
-      for await (const copy of request.otherVersions()) history = distinct([...history, ...(await readSource(copy)).entries]);
+      for await (const copy of request.otherVersions())
+        history = distinct([...history, ...(await readSource(copy)).entries]);
       return history;
     } catch (error) {
       this.#log.debug("fetching earlier project files failed", { path: request.path, error });

@@ -1,6 +1,7 @@
 // Recognizes project files in a directory that was restored from a backup, which may hold any earlier release.
 
 import { append } from "../../../base/index.js";
+import type { Carried } from "./carried.js";
 import type { Entries, Entry } from "./entries.js";
 import { type Tree, visitByDirectory } from "./tree.js";
 
@@ -28,9 +29,15 @@ export function distinct(history: History): History {
 }
 
 /** Rebuilds the base of a sync: a file is the project's if any release had that content under that name. */
-export async function recognize(tree: Tree, history: History): Promise<Entries> {
+export async function recognize(
+  tree: Tree,
+  history: History,
+  wanted: Entries,
+  { isEditOf }: Carried,
+): Promise<Entries> {
   const versions = new Map<string, Entry[]>();
   for (const [name, entry] of history) append(versions, name, entry);
+  for (const [name, entry] of wanted) if (isEditOf(name, entry.content)) append(versions, name, entry);
   const base = new Map<string, Entry>();
   await visitByDirectory(versions, async (name, entries) => {
     const found = await tree.find(name);
@@ -38,7 +45,9 @@ export async function recognize(tree: Tree, history: History): Promise<Entries> 
     if (found === undefined || first === undefined) return;
     const equal = entries.filter(({ content }) => content === found.content);
     const match = equal.find(({ mode }) => mode === found.mode) ?? equal.at(-1);
-    if (match) base.set(name, { ...match, stamp: found.stamp });
+    const edited = entries.findLast(({ content }) => isEditOf(name, content));
+    if (edited && edited.content !== found.content) base.set(name, { ...edited, stamp: undefined });
+    else if (match) base.set(name, { ...match, stamp: found.stamp });
     // A task has edited a file that the project never changed, which is not a conflict.
     else if (entries.every(({ content }) => content === first.content)) base.set(name, { ...first, stamp: undefined });
   });

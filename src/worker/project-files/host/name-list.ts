@@ -13,11 +13,13 @@ const listBytesMax = 16 * 1024;
 const inflatedBytesMax = 16 * 1024 * 1024;
 
 /** If the names do not fit, directories take their place. A directory stands for every missing entry below it. */
-export function encodeNames(names: readonly string[]): string {
-  const json = JSON.stringify(names.toSorted());
+export function encodeNames(names: readonly string[], notes: readonly string[] = []): string {
+  const json = JSON.stringify([...names.toSorted(), ...notes]);
   if (Buffer.byteLength(json) < plainBytesMax) return json;
   const list = deflateRawSync(json).toString("base64url");
-  return list.length <= listBytesMax ? list : encodeNames(withDeepestAsParents(names));
+  if (list.length <= listBytesMax) return list;
+  // Only the notes of a forged archive are too long by themselves.
+  return encodeNames(withDeepestAsParents(names), names.some((name) => name.includes("/")) ? notes : []);
 }
 
 function withDeepestAsParents(names: readonly string[]): string[] {

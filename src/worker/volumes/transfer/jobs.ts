@@ -7,11 +7,11 @@ import type { DumpLoader } from "../../backups/dump-loader.js";
 import type { BackupStepsModules } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
 import type { QuiescedVolumes } from "../quiesced.js";
-import type { DeletionModules } from "./deletions.js";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.js";
 import { type PauseGuard, timerPauseGuard } from "./pause-guard.js";
 import { Quiescer } from "./quiescer.js";
 import { TransferSteps } from "./steps.js";
+import type { SyncStateModules } from "./sync-state.js";
 
 /** Longer than the leader waits for a silent node. */
 const leaseMs = 30_000;
@@ -20,7 +20,7 @@ const sweepMs = 60 * 60_000;
 
 export interface TransferJobsModules
   extends EngineModules,
-    DeletionModules,
+    SyncStateModules,
     Pick<BackupStepsModules, "nodeId" | "execs"> {
   /** Absent: the engine is on another host. */
   readonly volumeFiles?: VolumeFiles | undefined;

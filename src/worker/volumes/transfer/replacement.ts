@@ -5,11 +5,11 @@
 
 import type { EngineVolume } from "../../../engine/index.js";
 import { copyName, deepEqual, isFolderPath } from "../../../model/index.js";
-import { type DeletionModules, deletionsLabel, keepDeleted } from "./deletions.js";
 import type { Step, StepResult } from "./files.js";
 import { refuseRunning, refuseUnmovable, type StepVolumes, type StepVolumesModules } from "./step-volumes.js";
+import { keepSyncState, type SyncStateModules, syncStateLabel } from "./sync-state.js";
 
-type Modules = StepVolumesModules & DeletionModules;
+type Modules = StepVolumesModules & SyncStateModules;
 
 export class ReplacementSteps {
   readonly #modules: Modules;
@@ -24,7 +24,7 @@ export class ReplacementSteps {
     const { engine, files, log } = this.#modules;
     const { order, signal } = step;
     const name = order.volume;
-    const { [deletionsLabel]: deletions, ...labels } = order.labels;
+    const { [syncStateLabel]: syncState, ...labels } = order.labels;
     const old = await this.#volumes.find(name, signal);
     const installed = old && (await files.installed(old, order));
     if (installed) return { aside: installed.aside };
@@ -44,7 +44,7 @@ export class ReplacementSteps {
     }
     const target = await this.#volumes.create(name, labels, signal);
     refuseRunning(target);
-    if (deletions) await keepDeleted(deletions, staging, target, this.#modules);
+    if (syncState) await keepSyncState(syncState, staging, target, this.#modules);
     await files.install({ staging, target, aside: isAside ? undefined : aside }, step);
     log.info("volume installed", { name, ...(aside && { olderCopy: aside.name }) });
     // The data is in place, so the step must not fail any more. A sweep removes the empty rest.

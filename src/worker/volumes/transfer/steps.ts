@@ -13,7 +13,6 @@ import type { DumpLoader } from "../../backups/dump-loader.js";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.js";
 import { BackupSteps, type BackupStepsModules } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
-import { type DeletionModules, withDeletions } from "./deletions.js";
 import type { ArchiveFacts, Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
 import { replacingLabels, stagingBaseOf } from "./folders.js";
 import type { Quiescer } from "./quiescer.js";
@@ -27,10 +26,11 @@ import {
   stagingRemovedError,
   stepsOfVolumes,
 } from "./step-volumes.js";
+import { type SyncStateModules, withSyncState } from "./sync-state.js";
 
 export interface TransferStepsModules
   extends EngineModules,
-    DeletionModules,
+    SyncStateModules,
     Pick<BackupStepsModules, "nodeId" | "execs"> {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
@@ -209,7 +209,7 @@ export class TransferSteps {
     await this.#backups.check(step);
     const { agesAtMs } = step.order;
     if (agesAtMs !== undefined) return { ages: await this.#modules.files.ages?.(volume, agesAtMs, step.signal) };
-    return factsOf(step.order.isFinal ? await withDeletions(volume, this.#modules) : volume);
+    return factsOf(step.order.isFinal ? await withSyncState(volume, this.#modules) : volume);
   }
 
   /** Pulls a missing image. The task pulls a tag again when it starts, and falls back to this image. */
@@ -227,7 +227,7 @@ export class TransferSteps {
   async #pack(step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const volume = await this.#volumes.source(step);
-    const facts = factsOf(await withDeletions(volume, this.#modules));
+    const facts = factsOf(await withSyncState(volume, this.#modules));
     if (step.order.isSnapshot) return files.pack(await this.#volumes.staging(step), facts, step);
     const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
     const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);
@@ -236,12 +236,12 @@ export class TransferSteps {
   }
 
   async #upload(step: Step): Promise<StepResult> {
-    const volume = await withDeletions(await this.#volumes.source(step), this.#modules);
+    const volume = await withSyncState(await this.#volumes.source(step), this.#modules);
     return this.#backups.upload(volume, await this.#volumes.staging(step), factsOf(volume), step);
   }
 
   async #publish(step: Step): Promise<StepResult> {
-    const volume = await withDeletions(await this.#volumes.source(step), this.#modules);
+    const volume = await withSyncState(await this.#volumes.source(step), this.#modules);
     return this.#backups.publish(volume, factsOf(volume), step);
   }
 
