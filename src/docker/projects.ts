@@ -54,6 +54,8 @@ export interface StackDeclaration {
   readonly WrittenPaths?: readonly string[];
   /** Those of `Paths` that are single files. */
   readonly FilePaths?: readonly string[];
+  /** The sources that hold the data of several other mounts, all of which their service must see. */
+  readonly TreePaths?: readonly string[];
   readonly Source?: StackSource;
 }
 

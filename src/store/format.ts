@@ -217,6 +217,8 @@ export const additions = {
   "stackLock.declared.writtenPaths": 9,
   "project.declared.filePaths": 9,
   "stackLock.declared.filePaths": 9,
+  "project.declared.treePaths": 9,
+  "stackLock.declared.treePaths": 9,
   "volume.provisionalHome": 9,
   "volume.stack": 6,
   "task.status.container.unnamed": 6,

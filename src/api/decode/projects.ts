@@ -51,6 +51,7 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
     paths: textsOf(body, "Paths").slice(0, projectEntriesMax),
     writtenPaths: textsOf(body, "WrittenPaths").slice(0, projectEntriesMax),
     filePaths: textsOf(body, "FilePaths").slice(0, projectEntriesMax),
+    treePaths: textsOf(body, "TreePaths").slice(0, projectEntriesMax),
     source: source && {
       directory: textOf(source, "Directory"),
       directoryId: textOf(source, "DirectoryID"),

@@ -35,6 +35,7 @@ function encodeDeclaration({
   paths,
   writtenPaths,
   filePaths,
+  treePaths,
   source,
 }: ProjectDeclaration): StackDeclaration {
   return {
@@ -50,6 +51,7 @@ function encodeDeclaration({
     ...(paths.length > 0 && { Paths: paths }),
     ...(writtenPaths.length > 0 && { WrittenPaths: writtenPaths }),
     ...(filePaths.length > 0 && { FilePaths: filePaths }),
+    ...(treePaths.length > 0 && { TreePaths: treePaths }),
     ...(source && {
       Source: { Directory: source.directory, DirectoryID: source.directoryId, RepositoryIDs: source.repositoryIds },
     }),

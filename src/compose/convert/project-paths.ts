@@ -29,6 +29,17 @@ export function writtenPathsOf(services: Tree | undefined): ReadonlyMap<string, 
   return new Map(written.filter(([path]) => isFolderPath(path)).toReversed());
 }
 
+/** The paths that these services bind, except where the file chooses their nodes. Those see only their own node's files. */
+export function placedPathsOf(services: Tree | undefined): ReadonlySet<string> {
+  const paths = entriesOf(services).flatMap(([, service]) => {
+    const deploy = child(service, "deploy");
+    const constraints = itemsOf(child(child(deploy, "placement"), "constraints"));
+    const hasOwnNodes = constraints.length > 0 || textAt(deploy, "mode")?.startsWith("global");
+    return hasOwnNodes ? [] : mountTreesIn(service).flatMap((mount) => textAt(mount, "source") ?? []);
+  });
+  return new Set(paths.filter(isFolderPath));
+}
+
 /** The mounts of all services and their `pre_start` steps. */
 export function mountTreesOf(project: Tree | undefined): readonly Tree[] {
   return entriesOf(child(project, "services")).flatMap(([, service]) => mountTreesIn(service));

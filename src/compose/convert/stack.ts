@@ -24,7 +24,7 @@ import {
 import { convertPayloads, omittedFilesOf, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
-import { projectPathsOf, writtenPathsOf } from "./project-paths.js";
+import { placedPathsOf, projectPathsOf, writtenPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
 import type { Defaults, Scope } from "./scope.js";
 import { convertService, platformOf, type StackService } from "./service.js";
@@ -57,6 +57,8 @@ export interface Stack {
   readonly projectPaths: ReadonlyMap<string, string>;
   /** `/home/alice/shop/data` → `db`, for each bind mount without `:ro`, also in the services of other profiles. */
   readonly writtenPaths: ReadonlyMap<string, string>;
+  /** The paths that a service of any profile binds, and by which the scheduler places it. */
+  readonly placedPaths: ReadonlySet<string>;
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
@@ -142,6 +144,7 @@ async function convert(
     folders: projectFoldersOf(scope),
     projectPaths: projectPathsOf(scope),
     writtenPaths: writtenPathsOf(allServices),
+    placedPaths: placedPathsOf(allServices),
   };
 }
 

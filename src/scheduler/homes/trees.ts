@@ -2,11 +2,12 @@
 
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { hasOneSlot, isWithin, type LocalData } from "../../model/index.js";
+import { hasOneSlot, isWithin, type LocalData, stackOf } from "../../model/index.js";
 import {
   type DataUser,
   hasOwner,
   homedVolumesOf,
+  homesInTree,
   nestedHomesOf,
   type TreeNeighbour,
   treeMountsOf,
@@ -23,6 +24,8 @@ export interface Tree {
   readonly homes: readonly Volume[];
   /** Empty if it has homes. */
   readonly neighbours: readonly TreeNeighbour[];
+  /** The nodes with other data in a parent that the project mounts. Empty if it has homes or neighbours. */
+  readonly siblingNodeIds: readonly string[];
   readonly isReplicated: boolean;
   /** The home of the slot's other data. */
   readonly ownHome: string | undefined;
@@ -33,14 +36,28 @@ export function treesOf(view: View, user: DataUser): readonly Tree[] {
     if (view.table("volume").get(mount.id)) return [];
     const homes = nestedHomesOf(view, user, [mount]);
     const neighbours = homes.length > 0 ? [] : treeNeighboursOf(view, user.serviceName, mount);
-    return homes.length + neighbours.length > 0
-      ? { mount, homes, neighbours, isReplicated: !hasOneSlot(user.spec), ownHome: homedVolumesOf(view, user)[0]?.home }
-      : [];
+    const siblingNodeIds = homes.length + neighbours.length > 0 ? [] : siblingNodesOf(view, user, mount);
+    if (homes.length + neighbours.length + siblingNodeIds.length === 0) return [];
+    const ownHome = homedVolumesOf(view, user)[0]?.home;
+    return { mount, homes, neighbours, siblingNodeIds, isReplicated: !hasOneSlot(user.spec), ownHome };
   });
 }
 
-export function treeNodeIds({ homes, neighbours }: Tree): readonly string[] {
-  return [...new Set([...homes.map(({ home }) => home), ...neighbours.map(({ task }) => task.nodeId)])];
+/** The project's record names the parent, because its service may start last, or only through `compose run`. */
+function siblingNodesOf(view: View, { spec, serviceName }: DataUser, mount: LocalData): readonly string[] {
+  const { treePaths = [] } = view.table("project").get(stackOf(spec) ?? "")?.declared ?? {};
+  return treePaths
+    .filter((parent) => mount.isWritten && isWithin(mount.id, parent))
+    .flatMap((id) => [
+      ...homesInTree(view, id).map(({ home }) => home),
+      ...treeNeighboursOf(view, serviceName, { ...mount, id, isWritten: false }).map(({ task }) => task.nodeId),
+    ]);
+}
+
+export function treeNodeIds({ homes, neighbours, siblingNodeIds }: Tree): readonly string[] {
+  return [
+    ...new Set([...homes.map(({ home }) => home), ...neighbours.map(({ task }) => task.nodeId), ...siblingNodeIds]),
+  ];
 }
 
 export interface TreeQuery {
@@ -66,9 +83,10 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   const neighbours = tree.neighbours.filter(
     ({ task, mount }) => !(isEverywhere && isWithin(path, mount.id)) && fits(task.nodeId),
   );
-  const nodeIds = treeNodeIds({ ...tree, neighbours });
+  const nodeIds = treeNodeIds({ ...tree, neighbours, siblingNodeIds: tree.siblingNodeIds.filter(fits) });
   if (nodeIds.length === 0) return undefined;
-  const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : `${neighbours[0]?.service} mounts it too`;
+  const others = neighbours[0] ? `${neighbours[0].service} mounts it too` : "the project mounts its parent too";
+  const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : others;
   const text = `${where}, and no suitable node has those files of ${path}`;
   const canJoin = (nodeId: string): boolean => fits(nodeId) && (tree.ownHome ?? nodeId) === nodeId;
   const mayLeave = readsOwnCopy(view, tree) && (tree.isReplicated || !nodeIds.some(canJoin));

@@ -84,6 +84,8 @@ export interface ProjectDeclaration {
   readonly writtenPaths: readonly string[];
   /** Those of `paths` that are single files. */
   readonly filePaths: readonly string[];
+  /** The sources that hold the data of several other mounts, all of which their service must see. */
+  readonly treePaths: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -548,6 +550,7 @@ function createBaseProjectDeclaration(): ProjectDeclaration {
     paths: [],
     writtenPaths: [],
     filePaths: [],
+    treePaths: [],
   };
 }
 
@@ -573,6 +576,9 @@ export const ProjectDeclaration = {
     }
     for (const v of message.filePaths) {
       writer.uint32(98).string(v!);
+    }
+    for (const v of message.treePaths) {
+      writer.uint32(106).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -634,6 +640,13 @@ export const ProjectDeclaration = {
 
           message.filePaths.push(reader.string());
           continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.treePaths.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -658,6 +671,7 @@ export const ProjectDeclaration = {
     message.paths = object.paths?.map((e) => e) || [];
     message.writtenPaths = object.writtenPaths?.map((e) => e) || [];
     message.filePaths = object.filePaths?.map((e) => e) || [];
+    message.treePaths = object.treePaths?.map((e) => e) || [];
     return message;
   },
 };
