@@ -58,6 +58,7 @@ test.each(["laptop", "server"] as const)(
     await must("backup restore --all --yes");
     await swarm.cluster.advance(30_000);
     expect(textsAt("web /app.db")).toEqual({ "": "rows" });
+    expect(swarm.problems()).not.toContain("did not get");
   },
 );
 

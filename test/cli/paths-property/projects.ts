@@ -54,7 +54,7 @@ export function drawProject(seed: number): Project {
 export const shown = (path: string): string => (path === "" ? "." : `./${path}`);
 export const isDirectory = ({ path }: Mount): boolean => path !== file;
 
-export function composeFileOf({ services }: Project): string {
+export function composeFileOf({ services }: Project, isUngrouped = false): string {
   const lines = services.map(({ name, user, mounts, isTool }) => {
     const volumes = [
       // The simulator's checks take a service's first mount for a named volume.
@@ -65,7 +65,11 @@ export function composeFileOf({ services }: Project): string {
         ...(path === "" ? [{ type: "tmpfs", target: `/m${at}/node_modules` }] : []),
       ]),
     ];
-    return `  ${name}: ${JSON.stringify({ image: "app:1", user, volumes, ...(isTool && { profiles: ["tools"] }) })}`;
+    const more = {
+      ...(isTool && { profiles: ["tools"] }),
+      ...(isUngrouped && { deploy: { labels: { "skep.group": "none" } } }),
+    };
+    return `  ${name}: ${JSON.stringify({ image: "app:1", user, volumes, ...more })}`;
   });
   return ["name: shop", "services:", ...lines].join("\n");
 }

@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { drawSeeds } from "../../support/seeds.js";
 import { composeFileOf, drawProject, type Project, permutationsOf } from "./projects.js";
-import { type Life, live } from "./run.js";
+import { type Life, live, moveAtOnce, spread } from "./run.js";
 
 const service = (name: string, ...mounts: readonly string[]) => ({
   name,
@@ -32,20 +32,38 @@ const named: Readonly<Record<string, Project>> = {
   },
 };
 
+const siblings: Project = {
+  ...files,
+  from: "laptop",
+  services: [service("web", "data/uploads"), service("db", "data/pg"), service("dump", "data:ro")],
+};
+
 const { first, all } = drawSeeds(0);
 const repeated = process.env["SIM_SEED"]?.split(",").map(Number);
-/** They found faults in read-only parents of other mounts. */
-const known = [7, 9];
+/** They found faults in read-only parents of other mounts, and in the owners of nested mounts. */
+const known = [7, 9, 855_945_623];
 const seeds = repeated ?? [...known, ...all.filter((seed) => seed >= first)];
-const projects = [
-  ...(repeated ? [] : Object.entries(named)),
-  ...seeds.map((seed) => [`the project of SIM_SEED=${seed}`, drawProject(seed)] as const),
-];
+const drawn = seeds.map((seed) => [`the project of SIM_SEED=${seed}`, drawProject(seed)] as const);
+const projects = [...(repeated ? [] : Object.entries(named)), ...drawn];
 
-test.each(projects)("every path is accounted for in %s", { timeout: 600_000 }, async (_, project) => {
+test.each(projects)("every path is accounted for in %s", { timeout: 600_000 }, (_, project) =>
+  inEveryOrder(project, live),
+);
+
+test.each(projects)("the order of starts does not decide a move in %s", { timeout: 600_000 }, (_, project) =>
+  inEveryOrder(project, moveAtOnce),
+);
+
+test.each([["two directories with one reader", siblings] as const, ...drawn])(
+  "on several nodes, tasks see each other's writes in %s",
+  { timeout: 600_000 },
+  (_, project) => inEveryOrder(project, spread),
+);
+
+async function inEveryOrder(project: Project, run: typeof live): Promise<void> {
   const lives: (Life & { readonly order: string })[] = [];
   for (const order of permutationsOf(project.services))
-    lives.push({ ...(await live(project, order)), order: order.map(({ name }) => name).join(", ") });
+    lives.push({ ...(await run(project, order)), order: order.map(({ name }) => name).join(", ") });
   const outcomes = new Set(lives.map(({ outcome }) => JSON.stringify(outcome)));
   const failures = [
     ...lives.flatMap(({ failures, order }) => failures.map((text) => `${text} [${order}]`)),
@@ -58,4 +76,4 @@ test.each(projects)("every path is accounted for in %s", { timeout: 600_000 }, a
       "\n",
     ),
   );
-});
+}

@@ -1,5 +1,6 @@
 // Takes a project through its life in one order of starts, as a user would who runs every suggested command as printed.
 
+import { existsSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { composeFileOf, isDirectory, type Project, type Service, shown } from "./projects.js";
 import { type SeenMount, type Swarm, startSwarm } from "./swarm.js";
@@ -9,22 +10,47 @@ export interface Life {
   /** Each broken rule, with its details. */
   readonly failures: readonly string[];
   /** What must not depend on the order. */
-  readonly outcome: { readonly roles: readonly string[]; readonly unsaved: readonly string[]; readonly move: string };
+  readonly outcome?: {
+    readonly roles?: readonly string[];
+    readonly unsaved?: readonly string[];
+    readonly move: string;
+  };
   readonly transcript: string;
 }
 
 const isInside = (name: string, directory: string): boolean =>
   directory === "" || name === directory || name.startsWith(`${directory}/`);
 
-export async function live(project: Project, order: readonly Service[]): Promise<Life> {
+async function begin(project: Project, order: readonly Service[], hosts: readonly string[] = []) {
   const swarm = await startSwarm(project.from);
+  for (const name of hosts) await swarm.join(name);
   const user = new User(project, swarm);
-  const texts = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, "A=1"]));
-  swarm.save({ ...texts(project.tracked), "compose.yaml": composeFileOf(project) });
+  swarm.save({ ...texts(project.tracked), "compose.yaml": composeFileOf(project, hosts.length > 0) });
   swarm.save(texts(project.ignored), false);
   for (const { name, isTool } of order)
     await user.deploy(isTool ? `run --rm --interactive=false FLAGS ${name}` : `up -d FLAGS ${name}`);
   await user.deploy("up -d FLAGS");
+  return { swarm, user };
+}
+
+const texts = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, "A=1"]));
+
+/** Starts a project from a laptop on three nodes. No group keeps its services together, as under `stack deploy`. */
+export async function spread(project: Project, order: readonly Service[]): Promise<Life> {
+  const { swarm, user } = await begin({ ...project, from: "laptop" }, order, ["w2", "w3"]);
+  user.requireWritesSeen();
+  return { failures: user.failures, transcript: swarm.transcript.join("") };
+}
+
+/** Moves a project straight after its first starts, whose traces a later deploy could erase. */
+export async function moveAtOnce(project: Project, order: readonly Service[]): Promise<Life> {
+  const { swarm, user } = await begin(project, order);
+  const move = await user.move();
+  return { failures: user.failures, outcome: { move }, transcript: swarm.transcript.join("") };
+}
+
+export async function live(project: Project, order: readonly Service[]): Promise<Life> {
+  const { swarm, user } = await begin(project, order);
   const roles = await user.roles();
   if (project.from === "laptop") {
     // The developer runs the project on the laptop too.
@@ -34,6 +60,7 @@ export async function live(project: Project, order: readonly Service[]): Promise
     swarm.save({ "conf/site": "A=2", "www/index": "A=2" });
     await user.deploy("up -d");
     user.requireDeployed(["conf/site", "www/index"], "A=2");
+    user.editAsTask("www/index");
   } else swarm.save({ "conf/site": "edited on the server" });
   await user.must("backup init /mnt/backups");
   const unsaved = await user.backUp();
@@ -94,6 +121,27 @@ class User {
         for (const name of names.filter((each) => isInside(each, path)))
           if (seen[`${service} /m${at}`]?.tree[`/${name}`.slice((path && path.length + 1) || 0)]?.text !== text)
             this.failures.push(`a task reads what was deployed: ${name} in ${service} /m${at}`);
+  }
+
+  requireWritesSeen(): void {
+    const seen = this.#swarm.seen();
+    const { services } = this.#project;
+    const writes = services.flatMap(({ name, mounts }) =>
+      mounts.flatMap((each) =>
+        each.isWritable && isDirectory(each) ? `${each.path}/by-${name}`.replace(/^\//, "") : [],
+      ),
+    );
+    for (const { name: service, mounts } of services.filter(({ isTool }) => !isTool))
+      for (const [at, { path }] of mounts.entries())
+        for (const name of writes.filter((each) => isInside(each, path)))
+          if (!seen[`${service} /m${at}`]?.tree[`/${name}`.slice((path && path.length + 1) || 0)])
+            this.failures.push(`a task sees what others write: ${name} in ${service} /m${at}`);
+  }
+
+  /** Modifies a project file on the node, if a task may write it. */
+  editAsTask(name: string): void {
+    const path = `${this.#swarm.realOn("w1")(this.#swarm.checkout)}/${name}`;
+    if (this.written.some((each) => isInside(name, each)) && existsSync(path)) writeFileSync(path, "by a task");
   }
 
   /** The role of each mount. It must be the same with and without the profile. */
@@ -182,6 +230,7 @@ class User {
 
   #requireSame(rule: string, before: Readonly<Record<string, SeenMount>>, unsaved: readonly string[]): void {
     const after = this.#swarm.seen();
+    if (this.#swarm.problems().includes("did not get")) this.failures.push(`${rule}: a file is in conflict`);
     for (const [key, { path, tree }] of Object.entries(before)) {
       const isCompared = (name: string) =>
         !name.includes(".skep-aside-") &&

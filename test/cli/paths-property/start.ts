@@ -1,7 +1,6 @@
 // Starts a swarm with one project, for the cases that are written by hand.
 
 import { expect } from "vitest";
-import { scan } from "../../../src/manager/insight/problems/scan.js";
 import { startSwarm } from "./swarm.js";
 import { readTree, type Tree } from "./trees.js";
 
@@ -31,11 +30,6 @@ export async function start(
     return out;
   };
   const textsAt = (key: string) => Object.fromEntries(textsOf(swarm.seen()[key]?.tree ?? {}));
-  const problems = () =>
-    scan({ view: swarm.cluster.store, managers: new Map(), nowMs: swarm.cluster.clock.now() })
-      .map(({ message }) => message)
-      .join("\n")
-      .replaceAll(swarm.checkout, () => "$PWD");
   const homes = () => [...swarm.cluster.store.table("volume").all()].map(({ id }) => id.slice(swarm.checkout.length));
-  return { ...swarm, must, textsAt, problems, homes, onHost: swarm.realOn("w1")(swarm.checkout) };
+  return { ...swarm, must, textsAt, homes, onHost: swarm.realOn("w1")(swarm.checkout) };
 }

@@ -7,6 +7,7 @@ import { gunzipSync } from "node:zlib";
 import { expect } from "vitest";
 import { readAll, silentLog, singleChunk, sleep } from "../../../src/base/index.js";
 import type { Engine } from "../../../src/engine/index.js";
+import { scan } from "../../../src/manager/insight/problems/scan.js";
 import { isWithin } from "../../../src/model/index.js";
 import { MemoryRestic } from "../../../src/restic/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
@@ -84,6 +85,10 @@ export async function startSwarm(from: "laptop" | "server", level?: number) {
       syncedDirectories: awaited({
         sync: async (request) => (await synced.sync({ ...request, path: real(request.path) })).map(logical),
         create: (path, ...rest) => synced.create(real(path), ...rest),
+        exportState: (path) => synced.exportState(real(path)),
+        // Here a staging copy has its files at its mount point.
+        importState: (path, staging, list) =>
+          synced.importState(real(path), real(staging.replace(/tree$/, "_data")), list),
         mayClaim: (path, seniority) => synced.mayClaim(real(path), seniority),
       }),
     };
@@ -148,6 +153,12 @@ export async function startSwarm(from: "laptop" | "server", level?: number) {
       transcript.push(`$ skep ${line}\n${out}`);
       return { exit: result.exit, out };
     },
+    /** The messages of the current problems. */
+    problems: (): string =>
+      scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() })
+        .map(({ message }) => message)
+        .join("\n")
+        .replaceAll(checkout, () => "$PWD"),
     /** What the running tasks see of the project, by service and target. */
     seen(): Readonly<Record<string, SeenMount>> {
       const entries = cluster.hosts.flatMap(({ name, engine }) =>

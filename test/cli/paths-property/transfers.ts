@@ -1,6 +1,7 @@
 // The steps of moves and backups on a simulated host whose directories are real.
 
 import * as fs from "node:fs";
+import { dirname } from "node:path";
 import { readAll, singleChunk } from "../../../src/base/index.js";
 import type { EngineVolume } from "../../../src/engine/index.js";
 import { SendScope } from "../../../src/gen/skep/v1/transfer.js";
@@ -19,8 +20,9 @@ export function transfersOn(real: (path: string) => string): Partial<VolumeFiles
   const digestOf = (volume: EngineVolume) => JSON.stringify(treeOf(volume));
   const remove = (path: string) => fs.rmSync(real(path), { recursive: true, force: true });
   const rename = (from: string, to: string) => {
-    replaceTree(real(to), readTree(real(from)));
-    remove(from);
+    remove(to);
+    fs.mkdirSync(dirname(real(to)), { recursive: true });
+    fs.renameSync(real(from), real(to));
   };
   const ownTreeOf = (path: string, skipped: readonly string[]) =>
     readTree(real(path), (each) => each.includes(".skep-") || skipped.some((name) => each === real(`${path}/${name}`)));
