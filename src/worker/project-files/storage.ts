@@ -28,6 +28,8 @@ export interface SyncedDirectories {
   sync(request: SyncRequest): Promise<readonly string[]>;
   /** Creates a directory unless the path exists. With `claims`, the owner also gets a directory that is unclaimed. */
   create(path: string, owner: Claimant, claims: boolean, writingService?: string): Promise<void>;
+  /** Creates the missing parents of a directory that is about to arrive, so that a later mount of one can claim it. */
+  createParents?(path: string): Promise<void>;
   /** Whether the node created the directory, and no older task has needed to own it. */
   mayClaim?(path: string, seniority: string | undefined): Promise<boolean>;
   /** Describes the deleted and modified project files and their owner. Undefined: the path has no project files. */

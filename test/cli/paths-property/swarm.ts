@@ -89,6 +89,7 @@ export async function startSwarm(from: "laptop" | "server", level?: number) {
         // Here a staging copy has its files at its mount point.
         importState: (path, staging, list) =>
           synced.importState(real(path), real(staging.replace(/tree$/, "_data")), list),
+        createParents: (path) => synced.createParents(real(path)),
         mayClaim: (path, seniority) => synced.mayClaim(real(path), seniority),
       }),
     };

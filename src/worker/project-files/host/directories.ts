@@ -62,6 +62,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
     }
   }
 
+  createParents(path: string): Promise<void> {
+    return this.#created.createParents(path);
+  }
+
   async mayClaim(path: string, seniority: string | undefined): Promise<boolean> {
     return (await this.#created.isUnclaimed(path, seniority)) && !(await this.#isSynced(path));
   }

@@ -6,6 +6,7 @@
 import { SwarmError } from "../../../base/index.js";
 import type { Engine, EngineVolume } from "../../../engine/index.js";
 import { copyName, folderKey, isBindFolder, isWithin, parseCopyName } from "../../../model/index.js";
+import type { SyncedDirectories } from "../../project-files/storage.js";
 
 /** The folders of the engine's host. */
 export interface HostFolders {
@@ -38,8 +39,10 @@ export function replacingLabels(id: string): EngineVolume["labels"] {
 export class VolumesAndFolders {
   readonly #engine: Engine;
   readonly #hostFolders: HostFolders | undefined;
+  readonly #synced: SyncedDirectories | undefined;
 
-  constructor(engine: Engine, folders: HostFolders | undefined) {
+  constructor(engine: Engine, folders: HostFolders | undefined, synced: SyncedDirectories | undefined) {
+    this.#synced = synced;
     this.#engine = engine;
     this.#hostFolders = folders;
   }
@@ -58,6 +61,7 @@ export class VolumesAndFolders {
     if (beside) await this.#folders.requireReplaceable(await this.#pathOf(labels[besideLabel] ?? ""));
     await this.#engine.createVolume(name, labels, signal);
     if (beside === undefined) return;
+    await this.#synced?.createParents?.(beside);
     await this.#folders.make(beside, true);
     await this.#folders.make(`${beside}/_data`);
   }

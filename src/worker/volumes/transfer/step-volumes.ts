@@ -8,9 +8,10 @@ import type { EngineModules } from "../../engine-modules.js";
 import { toCopyUser } from "../copies.js";
 import type { Step, TransferKey, VolumeFiles } from "./files.js";
 import { stagingBaseOf, VolumesAndFolders } from "./folders.js";
+import type { SyncStateModules } from "./sync-state.js";
 import { withTrueStates } from "./true-states.js";
 
-export interface StepVolumesModules extends EngineModules {
+export interface StepVolumesModules extends EngineModules, Pick<SyncStateModules, "syncedDirectories"> {
   readonly files: VolumeFiles;
   readonly loader?: DumpLoader | undefined;
 }
@@ -21,7 +22,7 @@ export class StepVolumes {
 
   constructor(modules: StepVolumesModules) {
     this.#modules = modules;
-    this.#volumes = new VolumesAndFolders(modules.engine, modules.files.folders);
+    this.#volumes = new VolumesAndFolders(modules.engine, modules.files.folders, modules.syncedDirectories);
   }
 
   async source({ order, signal }: Step): Promise<EngineVolume> {
