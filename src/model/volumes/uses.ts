@@ -7,6 +7,7 @@ import { cleanPath } from "../access/task-socket.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 import { expandSource } from "../tasks/templates.js";
+import { isWithin } from "./folders.js";
 
 export interface DataUse {
   /** The volume's name or the folder's path, in this slot. */
@@ -119,6 +120,11 @@ export function isDataMount(mount: Mount): boolean {
 /** Whether the node fills this path with project files before a task starts. */
 export function syncsFilesTo(spec: ServiceSpec, path: string): boolean {
   return allMountsOf(spec).some(({ source, files }) => files && source === path);
+}
+
+/** The same for the path or one of its parents. */
+export function syncsTreeOf(spec: ServiceSpec, path: string): boolean {
+  return allMountsOf(spec).some(({ source, files }) => files && isWithin(path, source));
 }
 
 function isNamed({ type, source }: Mount): boolean {

@@ -23,6 +23,7 @@ import {
   dataUserOf,
   groupVolumesOf,
   homedVolumesOf,
+  isInSyncedTree,
   nodeNameById,
   syncsOneFile,
   type View,
@@ -98,7 +99,12 @@ function isResent(view: View, { user, path, answers }: FolderQuery, last: Task):
   const isUnchanged = !isOnNode(last) && answers.get(last.nodeId)?.laid?.isUnchanged;
   // A single file has no home, so a restore may leave the project's version as the only one.
   const isLost = (view.table("node").get(last.nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
-  if (!(isLost ? syncsOneFile(view, user.spec, path) : isUnchanged && syncsFilesTo(user.spec, path))) return false;
+  if (
+    !(isLost
+      ? syncsOneFile(view, user.spec, path)
+      : isUnchanged && (syncsFilesTo(user.spec, path) || isInSyncedTree(view, path)))
+  )
+    return false;
   return [...homedVolumesOf(view, user), ...groupVolumesOf(view, user)].some(
     (row) => row.home !== last.nodeId && (!view.table("node").get(last.nodeId) || hasBeenOn(row, last.nodeId)),
   );

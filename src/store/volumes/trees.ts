@@ -22,6 +22,7 @@ import {
   pathsOverlap,
   placementConstraints,
   satisfiesAll,
+  syncsTreeOf,
   whyReplicasSpread,
 } from "../../model/index.js";
 import { nodeNameById, specOf } from "../joins.js";
@@ -92,6 +93,11 @@ export function treeNeighboursOf(view: View, serviceName: string, own: LocalData
       .filter((mount) => (mount.isWritten || own.isWritten) && pathsOverlap(mount.id, own.id))
       .flatMap((mount) => placedTasksOf(view, id).map((task) => ({ task, service, spec, mount })));
   });
+}
+
+/** Whether a service gets project files at this path, or in one of its parents. */
+export function isInSyncedTree(view: View, path: string): boolean {
+  return services.overlapping(view, path).some((service) => syncsTreeOf(specOf(view, service), path));
 }
 
 /** A directory in a mount's tree that is on one node. */

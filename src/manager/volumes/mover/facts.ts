@@ -15,6 +15,7 @@ import {
   type NodeVolumes,
   singleFileRemedy,
   syncsFilesTo,
+  syncsTreeOf,
 } from "../../../model/index.js";
 import { mountedPathsOf, nodeNameById, type View } from "../../../store/index.js";
 import { directoriesOf, outermost, sourceDirectoryBlocker, targetDirectoryBlocker } from "./directories.js";
@@ -96,6 +97,7 @@ export function targetBlocker(view: View, group: Group, nodeId: string, facts: M
     const isSynced = group.users.some(({ spec }) => syncsFilesTo(spec, id));
     // The target gets unmodified project files from the managers.
     if ((own.laid?.isUnchanged || own.laid?.isUnchangedApart) && isSynced) continue;
+    if (own.laid?.isUnchanged && group.users.some(({ spec }) => syncsTreeOf(spec, id))) continue;
     // The node has created this parent only to hold the mounts, and the target will do the same.
     if (own.laid && !isSynced && !isWritten && directories.some((row) => isWithin(row.id, id))) continue;
     const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
