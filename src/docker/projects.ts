@@ -54,8 +54,8 @@ export interface StackDeclaration {
   readonly WrittenPaths?: readonly string[];
   /** Those of `Paths` that are single files. */
   readonly FilePaths?: readonly string[];
-  /** The sources that hold the data of several other mounts, all of which their service must see. */
-  readonly TreePaths?: readonly string[];
+  /** Each set must be on one node, for its services to see each other's writes. */
+  readonly LinkedPaths?: readonly { readonly Paths: readonly string[] }[];
   readonly Source?: StackSource;
 }
 

@@ -44,6 +44,10 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
   )
     return undefined;
   const source = body.object("Source");
+  const linked = body
+    .objects("LinkedPaths")
+    .map((each) => ({ paths: textsOf(each, "Paths") }))
+    .filter(({ paths }) => paths.length > 0);
   return {
     services,
     volumes,
@@ -51,7 +55,7 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
     paths: textsOf(body, "Paths").slice(0, projectEntriesMax),
     writtenPaths: textsOf(body, "WrittenPaths").slice(0, projectEntriesMax),
     filePaths: textsOf(body, "FilePaths").slice(0, projectEntriesMax),
-    treePaths: textsOf(body, "TreePaths").slice(0, projectEntriesMax),
+    linkedPaths: linked.flatMap(({ paths }) => paths).length > projectEntriesMax ? [] : linked,
     source: source && {
       directory: textOf(source, "Directory"),
       directoryId: textOf(source, "DirectoryID"),

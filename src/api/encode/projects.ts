@@ -35,7 +35,7 @@ function encodeDeclaration({
   paths,
   writtenPaths,
   filePaths,
-  treePaths,
+  linkedPaths,
   source,
 }: ProjectDeclaration): StackDeclaration {
   return {
@@ -51,7 +51,7 @@ function encodeDeclaration({
     ...(paths.length > 0 && { Paths: paths }),
     ...(writtenPaths.length > 0 && { WrittenPaths: writtenPaths }),
     ...(filePaths.length > 0 && { FilePaths: filePaths }),
-    ...(treePaths.length > 0 && { TreePaths: treePaths }),
+    ...(linkedPaths.length > 0 && { LinkedPaths: linkedPaths.map(({ paths }) => ({ Paths: paths })) }),
     ...(source && {
       Source: { Directory: source.directory, DirectoryID: source.directoryId, RepositoryIDs: source.repositoryIds },
     }),

@@ -3,7 +3,7 @@
 
 import { dirname } from "node:path";
 import { mountsOf, type StackLockRequest, type StackRollback } from "../../docker/index.js";
-import { pathRoleOf, releasedServicesMax } from "../../model/index.js";
+import { releasedServicesMax } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, hasCode, ignoreCliError } from "../errors.js";
 import { warn } from "../io.js";
@@ -117,13 +117,10 @@ function declarationOf({
   outline: { services, volumes, externalObjects },
   projectPaths,
   writtenPaths,
-  placedPaths,
+  linkedPaths,
   source,
 }: ReadStack) {
   const FilePaths = filePathsOf(projectPaths);
-  const TreePaths = [...placedPaths].filter(
-    (path) => pathRoleOf(path, { projectPaths, writtenPaths }).dataInside.length > 1,
-  );
   return {
     Services: [...services].map(([Key, { name, dependencies, awaits, restartsWith }]) => ({
       Name: name,
@@ -137,7 +134,7 @@ function declarationOf({
     ...(projectPaths.size > 0 && { Paths: [...projectPaths.keys()] }),
     ...(writtenPaths.size > 0 && { WrittenPaths: [...writtenPaths.keys()] }),
     ...(FilePaths.length > 0 && { FilePaths }),
-    ...(TreePaths.length > 0 && { TreePaths }),
+    ...(linkedPaths.length > 0 && { LinkedPaths: linkedPaths.map((Paths) => ({ Paths })) }),
     ...(source && { Source: source }),
   };
 }

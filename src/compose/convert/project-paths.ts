@@ -6,8 +6,8 @@ import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 
 /** `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that folder. */
-export function projectPathsOf({ root, reading }: Scope): ReadonlyMap<string, string> {
-  const mounts = mountTreesOf(root.tree);
+export function projectPathsOf({ reading }: Scope, services: Tree | undefined): ReadonlyMap<string, string> {
+  const mounts = entriesOf(services).flatMap(([, service]) => mountTreesIn(service));
   const paths = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
     if (source?.kind !== "scalar" || source.typed === undefined || source.typed.startsWith("~")) continue;
@@ -29,23 +29,12 @@ export function writtenPathsOf(services: Tree | undefined): ReadonlyMap<string, 
   return new Map(written.filter(([path]) => isFolderPath(path)).toReversed());
 }
 
-/** The paths that these services bind, except where the file chooses their nodes. Those see only their own node's files. */
-export function placedPathsOf(services: Tree | undefined): ReadonlySet<string> {
-  const paths = entriesOf(services).flatMap(([, service]) => {
-    const deploy = child(service, "deploy");
-    const constraints = itemsOf(child(child(deploy, "placement"), "constraints"));
-    const hasOwnNodes = constraints.length > 0 || textAt(deploy, "mode")?.startsWith("global");
-    return hasOwnNodes ? [] : mountTreesIn(service).flatMap((mount) => textAt(mount, "source") ?? []);
-  });
-  return new Set(paths.filter(isFolderPath));
-}
-
 /** The mounts of all services and their `pre_start` steps. */
 export function mountTreesOf(project: Tree | undefined): readonly Tree[] {
   return entriesOf(child(project, "services")).flatMap(([, service]) => mountTreesIn(service));
 }
 
-function mountTreesIn(service: Tree): readonly Tree[] {
+export function mountTreesIn(service: Tree): readonly Tree[] {
   return [service, ...itemsOf(child(service, "pre_start"))].flatMap((each) => itemsOf(child(each, "volumes")));
 }
 

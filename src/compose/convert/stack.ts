@@ -10,6 +10,7 @@ import { convertBuilds, type StackBuild } from "./build.js";
 import { withComposeDefaults, withNetworkDefaults } from "./defaults.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
 import { withGroups } from "./groups.js";
+import { linkedPathsOf } from "./linked-paths.js";
 import { projectFoldersOf, warnOfLocalData } from "./locality.js";
 import { convertUnusedVolumes, type StackVolume } from "./mounts.js";
 import { serviceNameOf } from "./names.js";
@@ -24,7 +25,7 @@ import {
 import { convertPayloads, omittedFilesOf, type StackPayload } from "./payloads.js";
 import type { TakenPorts } from "./ports.js";
 import { withPreStart } from "./pre-start.js";
-import { placedPathsOf, projectPathsOf, writtenPathsOf } from "./project-paths.js";
+import { projectPathsOf, writtenPathsOf } from "./project-paths.js";
 import { convertPullPolicy } from "./pull-policy.js";
 import type { Defaults, Scope } from "./scope.js";
 import { convertService, platformOf, type StackService } from "./service.js";
@@ -57,8 +58,10 @@ export interface Stack {
   readonly projectPaths: ReadonlyMap<string, string>;
   /** `/home/alice/shop/data` → `db`, for each bind mount without `:ro`, also in the services of other profiles. */
   readonly writtenPaths: ReadonlyMap<string, string>;
-  /** The paths that a service of any profile binds, and by which the scheduler places it. */
-  readonly placedPaths: ReadonlySet<string>;
+  /** The `projectPaths` of all profiles. */
+  readonly allProjectPaths: ReadonlyMap<string, string>;
+  /** Each set belongs on one node. */
+  readonly linkedPaths: readonly (readonly string[])[];
 }
 
 /** Adds a warning for each key that the objects do not carry. @throws ComposeError */
@@ -127,6 +130,7 @@ async function convert(
   // Loading has applied the name, and the specification gives the version no meaning.
   for (const key of ["name", "version"]) root.at(key);
   root.warnOfUnread();
+  const layout = { projectPaths: projectPathsOf(scope, allServices), writtenPaths: writtenPathsOf(allServices) };
   return {
     name,
     networks: defaults === "compose" ? networks.map(withNetworkDefaults) : networks,
@@ -142,9 +146,10 @@ async function convert(
     unsupported: unsupportedKeys(root),
     builds,
     folders: projectFoldersOf(scope),
-    projectPaths: projectPathsOf(scope),
-    writtenPaths: writtenPathsOf(allServices),
-    placedPaths: placedPathsOf(allServices),
+    projectPaths: projectPathsOf(scope, child(root.tree, "services")),
+    writtenPaths: layout.writtenPaths,
+    allProjectPaths: layout.projectPaths,
+    linkedPaths: linkedPathsOf(allServices, layout),
   };
 }
 

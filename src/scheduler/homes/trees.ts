@@ -24,7 +24,7 @@ export interface Tree {
   readonly homes: readonly Volume[];
   /** Empty if it has homes. */
   readonly neighbours: readonly TreeNeighbour[];
-  /** The nodes with other data in a parent that the project mounts. Empty if it has homes or neighbours. */
+  /** The nodes with paths that the project links to it. Empty if it has homes or neighbours. */
   readonly siblingNodeIds: readonly string[];
   readonly isReplicated: boolean;
   /** The home of the slot's other data. */
@@ -43,15 +43,14 @@ export function treesOf(view: View, user: DataUser): readonly Tree[] {
   });
 }
 
-/** The project's record names the parent, because its service may start last, or only through `compose run`. */
 function siblingNodesOf(view: View, { spec, serviceName }: DataUser, mount: LocalData): readonly string[] {
-  const { treePaths = [] } = view.table("project").get(stackOf(spec) ?? "")?.declared ?? {};
-  return treePaths
-    .filter((parent) => mount.isWritten && isWithin(mount.id, parent))
-    .flatMap((id) => [
-      ...homesInTree(view, id).map(({ home }) => home),
-      ...treeNeighboursOf(view, serviceName, { ...mount, id, isWritten: false }).map(({ task }) => task.nodeId),
-    ]);
+  const { linkedPaths = [] } = view.table("project").get(stackOf(spec) ?? "")?.declared ?? {};
+  const { paths = [] } = linkedPaths.find((each) => each.paths.includes(mount.id)) ?? {};
+  return paths.flatMap((id) => [
+    ...homesInTree(view, id).map(({ home }) => home),
+    // Two readers must not part before their writer starts.
+    ...treeNeighboursOf(view, serviceName, { ...mount, id, isWritten: true }).map(({ task }) => task.nodeId),
+  ]);
 }
 
 export function treeNodeIds({ homes, neighbours, siblingNodeIds }: Tree): readonly string[] {
@@ -85,7 +84,7 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   );
   const nodeIds = treeNodeIds({ ...tree, neighbours, siblingNodeIds: tree.siblingNodeIds.filter(fits) });
   if (nodeIds.length === 0) return undefined;
-  const others = neighbours[0] ? `${neighbours[0].service} mounts it too` : "the project mounts its parent too";
+  const others = neighbours[0] ? `${neighbours[0].service} mounts it too` : "the project links it to other paths";
   const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : others;
   const text = `${where}, and no suitable node has those files of ${path}`;
   const canJoin = (nodeId: string): boolean => fits(nodeId) && (tree.ownHome ?? nodeId) === nodeId;

@@ -54,7 +54,7 @@ export function drawProject(seed: number): Project {
 export const shown = (path: string): string => (path === "" ? "." : `./${path}`);
 export const isDirectory = ({ path }: Mount): boolean => path !== file;
 
-export function composeFileOf({ services }: Project, isUngrouped = false): string {
+export function composeFileOf({ services }: Project): string {
   const lines = services.map(({ name, user, mounts, isTool }) => {
     const volumes = [
       // The simulator's checks take a service's first mount for a named volume.
@@ -65,11 +65,7 @@ export function composeFileOf({ services }: Project, isUngrouped = false): strin
         ...(path === "" ? [{ type: "tmpfs", target: `/m${at}/node_modules` }] : []),
       ]),
     ];
-    const more = {
-      ...(isTool && { profiles: ["tools"] }),
-      ...(isUngrouped && { deploy: { labels: { "skep.group": "none" } } }),
-    };
-    return `  ${name}: ${JSON.stringify({ image: "app:1", user, volumes, ...more })}`;
+    return `  ${name}: ${JSON.stringify({ image: "app:1", user, volumes, ...(isTool && { profiles: ["tools"] }) })}`;
   });
   return ["name: shop", "services:", ...lines].join("\n");
 }

@@ -25,17 +25,26 @@ async function begin(project: Project, order: readonly Service[], hosts: readonl
   const swarm = await startSwarm(project.from);
   for (const name of hosts) await swarm.join(name);
   const user = new User(project, swarm);
-  swarm.save({ ...texts(project.tracked), "compose.yaml": composeFileOf(project, hosts.length > 0) });
+  if (hosts.length > 0) {
+    // The project keeps Swarm's defaults from here on, so no group holds all its services together.
+    swarm.save({
+      "compose.yaml": JSON.stringify({ services: { idle: { image: "idle:1", deploy: { replicas: 0 } } } }),
+    });
+    await user.must("stack deploy -c $PWD/compose.yaml shop");
+  }
+  swarm.save({ ...texts(project.tracked), "compose.yaml": composeFileOf(project) });
   swarm.save(texts(project.ignored), false);
   for (const { name, isTool } of order)
     await user.deploy(isTool ? `run --rm --interactive=false FLAGS ${name}` : `up -d FLAGS ${name}`);
-  await user.deploy("up -d FLAGS");
+  const names = order.flatMap(({ name, isTool }) => (isTool ? [] : name));
+  // A whole `up` would switch to Compose's defaults.
+  await user.deploy(`up -d FLAGS${hosts.length > 0 ? ` ${names.join(" ")}` : ""}`);
   return { swarm, user };
 }
 
 const texts = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, "A=1"]));
 
-/** Starts a project from a laptop on three nodes. No group keeps its services together, as under `stack deploy`. */
+/** Starts a project from a laptop on three nodes. */
 export async function spread(project: Project, order: readonly Service[]): Promise<Life> {
   const { swarm, user } = await begin({ ...project, from: "laptop" }, order, ["w2", "w3"]);
   user.requireWritesSeen();

@@ -84,8 +84,13 @@ export interface ProjectDeclaration {
   readonly writtenPaths: readonly string[];
   /** Those of `paths` that are single files. */
   readonly filePaths: readonly string[];
-  /** The sources that hold the data of several other mounts, all of which their service must see. */
-  readonly treePaths: readonly string[];
+  readonly linkedPaths: readonly LinkedPaths[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The sources of bind mounts that must be on one node, for each of their services to see the others' writes. */
+export interface LinkedPaths {
+  readonly paths: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -550,7 +555,7 @@ function createBaseProjectDeclaration(): ProjectDeclaration {
     paths: [],
     writtenPaths: [],
     filePaths: [],
-    treePaths: [],
+    linkedPaths: [],
   };
 }
 
@@ -577,8 +582,8 @@ export const ProjectDeclaration = {
     for (const v of message.filePaths) {
       writer.uint32(98).string(v!);
     }
-    for (const v of message.treePaths) {
-      writer.uint32(106).string(v!);
+    for (const v of message.linkedPaths) {
+      LinkedPaths.encode(v!, writer.uint32(106).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -645,7 +650,7 @@ export const ProjectDeclaration = {
             break;
           }
 
-          message.treePaths.push(reader.string());
+          message.linkedPaths.push(LinkedPaths.decode(reader, reader.uint32()));
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -671,7 +676,54 @@ export const ProjectDeclaration = {
     message.paths = object.paths?.map((e) => e) || [];
     message.writtenPaths = object.writtenPaths?.map((e) => e) || [];
     message.filePaths = object.filePaths?.map((e) => e) || [];
-    message.treePaths = object.treePaths?.map((e) => e) || [];
+    message.linkedPaths = object.linkedPaths?.map((e) => LinkedPaths.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseLinkedPaths(): LinkedPaths {
+  return { paths: [] };
+}
+
+export const LinkedPaths = {
+  encode(message: LinkedPaths, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.paths) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LinkedPaths {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLinkedPaths() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LinkedPaths>): LinkedPaths {
+    return LinkedPaths.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LinkedPaths>): LinkedPaths {
+    const message = createBaseLinkedPaths() as any;
+    copyUnknown(object, message);
+    message.paths = object.paths?.map((e) => e) || [];
     return message;
   },
 };

@@ -40,8 +40,9 @@ export async function withoutLiveData(
   return paths.map(({ path, named }) => ({ path, except: dataInside(named, stack).filter(isLive) }));
 }
 
-/** Takes a path as the Compose file writes it, or else relative to the working directory. */
-export function mountedPathOf(given: string, { projectPaths: paths }: Stack, flag: string): string {
+/** Takes a path of any profile as the Compose file writes it, or else relative to the working directory. */
+export function mountedPathOf(given: string, { projectPaths, allProjectPaths }: Stack, flag: string): string {
+  const paths = new Map([...projectPaths, ...allProjectPaths]);
   const inFile = [...paths].flatMap(([path, shown]) =>
     pathsOverlap(resolve(given), resolve(shown)) ? resolve(path, relative(shown, given)) : [],
   );

@@ -1,0 +1,40 @@
+// Finds the paths of a project that belong on one node. Each service starts on its own, and may start only through
+// `compose run`, so the scheduler cannot tell that from the services that it has seen.
+
+import { noGroup, type ProjectLayout, pathRoleOf, pathsOverlap, placementGroup } from "../../model/index.js";
+import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.js";
+import { mountTreesIn } from "./project-paths.js";
+
+interface Link {
+  readonly paths: readonly string[];
+  readonly serviceCount: number;
+}
+
+/** Two paths that show writes are linked if they overlap, or if one service mounts both. */
+export function linkedPathsOf(services: Tree | undefined, layout: ProjectLayout): readonly (readonly string[])[] {
+  const showsWrites = (path: string) => layout.projectPaths.has(path) && pathRoleOf(path, layout).showsWrites;
+  let links: readonly Link[] = [];
+  for (const [, service] of entriesOf(services)) {
+    const paths = mountTreesIn(service)
+      .flatMap((mount) => textAt(mount, "source") ?? [])
+      .filter(showsWrites);
+    if (paths.length === 0 || choosesNodes(child(service, "deploy"))) continue;
+    const joined = links.filter((link) => link.paths.some((a) => paths.some((b) => pathsOverlap(a, b))));
+    const link = {
+      paths: [...new Set([...joined.flatMap((each) => each.paths), ...paths])],
+      serviceCount: joined.reduce((sum, { serviceCount }) => sum + serviceCount, 1),
+    };
+    links = [...links.filter((each) => !joined.includes(each)), link];
+  }
+  return links.flatMap(({ paths, serviceCount }) => (serviceCount > 1 && paths.length > 1 ? [paths] : []));
+}
+
+/** Such a service is meant to see only its own node's files. */
+function choosesNodes(deploy: Tree | undefined): boolean {
+  const labels = child(deploy, "labels");
+  const optsOut =
+    textAt(labels, placementGroup.name) === noGroup ||
+    itemsOf(labels).some((each) => each.kind === "scalar" && each.value === `${placementGroup.name}=${noGroup}`);
+  const isConstrained = itemsOf(child(child(deploy, "placement"), "constraints")).length > 0;
+  return optsOut || isConstrained || textAt(deploy, "mode")?.startsWith("global") === true;
+}
