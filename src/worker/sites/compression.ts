@@ -18,7 +18,7 @@ const dataTypes = "text/(plain|csv)|application/json(-patch[+]json)?";
 /** Lines of the frontend `sites`, or of its backend `hop`. */
 export const gzipLines = ["filter compression", "compression algo gzip", `compression type ${typeMark}`];
 
-/** Lines of the frontend `sites`. */
+/** Lines of the backends that lead to the hop. */
 export const compressingLines = [
   `http-request del-header ${offer}`,
   `http-request set-header ${offer} %[fc_http_major] if { req.hdr(accept-encoding) -m sub -i gzip }`,

@@ -12,14 +12,14 @@ import { compressingLines, gzipLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
 import { streamedRequestLines, truncationLines } from "./downloads.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
-import { afterHopLines, directLines, drawMax, handoverLines, type Routing, siteLines } from "./frontend.js";
+import { afterHopLines, directLines, drawMax, handoverLines, siteLines } from "./frontend.js";
 import { hopSilence, reservedBytesOf, sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
 import type { SiteSet } from "./proxy.js";
 import { once } from "./reuse.js";
 import { guardLines, hasPasswords } from "./rules/checks.js";
 import { ruleParts } from "./rules/index.js";
-import { type RuledSites, servicesWith } from "./rules/part.js";
+import { servicesWith } from "./rules/part.js";
 import { checker } from "./rules/passwords.js";
 import { signsIn } from "./rules/sign-in.js";
 import { signInFile, signInScript } from "./rules/sign-in-script.js";
@@ -76,14 +76,11 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   const compresses = set.rules?.some((each) => each.compresses) ?? false;
   const direct = directSites({ sites: hasFilter(facts) ? sites : [], rules });
   const directNames = new Set(direct.sites.map(({ name }) => name));
-  const routingOf = (ruled: RuledSites, { request, response } = ruleParts(ruled)): Routing => ({
-    sites: ruled.sites,
-    request: [...request, ...(compresses ? offerRules : [])],
-    response,
-  });
+  const hopRequest = [...parts.request, ...(compresses ? offerRules : [])];
   const relays = relaysUploads(facts);
   const gzip = compresses ? gzipLines : [];
   const closing = hopClosingLines(compresses && facts.version >= 208);
+  const hop = [...hopLines(facts), ...closing.hop, ...(compresses ? compressingLines : [])];
   const hasSignIn = signsIn({ sites, rules });
   const backends = routes.flatMap((route) => backendsOf(route, rules.get(route.serviceId), facts));
   const truncation = truncationLines(facts, compresses);
@@ -101,17 +98,16 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       ...siteLines({ thumbprint, hasTrusted: trusted.length > 0 }),
       ...admissionLines(facts),
       ...(relays ? [] : gzip),
-      ...(compresses ? compressingLines : []),
       ...graceLines(facts, "0"),
       ...(filtersSites ? filterLines : []),
       ...truncation,
       ...unfilteredLines(facts),
-      ...directLines(routingOf(direct), filtersSites),
+      ...directLines({ ...direct, ...ruleParts(direct) }, filtersSites),
       ...(relays ? uploadLines : []),
       "default_backend hop",
     ]),
-    ...section("backend hop", [...hopLines(facts), ...closing.hop, ...(relays ? gzip : [])]),
-    ...(relays ? section("backend uploads", [...hopLines(facts), ...closing.hop, ...relayLines]) : []),
+    ...section("backend hop", [...hop, ...(relays ? gzip : [])]),
+    ...(relays ? section("backend uploads", [...hop, ...relayLines]) : []),
     ...section(`backend ${checker}`, ["timeout server 62m", innerServer(facts, checkerFile)]),
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
@@ -120,7 +116,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       // The client would get 502 from `sites`, but a failure on a reused connection would be neither counted nor logged.
       ...(reusesConnections(facts) && routes.some(({ isH2c }) => isH2c) ? filterLines : []),
       ...closing.routes,
-      ...afterHopLines(routingOf({ sites, rules }, parts), parts.arrival, hasPasswords(set)),
+      ...afterHopLines({ sites, request: hopRequest, response: parts.response }, parts.arrival, hasPasswords(set)),
     ]),
     ...parts.sections,
     ...[...new Map(backends)].flatMap(([name, lines]) => section(`backend ${name}`, lines)),

@@ -48,7 +48,7 @@ export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly str
   ];
 }
 
-export type Routing = Pick<RuledSites, "sites"> & Required<Pick<RulePart, "request" | "response">>;
+type Routing = Pick<RuledSites, "sites"> & Required<Pick<RulePart, "request" | "response">>;
 
 /** Writes the rest of the frontend `sites`, which only the requests that skip the hop reach. */
 export function directLines(routing: Routing, isFiltered: boolean): readonly string[] {

@@ -1,6 +1,7 @@
 // What one request may ask of the proxy. The application's own server should be the first to refuse.
 
 import { addedHeaderBytesMax } from "../../model/index.js";
+import type { Build } from "./build.js";
 import type { Capacity } from "./capacity.js";
 
 /**
@@ -37,17 +38,23 @@ const idleBehindProxyMs = 16 * 60_000;
 const idleMs = 75_000;
 /** @limit Sites: size of the identity headers, or of the cookies, that a sign-in service can always add */
 const signInBytes = 12 * 1024;
+/** A thread's cache holds this many of HAProxy's default buffers, but would hold only six of these larger ones. */
+const cachedBuffers = 32;
 
 /** HAProxy keeps this much of a buffer free for rewrites. */
 export const reservedBytesOf = (signsIn: boolean): number => 2048 + addedHeaderBytesMax + (signsIn ? signInBytes : 0);
 
 /** Lines of the section `global`. HAProxy needs room for its index of the headers, and for the headers that it adds. */
-export const sizeLines = (signsIn: boolean, { requestsMax }: Capacity): readonly string[] => [
-  `tune.bufsize ${headBytesMax + 14 * 1024 + reservedBytesOf(signsIn)}`,
-  `tune.maxrewrite ${reservedBytesOf(signsIn)}`,
-  `tune.http.maxhdr ${headersMax + 48}`,
-  `tune.h2.max-concurrent-streams ${requestsMax === undefined ? streamsMax : smallHostStreamsMax}`,
-];
+export function sizeLines(signsIn: boolean, { requestsMax, version }: Capacity & Build): readonly string[] {
+  const bufferBytes = headBytesMax + 14 * 1024 + reservedBytesOf(signsIn);
+  return [
+    `tune.bufsize ${bufferBytes}`,
+    `tune.maxrewrite ${reservedBytesOf(signsIn)}`,
+    `tune.http.maxhdr ${headersMax + 48}`,
+    `tune.h2.max-concurrent-streams ${requestsMax === undefined ? streamsMax : smallHostStreamsMax}`,
+    ...(version >= 208 ? [`tune.memory.hot-size ${cachedBuffers * bufferBytes}`] : []),
+  ];
+}
 
 /** Lines of the section `defaults`. */
 export function timeoutLines(isBehindProxy: boolean): readonly string[] {
