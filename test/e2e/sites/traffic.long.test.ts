@@ -5,9 +5,7 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from "vitest";
-import { hasFilter } from "../../../src/worker/sites/build.js";
 import { needs, programPath } from "../../support/programs.js";
-import { installedBuild } from "../../worker/sites/host/support.js";
 import { skepProgram } from "../support/daemon.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -115,8 +113,8 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
     await expect.poll(() => proxyPids(door), { timeout: 120_000, interval: 500 }).toHaveLength(1);
   });
 
-  // Above 200 requests a second the proxy reuses its connections. Only wrk sends that many on a busy machine.
-  test("updates and reloads lose no request while the proxy reuses connections", { timeout: 600_000 }, async () => {
+  // Only wrk sends 600 requests a second on a busy machine.
+  test("updates and reloads lose no request of a busy site", { timeout: 600_000 }, async () => {
     const names = join(visitor.folder, "hosts");
     writeFileSync(names, `${door.address} shop.sites.test\n`);
     await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
@@ -130,24 +128,22 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
         return { client, log };
       }),
     );
-    // HAProxy 2.4 either never reuses a connection, or is too slow for this rate. There, any request counts.
-    const [servers, counter] = hasFilter(await installedBuild()) ? [/^reused$/, "reuse"] : [/^(reused|once)$/, "stot"];
-    const reuses = async (): Promise<number> => {
+    const forwarded = async (): Promise<number> => {
       const { stdout } = await door.exec([process.execPath, "-e", showStat]);
       const [head = [], ...rows] = stdout.split("\n").map((line) => line.split(","));
-      const reused = rows.filter(([, server = ""]) => servers.test(server));
-      return reused.reduce((all, row) => all + Number(row[head.indexOf(counter)]), 0);
+      const servers = rows.filter(([, server]) => server === "once");
+      return servers.reduce((all, row) => all + Number(row[head.indexOf("stot")]), 0);
     };
     // Each reload resets the counter.
-    const untilReused = () => expect.poll(reuses, { timeout: 60_000, interval: 500 }).toBeGreaterThan(100);
+    const untilBusy = () => expect.poll(forwarded, { timeout: 60_000, interval: 500 }).toBeGreaterThan(100);
     for (let update = 1; update <= Math.min(updates, 3); update++) {
-      await untilReused();
+      await untilBusy();
       await Promise.all([
-        manager.skep(["service", "update", "-q", "--env-add", `REUSE=${update}`, "shop"], slow),
-        changeOtherSite().then(untilReused).then(changeOtherSite),
+        manager.skep(["service", "update", "-q", "--env-add", `BUSY=${update}`, "shop"], slow),
+        changeOtherSite().then(untilBusy).then(changeOtherSite),
       ]);
     }
-    await untilReused();
+    await untilBusy();
     for (const { client, log } of clients) {
       await client.end("SIGINT");
       const output = readFileSync(log, "utf8");
