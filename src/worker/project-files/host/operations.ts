@@ -215,7 +215,10 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     owner: Owner,
     packAt: (path: string) => number,
   ) {
-    if (content === "folder") return void makeDirectory(path, { ...owner, mode });
+    if (content === "folder") {
+      makeDirectory(path, { ...owner, mode });
+      return undefined;
+    }
     const [source, offset = 0, size] = origin;
     if (content.startsWith("link:")) fs.symlinkSync(content.slice("link:".length), path);
     else if (size === undefined) fs.copyFileSync(source, path, COPYFILE_EXCL);
