@@ -128,7 +128,10 @@ const caddyConfig = [
   caddySite("allowlist", `@stranger not remote_ip ${allowed.replace(",", " ")}\n  respond @stranger 403`),
 ].join("");
 
-/** The floor: it has almost no rules, but like Skep opens a new connection for each request. */
+/**
+ * The floor: it has almost no rules, but like Skep opens a new connection for each request. With the hop, a second
+ * frontend sees each response before the first one compresses it.
+ */
 const haproxyConfig = `global
   maxconn 1000
 defaults
@@ -141,9 +144,16 @@ listen app
   bind :443 ssl crt ${pem} alpn h2,http/1.1
   http-request deny if { hdr_beg(host) allowlist } !{ src ${allowed.replace(",", " ")} }
   use_backend gzip if { hdr_beg(host) gzip }
+  use_backend hop if { hdr_beg(host) hop }
   server app app:80
 backend gzip
   compression algo gzip
+  server app app:80
+backend hop
+  compression algo gzip
+  server inner abns@inner
+listen inner
+  bind abns@inner
   server app app:80
 `;
 
@@ -197,7 +207,9 @@ async function startPeers(host: Host, builds: readonly Build[]): Promise<readonl
   const startFloor = async (build: Build, at: number) => {
     const config = { path: "/haproxy.cfg", text: haproxyConfig };
     const sides = await start("plain HAProxy", ports.floors + at, http2Kinds, config, [haproxyImage(build).name]);
-    return sides.map((side) => ({ ...side, build }));
+    const url = `https://hop.sites.test:${ports.floors + at}/`;
+    const withHop: Side = { name: "plain HAProxy with a hop", kind: "gzip", host, url };
+    return [...sides, withHop].map((side) => ({ ...side, build }));
   };
   const traefik = ["traefik", "--entrypoints.tls.address=:443", "--providers.file.filename=/sites.yaml"];
   const traefikFile = { path: "/sites.yaml", text: traefikConfig };
