@@ -200,7 +200,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
       ...(record?.pending ?? []),
     ];
     const recovered = await recover(tree, new Map(state === "known" ? record?.base : []), new Map(record?.pending));
-    const base = new Map(carried ? await recognize(tree, history, wanted, carried) : recovered);
+    const base = new Map(carried ? await recognize(tree, history, wanted, carried.isEditOf) : recovered);
     if (carried) for (const [name, entry] of await carried.deletedAmong(wanted, tree)) base.set(name, entry);
     const save = async (entries: Entries, rest: Pick<SyncRecord, "pending" | "source">): Promise<void> => {
       // Without the managers' versions the directory stays unknown, so the next sync asks again.

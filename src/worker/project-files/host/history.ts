@@ -1,7 +1,6 @@
 // Recognizes project files in a directory that was restored from a backup, which may hold any earlier release.
 
 import { append } from "../../../base/index.js";
-import type { Carried } from "./carried.js";
 import type { Entries, Entry } from "./entries.js";
 import { type Tree, visitByDirectory } from "./tree.js";
 
@@ -33,7 +32,7 @@ export async function recognize(
   tree: Tree,
   history: History,
   wanted: Entries,
-  { isEditOf }: Carried,
+  isEditOf: (name: string, content: string) => boolean,
 ): Promise<Entries> {
   const versions = new Map<string, Entry[]>();
   for (const [name, entry] of history) append(versions, name, entry);
