@@ -48,7 +48,7 @@ export function decodeResult(body: Reader): "converged" | "failed" | undefined {
   throw invalid('Result must be "converged", "failed" or absent');
 }
 
-export function decodeRollback(body: Reader, author: string, isAutomatic: boolean): RollbackOptions {
+export function decodeRollback(body: Reader, isAutomatic: boolean): RollbackOptions {
   const allowed = body.texts("Allow").map((word) => {
     const risk = risks.find((each) => each === word);
     if (risk === undefined)
@@ -56,7 +56,6 @@ export function decodeRollback(body: Reader, author: string, isAutomatic: boolea
     return risk;
   });
   return {
-    author,
     to: body.optionalCount("To"),
     except: body.texts("Except"),
     allowed: body.flag("Force") ? risks : allowed,

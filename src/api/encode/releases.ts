@@ -20,9 +20,10 @@ import {
 } from "../../manager/control/index.js";
 import type { ReleaseResult } from "../../model/index.js";
 
-/** `target`: of the caller's next rollback. `showsErrors`: an error may quote a spec. */
-export function encodeStackHistory(stack: Stack, target: Release | undefined, showsErrors: boolean): StackHistory {
+/** `showsErrors`: an error may quote a spec. */
+export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
   const current = currentRelease(stack);
+  const target = stack.rollbackTarget;
   const lock = stack.view.table("stackLock").get(stack.name);
   return {
     Releases: stack.releases.map((each) =>

@@ -52,7 +52,7 @@ const rollsStackBack: DeployerRule = {
   specs(call) {
     const stack = new Stack(call.control.view, call.id);
     const { to } = optionsOf(call);
-    const target = to === undefined ? stack.rollbackTarget(requesterOf(call)) : stack.release(to);
+    const target = to === undefined ? stack.rollbackTarget : stack.release(to);
     const returning = target?.services.filter(({ name }) => stack.changesSince(target, name).length > 0) ?? [];
     const present = returning.flatMap(({ name }) => stack.services.get(name) ?? []);
     return { stored: present.map((each) => stack.specOf(each)), asked: returning.map((each) => stack.specOf(each)) };
@@ -75,16 +75,10 @@ export const releaseRoutes: readonly Route[] = [
 const nameOf = ({ id }: LeaderCall): string => decodeName("stack", id);
 const tokenOf = ({ query }: LeaderCall): string => query.get("lock");
 const optionsOf = (call: LeaderCall) =>
-  decodeRollback(readBody(call.request, "StackRollbackRequest"), userOf(call.request.caller), tokenOf(call) !== "");
-const requesterOf = ({ request, shared }: LeaderCall) => ({
-  user: userOf(request.caller),
-  nowMs: shared.modules.clock.now(),
-});
+  decodeRollback(readBody(call.request, "StackRollbackRequest"), tokenOf(call) !== "");
 
-function history(call: LeaderCall): ApiResponse {
-  const stack = new Stack(call.control.view, call.id);
-  const target = stack.rollbackTarget(requesterOf(call));
-  return jsonText(toJson(encodeStackHistory(stack, target, managesStack(call.rights, call.id))));
+function history({ control, id, rights }: LeaderCall): ApiResponse {
+  return jsonText(toJson(encodeStackHistory(new Stack(control.view, id), managesStack(rights, id))));
 }
 
 async function lock(call: LeaderCall): Promise<ApiResponse> {
@@ -188,6 +182,7 @@ async function rollBack(call: LeaderCall): Promise<ApiResponse> {
     nameOf(call),
     {
       ...optionsOf(call),
+      author: userOf(request.caller),
       message: decodeText(readBody(request, "StackRollbackRequest"), "Message"),
       token: tokenOf(call),
       caller: { rights: isDeployer(rights) ? rights : undefined, credentialId },

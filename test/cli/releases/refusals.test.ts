@@ -63,10 +63,10 @@ test("after a refused deploy, a rollback of the stack stays on the last good rel
 });
 
 test.each([
-  ["its own user's", "ci", 0, "web:3"],
-  ["another user's", "admin", 0, "web:2"],
-  ["a much later", "ci", 10 * minuteMs + 1_000, "web:2"],
-] as const)("after a held push, %s rollback of the stack", async (_, user, waitMs, image) => {
+  ["its own user's", "ci", 0],
+  ["another user's", "admin", 0],
+  ["a much later", "ci", 10 * minuteMs + 1_000],
+] as const)("after a held push, %s rollback of the stack keeps the running release", async (_, user, waitMs) => {
   const admin = await afterTwoReleases();
   const users = { admin, ci: await admin.deployer("ci", ["shop"]) };
   await admin.deployed("shop", fileOf("image: 'web:3'"));
@@ -74,9 +74,9 @@ test.each([
   expect((await users.ci.deploy("--auto 3 shop", fileOf("image: 'web:4'"))).err).toContain("is held");
   await admin.ok("stack start shop");
   await admin.cluster.advance(waitMs);
-  const { out } = await users[user].ok("stack rollback --plan shop");
+  expect((await users[user].ok("stack rollback --plan shop")).out).toContain("changes nothing");
   await users[user].ok("stack rollback shop");
-  expect([admin.images(), out.includes("changes nothing")]).toEqual([[image], image === "web:3"]);
+  expect(admin.images()).toEqual(["web:3"]);
 });
 
 test("a held job's rollback keeps a person's rollback, and the hold", async () => {

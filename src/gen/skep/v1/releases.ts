@@ -44,10 +44,7 @@ export interface Release {
   readonly unsent?:
     | UnsentServices
     | undefined;
-  /**
-   * A later deploy ended before its first change, and has no release. Its user's next rollback stays at this release.
-   * `unsent` has that user and the time.
-   */
+  /** A later deploy ended before its first change, and has no release. The next rollback stays at this release. */
   readonly precedesRefusal?:
     | boolean
     | undefined;

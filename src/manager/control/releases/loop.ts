@@ -110,7 +110,7 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     log.warn("a silent deploy loses the lock of its stack", { stack: lock.id });
     await writer.update((tx) => {
       if (tx.table("stackLock").get(lock.id) !== lock) return;
-      abortLock(tx, lock, clock.now());
+      abortLock(tx, lock);
       dropUnusedPreview(tx, lock.id, clock.now());
     });
   }

@@ -30,7 +30,6 @@ import { restoredSpec } from "./specs.js";
 import { memberOf, releaseChanges, type Stack } from "./stack.js";
 
 export interface RollbackOptions {
-  readonly author: string;
   /** Undefined: the last release that worked. */
   readonly to: number | undefined;
   /** The services that stay, with or without the stack's prefix. */
@@ -61,7 +60,7 @@ interface Inputs extends RollbackOptions {
 }
 
 export function planRollback(stack: Stack, options: RollbackOptions, facts: NodeFacts, nowMs: number): RollbackPlan {
-  const target = findTarget(stack, options, nowMs);
+  const target = findTarget(stack, options.to);
   const inputs = { ...options, stack, target, facts, nowMs };
   const except = options.except.map((name) => fullName(inputs, name));
   const isIncluded = ({ name }: { name: string }): boolean => !except.includes(name);
@@ -80,8 +79,8 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
   return { target, warnings, findings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
 }
 
-function findTarget(stack: Stack, { to, author }: RollbackOptions, nowMs: number): Release {
-  const target = to === undefined ? stack.rollbackTarget({ user: author, nowMs }) : stack.release(to);
+function findTarget(stack: Stack, to: number | undefined): Release {
+  const target = to === undefined ? stack.rollbackTarget : stack.release(to);
   if (target) return target;
   if (stack.releases.length === 0)
     throw new SwarmError("NotFound", `stack ${stack.name} has no releases: 'skep stack deploy' records them`);

@@ -9,7 +9,6 @@ import { mayWrite, projectOf, releaseId, releasesOf, type Transaction } from "..
 import { withSettledFiles } from "../projects/files.js";
 import { updateProject } from "../projects/record.js";
 import { isMinor, memberOf, releaseChanges, Stack } from "./stack.js";
-import { recordUnsent } from "./unsent.js";
 
 /** @limit Stacks: releases in `stack history`, besides the last two that converged */
 const releasesKept = 10;
@@ -18,7 +17,7 @@ const releasesKept = 10;
 export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T): T {
   const before = new Stack(tx, lock.id);
   const down = new Set(lock.deploy?.services.flatMap(({ name }) => (before.isDown(name) ? name : [])));
-  const wasTarget = lock.isRun && before.rollbackTarget() === before.releases[0];
+  const wasTarget = lock.isRun && before.rollbackTarget === before.releases[0];
   const result = write();
   if (lock.isRun) markPlaceholders(tx, before);
   const after = new Stack(tx, lock.id);
@@ -163,11 +162,9 @@ export function markRefusal(tx: Transaction, stack: string, isRefused: boolean):
 }
 
 /** Frees the stack of a deploy that did not reach its end. */
-export function abortLock(tx: Transaction, lock: StackLock, nowMs: number, result?: ReleaseResult, error = ""): void {
+export function abortLock(tx: Transaction, lock: StackLock, result?: ReleaseResult, error = ""): void {
   endLock(tx, lock, result, error);
-  if (lock.release !== 0 || lock.isRemoval || lock.isRun) return;
-  markRefusal(tx, lock.id, true);
-  recordUnsent(tx, lock.id, { author: lock.origin?.author ?? "", release: 0 }, nowMs);
+  if (lock.release === 0 && !lock.isRemoval && !lock.isRun) markRefusal(tx, lock.id, true);
 }
 
 function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & { result: ReleaseResult }): Release {

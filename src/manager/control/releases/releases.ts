@@ -26,6 +26,7 @@ import { trySteps } from "./steps.js";
 import { forgetUnsent, recordUnsent } from "./unsent.js";
 
 interface RollbackRequest extends RollbackOptions {
+  readonly author: string;
   readonly message: string;
   /** The token of the failed deploy that hands its lock over; empty for a user's own rollback. */
   readonly token: string;
@@ -112,8 +113,7 @@ export class Releases {
   ): Promise<void> {
     await this.#modules.writes.once(requestId, (tx) => {
       const lock = heldLock(tx, stack, token);
-      if (isAborted) abortLock(tx, lock, this.#modules.clock.now(), result);
-      else endLock(tx, lock, result);
+      (isAborted ? abortLock : endLock)(tx, lock, result);
       const deploy = { author: lock.origin?.author ?? "", release: lock.release };
       const hasFailed = isAborted || result === "failed";
       if (!hasFailed) recordSuccess(tx, lock, files, this.#modules.clock.now());
@@ -139,7 +139,7 @@ export class Releases {
     return this.#modules.writes.once(requestId, (tx) => {
       const lock = tx.table("stackLock").get(stack);
       if (!lock) throw new SwarmError("FailedPrecondition", `stack ${stack} has no deploy or rollback in progress`);
-      abortLock(tx, lock, this.#modules.clock.now(), "interrupted", `cancelled by ${tx.author ?? "a user"}`);
+      abortLock(tx, lock, "interrupted", `cancelled by ${tx.author ?? "a user"}`);
       dropUnusedPreview(tx, stack, this.#modules.clock.now());
       return holderText(lock);
     });

@@ -9,7 +9,6 @@ import { withCurrentNetworks } from "../projects/networks.js";
 import { specChanges } from "../spec-changes.js";
 import { isPaired, isUnpaired, unpaired } from "../unpairing.js";
 import { restoredSpec } from "./specs.js";
-import { followsFailure, type Requester } from "./unsent.js";
 
 export interface Difference {
   readonly name: string;
@@ -130,15 +129,12 @@ export class Stack {
     return this.differences().some(({ name, changes }) => !isMinor(changes) && !this.isDown(name));
   }
 
-  /**
-   * The last good release if anything came after it, and otherwise the good release before it. A deploy that has left no
-   * release counts only for its own user's rollback.
-   */
-  rollbackTarget(requester?: Requester): Release | undefined {
+  /** The last good release if anything came after it, and otherwise the good release before it. */
+  get rollbackTarget(): Release | undefined {
     const [newest] = this.releases;
     if (newest?.rollbackTo && newest.result === "deploying") return this.release(newest.rollbackTo);
     const mayBeGood = newest?.result === "converged" || newest?.result === "deploying" || newest?.awaitsStart;
-    if (newest?.precedesRefusal && mayBeGood && requester && followsFailure(newest, requester)) return newest;
+    if (newest?.precedesRefusal && mayBeGood) return newest;
     return newest && newest === this.lastGood && this.matches(newest) ? this.release(newest.previous) : this.lastGood;
   }
 }

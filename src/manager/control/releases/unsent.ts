@@ -1,13 +1,12 @@
-// Makes `deploy || rollback` end on the last good release. Whatever a deploy fails on, the rollback has nothing to undo
-// in a service that the deploy did not change, and must not undo the release before.
+// Makes `stack deploy || service rollback` end on the last good release. Whatever a deploy fails on, the rollback has
+// nothing to undo in a service that the deploy did not change, and must not undo the release before.
 
 import { millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
-import type { Release } from "../../../gen/skep/v1/releases.js";
 import { isJob, stackOf } from "../../../model/index.js";
 import { lastGoodRevisionOf, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
 
-/** @limit Stacks: time after a failed deploy in which its user's rollback undoes only that deploy */
+/** @limit Stacks: time after a failed deploy in which its user's `service rollback` undoes only that deploy */
 const followUpMs = 600_000;
 
 interface FailedDeploy {
@@ -31,23 +30,12 @@ export function forgetUnsent(tx: Transaction, name: string): void {
   if (newest?.unsent) tx.put("release", { ...newest, unsent: undefined });
 }
 
-/** Who asks for a rollback, and when. */
-export interface Requester {
-  readonly user: string | undefined;
-  readonly nowMs: number;
-}
-
-/** Whether the rollback follows its user's own failed deploy. Only the newest release can tell. */
-export function followsFailure({ unsent }: Release, { user, nowMs }: Requester): boolean {
-  return unsent !== undefined && user === unsent.author && nowMs - millis(unsent.failedAt) <= followUpMs;
-}
-
 /** Whether the user's deploy has just failed without changing the service, and no other revision is better. */
 export function staysOnRollback(view: View, service: Service, user: string | undefined, nowMs: number): boolean {
   const spec = specOf(view, service);
-  const [newest] = releasesOf(view, stackOf(spec) ?? "");
-  if (!newest?.unsent || !followsFailure(newest, { user, nowMs })) return false;
-  if (!newest.unsent.names.includes(service.name) || service.specVersion > newest.unsent.version) return false;
+  const unsent = releasesOf(view, stackOf(spec) ?? "")[0]?.unsent;
+  if (!unsent?.names.includes(service.name) || service.specVersion > unsent.version) return false;
+  if (user !== unsent.author || nowMs - millis(unsent.failedAt) > followUpMs) return false;
   return !isJob(spec) && (lastGoodRevisionOf(view, service) ?? service.revision) === service.revision;
 }
 
