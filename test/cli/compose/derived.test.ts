@@ -132,7 +132,7 @@ describe("the source of an image mount", () => {
   });
 });
 
-test("a crash loop in a kept container names --force-recreate, and events refuses an unknown service", async () => {
+test("a crash loop in a kept container names --force-recreate", async () => {
   const { cluster, skep } = await start('web: {image: web, command: "false"}');
   await skep("compose up -d");
   await cluster.advance(30_000);
@@ -140,7 +140,12 @@ test("a crash loop in a kept container names --force-recreate, and events refuse
   expect((await skep("service explain shop_web")).out).toContain(command);
   const [problem] = scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() });
   expect(problem?.remedies.join()).toContain(command);
-  expect(await skep("compose events wbe")).toMatchObject({ exit: 1, err: "no such service: wbe\n" });
+});
+
+test("events accepts a service that the file does not have yet", async () => {
+  const { ok, skep } = await start("web: {image: web}");
+  await ok("up -d");
+  expect(await skep("compose events --until 1s worker")).toMatchObject({ exit: 0, out: "" });
 });
 
 test("run -e warns of a name without a value, which unsets the variable", async () => {

@@ -2,8 +2,6 @@
 
 import { stackImageLabel, type Task } from "../../../docker/index.js";
 import { healthPrefixes } from "../../../model/index.js";
-import { chooseMembers } from "../../deploy/decide/keys.js";
-import { listMembers } from "../../deploy/read/members.js";
 import { untilInterrupted } from "../../interrupt.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { logQuery } from "../service/logs.js";
@@ -18,8 +16,6 @@ type Snapshot = ReadonlyMap<string, Container>;
 export async function events(call: ComposeCall<typeof eventsFlags>): Promise<void> {
   const { flags, args, client, io } = call;
   const project = await findProject(call);
-  // Without the file, a service may be deployed later.
-  if (project.services && args.length > 0) chooseMembers(project, await listMembers(project.name, client), args);
   const period = logQuery(flags, io.now());
   const sinceMs = flags.since ? Number(period["since"]) * 1000 : 0;
   const untilMs = flags.until ? Number(period["until"]) * 1000 : Number.POSITIVE_INFINITY;
