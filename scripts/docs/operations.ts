@@ -342,7 +342,7 @@ export interface Operations {
    * is being used.
    */
   "POST /backups/init": { query: DryRun; body: api.BackupSetup; answer: api.BackupSetupLine };
-  /** Configures backup verification. */
+  /** Configures backup verification, and the backups of checkouts. */
   "POST /backups/update": { body: api.BackupUpdate; status: 200 };
   /** Disables backups, and removes the target's settings and keys from the swarm. */
   "POST /backups/off": { status: 200 };

@@ -208,6 +208,7 @@ export const additions = {
   "volume.keptAt": 6,
   "volume.keptAt.releasedAt": 7,
   "volume.keptAt.isRenewed": 8,
+  "cluster.backups.savesCheckouts": 9,
   "backup.last.paths": 9,
   "backup.failure.vanishedPaths": 9,
   "revision.spec.task.container.mounts.replaceChanged": 9,

@@ -10,6 +10,8 @@ export interface BackupList {
   /** Only for an admin. */
   readonly Target?: string;
   readonly Verify?: VerifyMode;
+  /** Present if the backups include checkouts. */
+  readonly Checkouts?: boolean;
   readonly Backups: readonly BackupStatus[];
   /** The data that no backup holds. Absent in an answer about named volumes. */
   readonly Unsaved?: readonly UnsavedData[];
@@ -122,7 +124,9 @@ export interface BackupRunRequest {
 
 export interface BackupUpdate {
   /** `restore`: a restore test each month. `read`: a quarter of the data each week. `off`: only the structure. */
-  readonly Verify: VerifyMode;
+  readonly Verify?: VerifyMode;
+  /** Whether to save the paths that projects mount from checkouts on the nodes. Without it, `Verify` is required. */
+  readonly Checkouts?: boolean;
 }
 
 /** A run has ended when its `Answered` has reached this number. */

@@ -3,6 +3,7 @@
 import { messageOf, SwarmError } from "../../base/index.js";
 import type { BackupSettings } from "../../gen/skep/v1/objects.js";
 import {
+  type BackupChoices,
   type BackupProgress,
   deepEqual,
   hasOpenRequest,
@@ -11,7 +12,6 @@ import {
   type SetupRequest,
   type SetupStep,
   type TargetProbe,
-  type VerifyMode,
 } from "../../model/index.js";
 import {
   type BackupPlan,
@@ -29,7 +29,7 @@ import { runJob } from "./job.js";
 import { exposeBackups } from "./metrics.js";
 import type { BackupModules } from "./modules.js";
 import { Pacing } from "./pacing.js";
-import { addRequests, recordFailure, requestedPlans, upToDate } from "./records.js";
+import { addRequests, change, recordFailure, requestedPlans, upToDate } from "./records.js";
 import { probeBackupTarget, setUp } from "./setup.js";
 import { Target } from "./target.js";
 
@@ -78,12 +78,23 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     });
   }
 
-  async setVerify(requestId: string, verify: VerifyMode): Promise<void> {
+  async update(requestId: string, { verify, savesCheckouts }: BackupChoices): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
       requireActive(cluster?.backups);
       if (verify === "load") requireLevel(tx, firstLevels.loadTests, "--verify load");
-      if (cluster?.backups) tx.put("cluster", { ...cluster, backups: { ...cluster.backups, verify } });
+      if (savesCheckouts) requireLevel(tx, firstLevels.checkoutBackups, "--checkouts on");
+      if (!cluster?.backups) return "";
+      const chosen = {
+        ...(verify && { verify }),
+        ...(savesCheckouts !== undefined && { savesCheckouts: savesCheckouts || undefined }),
+      };
+      tx.put("cluster", { ...cluster, backups: { ...cluster.backups, ...chosen } });
+      // As after `backup init`, the first backup does not wait for its schedule.
+      if (savesCheckouts && !cluster.backups.savesCheckouts)
+        for (const { id, checkout, pattern, blocker } of backupPlansOf(tx))
+          if (checkout && pattern && blocker?.kind !== "fault")
+            change(tx, id, ({ requested }) => ({ requested: requested + 1 }));
       return "";
     });
   }

@@ -8,7 +8,7 @@ export interface ScheduledBackups {
   probeBackupTarget(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe>;
   /** Stores the settings after the target has taken a snapshot and given it back. */
   setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void>;
-  setVerify(requestId: string, mode: VerifyMode): Promise<void>;
+  update(requestId: string, choices: BackupChoices): Promise<void>;
   turnOff(requestId: string): Promise<void>;
   /** Resolves with the number of each record's request. The runs outlive the caller and the leader. */
   request(requestId: string, request: RunRequest): Promise<ReadonlyMap<string, number>>;
@@ -55,4 +55,10 @@ export interface BackupProgress {
   readonly doneBytes: number;
   /** 0: unknown. */
   readonly totalBytes: number;
+}
+
+/** A setting that is undefined keeps its value. */
+export interface BackupChoices {
+  readonly verify: VerifyMode | undefined;
+  readonly savesCheckouts: boolean | undefined;
 }

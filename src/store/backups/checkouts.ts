@@ -41,8 +41,9 @@ export function homedDirectories(view: View): readonly string[] {
   return [...view.table("volume").all()].flatMap(({ id, home }) => (home && isBindFolder(id) ? id : []));
 }
 
-/** One for each stack with bind mounts. It reads every service. */
+/** One for each stack with bind mounts, if the user has asked for their backups. It reads every service. */
 export function checkoutsOf(view: View): readonly Checkout[] {
+  if (!view.cluster?.backups?.savesCheckouts) return [];
   const mounted = mountedPathsOf(view);
   const homed = mounted.length > 0 ? homedDirectories(view) : [];
   return [...groupBy(mounted, ({ stack }) => stack)].map(([stack, own]) => {

@@ -24,6 +24,7 @@ test("a new server gets the configuration and the data [orca#185, claude-gateway
   const { must, textsAt, ...swarm } = await start("server", { services }, { "big/model": "1" }, { "app.yaml": "key" });
   await must("compose up -d");
   await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
   expect(await must("backup run")).not.toContain("WARNING");
   const [saved, unsaved] = (await must("backup ls")).split("NOT BACKED UP");
   expect(saved).toMatch(/@files:shop +w1 +ok/);
@@ -46,6 +47,7 @@ test.each(["laptop", "server"] as const)(
     expect(await must("compose --dry-run up -d")).toContain("[project file: it is a single file]");
     writeTree(onHost, { "app.db": "rows" });
     await must("backup init /mnt/backups");
+    await must("backup update --checkouts on");
     await swarm.cluster.advance(100_000);
     expect(await skep("backup run")).toMatchObject({ exit: 1, out: expect.stringContaining("app.db: not saved") });
     const remedy = "keep the file in a directory of its own";
@@ -71,6 +73,7 @@ test("a deleted checkout does not replace its backup, and a restore overwrites n
   );
   await must("compose up -d");
   await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
   await must("backup run");
   fs.rmSync(`${checkout}/site`, { recursive: true });
   save({ "conf/site": "2" });
@@ -171,6 +174,7 @@ test("a tool's directory gets a home, and a parent moves the homes inside it", a
   await must("compose up -d");
   await must("compose run --rm --interactive=false tool");
   await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
   expect(await must("backup run")).toContain("$PWD/data/exports: saved");
   await join("w2");
   await must("volume move $PWD/data w2");
@@ -184,6 +188,7 @@ test("uploads beside tracked files in a checkout on the server get a home, and r
   await must("compose up -d");
   expect(homes()).toEqual([]);
   await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
   await swarm.cluster.advance(10_000);
   expect([homes(), problems()]).toEqual([["/uploads"], expect.not.stringContaining("uploads")]);
   expect(await must("backup run")).toContain("$PWD/uploads: saved");

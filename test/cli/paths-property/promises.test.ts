@@ -13,9 +13,29 @@ async function startWithBackups(more = {}) {
   const swarm = await start("server", { services: { web: service(["./html:/html"], more) } }, html);
   await swarm.must("compose up -d");
   await swarm.must("backup init /mnt/backups");
+  await swarm.must("backup update --checkouts on");
   await swarm.must("backup run");
   return swarm;
 }
+
+test("backups cover only data that has a home, unless --checkouts is on", async () => {
+  const services = { web: service(["./html:/html", "./conf:/conf:ro"]) };
+  const { must, skep, homes, cluster } = await start("server", { services }, { ...html, "conf/a": "1" });
+  const outcome = async () => {
+    await cluster.advance(70_000);
+    const { exit, out } = await skep("backup run");
+    return [exit, out.includes("@files:shop"), homes()];
+  };
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  expect(await outcome()).toEqual([1, false, []]);
+  await must("backup update --checkouts on");
+  await must("backup update --verify read");
+  await must("backup init /mnt/backups");
+  expect(await outcome()).toEqual([0, true, ["/html"]]);
+  await must("backup update --checkouts off");
+  expect(await outcome()).toEqual([1, false, []]);
+});
 
 test("a directory loses its provisional home once another node has it, and its task may run there", async () => {
   const { must, join, realOn, checkout, cluster, homes, problems, textsAt } = await startWithBackups();
@@ -73,6 +93,7 @@ test("two stacks still share a directory with a provisional home if no task writ
   };
   await swarm.must("stack deploy -c $PWD/compose.yaml shop");
   await swarm.must("backup init /mnt/backups");
+  await swarm.must("backup update --checkouts on");
   await swarm.must("backup run");
   expect(swarm.homes()).toEqual(["/html"]);
   await swarm.must("stack deploy -c $PWD/compose.yaml staging");
@@ -156,6 +177,7 @@ test("beside a node of 0.8, its project files are listed, backups succeed, and t
   await restartAs(8);
   await must("compose up -d");
   await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
   expect(await must("backup run")).toMatch(/^(?!.*@files).*uploads: saved/s);
   expect(await must("backup ls")).toMatch(/NOT BACKED UP.*\$PWD\/site +shop_web +it needs Skep 0.9 on w1/s);
   expect(problems()).not.toMatch(/backup/i);
@@ -170,7 +192,7 @@ test("while a manager runs 0.8, nothing of 0.9 is stored, and 'backup run' ends 
   const { must, skep, homes, cluster } = await start("server", { services }, tracked, {}, 8);
   await must("compose up -d");
   await must("backup init /mnt/backups");
+  expect(await skep("backup update --checkouts on")).toEqual({ exit: 1, out: expect.stringContaining("newer Skep") });
   expect(await skep("backup run")).toEqual({ exit: 1, out: expect.stringContaining("$PWD/uploads: not saved") });
   expect([homes(), cluster.store.cluster?.level]).toEqual([[], 8]);
-  expect(await must("backup ls")).toMatch(/\$PWD\/site +shop_web +it needs Skep 0.9/);
 });

@@ -72,6 +72,7 @@ export async function live(project: Project, order: readonly Service[]): Promise
     user.editAsTask("www/index");
   } else swarm.save({ "conf/site": "edited on the server" });
   await user.must("backup init /mnt/backups");
+  await user.must("backup update --checkouts on");
   const unsaved = await user.backUp();
   const move = await user.move();
   await user.loseEveryHost();

@@ -479,7 +479,7 @@ function putSite(scene: Scene, certificate: DeepPartial<SiteCertificate>): void 
 function putBackup(scene: Scene, id: string, record: DeepPartial<BackupRecord>): void {
   const { tx } = scene;
   putData(scene, {});
-  tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups: { target: "/mnt/backups" } }));
+  tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, backups: { target: "/mnt/backups", savesCheckouts: true } }));
   tx.put("backup", BackupRecord.fromPartial({ ...record, id }));
 }
 

@@ -185,6 +185,7 @@ test("a folder with settings is no problem for the backups, and gets a home once
   const { cluster, skep, write, deploy, problems, taskWrites } = await startServer();
   await write("/mqtt/config/mosquitto.conf");
   await skep("backup init /mnt/backups");
+  await skep("backup update --checkouts on");
   await deploy("/mqtt", [service("broker", "a", "./config:/mosquitto/config")]);
   const unsaved = () => problems().filter((message) => message.startsWith("No backup covers"));
   for (let round = 0; round < 18; round++) {
@@ -227,6 +228,7 @@ test("old uploads get a home in the project, and are a problem outside it, altho
   const { cluster, skep, write, deploy, problems } = await startServer();
   await write("/shop/uploads/photo", "/media/photo");
   await skep("backup init /mnt/backups");
+  await skep("backup update --checkouts on");
   await deploy("/shop", [service("web", "a", "./uploads:/uploads, /media:/media")]);
   for (const waitMs of [0, 180_000]) {
     await cluster.advance(waitMs);

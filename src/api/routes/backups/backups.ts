@@ -151,10 +151,13 @@ function encodeUse({ use, hasKey, lastWrite }: TargetProbe): BackupTargetUse {
 }
 
 async function update(call: LeaderCall): Promise<ApiResponse> {
-  const text = readBody(call.request, "BackupUpdate").text("Verify");
-  const mode = verifyModes.find((each) => each === text);
-  if (mode === undefined) throw invalid(`Verify must be one of ${verifyModes.join(", ")}`);
-  await leaderPart(call, "backups").setVerify(call.request.id, mode);
+  const body = readBody(call.request, "BackupUpdate");
+  const text = body.text("Verify");
+  const verify = verifyModes.find((each) => each === text);
+  const savesCheckouts = body.optionalFlag("Checkouts");
+  if (verify === undefined && (text !== "" || savesCheckouts === undefined))
+    throw invalid(`Verify must be one of ${verifyModes.join(", ")}`);
+  await leaderPart(call, "backups").update(call.request.id, { verify, savesCheckouts });
   return done();
 }
 

@@ -1,4 +1,5 @@
 // `skep backup update`
+import type { BackupList } from "../../../docker/index.js";
 import { verifyModes } from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -14,9 +15,13 @@ const outcomes = {
 export const update = verb({
   name: "update",
   use: "[OPTIONS]",
-  about: "Change how the backups are verified",
+  about: "Change what the backups include, and how they are verified",
   args: noArguments,
   flags: {
+    checkouts: oneOf(
+      ["on", "off"],
+      'Back up the paths that projects mount from checkouts on the nodes ("on" or "off")',
+    ),
     verify: oneOf(
       verifyModes,
       'Verification mode: "restore" (monthly test restore), "load" (also load the dumps), ' +
@@ -25,8 +30,18 @@ export const update = verb({
   },
   async run({ flags, client, io }) {
     const Verify = verifyModes.find((mode) => mode === flags.verify);
-    if (Verify === undefined) throw new CliError(`--verify must be one of ${verifyModes.join(", ")}`);
-    await client.post("/skep/v1/backups/update", { body: { Verify } }).catch(needsNewerManagers("backup update"));
-    io.stdout.write(`${outcomes[Verify]}\n`);
+    const Checkouts = flags.checkouts === undefined ? undefined : flags.checkouts === "on";
+    if (Checkouts === false && flags.checkouts !== "off") throw new CliError("--checkouts must be on or off");
+    if (Verify === undefined && (flags.verify !== undefined || Checkouts === undefined))
+      throw new CliError(`--verify must be one of ${verifyModes.join(", ")}`);
+    await client
+      .post("/skep/v1/backups/update", { body: { Verify, Checkouts } })
+      .catch(needsNewerManagers("backup update"));
+    // An older leader ignores Checkouts. @compat 0.8
+    if (Checkouts && !(await client.get<BackupList>("/skep/v1/backups", { query: { names: "-" } })).Checkouts)
+      throw new CliError("--checkouts on needs a newer Skep version on every manager");
+    if (Verify) io.stdout.write(`${outcomes[Verify]}\n`);
+    if (Checkouts !== undefined)
+      io.stdout.write(`Skep will ${Checkouts ? "" : "not "}back up the mounted paths of checkouts on the nodes.\n`);
   },
 });

@@ -1140,7 +1140,11 @@ export interface BackupSettings {
     | string
     | undefined;
   /** The host on which a restored copy of this swarm has claimed the target. */
-  readonly replacedBy?: string | undefined;
+  readonly replacedBy?:
+    | string
+    | undefined;
+  /** The backups include the paths that projects mount from checkouts on the nodes. */
+  readonly savesCheckouts?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -7795,6 +7799,7 @@ function createBaseBackupSettings(): BackupSettings {
     isSuspended: false,
     verify: undefined,
     replacedBy: undefined,
+    savesCheckouts: undefined,
   };
 }
 
@@ -7820,6 +7825,9 @@ export const BackupSettings = {
     }
     if (message.replacedBy !== undefined) {
       writer.uint32(58).string(message.replacedBy);
+    }
+    if (message.savesCheckouts !== undefined) {
+      writer.uint32(64).bool(message.savesCheckouts);
     }
     writeUnknown(message, writer);
     return writer;
@@ -7884,6 +7892,13 @@ export const BackupSettings = {
 
           message.replacedBy = reader.string();
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.savesCheckouts = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7911,6 +7926,7 @@ export const BackupSettings = {
     message.isSuspended = object.isSuspended ?? false;
     message.verify = object.verify ?? undefined;
     message.replacedBy = object.replacedBy ?? undefined;
+    message.savesCheckouts = object.savesCheckouts ?? undefined;
     return message;
   },
 };

@@ -78,8 +78,8 @@ function directoriesToCheck(view: View): readonly string[] {
   const { backups } = view.cluster ?? {};
   // A restored swarm needs these homes to restore their data.
   if (backups?.isSuspended || !mayWrite(view, "volume.provisionalHome")) return [];
-  const homed = backups ? homedDirectories(view) : [];
-  const homeless = (backups ? mountedPathsOf(view) : []).flatMap((each) =>
+  const homed = backups?.savesCheckouts ? homedDirectories(view) : [];
+  const homeless = (backups?.savesCheckouts ? mountedPathsOf(view) : []).flatMap((each) =>
     ownerOf(view, each) && !view.table("volume").get(each.path) && !homed.some((home) => isWithin(each.path, home))
       ? each.path
       : [],
@@ -130,9 +130,9 @@ function review(tx: Transaction, row: Volume, mounted: readonly MountedPath[], r
     return tx.put("volume", { ...row, provisionalHome: undefined });
   const isLost = isCopyLost(row) || !responses.some(({ node, copies }) => node.id === row.home && copies);
   // A fresh clone on another node must not take the place of data that a restore can bring back.
-  if (isLost && tx.cluster?.backups && tx.table("backup").get(row.id)?.last) return;
+  if (isLost && tx.cluster?.backups?.savesCheckouts && tx.table("backup").get(row.id)?.last) return;
   // The home outlasts `down`, and a deploy from another checkout, whose project directory no longer contains the path.
   const isOwned = mounted.some((each) => ownerOf(tx, { ...each, isInProject: true }));
-  const isNeeded = tx.cluster?.backups && (mounted.length === 0 || isOwned);
+  const isNeeded = tx.cluster?.backups?.savesCheckouts && (mounted.length === 0 || isOwned);
   if (!isNeeded || holdersOf(row.id, responses).some(({ node }) => node.id !== row.home)) tx.delete("volume", row.id);
 }

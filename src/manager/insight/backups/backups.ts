@@ -45,6 +45,7 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
     At: timeText(nowMs),
     State,
     ...(settings && { Target: settings.target, Verify: verifyModeOf(settings) }),
+    ...(settings?.savesCheckouts && { Checkouts: true }),
     Backups: shown.map((plan) => backupStatusOf(view, plan, nowMs)).sort((a, b) => compareNatural(a.Name, b.Name)),
     ...(names === undefined && { Unsaved: unsavedData(view, plans) }),
     ...(paths.length > 0 && { UnsavedPaths: paths }),
