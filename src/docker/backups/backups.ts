@@ -16,7 +16,7 @@ export interface BackupList {
   /** The data that no backup holds. Absent in an answer about named volumes. */
   readonly Unsaved?: readonly UnsavedData[];
   /** The host paths and project files that no backup holds. No task writes them, so none is a problem. */
-  readonly UnsavedPaths?: readonly UnsavedData[];
+  readonly UnsavedPaths?: readonly UnsavedPath[];
 }
 
 export interface BackupStatus {
@@ -84,6 +84,11 @@ export interface UnsavedData {
   readonly Reason: string;
   /** A service writes the data, and none of its labels accepts that it has no backup. */
   readonly Problem?: boolean;
+}
+
+export interface UnsavedPath extends UnsavedData {
+  /** It is in a checkout on a node, and only the setting `Checkouts` keeps it out of the backups. */
+  readonly NeedsCheckouts?: boolean;
 }
 
 export interface BackupSetup {

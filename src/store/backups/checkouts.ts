@@ -30,7 +30,7 @@ export interface Checkout {
   readonly stack: string;
   /** The node on which the tasks mount the most paths. Empty: no task is on a node. */
   readonly nodeId: string;
-  /** What the backup is to hold. */
+  /** What the backup is to hold. Empty until the user has asked for the backups of checkouts. */
   readonly paths: readonly CheckoutPath[];
   /** The stack's other bind mounts without a home. */
   readonly others: readonly CheckoutPath[];
@@ -41,14 +41,14 @@ export function homedDirectories(view: View): readonly string[] {
   return [...view.table("volume").all()].flatMap(({ id, home }) => (home && isBindFolder(id) ? id : []));
 }
 
-/** One for each stack with bind mounts, if the user has asked for their backups. It reads every service. */
+/** One for each stack with bind mounts. It reads every service. */
 export function checkoutsOf(view: View): readonly Checkout[] {
-  if (!view.cluster?.backups?.savesCheckouts) return [];
+  const isOn = view.cluster?.backups?.savesCheckouts;
   const mounted = mountedPathsOf(view);
   const homed = mounted.length > 0 ? homedDirectories(view) : [];
   return [...groupBy(mounted, ({ stack }) => stack)].map(([stack, own]) => {
     const all = own.filter(({ path }) => !homed.some((each) => isWithin(path, each))).map(withServices);
-    const wanted = all.filter(({ isInProject, isDeclined }) => isInProject && !isDeclined);
+    const wanted = all.filter(({ isInProject, isDeclined }) => isOn && isInProject && !isDeclined);
     const nodeId = busiestNode(view, wanted);
     const isHere = (each: CheckoutPath) => {
       const nodeIds = nodesOf(view, each);

@@ -37,6 +37,21 @@ test("backups cover only data that has a home, unless --checkouts is on", async 
   expect(await outcome()).toEqual([1, false, []]);
 });
 
+test("'backup ls' and 'backup run' name the files of a checkout until their advice is followed", async () => {
+  const services = {
+    web: service(["./conf:/conf:ro", "./docs:/docs:ro"], { deploy: { labels: { "skep.backup.unsaved": "/docs" } } }),
+  };
+  const { must } = await start("server", { services }, { "conf/a": "1", "docs/a": "1" });
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  const advice = "it is in a checkout on the node: run 'skep backup update --checkouts on'";
+  expect(await must("backup ls")).toMatch(new RegExp(`\\$PWD/conf +shop_web +${advice}`));
+  expect((await must("backup run")).match(/WARNING.*/g)).toEqual([`WARNING: $PWD/conf: not saved, because ${advice}`]);
+  await must("backup update --checkouts on");
+  expect(await must("backup run")).toMatch(/^(?!.*WARNING).*@files:shop: saved/s);
+  expect(await must("backup ls")).not.toContain("$PWD/conf");
+});
+
 test("a directory loses its provisional home once another node has it, and its task may run there", async () => {
   const { must, join, realOn, checkout, cluster, homes, problems, textsAt } = await startWithBackups();
   expect(homes()).toEqual(["/html"]);
@@ -195,4 +210,5 @@ test("while a manager runs 0.8, nothing of 0.9 is stored, and 'backup run' ends 
   expect(await skep("backup update --checkouts on")).toEqual({ exit: 1, out: expect.stringContaining("newer Skep") });
   expect(await skep("backup run")).toEqual({ exit: 1, out: expect.stringContaining("$PWD/uploads: not saved") });
   expect([homes(), cluster.store.cluster?.level]).toEqual([[], 8]);
+  expect(await must("backup ls")).toMatch(/\$PWD\/site +shop_web +it is in a checkout/);
 });

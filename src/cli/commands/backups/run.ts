@@ -80,10 +80,20 @@ export const run = verb({
     } finally {
       forget();
     }
-    if (args.length === 0) failures.push(...unsavedTexts(await client.get<BackupList>("/skep/v1/backups")));
+    if (args.length === 0) {
+      const list = await client.get<BackupList>("/skep/v1/backups");
+      warn(checkoutWarnings(list), io);
+      failures.push(...unsavedTexts(list));
+    }
     if (failures.length > 0) throw new CliError(failures.join("\n"));
   },
 });
+
+function checkoutWarnings({ UnsavedPaths = [] }: BackupList): readonly string[] {
+  return UnsavedPaths.flatMap(({ Name, Reason, NeedsCheckouts }) =>
+    NeedsCheckouts ? `${Name}: not saved, because ${Reason}` : [],
+  );
+}
 
 function unsavedTexts({ Unsaved = [] }: BackupList): readonly string[] {
   const texts = Unsaved.flatMap(({ Name, Reason, Problem }) =>

@@ -1,12 +1,13 @@
 // Lists the bind mounts that no task writes, and that no backup holds. Pure.
 
-import type { UnsavedData } from "../../../docker/index.js";
+import type { UnsavedPath } from "../../../docker/index.js";
 import { backupSchedule, backupUnsaved } from "../../../model/index.js";
 import { type BackupPlan, type CheckoutPath, checkoutsOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
-export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly UnsavedData[] {
-  const others = checkoutsOf(view).flatMap(({ others }) => others.map((each) => [each, reasonOf(each)] as const));
+export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly UnsavedPath[] {
+  const isOn = view.cluster?.backups?.savesCheckouts ?? false;
+  const others = checkoutsOf(view).flatMap(({ others }) => others.map((each) => [each, reasonOf(each, isOn)] as const));
   const left = plans.flatMap(({ checkout, record, blocker }) =>
     (checkout?.paths ?? []).map((each) => {
       const why = record.last ? undefined : (blocker?.text ?? (record.failure && "every backup has failed so far"));
@@ -14,17 +15,23 @@ export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly
     }),
   );
   return [...others, ...left]
-    .flatMap(([{ path, writers, services }, Reason]) =>
+    .flatMap(([{ path, writers, services, isInProject, isDeclined }, Reason]) =>
       writers.length > 0 || !Reason
         ? []
-        : { Name: path, Services: services.map(({ name }) => name).sort(compareNatural), Reason },
+        : {
+            Name: path,
+            Services: services.map(({ name }) => name).sort(compareNatural),
+            Reason,
+            ...(!isOn && isInProject && !isDeclined && { NeedsCheckouts: true }),
+          },
     )
     .sort((a, b) => compareNatural(a.Name, b.Name));
 }
 
-function reasonOf({ role, isInProject, isDeclined }: CheckoutPath): string {
+function reasonOf({ role, isInProject, isDeclined }: CheckoutPath, savesCheckouts: boolean): string {
   if (!isInProject) return role === "data" ? "it is data without a home node" : "it is a host path";
-  return isDeclined
-    ? `the label ${backupSchedule.name} or ${backupUnsaved.name} excludes it`
-    : "the project's files are backed up on another node";
+  if (isDeclined) return `the label ${backupSchedule.name} or ${backupUnsaved.name} excludes it`;
+  return savesCheckouts
+    ? "the project's files are backed up on another node"
+    : "it is in a checkout on the node: run 'skep backup update --checkouts on'";
 }
