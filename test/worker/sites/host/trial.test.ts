@@ -74,7 +74,8 @@ describe(...needs(["haproxy", "openssl"], "a new haproxy program"), () => {
     skip(feature === "filter" && !what.includes("truncated") && build.version >= 300);
     // Only 2.8 and later get that trial.
     const claims = feature === "grpc" && !stallsDuplexStreams(build) ? "s/version 2[.][0-9]/version 2.8/" : "";
-    const { failed, config } = await serveWith(script, claims);
+    // An older program that poses as 2.8 does not know this keyword.
+    const { failed, config } = await serveWith(claims ? `/tune.memory.hot-size/d; ${script}` : script, claims);
     expect(failed).toEqual([feature]);
     expect(config).not.toContain(setting);
   });
