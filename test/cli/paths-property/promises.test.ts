@@ -52,6 +52,17 @@ test("'backup ls' and 'backup run' name the files of a checkout until their advi
   expect(await must("backup ls")).not.toContain("$PWD/conf");
 });
 
+test("'backup update' applies nothing of a line with a wrong value", async () => {
+  const { must, skep, cluster } = await start("server", { services: { web: service(["./html:/html"]) } }, html);
+  const refusal = (text: string) => ({ exit: 1, out: expect.stringContaining(text) });
+  expect(await skep("backup update --checkouts on")).toEqual(refusal("skep backup init"));
+  await must("backup init /mnt/backups");
+  const before = cluster.store.cluster?.backups;
+  expect(await skep("backup update --checkouts yes --verify off")).toEqual(refusal("--checkouts must be on or off"));
+  expect(await skep("backup update --checkouts on --verify no")).toEqual(refusal("--verify must be one of"));
+  expect(cluster.store.cluster?.backups).toEqual(before);
+});
+
 test("a directory loses its provisional home once another node has it, and its task may run there", async () => {
   const { must, join, realOn, checkout, cluster, homes, problems, textsAt } = await startWithBackups();
   expect(homes()).toEqual(["/html"]);
