@@ -123,6 +123,10 @@ export const swarmSpec = table("swarm.Spec", {
   TrafficEncryption: omitEmptyText("trafficEncryption", skepOnly),
   /** `80%` or `off`. */
   DiskLimit: omitEmptyText("diskLimit", skepOnly),
+  /** Whether nodes space out the failing pulls that count against a rate limit: `on` or `off`. */
+  PullBackoff: omitEmptyText("pullBackoff", skepOnly),
+  /** How many clients the proxy of a small host accepts: `auto`, which follows its memory, or `max`. */
+  SiteConnections: omitEmptyText("siteConnections", skepOnly),
   /** The names of secrets. An update without the field keeps the name, and an empty name turns the webhook off. */
   NotifySecret: omitEmptyText("notifySecret", skepOnly),
   MonitorSecret: omitEmptyText("monitorSecret", skepOnly),
@@ -174,6 +178,8 @@ function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpe
     trustedProxies: from.has("TrustedProxies") ? asked.trustedProxies : stored?.trustedProxies,
     trafficEncryption: asked.trafficEncryption || stored?.trafficEncryption,
     diskLimit: asked.diskLimit || stored?.diskLimit,
+    pullBackoff: asked.pullBackoff || stored?.pullBackoff,
+    siteConnections: asked.siteConnections || stored?.siteConnections,
     notifySecret: from.has("NotifySecret") ? (asked.notifySecret ?? "") : stored?.notifySecret,
     monitorSecret: from.has("MonitorSecret") ? (asked.monitorSecret ?? "") : stored?.monitorSecret,
   };

@@ -25,6 +25,8 @@ export const additions = {
   "cluster.spec.acme": 4,
   "cluster.spec.acme.eabSecret": 5,
   "cluster.spec.acme.dns": 9,
+  "cluster.spec.pullBackoff": 9,
+  "cluster.spec.siteConnections": 9,
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,

@@ -49,6 +49,11 @@ function prePullOf(view: View, serviceId: string, { task, annotations }: Service
     registryAuth: loginAuthFor(view.table("login"), image) ?? registryAuth,
     policy: pullPolicyOf(annotations?.labels, image),
     platform,
-    specVersion: view.table("service").get(serviceId)?.specVersion,
+    specVersion: backoffVersionOf(view, serviceId),
   };
+}
+
+/** Returns the spec version to which a node ties its backoff after failed pulls, or undefined if the swarm has none. */
+export function backoffVersionOf(view: View, serviceId: string): number | undefined {
+  return view.cluster?.spec?.pullBackoff === "on" ? view.table("service").get(serviceId)?.specVersion : undefined;
 }

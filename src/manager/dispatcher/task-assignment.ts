@@ -36,6 +36,7 @@ import {
   withPreviews,
 } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
+import { backoffVersionOf } from "./pre-pulls.js";
 import { seniorityOf } from "./seniority.js";
 import { taskData } from "./task-data.js";
 import { taskTies } from "./task-ties.js";
@@ -112,7 +113,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
     ...(resolved?.container?.mounts.some(({ type }) => type === MountType.BIND) && {
       seniority: seniorityOf(view, task),
     }),
-    ...(mayPull(task) && { specVersion: view.table("service").get(task.serviceId)?.specVersion }),
+    ...(mayPull(task) && { specVersion: backoffVersionOf(view, task.serviceId) }),
     ...(keepsUnnamedFor && { keepsUnnamedFor }),
     ...(mayPull(task) && taskTakenOverBy(view, task) && { takesOver: true }),
     ...(confinement && { confinement }),

@@ -42,6 +42,8 @@ export function initialClusterSpec(asked: ClusterSpec = ClusterSpec.fromPartial(
     ...(asked.rebalance && { rebalance: asked.rebalance }),
     ...(asked.trafficEncryption && { trafficEncryption: asked.trafficEncryption }),
     ...(asked.diskLimit && { diskLimit: asked.diskLimit }),
+    ...(asked.pullBackoff && { pullBackoff: asked.pullBackoff }),
+    ...(asked.siteConnections && { siteConnections: asked.siteConnections }),
   };
 }
 

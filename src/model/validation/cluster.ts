@@ -32,6 +32,9 @@ const externalCasMax = 16;
  */
 const caTextLengthMax = 16 * 1024;
 
+export const pullBackoffModes = ["on", "off"] as const;
+export const siteConnectionModes = ["auto", "max"] as const;
+
 export function validateCluster(spec: ClusterSpec): void {
   const name = spec.annotations?.name ?? "";
   if (name !== clusterName) {
@@ -48,6 +51,8 @@ export function validateCluster(spec: ClusterSpec): void {
   validateDataPolicy("DataPolicy", spec.dataPolicy);
   validateDiskLimit(spec.diskLimit);
   validateTrafficEncryption(spec.trafficEncryption);
+  validateChoice("PullBackoff", spec.pullBackoff, pullBackoffModes);
+  validateChoice("SiteConnections", spec.siteConnections, siteConnectionModes);
   if (spec.rebalance && rebalanceMode.parse(spec.rebalance) === undefined) {
     const asked = JSON.stringify(spec.rebalance.slice(0, 64));
     throw rpcError("InvalidArgument", `Rebalance must be ${rebalanceMode.values}, not ${asked}`);
@@ -59,6 +64,12 @@ export function validateCluster(spec: ClusterSpec): void {
   if (spec.dispatcher?.heartbeatPeriod && (heartbeatMs < heartbeatMinMs || heartbeatMs > heartbeatMaxMs)) {
     throw rpcError("InvalidArgument", "heartbeat time period must be between 100ms and 1h0m0s");
   }
+}
+
+function validateChoice(field: string, value: string | undefined, choices: readonly string[]): void {
+  if (!value || choices.includes(value)) return;
+  const asked = JSON.stringify(value.slice(0, 64));
+  throw rpcError("InvalidArgument", `${field} must be ${choices.join(" or ")}, not ${asked}`);
 }
 
 /** @limit Sites: addresses and subnets in `--trusted-proxy`, and in `--proxy-protocol` */

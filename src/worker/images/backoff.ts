@@ -5,7 +5,7 @@ import { isKind, messageOf, SwarmError } from "../../base/index.js";
 import { registryFaultOf } from "../../model/index.js";
 
 const backoffFirstMs = 10_000;
-/** @limit Images: backoff after failed pulls that count against a registry's rate limit */
+/** @limit Images: backoff after failed pulls, with `--pull-backoff on` */
 const backoffMaxMs = 30 * 60_000;
 
 /** The delay after this many failures in a row. The first one is repeated at once. */

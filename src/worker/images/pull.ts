@@ -150,9 +150,9 @@ export class Images {
 
   /** The last pull's error, if no new pull may start yet. A deploy ends the backoff. */
   #backoffError(wanted: PrePull): Error | undefined {
+    if (wanted.specVersion === undefined) return undefined;
     const { backoff, specVersion = 0 } = this.#pulls.get(pullKey(wanted)) ?? {};
-    const holds =
-      backoff && backoff.untilMs > this.#modules.clock.monotonic() && (wanted.specVersion ?? 0) <= specVersion;
+    const holds = backoff && backoff.untilMs > this.#modules.clock.monotonic() && wanted.specVersion <= specVersion;
     return holds ? backoff.error : undefined;
   }
 

@@ -1,7 +1,7 @@
 // How much the proxy of a host takes on at once, so that slow clients cannot exhaust its memory.
 
 const mebibyte = 1024 * 1024;
-/** @limit Sites: open connections of clients on one node; fewer on a host with less than 4 GB of memory */
+/** @limit Sites: open connections of clients on one node; fewer on a small host with `--site-connections auto` */
 const connectionsMax = 50_000;
 const countMin = 256;
 /** A host that is sold with 4 GB reports a little less. */
@@ -20,14 +20,20 @@ const spareFiles = 200;
 export interface Capacity {
   /** Further clients wait in the kernel's backlog. */
   readonly connectionsMax: number;
-  /** In-flight HTTP/2 requests of all connections. Further ones get 503. Absent: the host is large, and has no such limit. */
+  /** In-flight HTTP/2 requests of all connections. Further ones get 503. Absent: there is no such limit. */
   readonly requestsMax?: number;
 }
 
-/** `filesMax` is NaN if the host does not tell. */
-export function capacityOf(memoryBytes: number, filesMax: number): Capacity {
+export interface HostSize {
+  readonly memoryBytes: number;
+  /** NaN if the host does not tell. */
+  readonly filesMax: number;
+}
+
+/** Idle connections, such as WebSockets, need far less memory than is assumed here. So the user must ask for `fitsMemory`. */
+export function capacityOf({ memoryBytes, filesMax }: HostSize, fitsMemory = false): Capacity {
   const byFiles = Math.floor((filesMax - spareFiles) / filesPerConnection) || connectionsMax;
-  if (memoryBytes >= largeHostBytes) return { connectionsMax: Math.min(connectionsMax, byFiles) };
+  if (!fitsMemory || memoryBytes >= largeHostBytes) return { connectionsMax: Math.min(connectionsMax, byFiles) };
   const fitting = Math.floor((memoryBytes - reservedBytes) / bytesPerConnection);
   return {
     connectionsMax: Math.min(Math.max(countMin, fitting), byFiles),

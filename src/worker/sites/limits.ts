@@ -15,7 +15,7 @@ export const headersMax = 1_000;
 const streamsMax = 250;
 /**
  * HAProxy allocates a stream before any rule can refuse it, and all connections may open theirs at once.
- * @limit Sites: in-flight requests on one HTTP/2 connection, on a host with less than 4 GB of memory
+ * @limit Sites: in-flight requests on one HTTP/2 connection, on a small host with `--site-connections auto`
  */
 const smallHostStreamsMax = 32;
 /** @limit Sites: time for a client to send the headers of a request */

@@ -61,8 +61,9 @@ test("a pull with a rejected login is retried anonymously", async () => {
 describe("a pull that keeps failing", () => {
   const minuteMs = 60_000;
 
-  async function failing(message: string) {
+  async function failing(message: string, backoff = "on") {
     const swarm = await start();
+    if (backoff) await swarm.skep(`swarm update --pull-backoff ${backoff}`);
     swarm.pulls.mockRejectedValue(new SwarmError("Unknown", message));
     await swarm.stack("deploy -d", replicas);
     return swarm;
@@ -88,6 +89,15 @@ describe("a pull that keeps failing", () => {
       await cluster.advance(10_000);
       expect(pulls).toHaveBeenCalled();
     }
+  });
+
+  test.each(["", "on"])("is spaced out beyond five minutes only with --pull-backoff on: %j", async (backoff) => {
+    const { cluster, pulls } = await failing("toomanyrequests: You have reached your pull rate limit", backoff);
+    await cluster.advance(12 * minuteMs);
+    expect(remediesIn(cluster).includes("--pull-backoff on")).toBe(backoff !== "on");
+    pulls.mockClear();
+    await cluster.advance(6 * minuteMs);
+    expect(pulls.mock.calls.length > 0).toBe(backoff !== "on");
   });
 
   test("follows the restart policy if it costs no pull, and a refused login names its fix", async () => {

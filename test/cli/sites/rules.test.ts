@@ -187,6 +187,24 @@ test("the proxies in front reach each node, and none removes them", async () => 
   }
 });
 
+test("a proxy follows its host's memory only while --site-connections is auto", async () => {
+  const { cluster, skep, deploy, served } = await start();
+  await deploy({});
+  expect(served()?.settings?.fitsMemory).toBeUndefined();
+  for (const [flags, fitsMemory] of [
+    ["--site-connections auto", true],
+    ["--site-connections 500", true],
+    ["--site-connections=", true],
+    ["--task-history-limit 3", true],
+    ["--site-connections max", undefined],
+  ] as const) {
+    const { exit, err } = await skep(`swarm update ${flags}`);
+    expect([exit !== 0, /auto.*max/.test(err)], err).toEqual(Array(2).fill(/500|=/.test(flags)));
+    await cluster.advance(1_000);
+    expect(served()?.settings?.fitsMemory).toBe(fitsMemory);
+  }
+});
+
 test("a route with /tls is shown, reaches every proxy, and ends with a rollback", async () => {
   const { skep, deploy, served } = await start();
   await deploy({});

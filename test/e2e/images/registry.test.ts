@@ -187,6 +187,7 @@ onRealHosts("images from a registry", () => {
         .replaceAll(/sha256:./g, "sha256:0")
         .replaceAll(/sha256:0./g, "sha256:00"),
     );
+    await hosts.host(1).skep(["swarm", "update", "--pull-backoff", "on"]);
     const flags = "-d --no-resolve-image --with-registry-auth --restart-delay 10ms --constraint node.hostname==h1";
     await hosts.host(1).skep(`service create ${flags} --name ${name} ${registry}/${name}:1`.split(" "));
     await untilTaskError(name, /tries again within 30 minutes/);

@@ -17,6 +17,7 @@ import { cgroupOf } from "../support/run-folder.js";
 
 const name = "shop.example.com";
 const controller = "/sys/fs/cgroup/memory";
+const configs = "/run/skep-proxy-*/*/haproxy.cfg";
 const mebibyte = 1024 * 1024;
 /** What the kernel of such a server leaves. */
 const limitMebibytes = 960;
@@ -124,6 +125,14 @@ onRealHosts(...needed, () => {
     test("backs it up, and tests the restore", async () => {
       await skep(`backup init ${bucket.url} --env-file ${bucket.envFile} --recovery-key-file ${host.folder}/key`);
       expect((await skep("backup run -q --test-restore")).stdout.match(/restore tested/g)).toHaveLength(3);
+    });
+
+    test("limits the proxy's connections only after --site-connections auto", async () => {
+      const limit = async () =>
+        Number(await sh(host, `grep -A9 '^frontend sites' $(ls -t ${configs} | head -1) | awk '/maxconn/ {print $2}'`));
+      expect(await limit()).toBeGreaterThan(2_000);
+      await skep("swarm update --site-connections auto");
+      await expect.poll(limit).toBe(568);
     });
 
     // Each group has a number of connections, and for HTTP/2 the streams on each.

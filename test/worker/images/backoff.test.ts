@@ -14,7 +14,8 @@ test.each([
   ["has no manifest for the node", "no matching manifest for linux/arm64 in the manifest list entries", false, 18],
   ["meets the limit", "toomanyrequests: You have reached your pull rate limit", false, 18],
   ["cannot reach the registry", "dial tcp: connection refused", false, 360],
-])("a service whose pull %s, and that gets a task each minute", async (_, message, hasManifest, expected) => {
+  ["fails in its layers without --pull-backoff", "failed to copy: 403 Forbidden", true, 360],
+])("a service whose pull %s, and that gets a task each minute", async (name, message, hasManifest, expected) => {
   const clock = new VirtualClock();
   let pulls = 0;
   const pull: Engine["pull"] = async (_image, _auth, onProgress) => {
@@ -24,7 +25,8 @@ test.each([
   };
   const engine = { pull, hasImage: async () => false } as unknown as Engine;
   const images = new Images(new AbortFanOut(), { engine, clock, log: silentLog });
-  const wanted = PrePull.fromPartial({ serviceId: "s", image: "app:1", specVersion: 1 });
+  const specVersion = name.includes("without") ? undefined : 1;
+  const wanted = PrePull.fromPartial({ serviceId: "s", image: "app:1", specVersion });
   for (let minute = 0; minute < 360; minute++) {
     await expect(images.ensure(wanted, new AbortController().signal, () => {})).rejects.toThrow(message);
     await clock.advance(60_000);

@@ -123,9 +123,14 @@ test.each([
   [3_800, 1_048_576, { connectionsMax: 50_000 }],
   [3_800, Number.NaN, { connectionsMax: 50_000 }],
   [3_800, 1_024, { connectionsMax: 137 }],
-])("a host with %i MiB and %d open files has the capacity %j", (mebibytes, filesMax, capacity) => {
-  expect(capacityOf(mebibytes * 1024 * 1024, filesMax)).toEqual(capacity);
-});
+])(
+  "a host with %i MiB and %d open files has the capacity %j, if it is to fit its memory",
+  (mebibytes, filesMax, capacity) => {
+    const host = { memoryBytes: mebibytes * 1024 * 1024, filesMax };
+    expect(capacityOf(host, true)).toEqual(capacity);
+    expect(capacityOf(host)).toEqual({ connectionsMax: filesMax === 1_024 ? 137 : 50_000 });
+  },
+);
 
 test("no text of a sign-in address or a redirect reaches the configuration, or adds a line or a field to a map", () => {
   const random = new SeededRandom(freshSeed(1));

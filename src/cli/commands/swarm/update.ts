@@ -1,7 +1,7 @@
 // `skep swarm update`
 import { definedFields } from "../../../base/index.js";
 import type { Swarm } from "../../../docker/index.js";
-import { encryptionModes } from "../../../model/index.js";
+import { encryptionModes, pullBackoffModes, siteConnectionModes } from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
 import { CliError } from "../../errors.js";
 import { oneOf, text, toggle } from "../../flags/basic.js";
@@ -15,6 +15,14 @@ export const operationFlags = {
   "disk-limit": text('Disk usage above which nodes remove old images (a percentage such as "80%", or "off")'),
   "monitor-secret": text('Secret with the URL of an uptime monitor that Skep pings every minute ("" for none)'),
   "notify-secret": text('Secret with the URL of a webhook that receives alerts ("" for none)'),
+  "pull-backoff": oneOf(
+    pullBackoffModes,
+    'Wait up to 30 minutes between failing pulls that count against a registry\'s rate limit ("on", "off")',
+  ),
+  "site-connections": oneOf(
+    siteConnectionModes,
+    'Clients that the proxy of a small host accepts at once: "auto" (what its memory can hold) or "max"',
+  ),
   "traffic-encryption": oneOf(
     encryptionModes,
     'Encryption of traffic between nodes: "auto" (over public networks), "always" or "off"',
@@ -33,11 +41,15 @@ export const update = verb({
       return;
     }
     if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a percentage such as 80%, or off");
+    if (flags["pull-backoff"] === "") throw new CliError("--pull-backoff must be on or off");
+    if (flags["site-connections"] === "") throw new CliError("--site-connections must be auto or max");
     if (flags["traffic-encryption"] === "") throw new CliError("--traffic-encryption must be auto, always or off");
     const swarm = await client.get<Swarm>("/swarm");
     const own = definedFields({
       TrafficEncryption: flags["traffic-encryption"],
       DiskLimit: flags["disk-limit"],
+      PullBackoff: flags["pull-backoff"],
+      SiteConnections: flags["site-connections"],
       NotifySecret: flags["notify-secret"],
       MonitorSecret: flags["monitor-secret"],
     });

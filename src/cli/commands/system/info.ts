@@ -83,6 +83,8 @@ function clusterLines(swarm: SwarmInfo, { ID, Spec, DataPathPort, RootRotationIn
     ...(Spec.DataPolicy === undefined ? [] : [`   Data Policy: ${Spec.DataPolicy}`]),
     ...(Spec.TrafficEncryption ? [`   Traffic Encryption: ${Spec.TrafficEncryption}`] : []),
     ...(Spec.DiskLimit ? [`   Disk Limit: ${Spec.DiskLimit}`] : []),
+    ...(Spec.PullBackoff ? [`   Pull Backoff: ${Spec.PullBackoff}`] : []),
+    ...(Spec.SiteConnections ? [`   Site Connections: ${Spec.SiteConnections}`] : []),
     ...(Spec.NotifySecret ? [`   Notify Secret: ${Spec.NotifySecret}`] : []),
     ...(Spec.MonitorSecret ? [`   Monitor Secret: ${Spec.MonitorSecret}`] : []),
     "  Raft:",

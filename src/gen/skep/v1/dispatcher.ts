@@ -618,7 +618,10 @@ export interface TaskAssignment {
     | undefined;
   /** For the sources of image mounts. Never logged, and never written to a disk. */
   readonly mountLogins: readonly ImageLogin[];
-  /** For a task that may pull: the service's `spec_version`. A higher one ends the node's backoff after failed pulls. */
+  /**
+   * For a task that may pull: the service's `spec_version`. A higher one ends the node's backoff after failed pulls.
+   * Absent: the swarm has no such backoff.
+   */
   readonly specVersion?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

@@ -159,7 +159,11 @@ export interface ProxySettings {
   readonly trustedProxies: readonly string[];
   /** The thumbprint of the ACME account's key. Empty: the proxy answers no challenge. */
   readonly acmeThumbprint: string;
-  readonly proxyProtocol?: ProxyProtocol | undefined;
+  readonly proxyProtocol?:
+    | ProxyProtocol
+    | undefined;
+  /** A small host accepts only as many clients as its memory can hold. */
+  readonly fitsMemory?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1132,7 +1136,12 @@ export const ProxyCertificate = {
 };
 
 function createBaseProxySettings(): ProxySettings {
-  return { trustedProxies: [], acmeThumbprint: "", proxyProtocol: undefined };
+  return {
+    trustedProxies: [],
+    acmeThumbprint: "",
+    proxyProtocol: undefined,
+    fitsMemory: undefined,
+  };
 }
 
 export const ProxySettings = {
@@ -1145,6 +1154,9 @@ export const ProxySettings = {
     }
     if (message.proxyProtocol !== undefined) {
       ProxyProtocol.encode(message.proxyProtocol, writer.uint32(242).fork()).ldelim();
+    }
+    if (message.fitsMemory !== undefined) {
+      writer.uint32(9208).bool(message.fitsMemory);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1178,6 +1190,13 @@ export const ProxySettings = {
 
           message.proxyProtocol = ProxyProtocol.decode(reader, reader.uint32());
           continue;
+        case 1151:
+          if (tag !== 9208) {
+            break;
+          }
+
+          message.fitsMemory = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1198,6 +1217,7 @@ export const ProxySettings = {
     message.proxyProtocol = (object.proxyProtocol !== undefined && object.proxyProtocol !== null)
       ? ProxyProtocol.fromPartial(object.proxyProtocol)
       : undefined;
+    message.fitsMemory = object.fitsMemory ?? undefined;
     return message;
   },
 };

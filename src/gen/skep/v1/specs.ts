@@ -727,7 +727,15 @@ export interface ClusterSpec {
     | string
     | undefined;
   /** Which traffic between nodes goes through WireGuard: auto, always or off. Absent: auto. */
-  readonly trafficEncryption?: string | undefined;
+  readonly trafficEncryption?:
+    | string
+    | undefined;
+  /** Whether a node spaces out the failing pulls that count against a rate limit: on or off. Absent: off. */
+  readonly pullBackoff?:
+    | string
+    | undefined;
+  /** How many clients the proxy of a small host accepts: auto, which follows its memory, or max. Absent: max. */
+  readonly siteConnections?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6103,6 +6111,8 @@ function createBaseClusterSpec(): ClusterSpec {
     notifySecret: undefined,
     monitorSecret: undefined,
     trafficEncryption: undefined,
+    pullBackoff: undefined,
+    siteConnections: undefined,
   };
 }
 
@@ -6155,6 +6165,12 @@ export const ClusterSpec = {
     }
     if (message.trafficEncryption !== undefined) {
       writer.uint32(5602).string(message.trafficEncryption);
+    }
+    if (message.pullBackoff !== undefined) {
+      writer.uint32(9202).string(message.pullBackoff);
+    }
+    if (message.siteConnections !== undefined) {
+      writer.uint32(9210).string(message.siteConnections);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6279,6 +6295,20 @@ export const ClusterSpec = {
 
           message.trafficEncryption = reader.string();
           continue;
+        case 1150:
+          if (tag !== 9202) {
+            break;
+          }
+
+          message.pullBackoff = reader.string();
+          continue;
+        case 1151:
+          if (tag !== 9210) {
+            break;
+          }
+
+          message.siteConnections = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6328,6 +6358,8 @@ export const ClusterSpec = {
     message.notifySecret = object.notifySecret ?? undefined;
     message.monitorSecret = object.monitorSecret ?? undefined;
     message.trafficEncryption = object.trafficEncryption ?? undefined;
+    message.pullBackoff = object.pullBackoff ?? undefined;
+    message.siteConnections = object.siteConnections ?? undefined;
     return message;
   },
 };

@@ -68,7 +68,9 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
   const rules = new Map(ruled.rules.map((each) => [each.serviceId, kept(each, before.rules.get(each.serviceId))]));
   const trustedProxies = view.cluster?.spec?.trustedProxies?.subnets ?? [];
   const proxyProtocol = view.cluster?.spec?.proxyProtocol;
-  const settings = kept({ trustedProxies, proxyProtocol, acmeThumbprint: acmeThumbprintOf(view) }, before.settings);
+  const fitsMemory = view.cluster?.spec?.siteConnections === "auto" || undefined;
+  const acmeThumbprint = acmeThumbprintOf(view);
+  const settings = kept({ trustedProxies, proxyProtocol, fitsMemory, acmeThumbprint }, before.settings);
   const isSame =
     settings === before.settings &&
     isSameMap(rules, before.rules) &&

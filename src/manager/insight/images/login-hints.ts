@@ -8,6 +8,8 @@ import { taskSpecOf, type View } from "../../../store/index.js";
 const refusal =
   /pull access denied|no basic auth credentials|\bunauthorized\b|authentication required|authorization failed|insufficient_scope|failed to authorize|(?:^|": )denied\b|403 Forbidden/i;
 
+const backoffHint = "'skep swarm update --pull-backoff on', so that failing pulls do not use up the limit";
+
 export function loginHints(
   view: View,
   failures: readonly { readonly TaskID?: string; readonly Error: string }[],
@@ -21,7 +23,11 @@ export function loginHints(
     const login = `'skep registry login -u USER --password-stdin ${registry}'`;
     const fault = registryFaultOf(image, Error);
     if (fault === "limit")
-      return [`${login}, because a login has a rate limit of its own`, "wait until the registry's limit resets"];
+      return [
+        `${login}, because a login has a rate limit of its own`,
+        "wait until the registry's limit resets",
+        ...(view.cluster?.spec?.pullBackoff === "on" ? [] : [backoffHint]),
+      ];
     if (fault === "silent" || !refusal.test(Error)) return [];
     return [
       `${login}, because the registry requires a valid login`,

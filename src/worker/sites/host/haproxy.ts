@@ -11,7 +11,7 @@ import { type Log, messageOf, onAbort } from "../../../base/index.js";
 import { type ProxyCertificate, type SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
 import { AccessLog } from "../access-log.js";
-import type { Capacity } from "../capacity.js";
+import { type Capacity, capacityOf } from "../capacity.js";
 import {
   controlFile,
   jailFolder,
@@ -47,7 +47,7 @@ export interface HaproxyOptions {
   /** Absent: the ports 80 and 443 of all addresses, and the host's balancer. */
   readonly addresses?: ProxyAddresses;
   readonly reuseRate?: number;
-  /** Absent: it follows the host's memory. */
+  /** Absent: it follows from the host and the swarm's settings. */
   readonly capacity?: Capacity;
   readonly programFolders?: readonly string[];
   /** Replaces the trial of a new program. */
@@ -228,7 +228,7 @@ export class Haproxy implements Proxy {
   }
 
   async #reload(set: SiteSet, { program, root, processes, signal }: Reload): Promise<SiteFaults> {
-    const facts = await this.#facts(program, root);
+    const facts = await this.#facts(set, program, root);
     const { sites, faults } = checkedSites(set.sites);
     const pems = new Set(set.certificates.map(({ pem }) => pem));
     this.#refused = new Map([...this.#refused].filter(([pem]) => pems.has(pem)));
@@ -303,7 +303,7 @@ export class Haproxy implements Proxy {
     return refused.length > 0;
   }
 
-  async #facts(program: Program, root: string): Promise<ProxyFacts> {
+  async #facts({ settings }: SiteSet, program: Program, root: string): Promise<ProxyFacts> {
     const chroot = process.geteuid?.() === 0 ? join(root, jailFolder) : undefined;
     await makeFolders(join(root, jailFolder));
     // The process must reach its socket whatever the daemon's umask is.
@@ -316,7 +316,7 @@ export class Haproxy implements Proxy {
       source: uplinkAddress,
     };
     const placeholder = await placeholderIn(join(root, placeholderFile));
-    const { capacity, reuseRate } = this.#options;
+    const { capacity = capacityOf(program, settings?.fitsMemory), reuseRate } = this.#options;
     return { ...program, ...capacity, ...addresses, chroot, placeholder, reuseRate };
   }
 }

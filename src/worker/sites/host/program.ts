@@ -14,7 +14,7 @@ import {
   withUsualPriority,
 } from "../../../base/host/index.js";
 import { type Build, parseBuild } from "../build.js";
-import { type Capacity, capacityOf } from "../capacity.js";
+import type { HostSize } from "../capacity.js";
 import { configFile, folderVariable, type ProxyFacts } from "../config.js";
 
 /** The longest start. A thousand certificates take seconds. */
@@ -25,7 +25,7 @@ const threadsMax = 8;
 const keepsBuffers = { MALLOC_TRIM_THRESHOLD_: String(32 * 1024 * 1024) };
 const installText = "install it with 'apt-get install haproxy' or 'dnf install haproxy'";
 
-export interface Program extends Build, Capacity, Pick<ProxyFacts, "threads"> {
+export interface Program extends Build, HostSize, Pick<ProxyFacts, "threads"> {
   readonly path: string;
   /** Changes when a package replaces the program. */
   readonly stamp: string | undefined;
@@ -59,7 +59,8 @@ export async function findProgram(folders: readonly string[], signal: AbortSigna
     stamp,
     ...build,
     threads: Math.min(threadsMax, availableParallelism()),
-    ...capacityOf(Math.min(totalmem(), process.constrainedMemory() || Infinity), filesMax),
+    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+    filesMax,
   };
 }
 
