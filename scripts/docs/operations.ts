@@ -377,11 +377,11 @@ export interface Operations {
   };
   /**
    * Lends registry logins to the stack's pulls for 30 seconds, without storing them. A request with the same `ID` renews
-   * the loan, or ends it if `Logins` is empty. A stored login comes first, unless `Required` is set.
+   * the loan, or ends it if `Logins` is empty. It takes the place of a stored login.
    */
   "POST /images/logins": {
     query: ForStack;
-    body: { ID: string; Logins?: { Image: string; Auth: string; Required?: boolean }[] };
+    body: { ID: string; Logins?: { Image: string; Auth: string }[] };
     answer: Record<string, never>;
   };
   /** Uploads the next chunk of a gzip-compressed config or layer. The caller chooses the upload ID. */

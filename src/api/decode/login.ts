@@ -38,7 +38,7 @@ export function decodeLoan(body: Reader): { readonly id: string; readonly logins
     const auth = decodeRegistryAuth(each.text("Auth"));
     if (parseImage(image) === undefined || auth === "")
       throw invalid("each of Logins needs a valid Image, and an Auth in the format of X-Registry-Auth");
-    return { image, auth, isRequired: each.flag("Required") };
+    return { image, auth };
   });
   return { id, logins };
 }

@@ -1,14 +1,15 @@
-// Lends the logins of `docker login` to the pulls of a Compose command, for as long as it runs. Nothing stores them.
+// Lends the logins of `docker login` to the pulls of a Compose command, for as long as it runs. Nothing stores them,
+// and a login leaves the user's machine only after its registry has refused an image.
 
 import { randomUUID } from "node:crypto";
 import { listSome, parseImage } from "../../base/index.js";
 import { imageOf, mountsOf, type ServiceSpec } from "../../docker/index.js";
-import { type LentLogin, registryFaultOf } from "../../model/index.js";
+import type { LentLogin } from "../../model/index.js";
 import type { Client } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { CliError, hasCode, ignoreCliError } from "../errors.js";
 import { warn } from "../io.js";
-import { queryRegistry } from "../registry/digest.js";
+import { isRefusal, queryRegistry } from "../registry/digest.js";
 import { implicitLogins } from "../registry/login.js";
 import { type ProjectPlan, type ServiceOperation, serviceOperations } from "./decide/operations.js";
 import type { DeployRequest } from "./request.js";
@@ -21,37 +22,24 @@ export interface Loan {
   readonly logins: readonly LentLogin[];
 }
 
-/** Finds the user's logins for the plan's images, and says once which images cannot be pulled without them. */
 export function prepareLoan(plan: ProjectPlan, { flags }: DeployRequest, context: CommandContext): Promise<Loan> {
-  const services = flags.usesDockerLogin && !flags["with-registry-auth"] ? serviceOperations(plan) : [];
-  const changed = flags["resolve-image"] === "never" ? [] : services.filter(mayPull);
-  return loanOf(plan.name, services.flatMap(tagsOf), new Set(changed.flatMap(tagsOf)), context);
+  const lends = flags.usesDockerLogin && !flags["with-registry-auth"] && flags["resolve-image"] !== "never";
+  const specs = (lends ? serviceOperations(plan) : []).filter(mayPull).map(({ spec }) => spec);
+  return loanFor(plan.name, specs, context);
 }
 
-/** The loan for services that are only created. Their nodes pull the images for the first container, not at `create`. */
-export function loanForCreated(stack: string, specs: readonly ServiceSpec[], context: CommandContext): Promise<Loan> {
-  const images = specs.flatMap((spec) => tagsOf({ spec }));
-  return loanOf(stack, images, new Set(images), context);
-}
-
-/** `changed`: the images that a node may have to pull, and for which the registry is therefore asked. */
-async function loanOf(
-  stack: string,
-  images: readonly string[],
-  changed: ReadonlySet<string>,
-  { client, io }: CommandContext,
-): Promise<Loan> {
+/** Finds the user's logins for the images that cannot be pulled without them, and names those images once. */
+export async function loanFor(stack: string, specs: readonly ServiceSpec[], context: CommandContext): Promise<Loan> {
+  const { client, io } = context;
   const loginFor = implicitLogins(io);
   const found = await Promise.all(
-    [...new Set(images)].map(async (image) => {
+    [...new Set(specs.flatMap(tagsOf))].map(async (image) => {
       const auth = await loginFor(image);
-      if (auth === undefined) return [];
-      return [{ image, auth, isRequired: changed.has(image) && (await needsLogin(image, auth, client)) }];
+      return auth !== undefined && (await needsLogin(image, auth, client)) ? { image, auth } : [];
     }),
   );
   const logins = found.flat();
-  const required = logins.flatMap(({ image, isRequired }) => (isRequired ? image : []));
-  if (required.length > 0) io.stderr.write(noteOf(required));
+  if (logins.length > 0) io.stderr.write(noteOf(logins.map(({ image }) => image)));
   return { stack, logins };
 }
 
@@ -65,7 +53,7 @@ export async function withLoan<Context extends CommandContext, T>(
   const { client, io } = context;
   const ID = randomUUID();
   const lend = (lent: readonly LentLogin[]) => {
-    const Logins = lent.map(({ image, auth, isRequired }) => ({ Image: image, Auth: auth, Required: isRequired }));
+    const Logins = lent.map(({ image, auth }) => ({ Image: image, Auth: auth }));
     return client.post("/skep/v1/images/logins", { query: { stack }, body: { ID, Logins } });
   };
   try {
@@ -73,8 +61,7 @@ export async function withLoan<Context extends CommandContext, T>(
   } catch (error) {
     // @compat 0.8
     if (!hasCode(error, "unknown-route")) throw error;
-    if (logins.some(({ isRequired }) => isRequired))
-      warn(["until every manager runs Skep 0.9, the nodes get your login only with --with-registry-auth"], io);
+    warn(["until every manager runs Skep 0.9, the nodes get your login only with --with-registry-auth"], io);
     return work(context);
   }
   const lendAgain = () => lend(logins).catch(ignoreCliError);
@@ -96,15 +83,15 @@ export async function withLoan<Context extends CommandContext, T>(
   }
 }
 
-function mayPull({ action, present, spec, pullPolicy }: ServiceOperation): boolean {
+/** Any new task may start on a node that lacks the image. */
+function mayPull({ action, goal, present, pullPolicy }: ServiceOperation): boolean {
   if (pullPolicy?.kind === "never") return false;
-  if (present === undefined || imageOf(present.Spec) !== imageOf(spec)) return true;
-  const { RunningTasks = 0, DesiredTasks = 0 } = present.ServiceStatus ?? {};
-  return action !== "keep" && (RunningTasks < DesiredTasks || RunningTasks === 0);
+  const { RunningTasks = 0, DesiredTasks = 0 } = present?.ServiceStatus ?? {};
+  return action !== "keep" || goal === "one-off" || RunningTasks < Math.max(DesiredTasks, 1);
 }
 
 /** The manager remembers the lookup of a tag, so that a second one costs no pull. */
-function tagsOf({ spec }: Pick<ServiceOperation, "spec">): readonly string[] {
+function tagsOf(spec: ServiceSpec): readonly string[] {
   const mounted = mountsOf(spec).flatMap(({ Type, Source }) => (Type === "image" && Source ? Source : []));
   const images = [imageOf(spec), ...mounted].filter((image) => parseImage(image) !== undefined);
   return images.map((image) => image.replace(/(:[^/@]+)@.*/, "$1"));
@@ -112,8 +99,7 @@ function tagsOf({ spec }: Pick<ServiceOperation, "spec">): readonly string[] {
 
 /** A lookup without a login has what the nodes will have later. */
 async function needsLogin(image: string, auth: string, client: Client): Promise<boolean> {
-  const answer = await queryRegistry(image, undefined, client);
-  if (!(answer instanceof CliError) || registryFaultOf(image, answer.message) === "silent") return false;
+  if (!isRefusal(image, await queryRegistry(image, undefined, client))) return false;
   return !((await queryRegistry(image, auth, client)) instanceof CliError);
 }
 

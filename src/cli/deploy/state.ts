@@ -11,7 +11,7 @@ import type { ProjectState } from "./decide/facts.js";
 import { chooseMembers, type Outline } from "./decide/keys.js";
 import { planStart, type StartPlan } from "./decide/start.js";
 import { planStop } from "./decide/stop.js";
-import { loanForCreated, withLoan } from "./loan.js";
+import { loanFor, withLoan } from "./loan.js";
 import { listMembers, objectName } from "./read/members.js";
 import { readHistory, readState } from "./read/state.js";
 import type { StartRequest } from "./request.js";
@@ -29,7 +29,7 @@ export async function startServices(project: Outline, request: StartRequest, con
     return;
   }
   const created = request.command === "compose" ? createdSpecs(plan, request, state) : [];
-  const loan = await loanForCreated(project.name, created, context);
+  const loan = await loanFor(project.name, created, context);
   await withLoan(loan, context, (lending) => applyStart(plan, request, lending)).catch(async (error: unknown) => {
     // A service that stayed stopped after a failure would raise no alarm. One whose step has failed has its problem.
     if (request.command === "stack" && request.verb === "start" && !(error instanceof StoppedMeanwhile)) {

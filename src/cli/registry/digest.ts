@@ -1,6 +1,6 @@
 // Asks the registry for an image's digest, which replaces the tag in the spec.
 import { type DistributionInspect, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.js";
-import { isPlatform } from "../../model/index.js";
+import { isPlatform, registryFaultOf } from "../../model/index.js";
 import { type Client, segment } from "../client.js";
 import type { CommandContext } from "../command.js";
 import { CliError } from "../errors.js";
@@ -47,6 +47,11 @@ export async function queryRegistry(
     if (error instanceof CliError) return error;
     throw error;
   });
+}
+
+/** Whether the registry has responded with an error. Many call a private image unknown, so a login may change any such answer. */
+export function isRefusal(image: string, answer: DistributionInspect | CliError): boolean {
+  return answer instanceof CliError && registryFaultOf(image, answer.message) !== "silent";
 }
 
 export function pinToDigest(spec: ServiceSpec, image: string, answer: DistributionInspect): ServiceSpec {

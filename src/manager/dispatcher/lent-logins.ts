@@ -42,29 +42,29 @@ export class LentLogins {
 
   forTask(assignment: TaskAssignment): TaskAssignment {
     const { serviceId, spec, status, desiredState } = assignment;
-    const mayPull = desiredState <= TaskState.RUNNING && (status?.state ?? TaskState.NEW) < TaskState.RUNNING;
+    const mayPull = desiredState <= TaskState.COMPLETE && (status?.state ?? TaskState.NEW) < TaskState.RUNNING;
     if (!mayPull || !spec?.container || this.#current().length === 0) return assignment;
-    const registryAuth = this.#authFor(serviceId, spec.container) ?? spec.container.registryAuth;
+    const registryAuth = this.#authFor(serviceId, spec.container.image) ?? spec.container.registryAuth;
     const mountLogins = spec.container.mounts.flatMap(({ type, source: image }) => {
       if (type !== MountType.IMAGE) return [];
       const stored = assignment.mountLogins.find((each) => each.image === image)?.registryAuth ?? "";
-      const auth = this.#authFor(serviceId, { image, registryAuth: stored }) ?? stored;
+      const auth = this.#authFor(serviceId, image) ?? stored;
       return auth === "" ? [] : { image, registryAuth: auth };
     });
     return { ...assignment, mountLogins, spec: { ...spec, container: { ...spec.container, registryAuth } } };
   }
 
   forPrePull(pull: PrePull): PrePull {
-    return { ...pull, registryAuth: this.#authFor(pull.serviceId, pull) ?? pull.registryAuth };
+    return { ...pull, registryAuth: this.#authFor(pull.serviceId, pull.image) ?? pull.registryAuth };
   }
 
-  /** A stored login comes first, because the user's may be stale or have fewer rights. */
-  #authFor(serviceId: string, { image, registryAuth }: Pick<PrePull, "image" | "registryAuth">): string | undefined {
+  /** A command lends a login only if the stored one cannot read the image, so the loan comes first. */
+  #authFor(serviceId: string, image: string): string | undefined {
     if (this.#current().length === 0) return undefined;
     const stack = this.#stackOf(serviceId);
     return this.#loans
       .flatMap((loan) => (loan.stack === stack ? loan.logins : []))
-      .findLast((login) => (login.isRequired || registryAuth === "") && isSameRepository(login.image, image))?.auth;
+      .findLast((login) => isSameRepository(login.image, image))?.auth;
   }
 
   #current(): readonly Loan[] {

@@ -5,8 +5,6 @@ export interface LentLogin {
   readonly image: string;
   /** The value of X-Registry-Auth. Secret. */
   readonly auth: string;
-  /** The registry has refused the image without it, so it takes the place of a stored login. */
-  readonly isRequired: boolean;
 }
 
 /** @limit Images: time for which the leader remembers the registry login of an interrupted `compose` command */

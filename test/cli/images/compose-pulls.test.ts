@@ -56,6 +56,15 @@ describe("after docker login", () => {
     expect([again.out.match(/is up to date/g)?.length, again.err]).toEqual([3, ""]);
   });
 
+  test("the login for a public image stays on the user's machine", async () => {
+    const { cluster, skep, pullers, lookUps } = await start();
+    const lend = vi.spyOn(cluster.leading?.lentLogins ?? expect.unreachable(), "lend");
+    for (const line of ["compose pull", "compose up -d"])
+      expect(await skep(line, "db: { image: reg.test/db:1 }", ann)).toMatchObject({ exit: 0 });
+    expect([pullers(), lend.mock.calls]).toEqual([["reg.test/db nobody"], []]);
+    expect(lookUps).not.toContainEqual(["reg.test/db:1", "ann"]);
+  });
+
   test("an update pulls with the login, and a later one without it does not", async () => {
     const { skep, pulls, pullers } = await start();
     await skep("compose up -d", app, ann);
@@ -74,6 +83,21 @@ describe("after docker login", () => {
     expect([(await skep("compose start", app, ann)).exit, lookUps]).toEqual([0, []]);
   });
 
+  // The simulated engine runs no command, so test/e2e/images/registry.test.ts checks the exit code of `run`.
+  test.each(["up -d", "run -d app"])("%s pulls with it too after create", async (line) => {
+    const { skep, pullers } = await start();
+    await skep("compose create", app, ann);
+    await skep(`compose ${line}`, app, ann);
+    expect(pullers()).toEqual(["reg.test/app ann"]);
+  });
+
+  test("a pre_start step pulls with it", async () => {
+    const { skep, pullers } = await start();
+    const step = "pre_start: [{ image: reg.test/app:1, command: [migrate] }]";
+    await skep("compose up --wait --wait-timeout 5", `web: { image: other.test/web:1, ${step} }`, ann);
+    expect(pullers().filter((each) => each.startsWith("reg.test"))).toEqual(["reg.test/app ann"]);
+  });
+
   // The first pull ends after 3 s. The command then creates the second service.
   test.each([2_500, 3_200])("the pulls keep it when the leader dies after %i ms", async (ms) => {
     const { cluster, skep, pullers } = await start({ managers: 3, pullMs: 3_000 });
@@ -90,10 +114,11 @@ describe("after docker login", () => {
   });
 
   test("the swarm's login comes first if it works, and a public image gets no note", async () => {
-    const { skep, pullers } = await start({ readers: ["ci"] });
+    const { skep, pullers, lookUps } = await start({ readers: ["ci"] });
     await skep("registry login --no-verify -u ci --password-stdin reg.test", "");
     const { exit, err } = await skep("compose up -d", app, ann);
     expect([exit, err.includes("registry login"), pullers()]).toEqual([0, false, ["reg.test/app ci"]]);
+    expect(lookUps).not.toContainEqual(["reg.test/app:1", "ann"]);
   });
 
   test("the user's login replaces a swarm's login that cannot read the image", async () => {
@@ -122,7 +147,7 @@ describe("after docker login", () => {
 
   test("a loan serves neither another stack, nor anybody after its command has died", async () => {
     const { cluster, skep, pullers } = await start();
-    const logins = [{ image: "reg.test/app:1", auth: btoa('{"username":"ann"}'), isRequired: true }];
+    const logins = [{ image: "reg.test/app:1", auth: btoa('{"username":"ann"}') }];
     cluster.leading?.lentLogins.lend("shop", "a", logins);
     await skep("stack deploy -d other", app);
     await cluster.advance(31_000);

@@ -156,6 +156,9 @@ onRealHosts("images from a registry", () => {
         "shop_web",
       ]);
     await untilTaskError("shop_web", /no basic auth credentials/);
+    const onFirst = { ...service, deploy: { placement: { constraints: ["node.hostname==h1"] } } };
+    const ran = await compose("run --rm -T --entrypoint true web", onFirst);
+    expect([ran.code, ran.stderr]).toEqual([0, expect.stringContaining("Using your Docker login")]);
   });
 
   test("compose refuses another processor's image, runs it with the key platform, and names the emulator", async () => {

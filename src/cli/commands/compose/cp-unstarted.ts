@@ -5,7 +5,7 @@ import { modelOf, mountsOf, type Service, stackLabel } from "../../../docker/ind
 import { hasOneSlot, isWithin } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { keyOf } from "../../deploy/decide/keys.js";
-import { loanForCreated, withLoan } from "../../deploy/loan.js";
+import { loanFor, withLoan } from "../../deploy/loan.js";
 import { CliError } from "../../errors.js";
 import { RunSession } from "../service/run-session.js";
 import { ContainerFiles } from "./container-files.js";
@@ -17,7 +17,7 @@ export async function withUnstartedContainer(
 ): Promise<void> {
   // The command never runs, so the image need not have it.
   const body = { Entrypoint: ["true"], ShareData: true };
-  const loan = await loanForCreated(Spec.Labels?.[stackLabel] ?? "", [Spec], context);
+  const loan = await loanFor(Spec.Labels?.[stackLabel] ?? "", [Spec], context);
   await withLoan(loan, context, async (lending) => {
     const { ID } = await lending.client.post<{ readonly ID: string }>(`/skep/v1/services/${serviceId}/run`, { body });
     const session = new RunSession({ path: `/skep/v1/runs/${ID}`, hasInput: false, hasTty: false }, context);

@@ -4,7 +4,7 @@ import type { DistributionInspect, RegistryLogin } from "../../../docker/index.j
 import { type ImagePresence, type RegistryFault, registryFaultOf } from "../../../model/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, ignoreCliError } from "../../errors.js";
-import { queryRegistry } from "../../registry/digest.js";
+import { isRefusal, queryRegistry } from "../../registry/digest.js";
 import { implicitLogins, isShortLived, registryAuth } from "../../registry/login.js";
 import { withSlowNotice } from "../../slow-notice.js";
 
@@ -12,7 +12,7 @@ export interface ImageFlags {
   /** `always`, `changed` or `never` */
   readonly "resolve-image"?: string | undefined;
   readonly "with-registry-auth"?: boolean | undefined;
-  /** Lookups use the login of `docker login` even without that flag, as in Compose. */
+  /** Even without that flag, a refused lookup is repeated with the login of `docker login`. */
   readonly usesDockerLogin?: boolean | undefined;
 }
 
@@ -49,11 +49,9 @@ export class ImageSources {
   lookUp(image: string): Promise<LookUp> {
     const { client, io } = this.#context;
     const ask = async (): Promise<LookUp> => {
-      const answer = await queryRegistry(
-        image,
-        (await this.auth(image)) ?? (await this.#implicitLogin?.(image)),
-        client,
-      );
+      const first = await queryRegistry(image, await this.auth(image), client);
+      const login = !this.#sendsAuth && isRefusal(image, first) ? await this.#implicitLogin?.(image) : undefined;
+      const answer = login === undefined ? first : await queryRegistry(image, login, client);
       return answer instanceof CliError
         ? { fault: registryFaultOf(image, answer.message), reason: answer.message }
         : { answer };
