@@ -95,21 +95,34 @@ test("a source tree puts no placeholder into a database's directory [janeway#277
   expect(textsAt("db /pg")).toEqual({ "/by-db": "rows" });
 });
 
-test("the flag for a parent never reaches live data, also after down", async () => {
+test("the flag for a parent adds nothing to live data without project files, also after down", async () => {
   const services = { web: service([".:/app"]), db: service(["./data:/pg"]) };
-  const { must, textsAt, save } = await start(
-    "laptop",
-    { services },
-    { "app.py": "1" },
-    { key: "1", "data/seed": "1" },
-  );
+  const { must, textsAt, save } = await start("laptop", { services }, { "app.py": "1" }, { key: "1" });
   await must("compose up -d --send-untracked .");
   save({ key: "2", "data/laptop": "1" }, false);
-  expect(await must("compose up -d --send-untracked .")).toContain("does not send ./data/");
+  const running = await must("compose up -d --send-untracked .");
   await must("compose down");
-  expect(await must("compose up -d --send-untracked .")).toContain("does not send ./data/");
-  expect(textsAt("db /pg")).toEqual({ "/by-db": "rows", "/seed": "1" });
+  const afterDown = await must("compose up -d --send-untracked .");
+  expect(textsAt("db /pg")).toEqual({ "/by-db": "rows" });
+  expect([running, afterDown]).toEqual(Array(2).fill(expect.stringContaining("does not send ./data")));
   expect(textsAt("web /app")["/key"]).toBe("2");
+});
+
+test("the flag for a parent keeps updating a mount that tasks also write, but a remembered one does not", async () => {
+  const services = { db: service(["./code:/pg"]) };
+  const { must, textsAt, save } = await start("laptop", { services }, {}, { "code/a": "1" });
+  await must("compose up -d --send-untracked .");
+  save({ "code/a": "2", "code/b": "2" }, false);
+  await must("compose up -d --send-untracked .");
+  expect(textsAt("db /pg")).toEqual({ "/by-db": "rows", "/a": "2", "/b": "2" });
+  await must("compose down");
+  save({ "code/c": "3" }, false);
+  await must("compose up -d --send-untracked .");
+  expect(textsAt("db /pg")["/c"]).toBe("3");
+  await must("compose down");
+  save({ "code/d": "4" }, false);
+  expect(await must("compose up -d")).toContain("does not send ./code/");
+  expect(textsAt("db /pg")["/d"]).toBeUndefined();
 });
 
 test("a conflict is a problem until a flag or the node resolves it [converse.js#2146, Gitify#139]", async () => {

@@ -110,7 +110,7 @@ export class ProjectFiles {
   /** The mounted paths with files that this checkout has, and that tasks may lack. */
   get leftBehind() {
     // The user has asked to send these with their parent, so a warning is enough.
-    const withheld = this.#untrackedPaths.flatMap(({ except }) => except);
+    const withheld = this.#withheld;
     return this.#all.flatMap(({ plan, contents, state }) => {
       const { path, shown, services } = state.path;
       const isAsked = (name: string) => !withheld.some((each) => isWithin(resolve(path, relative(shown, name)), each));
@@ -121,6 +121,11 @@ export class ProjectFiles {
         ? []
         : { path, shown, names, outdated, ...facts, services: services.map(({ name }) => name) };
     });
+  }
+
+  /** The directories with live data that the user's paths do not cover. */
+  get #withheld(): readonly string[] {
+    return this.#untrackedPaths.flatMap(({ except }) => except);
   }
 
   get #all(): readonly Resolved[] {
@@ -230,7 +235,8 @@ export class ProjectFiles {
     );
     if (!isQuiet) for (const line of [...notes, ...changes]) io.stderr.write(`${escapeControls(line)}\n`);
     const own = this.#all.flatMap(({ contents }) => contents?.warnings ?? []);
-    warn([...own, ...pinnedWarning(this.#all), ...leftBehindWarning(this.#all)].map(escapeControls), io);
+    const unsent = leftBehindWarning(this.#all, this.#withheld);
+    warn([...own, ...pinnedWarning(this.#all), ...unsent].map(escapeControls), io);
   }
 }
 
@@ -244,12 +250,19 @@ function pinnedWarning(all: readonly Resolved[]): readonly string[] {
   ];
 }
 
-function leftBehindWarning(all: readonly Resolved[]): readonly string[] {
+function leftBehindWarning(all: readonly Resolved[], withheld: readonly string[]): readonly string[] {
   const byReason = new Map<string, string[]>();
   const untracked =
     "a writable mount gets only files that Git tracks. Use 'git add', --send-untracked PATH, or :ro if no task writes there";
   for (const { plan, state, contents } of all) {
     if (plan.isLeftBehind) append(byReason, plan.reason, state.path.shown);
+    else if (
+      plan.kind === "bind" &&
+      state.local === "directory" &&
+      !state.isOnNode &&
+      withheld.includes(state.path.path)
+    )
+      append(byReason, "tasks keep data there, so --send-untracked must name that very path", state.path.shown);
     for (const name of contents?.leftBehind ?? []) append(byReason, untracked, name);
   }
   const parts = [...byReason].map(

@@ -1,4 +1,4 @@
-// Resolves the paths whose untracked files a deploy sends. A path never covers live data further inside.
+// Resolves the paths whose untracked files a deploy sends. Live data further inside gets none by accident.
 
 import { relative, resolve } from "node:path";
 import { escapeControls, listSome } from "../../../../base/index.js";
@@ -15,6 +15,8 @@ export interface SentPath {
   readonly path: string;
   /** What the user has named: the path, or a directory above it. */
   readonly named: string;
+  /** The user has named it for an earlier deploy, and not for this one. */
+  readonly isRemembered?: boolean;
 }
 
 /** The directories strictly inside the path that some service mounts without `:ro`. */
@@ -22,6 +24,7 @@ export function dataInside(path: string, layout: ProjectLayout): readonly string
   return pathRoleOf(path, layout).dataInside.filter((each) => localKindOf(each) !== "file");
 }
 
+/** Exempts the directories that tasks have written. The flag of this deploy still covers those that have project files. */
 export async function withoutLiveData(
   paths: readonly SentPath[],
   stack: Stack,
@@ -35,9 +38,13 @@ export async function withoutLiveData(
     return [path, ...mounted.filter((each) => tail && each.startsWith("/") && each.endsWith(tail))];
   };
   const found = await locateSources(paths.flatMap(({ named }) => dataInside(named, stack)).flatMap(sourcesOf), client);
-  const isLive = (path: string) =>
-    sourcesOf(path).some((each) => (found.get(each)?.Having ?? 0) + (found.get(each)?.Unknown ?? 0) > 0);
-  return paths.map(({ path, named }) => ({ path, except: dataInside(named, stack).filter(isLive) }));
+  const presencesOf = (path: string) => sourcesOf(path).flatMap((each) => found.get(each) ?? []);
+  const isLive = (path: string) => presencesOf(path).some(({ Having, Unknown }) => Having + Unknown > 0);
+  const isSynced = (path: string) => presencesOf(path).some(({ Laid, Stacks }) => Laid || Stacks.includes(stack.name));
+  return paths.map(({ path, named, isRemembered }) => ({
+    path,
+    except: dataInside(named, stack).filter((each) => isLive(each) && (isRemembered || !isSynced(each))),
+  }));
 }
 
 /** Takes a path of any profile as the Compose file writes it, or else relative to the working directory. */
