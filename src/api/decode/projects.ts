@@ -10,6 +10,8 @@ import { invalid } from "../texts.js";
 const textMax = 4_096;
 /** @limit Stacks: dependencies that a project's record holds */
 const dependenciesMax = 4_000;
+/** @limit Stacks: mounted paths that a project's record holds; with more, the order of starts can decide where they live */
+const pathsMax = 1_000;
 const platformsMax = 32;
 const repositoryIdsMax = 8;
 
@@ -52,10 +54,10 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
     services,
     volumes,
     externalObjects,
-    paths: textsOf(body, "Paths").slice(0, projectEntriesMax),
-    writtenPaths: textsOf(body, "WrittenPaths").slice(0, projectEntriesMax),
-    filePaths: textsOf(body, "FilePaths").slice(0, projectEntriesMax),
-    linkedPaths: linked.flatMap(({ paths }) => paths).length > projectEntriesMax ? [] : linked,
+    paths: textsOf(body, "Paths").slice(0, pathsMax),
+    writtenPaths: textsOf(body, "WrittenPaths").slice(0, pathsMax),
+    filePaths: textsOf(body, "FilePaths").slice(0, pathsMax),
+    linkedPaths: linked.flatMap(({ paths }) => paths).length > pathsMax ? [] : linked,
     source: source && {
       directory: textOf(source, "Directory"),
       directoryId: textOf(source, "DirectoryID"),

@@ -8,7 +8,10 @@ import type { SyncedDirectories } from "../../project-files/storage.js";
 import { stagingTreePath } from "./files.js";
 
 export const syncStateLabel = "skep.deleted-files";
-/** The labels become tags of each snapshot. */
+/**
+ * The labels become tags of each snapshot.
+ * @limit Backups: size of the edits and owners of project files that a checkout's backup records; the node logs the rest
+ */
 const statesBytesMax = 64 * 1024;
 
 export interface SyncStateModules {
@@ -43,7 +46,13 @@ export async function syncStatesOf(paths: readonly string[], { syncedDirectories
   let bytes = 0;
   for (const path of paths) {
     const list = await syncedDirectories?.exportState?.(path).catch(warnAbout(path, log));
-    if (list && (bytes += path.length + list.length) <= statesBytesMax) labels[path] = list;
+    if (!list) continue;
+    if (bytes + path.length + list.length > statesBytesMax) {
+      warnAbout(path, log)(new Error("the backup has no room for the edits and owners of more paths"));
+      continue;
+    }
+    bytes += path.length + list.length;
+    labels[path] = list;
   }
   return labels;
 }
