@@ -6,8 +6,14 @@ export interface Job {
   readonly name: string;
   readonly command: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** It rebuilds dist/, measures short times or raises its priority, so no other job runs beside it. */
-  readonly isExclusive?: boolean;
+  /**
+   * What may run beside it. `alone`: nothing, because it replaces node_modules. `exclusive`: only idle jobs, because it
+   * rebuilds dist/, looks for leftover hosts or raises its priority. `idle`: it uses only virtual time, and gets the CPU
+   * time that exclusive jobs leave. Absent: any other job without a mode.
+   */
+  readonly mode?: "alone" | "exclusive" | "idle" | undefined;
+  /** It takes more than ten minutes, so it starts early even on a machine without earlier results. */
+  readonly isSlow?: boolean;
 }
 
 type Variant = readonly [file: string, env: Readonly<Record<string, string>>];
@@ -35,6 +41,17 @@ const releaseSizes: readonly Variant[] = [
   ["upgrade/releases", { SKEP_RELEASES: "all" }],
 ];
 
+/** The properties and simulations that a release run repeats with random seeds, apart from test/seeds. */
+const seedCounts: readonly Variant[] = [
+  ["cli/project-property/property", { SIM_SEEDS: "100" }],
+  ["cli/paths-property/property", { SIM_SEEDS: "25" }],
+  ["sim/copies", { SIM_SEEDS: "100" }],
+  ["sim/cut-links", { SIM_SEEDS: "25" }],
+  ["sim/clones", { SIM_SEEDS: "25" }],
+];
+
+const slowFiles = /\/(week\/|networks\/providers|apps\/(gitea|wordpress|prometheus)|upgrade\/old-scripts)/;
+
 /** The files in test/e2e whose size has its own variable. */
 const soakSizes: readonly Variant[] = [
   ["clients/compose.long", { SKEP_COMPOSE_SEEDS: "1..200" }],
@@ -51,16 +68,11 @@ const packagesScript = '.ci/packages "" "--node-$(dpkg --print-architecture)" "$
 /** CI, other versions, the packages, random seeds, every file that CI leaves out, and the host variants. */
 export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
   return [
-    { name: ".ci/run", command: [".ci/run"], isExclusive: true },
-    { name: ".ci/versions", command: [".ci/versions"], isExclusive: true },
-    { name: ".ci/packages", command: ["sh", "-c", packagesScript], isExclusive: true },
+    { name: ".ci/run", command: [".ci/run"], mode: "alone" },
+    { name: ".ci/versions", command: [".ci/versions"], mode: "exclusive" },
+    { name: ".ci/packages", command: ["sh", "-c", packagesScript], mode: "exclusive" },
     jobOf({ file: "test/seeds", projectName: "simulation" }, { SIM_SEEDS: "100" }),
-    jobOf({ file: "test/cli/project-property/property.test.ts", projectName: "simulation" }, { SIM_SEEDS: "100" }),
-    jobOf({ file: "test/sim/copies.test.ts", projectName: "simulation" }, { SIM_SEEDS: "100" }),
-    jobOf({ file: "test/cli/paths-property/property.test.ts", projectName: "simulation" }, { SIM_SEEDS: "25" }),
-    ...["cut-links", "clones"].map((name) =>
-      jobOf({ file: `test/sim/${name}.test.ts`, projectName: "simulation" }, { SIM_SEEDS: "25" }),
-    ),
+    ...variantJobs(seedCounts, files, "test"),
     ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
     ...variantJobs([...hostVariants, ...releaseSizes], files),
   ];
@@ -84,10 +96,10 @@ export function shardOf(jobs: readonly Job[], shard: string): readonly Job[] {
   return jobs.toSorted((a, b) => (a.name < b.name ? -1 : 1)).filter((_, at) => at % count === index - 1);
 }
 
-function variantJobs(variants: readonly Variant[], files: readonly TestFile[]): readonly Job[] {
+function variantJobs(variants: readonly Variant[], files: readonly TestFile[], root = "test/e2e"): readonly Job[] {
   return variants.map(([name, env]) => {
-    const found = files.find(({ file }) => file === `test/e2e/${name}.test.ts`);
-    if (found === undefined) throw new Error(`test/e2e/${name}.test.ts does not exist`);
+    const found = files.find(({ file }) => file === `${root}/${name}.test.ts`);
+    if (found === undefined) throw new Error(`${root}/${name}.test.ts does not exist`);
     return jobOf(found, env);
   });
 }
@@ -97,6 +109,7 @@ function jobOf({ file, projectName }: TestFile, env: Variant[1] = {}): Job {
     name: [file, ...Object.entries(env).map((pair) => pair.join("="))].join(" "),
     command: [...vitest, "--project", projectName, file],
     env,
-    isExclusive: projectName.endsWith("-alone"),
+    mode: projectName === "simulation" ? "idle" : projectName.endsWith("-alone") ? "exclusive" : undefined,
+    isSlow: slowFiles.test(file),
   };
 }

@@ -40,16 +40,22 @@ export interface RunOptions {
 
 /** Ends a job that hangs outside the timeouts of its tests. */
 const jobTimeout = "2h";
+/** Linux first divides CPU time among sessions, so the job's own session needs a low weight too. */
+const atIdlePriority = ["chrt", "--idle", "0", "sh", "-c", 'echo 19 2>/dev/null >/proc/self/autogroup; exec "$@"', "-"];
 
 /** Runs the jobs that have no result yet, and returns all results. A failure is a result too: nothing is retried. */
 export async function runJobs(jobs: readonly Job[], options: RunOptions): Promise<readonly Result[]> {
   const { root, commit } = options;
   mkdirSync(join(root, commit), { recursive: true });
   const pending = longestFirst(jobs, root).filter((job) => resultOf(job, root, commit) === undefined);
-  const exclusive = pending.filter((job) => job.isExclusive);
-  const shared = pending.filter((job) => !job.isExclusive);
-  await runInLanes(exclusive, { ...options, lanes: { min: 1, max: 1 } });
-  await runInLanes(shared, options);
+  const run = (mode: Job["mode"], lanes = { min: 1, max: 1 }) =>
+    runInLanes(
+      pending.filter((job) => job.mode === mode),
+      { ...options, lanes },
+    );
+  await run("alone");
+  await Promise.all([run("exclusive"), run("idle")]);
+  await run(undefined, options.lanes);
   return jobs.flatMap((job) => resultOf(job, root, commit) ?? []);
 }
 
@@ -58,7 +64,7 @@ function longestFirst(jobs: readonly Job[], root: string): readonly Job[] {
   const commits = readdirSync(root);
   return jobs
     .map((job) => ({ job, seconds: Math.max(...commits.map((commit) => resultOf(job, root, commit)?.seconds ?? 0)) }))
-    .sort((a, b) => b.seconds - a.seconds)
+    .sort((a, b) => Number(b.job.isSlow === true) - Number(a.job.isSlow === true) || b.seconds - a.seconds)
     .map(({ job }) => job);
 }
 
@@ -93,7 +99,7 @@ function mayContinue({ signal, isUnchanged }: RunOptions): boolean {
   return !signal.aborted && isUnchanged();
 }
 
-async function runJob({ name, command, env }: Job, directory: string, signal: AbortSignal): Promise<Result> {
+async function runJob({ name, command, env, mode }: Job, directory: string, signal: AbortSignal): Promise<Result> {
   mkdirSync(directory, { recursive: true });
   const log = openSync(join(directory, "output.log"), "w");
   // A variable left in the caller's shell could select another checkout, engine or size.
@@ -101,8 +107,9 @@ async function runJob({ name, command, env }: Job, directory: string, signal: Ab
   const SIM_SEED_OFFSET = String(randomInt(1, 1e9));
   writeFileSync(log, `To draw the same inputs again, set SIM_SEED_OFFSET=${SIM_SEED_OFFSET}\n`);
   const startedMs = performance.now();
+  const words = mode === "idle" ? [...atIdlePriority, ...command] : command;
   // timeout passes a signal on to its whole process group, including the one that it gets if the runner is killed.
-  const child = spawn("setpriv", ["--pdeathsig=TERM", "timeout", "--kill-after=30", jobTimeout, ...command], {
+  const child = spawn("setpriv", ["--pdeathsig=TERM", "timeout", "--kill-after=30", jobTimeout, ...words], {
     env: { ...inherited, SKEP_REAL_HOSTS: "required", SKEP_LOGS: join(directory, "logs"), SIM_SEED_OFFSET, ...env },
     stdio: ["ignore", log, log],
     // Linux divides CPU time among sessions. In a shared one, a job with high-priority daemons would starve the others.

@@ -6,9 +6,10 @@ import { type Job, releaseJobs, shardOf, soakJobs } from "../../scripts/test-run
 import { type RunOptions, runJobs } from "../../scripts/test-run/runner.js";
 
 describe("the list of jobs", () => {
-  const files = readdirSync("test/e2e", { recursive: true, encoding: "utf8" })
+  const projectOf = (name: string) => (name.includes(".long.") ? "long" : (name.split("/")[0] ?? ""));
+  const files = readdirSync("test", { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.ts"))
-    .map((name) => ({ file: `test/e2e/${name}`, projectName: name.includes(".long.") ? "long" : "e2e" }));
+    .map((name) => ({ file: `test/${name}`, projectName: projectOf(name) }));
   const jobs = releaseJobs(files);
   const namesOf = (all: readonly Job[]) => all.map(({ name }) => name).sort();
 
@@ -25,7 +26,14 @@ describe("the list of jobs", () => {
   });
 
   test("a variant of a deleted file is an error", () => {
-    expect(() => releaseJobs([])).toThrow("main-job.test.ts does not exist");
+    expect(() => releaseJobs([])).toThrow("property.test.ts does not exist");
+  });
+
+  test("each file runs in its own project, because vitest finds it in no other", () => {
+    const wrong = jobs.filter(({ command }) =>
+      files.some(({ file, projectName }) => command.at(-1) === file && command.at(-2) !== projectName),
+    );
+    expect(namesOf(wrong)).toEqual([]);
   });
 
   test("the shards have each job once, however a machine orders the files", () => {
@@ -99,12 +107,26 @@ describe.runIf(process.platform === "linux")("the runner", () => {
 
   test("runs two jobs at once, but none beside an exclusive job", async () => {
     const meeting = (name: string, other: string) => job(name, `until grep -q ${other} started; do sleep 0.01; done`);
-    const exclusive = { ...job("x", "sleep 0.2; grep -qx x started"), isExclusive: true };
+    const exclusive = { ...job("x", "sleep 0.2; grep -qx x started"), mode: "exclusive" as const };
     expect(await run([meeting("a", "b"), exclusive, meeting("b", "a")], { lanes: { min: 2, max: 2 } })).toEqual({
       a: true,
       b: true,
       x: true,
     });
+  });
+
+  test("runs an idle job at idle priority beside an exclusive one, but not beside one that must be alone", async () => {
+    const jobs: Job[] = [
+      { ...job("i", "chrt -p $$ | grep -q SCHED_IDLE && until grep -q x started; do sleep 0.01; done"), mode: "idle" },
+      { ...job("x", "until grep -q i started; do sleep 0.01; done"), mode: "exclusive" },
+      { ...job("a", "sleep 0.2; grep -qx a started"), mode: "alone" },
+    ];
+    expect(await run(jobs)).toEqual({ i: true, x: true, a: true });
+  });
+
+  test("starts a slow job first without earlier results", async () => {
+    await run([job("a"), { ...job("b"), isSlow: true }]);
+    expect(started()).toBe("ba");
   });
 
   test("adds a lane only when CPU time is left over", async () => {
