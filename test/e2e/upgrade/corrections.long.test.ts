@@ -1,5 +1,4 @@
 // Runs a script for each correction in docs/reference/upgrades.md on 0.8 and on the checkout, and asserts both results.
-// A failover, the proxy's limits and the backoff of pulls need a lost host, a small one or hours, and are not covered.
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -88,15 +87,16 @@ const onOneNode: readonly Correction[] = [
     is: "1",
   },
   {
-    name: "--send-untracked . adds nothing to live data",
-    script: `${file(`db: {${app}, volumes: ["./pg:/pg"]}`)}
-      mkdir pg; echo pg > .gitignore; commit
+    name: "--send-untracked . adds nothing to live data, and still updates code that a task writes too",
+    script: `${file(`db: {${app}, volumes: ["./pg:/pg", "./code:/code"]}`)}
+      mkdir pg code; echo 1 > code/version; printf 'pg\\ncode\\n' > .gitignore; commit
       on-laptop skep compose -p $STACK up -d --send-untracked .
-      skep compose exec -T db sh -c 'echo row > /pg/server'; echo row > pg/laptop
+      skep compose exec -T db sh -c 'echo row > /pg/server; echo 1 > /code/cache'
+      echo row > pg/laptop; echo 2 > code/version
       on-laptop skep compose -p $STACK up -d --send-untracked .
-      say $(skep compose exec -T db ls /pg)`,
-    was: "laptop server",
-    is: "server",
+      say $(skep compose exec -T db sh -c 'ls /pg; cat /code/version')`,
+    was: "laptop server 2",
+    is: "server 2",
   },
   {
     name: "a read-only mount shows what another profile has written",
@@ -157,6 +157,17 @@ const onTwoNodes: readonly Correction[] = [
       skep service scale $STACK=2; sleep 15; skep service scale $STACK=1; sleep 15
       skep volume move $STACK $WORKER; skep volume prune -f
       say $(skep volume ls --format '{{.Name}}' | grep -c "^$STACK.skep-aside" || true)`,
+    was: "0",
+    is: "1",
+  },
+  {
+    name: "prune keeps the writes of a former home after a failover and a restore",
+    script: `${writers} --replicas 1 --label skep.data=prefer --constraint node.hostname==$WORKER ${registry}/app:1
+      skep volume backup -o before.tar $STACK
+      skep service exec $STACK sh -c 'echo row > /data/later'
+      skep service update -q --constraint-rm node.hostname==$WORKER --constraint-add node.hostname==$MANAGER $STACK
+      sleep 15; skep volume restore -y -i before.tar $STACK; sleep 15; skep volume prune -f
+      say $(skep volume ls -q --node $WORKER | grep -cx $STACK || true)`,
     was: "0",
     is: "1",
   },
