@@ -225,3 +225,20 @@ test("read-only mounts get the new files after stack rm, although tasks have wri
   await must("stack deploy -c $PWD/compose.yaml shop");
   expect(textsAt("web /app")).toMatchObject({ "/app.py": "2", "/by-web": "rows" });
 });
+
+test("new data is never reported as unsaved before its first task exists, but that of a service without replicas is", async () => {
+  const services = { web: service(["./up:/up"]) };
+  const { must, cluster, problems } = await start("laptop", { services }, { "up/seed": "1" });
+  await must("backup init /mnt/backups");
+  const seen = new Set<string>();
+  const apply = cluster.store.apply.bind(cluster.store);
+  const spy = vi.spyOn(cluster.store, "apply").mockImplementation((entry) => {
+    apply(entry);
+    seen.add(problems());
+  });
+  await must("compose up -d");
+  spy.mockRestore();
+  expect([...seen]).toEqual([""]);
+  await must("service create -d --name idle --replicas 0 --mount type=bind,src=/srv/db,dst=/db web");
+  expect(problems()).toContain("No backup covers everything that idle writes to /srv/db");
+});

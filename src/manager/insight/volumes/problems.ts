@@ -5,6 +5,7 @@ import { type CopyPlace, copyRemedy, type VolumeRecord } from "../../../docker/i
 import { type Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  activityOf,
   backupUnsaved,
   copiesOf,
   dataLabel,
@@ -12,6 +13,7 @@ import {
   dataWriters,
   hasChosenPrefer,
   isBindFolder,
+  isJob,
   isLive,
   isOnNode,
   isWanted,
@@ -86,9 +88,12 @@ export const serviceDataKinds = {
   },
   "data-unsaved": {
     about: "Backups are enabled, but do not cover some data that a service writes.",
-    find({ service, spec, running, waiting, tasks }, { view, nowMs }) {
-      // Data gets its home when the first task is placed.
-      const isStarting = running === 0 && waiting.length > 0;
+    find(facts, { view, nowMs }) {
+      const { service, spec, running, waiting, tasks } = facts;
+      // Data gets its home when the first task is placed. That task is created a moment after its service.
+      const awaitsTask =
+        tasks.length === 0 && activityOf(service).hasTasks && !isJob(spec) && facts.convergence.Total > 0;
+      const isStarting = running === 0 && (waiting.length > 0 || awaitsTask);
       if (!areBackupsOn(view) || isStarting) return undefined;
       const isNew = tasks.every((task) => isWanted(task) && Math.abs(nowMs - statusAtMs(task)) < firstSearchMs);
       const isUnsearched = (name: string, target: string): boolean =>
