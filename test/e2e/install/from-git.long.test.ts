@@ -4,8 +4,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { blocksOf, stepsOf } from "../../support/manual.js";
 import { needs } from "../../support/programs.js";
-import { startHosts, web } from "../support/index.js";
+import { asRoot, startHosts, web } from "../support/index.js";
 import { Installation, installMs } from "../support/installed.js";
 import { mainJob } from "../support/installed-main-job.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -22,8 +23,9 @@ describe(...needs(["git"], "npm install --global of a git repository"), () => {
   beforeAll(async () => {
     const repository = join(folder, "repository");
     await run(["sh", "-ec", copyAsRepository, "sh", repository]);
-    await installation.install("--allow-git=all", `git+file://${repository}`);
-  }, installMs);
+    // The second one is an upgrade, which npm has got wrong for packages with a prepare script.
+    for (let times = 0; times < 2; times++) await installation.install("--allow-git=all", `git+file://${repository}`);
+  }, 2 * installMs);
 
   test("has each file that goes into a host's package", () => {
     const { programs, files, topLevelFiles, architectures } = JSON.parse(
@@ -39,16 +41,21 @@ describe(...needs(["git"], "npm install --global of a git repository"), () => {
   });
 
   onRealHosts(...needs(rentalPrograms, "on a laptop"), () => {
-    test("sets up a server without Docker, deploys a Compose file, and starts over", { timeout: 600_000 }, async () => {
+    test("runs the README's first example on a server without Docker, and starts over", {
+      timeout: 600_000,
+    }, async () => {
       await using hosts = await startHosts(1, { images: [] });
       const rental = await Rental.start(hosts, {}, installation);
       const { address } = hosts.host(1);
-      await rental.mirror.publish({ ...web("1"), name: "nginx:latest" });
-      writeFileSync(join(rental.project, "compose.yaml"), "services: {web: {image: nginx, ports: ['8080:80']}}");
+      const readme = readFileSync("README.md", "utf8").replaceAll("203.0.113.1", address);
+      await rental.pebble.point("shop.example.com", hosts.all);
+      await rental.mirror.publish({ ...asRoot(web("1")), name: "nginx:latest" });
+      writeFileSync(join(rental.project, "compose.yaml"), blocksOf(readme, "yaml").join(""));
       const setUp = async () => {
-        await rental.type(`skep swarm init ssh://root@${address}`);
-        await rental.type("skep compose up -d --wait");
-        expect(await rental.type(`curl http://${address}:8080`)).toContain("web 1 on");
+        for (const { command } of stepsOf(readme)) await rental.type(command);
+        await expect
+          .poll(() => rental.type("curl https://shop.example.com"), { timeout: 120_000, interval: 500 })
+          .toContain("web 1 on");
       };
       await setUp();
       await rental.type(`skep -H ssh://root@${address} swarm leave --force`);

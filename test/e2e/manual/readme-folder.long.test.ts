@@ -1,4 +1,4 @@
-// Types the README's example with `build: .`, in a directory with a Dockerfile, on one host that gets only the package.
+// Types the README's first example, as it is and with `build: .`, on one host that gets only the package.
 // Only the address and the authority are replaced. `.ci/packages` runs it with the finished .deb.
 
 import { readFileSync } from "node:fs";
@@ -8,13 +8,13 @@ import { blocksOf, missingLines, stepsOf } from "../../support/manual.js";
 import { needs, programPath } from "../../support/programs.js";
 import { BareHost } from "../support/bare-host.js";
 import { Project } from "../support/builds.js";
-import { asRoot, busybox, startHosts } from "../support/index.js";
+import { asRoot, busybox, startHosts, web } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { testDeb } from "../support/tarball.js";
 
 const example = readFileSync("README.md", "utf8");
-const compose = blocksOf(example, "yaml").join("").replace("image: nginx", "build: .");
+const compose = blocksOf(example, "yaml").join("");
 const [, { command, shown } = expect.unreachable("the README shows no command")] = stepsOf(example);
 
 const Dockerfile = `FROM ${busybox.name}
@@ -24,23 +24,28 @@ CMD ["httpd", "-f", "-p", "80", "-h", "/www"]
 `;
 
 onRealHosts(
-  ...needs(["systemd", "dpkg-deb", "docker-buildx", "haproxy", "pebble"], "the README's example of a build"),
+  ...needs(["systemd", "dpkg-deb", "docker-buildx", "haproxy", "pebble"], "the README's first example"),
   () => {
-    test("turns a folder into an HTTPS site", { timeout: 600_000 }, async () => {
+    test("turns an image, and then a folder, into an HTTPS site", { timeout: 600_000 }, async () => {
       const { deb } = await testDeb();
       await using hosts = await startHosts(1, { images: [] });
       const pebble = await Pebble.start(hosts);
       await pebble.point("shop.example.com", hosts.all);
-      const h1 = await BareHost.start(hosts, hosts.host(1), [asRoot(busybox)], [deb]);
+      const images = [asRoot(busybox), { ...asRoot(web("1")), name: "nginx:latest" }];
+      const h1 = await BareHost.start(hosts, hosts.host(1), images, [deb]);
       expect(await h1.type("sudo apt-get install ./skep_*.deb; sudo skep doctor")).toMatch(/programs +ok .*restic/);
       await h1.type(`skep swarm init --advertise-addr ${h1.host.address} ${pebble.flags.join(" ")}`);
-      new Project(h1.host, "shop").write({ "compose.yaml": compose, Dockerfile });
+      const project = new Project(h1.host, "shop");
 
-      const output = await h1.type(`cd shop; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
-
-      expect(output).toContain("https://shop.example.com");
-      expect(missingLines(shown, output), output).toEqual([]);
-      expect(await pebble.fetch("shop.example.com", h1.host)).toBe("built\n");
+      for (const [key, page] of [
+        ["image: nginx", "web 1 on"],
+        ["build: .", "built\n"],
+      ] as const) {
+        project.write({ "compose.yaml": compose.replace("image: nginx", key), Dockerfile });
+        const output = await h1.type(`cd shop; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
+        expect(missingLines(shown, output), output).toEqual([]);
+        expect(await pebble.fetch("shop.example.com", h1.host)).toContain(page);
+      }
     });
   },
 );
