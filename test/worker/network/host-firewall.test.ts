@@ -96,6 +96,8 @@ describe("the jump to SKEP-OUTPUT", () => {
     ["ufw's default action", [sandbox, "-A OUTPUT -j ufw-reject-output", "-A ufw-reject-output -j REJECT"], "2"],
     ["no rule for one user", [sandbox, "-A OUTPUT -m owner --uid-owner 7 -j jail", "-A jail -j DROP"], undefined],
     ["no rule for Skep's own address", ["-A OUTPUT -d 169.254.202.2/32 -j DROP"], undefined],
+    ["no rule for one user", ["-A OUTPUT -d 169.254.0.0/16 -m owner --uid-owner 65534 -j REJECT"], undefined],
+    ["no rule for one port", ["-A OUTPUT -d 169.254.0.0/16 -p tcp -m tcp --dport 80 -j REJECT"], undefined],
     ["no rule for other addresses", ["-A OUTPUT ! -d 169.254.0.0/16 -j DROP"], undefined],
     ["no later rule", ["-A OUTPUT -j SKEP-OUTPUT", `-A OUTPUT ${oracle}`], undefined],
   ])("moves before %s", (_, rules, place) => {

@@ -5,6 +5,8 @@ import { grouped } from "../collections.js";
 const jump = "-j SKEP-FORWARD";
 const outputJump = "-j SKEP-OUTPUT";
 const linkLocalRule = /(?<!! )-d 169\.254\.0\.0\/16 .*-[jg] (?!ACCEPT|LOG|RETURN)/;
+/** Such a rule was written for certain users or ports, and so keeps its effect on them. */
+const selective = /(?<!! )--([ug]id-owner|[ds]ports?) /;
 /** ufw logs each packet that reaches this chain as blocked. Only its default action follows. */
 const ufwEnd = "-j ufw-after-logging-forward";
 const dropsAll = /^(-m comment --comment ("[^"]*"|\S+) )?-j (DROP|REJECT)\b/;
@@ -36,7 +38,7 @@ export function movedOutputJump(listing: string): string | undefined {
   const chains = rulesOf(listing);
   const seen = new Set<string>();
   const covers = (rule: string): boolean => {
-    if (dropsAll.test(rule) || linkLocalRule.test(rule)) return true;
+    if (dropsAll.test(rule) || (linkLocalRule.test(rule) && !selective.test(rule))) return true;
     const chain = /^-[jg] (\S+)$/.exec(rule)?.[1];
     if (chain === undefined || seen.has(chain)) return false;
     seen.add(chain);
