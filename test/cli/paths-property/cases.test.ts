@@ -108,7 +108,7 @@ test("the flag for a parent adds nothing to live data without project files, als
   expect(textsAt("web /app")["/key"]).toBe("2");
 });
 
-test("the flag for a parent keeps updating a mount that tasks also write, but a remembered one does not", async () => {
+test("the flag for a parent keeps updating a mount that tasks also write, also when it is remembered", async () => {
   const services = { db: service(["./code:/pg"]) };
   const { must, textsAt, save } = await start("laptop", { services }, {}, { "code/a": "1" });
   await must("compose up -d --send-untracked .");
@@ -121,8 +121,18 @@ test("the flag for a parent keeps updating a mount that tasks also write, but a 
   expect(textsAt("db /pg")["/c"]).toBe("3");
   await must("compose down");
   save({ "code/d": "4" }, false);
-  expect(await must("compose up -d")).toContain("does not send ./code/");
-  expect(textsAt("db /pg")["/d"]).toBeUndefined();
+  await must("compose up -d");
+  expect(textsAt("db /pg")["/d"]).toBe("4");
+});
+
+test("the flag for a parent fills a new mount while an unrelated node is down", async () => {
+  const services = { db: service(["./init:/pg"]) };
+  const { must, textsAt, cluster, join } = await start("laptop", { services }, {}, { "init/01.sql": "1" });
+  await join("w2");
+  cluster.host("w2").powerOff();
+  await cluster.advance(60_000);
+  await must("compose up -d --send-untracked .");
+  expect(textsAt("db /pg")["/01.sql"]).toBe("1");
 });
 
 test("a conflict is a problem until a flag or the node resolves it [converse.js#2146, Gitify#139]", async () => {

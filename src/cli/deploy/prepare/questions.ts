@@ -87,7 +87,7 @@ export class Questions {
       .filter((path) => this.#stack.projectPaths.has(path));
     const remembered = this.#earlier.sent.flatMap((named) =>
       mounted.flatMap((path) =>
-        pathsOverlap(path, named) ? { path: isWithin(path, named) ? path : named, named, isRemembered: true } : [],
+        pathsOverlap(path, named) ? { path: isWithin(path, named) ? path : named, named } : [],
       ),
     );
     const io = withoutRepeatedWarnings(this.#io);

@@ -15,8 +15,6 @@ export interface SentPath {
   readonly path: string;
   /** What the user has named: the path, or a directory above it. */
   readonly named: string;
-  /** The user has named it for an earlier deploy, and not for this one. */
-  readonly isRemembered?: boolean;
 }
 
 /** The directories strictly inside the path that some service mounts without `:ro`. */
@@ -24,7 +22,7 @@ export function dataInside(path: string, layout: ProjectLayout): readonly string
   return pathRoleOf(path, layout).dataInside.filter((each) => localKindOf(each) !== "file");
 }
 
-/** Exempts the directories that tasks have written. The flag of this deploy still covers those that have project files. */
+/** Exempts the directories that tasks have written, and to which no deploy has sent files. */
 export async function withoutLiveData(
   paths: readonly SentPath[],
   stack: Stack,
@@ -38,13 +36,14 @@ export async function withoutLiveData(
     return [path, ...mounted.filter((each) => tail && each.startsWith("/") && each.endsWith(tail))];
   };
   const found = await locateSources(paths.flatMap(({ named }) => dataInside(named, stack)).flatMap(sourcesOf), client);
-  const presencesOf = (path: string) => sourcesOf(path).flatMap((each) => found.get(each) ?? []);
-  const isLive = (path: string) => presencesOf(path).some(({ Having, Unknown }) => Having + Unknown > 0);
-  const isSynced = (path: string) => presencesOf(path).some(({ Laid, Stacks }) => Laid || Stacks.includes(stack.name));
-  return paths.map(({ path, named, isRemembered }) => ({
-    path,
-    except: dataInside(named, stack).filter((each) => isLive(each) && (isRemembered || !isSynced(each))),
-  }));
+  const isLive = (source: string) => {
+    const { Having = 0, Unknown = 0 } = found.get(source) ?? {};
+    // A node that is down says nothing about a directory that no service mounts.
+    return Having > 0 || (Unknown > 0 && mounted.includes(source));
+  };
+  const isSynced = (source: string) => found.get(source)?.Laid || found.get(source)?.Stacks.includes(stack.name);
+  const isExempt = (path: string) => sourcesOf(path).some(isLive) && !sourcesOf(path).some(isSynced);
+  return paths.map(({ path, named }) => ({ path, except: dataInside(named, stack).filter(isExempt) }));
 }
 
 /** Takes a path of any profile as the Compose file writes it, or else relative to the working directory. */
