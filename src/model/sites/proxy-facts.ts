@@ -36,8 +36,8 @@ export interface ProxyState {
 export interface RequestFacts {
   /** Since this manager leads. The counts only grow. */
   totalOf(serviceId: string): SideCounts;
-  /** Undefined: no proxy has reported in that time. */
-  recentOf(serviceId: string, withinMs?: number): RecentRequests | undefined;
+  /** Leaves out the reports whose period began before the wall time `sinceMs`. Undefined: there is no report. */
+  recentOf(serviceId: string, withinMs?: number, sinceMs?: number): RecentRequests | undefined;
   /** The requests since the last one that succeeded, as far as they came after this wall time. */
   failedInARow(serviceId: string, sinceMs: number): number;
   isCounting(nodeId: string, withinMs: number): boolean;

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
+import { SiteReport } from "../../../src/gen/skep/v1/sites.js";
 import { RequestHistory } from "../../../src/manager/dispatcher/sites/history.js";
+import { SiteRequestCounts } from "../../../src/manager/dispatcher/sites/requests.js";
 import { VirtualClock } from "../../../src/sim/index.js";
+import type { View } from "../../../src/store/index.js";
 
 test("two nodes give a flat hour with a weighted mean, and a time without reports is a gap, not zero", async () => {
   const clock = new VirtualClock();
@@ -19,4 +22,18 @@ test("two nodes give a flat hour with a weighted mean, and a time without report
   expect(history.of("quiet").at(-1)).toMatchObject({ rates: { requests: 0, errors: 0 }, responseMs: undefined });
   await clock.advance(30_000);
   expect(history.of("web").at(-1)).toMatchObject({ rates: undefined, responseMs: undefined });
+});
+
+test("a late report does not count for a task that started during its period", async () => {
+  const clock = new VirtualClock();
+  const view = { table: () => ({ get: () => ({ hidden: {} }) }) } as unknown as View;
+  const counts = new SiteRequestCounts(view, clock);
+  const report = async (periodMs: number, errors: number) => {
+    await clock.advance(periodMs);
+    counts.add("n1", SiteReport.fromPartial({ periodMs, requests: [{ serviceId: "web", requests: errors, errors }] }));
+  };
+  const startedMs = clock.now() + 5_000;
+  await report(15_000, 3);
+  await report(2_000, 1);
+  expect([counts.recentOf("web")?.errors, counts.recentOf("web", 20_000, startedMs)?.errors]).toEqual([4, 1]);
 });

@@ -22,6 +22,8 @@ const failuresMax = 10;
 interface Period {
   /** Monotonic. */
   readonly endMs: number;
+  /** Wall time. */
+  readonly fromMs: number;
   readonly lengthMs: number;
   readonly byService: ReadonlyMap<string, RequestCount>;
 }
@@ -58,12 +60,13 @@ export class SiteRequestCounts implements RequestFacts {
       this.#totals.set(serviceId, { ...totals, [side]: sum(totals[side], count) });
       byService.set(serviceId, sum(byService.get(serviceId) ?? none, count));
     }
+    const fromMs = this.#clock.now() - periodMs;
     for (const [id, { requests: all, errors }] of byService) {
-      const failure = { fromMs: this.#clock.now() - periodMs, errors };
+      const failure = { fromMs, errors };
       if (errors < all) this.#failures.delete(id);
       else if (errors > 0) this.#failures.set(id, [...(this.#failures.get(id) ?? []), failure].slice(-failuresMax));
     }
-    const period = { endMs: this.#clock.monotonic(), lengthMs: periodMs, byService };
+    const period = { endMs: this.#clock.monotonic(), fromMs, lengthMs: periodMs, byService };
     this.#periods.set(nodeId, [...this.#within(nodeId, windowMs), period].slice(-reportsMax));
   }
 
@@ -71,10 +74,10 @@ export class SiteRequestCounts implements RequestFacts {
     return this.#totals.get(serviceId) ?? noSides;
   }
 
-  recentOf(serviceId: string, withinMs = windowMs): RecentRequests | undefined {
+  recentOf(serviceId: string, withinMs = windowMs, sinceMs = -Infinity): RecentRequests | undefined {
     let recent: RecentRequests | undefined;
     for (const nodeId of this.#periods.keys()) {
-      const periods = this.#within(nodeId, withinMs);
+      const periods = this.#within(nodeId, withinMs).filter(({ fromMs }) => fromMs >= sinceMs);
       if (periods.length === 0) continue;
       const count = periods.reduce((all, { byService }) => sum(all, byService.get(serviceId) ?? none), none);
       const lengthMs = periods.reduce((all, each) => all + each.lengthMs, 0);

@@ -199,7 +199,7 @@ export class SiteEvaluator {
     if (inARow >= failedInARowMax)
       return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no response`, remedy);
     const withinMs = Math.min(recentMs, this.#nowMs - newestMs - handOverMs);
-    const { errors = 0, requests: all = 0 } = requests?.recentOf(id, withinMs) ?? {};
+    const { errors = 0, requests: all = 0 } = requests?.recentOf(id, withinMs, newestMs) ?? {};
     if (errors === 0 || (errors < all && (errors < recentErrorsMax || 2 * errors < all))) return undefined;
     return fault("degraded", "errors", `most requests to ${name} get a 5xx or no response`, remedy);
   }
