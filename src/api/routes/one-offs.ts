@@ -22,7 +22,7 @@ import { type ApiResponse, done, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { invalid } from "../texts.js";
 import { leaderPart } from "../to-leader.js";
-import { withNodeFacts } from "../volumes/validation.js";
+import { learnRecentWrites, withNodeFacts } from "../volumes/validation.js";
 import { createExec, ownerOf } from "./exec.js";
 import { specOfRequest } from "./services.js";
 
@@ -54,6 +54,8 @@ async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiRespons
   // Ports, names and aliases need the right to deploy.
   const command = { ...decodeRun(request), container: given && decodeRunContainer(request) };
   const service = findService(control.view, id);
+  // A run that shares the data gets the service's volumes even while they count as empty.
+  if (!command.sharesData) await learnRecentWrites(call, [specOf(control.view, service)]);
   const spec = given ?? runSpecOf(control.view, service);
   // A tool that only ever runs on demand has no task whose data its default command could corrupt.
   const isAlone =

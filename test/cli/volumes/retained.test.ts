@@ -86,6 +86,13 @@ describe.each<[string, App]>([
     expect(seen()).toEqual(["upload", "import"]);
   });
 
+  test("shows a run the first file that the service wrote a moment ago", async () => {
+    const { deploy, write, run } = await start(base);
+    await deploy();
+    await write("upload", { waitMs: 0 });
+    expect((await run()).container?.files()).toEqual(["/www/upload"]);
+  });
+
   test.each([0, 1])("takes its first write from a run at 0 replicas, after a deploy with %i", async (replicas) => {
     const { cluster, deploy, ok, run, seen } = await start(base);
     await deploy({ replicas });

@@ -28,6 +28,15 @@ const removal: Ran = { ...view(""), step: { kind: "stack rm", line: "skep stack 
 const conf = (version: number) => `web /conf/app.conf content=version ${version}`;
 const app = (version: number) => `web /app/app.json content={ "version": ${version} }`;
 
+function ran(line: string, was = 0, is = was): Ran {
+  const outcome = (code: number) => ({ code, facts: [], output: "" });
+  return { step: { kind: "run", line, stack: "shop" }, was: outcome(was), is: outcome(is) };
+}
+
+const upload = (service: string) => ran(`skep service exec ${service} touch /uploads/upload`);
+const look = (was: number, is: number) =>
+  ran("skep service run shop_web sh -c 'test -f /uploads/upload || code=$((code + 2)); exit $code'", was, is);
+
 const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonly<Record<string, Story>> }[] = [
   {
     entry: "synced parent",
@@ -44,6 +53,18 @@ const cases: readonly { entry: string; fixes: readonly Story[]; planted: Readonl
       "files differ without a removal": [view(conf(3), conf(4), contextOf())],
       "files differ without a parent": [removal, view(conf(3), conf(4), contextOf(["./conf:/conf:ro"]))],
       "a checkout on the server is replaced": [removal, view(conf(3), conf(4), contextOf(undefined, "server"))],
+    },
+  },
+  {
+    entry: "next scan",
+    fixes: [
+      [upload("shop_web"), look(2, 0)],
+      [upload("shop_web"), look(3, 1)],
+    ],
+    planted: {
+      "a run loses an upload": [upload("shop_web"), look(0, 2)],
+      "a run gets other settings too": [upload("shop_web"), look(2, 1)],
+      "a run sees another service's upload": [upload("shop_db"), look(2, 0)],
     },
   },
 ];

@@ -30,4 +30,13 @@ export const allowed: readonly Allowed[] = [
       return hasParent && isSent && isDeployed && earlier.some(({ step }) => step.kind === "stack rm");
     },
   },
+  {
+    wrongResult: "A run missed the first file in its service's anonymous volume until the node's next scan.",
+    covers: ({ step: { line }, was, is, earlier }) => {
+      const [, service] = /^skep service run (\S+) .*test -f \/uploads\/upload \|\| code=/.exec(line) ?? [];
+      const isUploaded = earlier.some(({ step }) => step.line === `skep service exec ${service} touch /uploads/upload`);
+      // The command adds 2 to its exit code if the file is missing.
+      return isUploaded && is.code < 2 && was.code === is.code + 2;
+    },
+  },
 ];
