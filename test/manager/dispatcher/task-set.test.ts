@@ -186,7 +186,6 @@ describe("an assignment", () => {
     expect(assignment).toEqual({
       id: "a",
       version: running,
-      specVersion: 0,
       serviceId: "s2",
       serviceName: "web",
       serviceLabels: { tier: "front" },
