@@ -9,7 +9,7 @@ export interface Job {
   /**
    * What may run beside it. `alone`: nothing, because it replaces node_modules. `exclusive`: only idle jobs, because it
    * rebuilds dist/, looks for leftover hosts or raises its priority. `idle`: it uses only virtual time, and gets the CPU
-   * time that exclusive jobs leave. Absent: any other job without a mode.
+   * time that exclusive jobs leave. Jobs without a mode run in parallel with each other.
    */
   readonly mode?: "alone" | "exclusive" | "idle" | undefined;
   /** It takes more than ten minutes, so it starts early even on a machine without earlier results. */

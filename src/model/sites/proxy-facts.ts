@@ -36,7 +36,7 @@ export interface ProxyState {
 export interface RequestFacts {
   /** Since this manager leads. The counts only grow. */
   totalOf(serviceId: string): SideCounts;
-  /** Leaves out the reports whose period began before the wall time `sinceMs`. Undefined: there is no report. */
+  /** Sums the recent reports whose period began at or after the timestamp `sinceMs`. Returns undefined if there are none. */
   recentOf(serviceId: string, withinMs?: number, sinceMs?: number): RecentRequests | undefined;
   /** The requests since the last one that succeeded, as far as they came after this wall time. */
   failedInARow(serviceId: string, sinceMs: number): number;
