@@ -38,13 +38,14 @@ onRealHosts(
       const project = new Project(h1.host, "shop");
 
       for (const [key, page] of [
-        ["image: nginx", "web 1 on"],
-        ["build: .", "built\n"],
+        ["image: nginx", /^web 1 on/],
+        ["build: .", /^built\n$/],
       ] as const) {
         project.write({ "compose.yaml": compose.replace("image: nginx", key), Dockerfile });
         const output = await h1.type(`cd shop; PATH=$PATH:${dirname(programPath("docker-buildx"))}\n${command}`);
+        expect(output).toContain("https://shop.example.com");
         expect(missingLines(shown, output), output).toEqual([]);
-        expect(await pebble.fetch("shop.example.com", h1.host)).toContain(page);
+        expect(await pebble.fetch("shop.example.com", h1.host)).toMatch(page);
       }
     });
   },

@@ -1,4 +1,5 @@
 // Runs a script for each correction in docs/reference/upgrades.md on 0.8 and on the checkout, and asserts both results.
+// A prune after `system restore` is not covered.
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
