@@ -4,7 +4,14 @@ import { rpcError, SwarmError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { deepEqual, validateCluster } from "../../model/index.js";
-import { checkAccountBinding, checkDnsToken, requireWritable, type Transaction, type View } from "../../store/index.js";
+import {
+  checkAccountBinding,
+  checkDnsToken,
+  requireAllFieldsWritable,
+  requireWritable,
+  type Transaction,
+  type View,
+} from "../../store/index.js";
 import { checkWildcardsKept } from "./certificates/wildcards.js";
 import { outOfSequence } from "./version.js";
 import { checkWebhookSecrets } from "./webhooks.js";
@@ -70,6 +77,7 @@ export class ClusterControl {
       checkWebhookSecrets(tx, spec);
       checkAccountBinding(tx, spec);
       if (spec.acme?.dns) requireWritable(tx, "cluster.spec.acme.dns", "--acme-dns-domain");
+      requireAllFieldsWritable(tx, "cluster", { ...cluster, spec });
       checkDnsToken(tx, spec);
       checkWildcardsKept(tx, spec);
       const { rootCa = cluster.rootCa, config } = settings;

@@ -1,0 +1,34 @@
+// The settings of `swarm update` that are stored from format 9 on: whole clusters on virtual time.
+
+import { describe, expect, test } from "vitest";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+import { commandLineOf } from "./support/cluster.js";
+
+describe.each([
+  { flag: "--pull-backoff", value: "on", choices: /on.*off/, line: "Pull Backoff: on" },
+  { flag: "--site-connections", value: "auto", choices: /auto.*max/, line: "Site Connections: auto" },
+])("$flag", ({ flag, value, choices, line }) => {
+  test("survives wrong values, other updates, a restart and a forced new cluster", async () => {
+    const cluster = await SimCluster.start({ hosts: 1 });
+    const skep = commandLineOf(cluster);
+    expect((await skep("info")).out).not.toContain(line);
+    expect(await skep(`swarm update ${flag} ${value}`)).toMatchObject({ exit: 0 });
+    for (const wrong of ["", "true", "500"]) {
+      const { exit, err } = await skep(`swarm update ${flag}=${wrong}`);
+      expect([exit !== 0, err]).toEqual([true, expect.stringMatching(choices)]);
+    }
+    expect(await skep("swarm update --task-history-limit 3")).toMatchObject({ exit: 0 });
+    await cluster.restartManager();
+    await cluster.do(cluster.manager.force());
+    await cluster.eventually("a leader", () => cluster.leading !== undefined);
+    expect((await skep("info")).out).toContain(line);
+  });
+
+  test("is refused, with the rest of its command, while a manager runs 0.8", async () => {
+    const cluster = await SimCluster.start({ hosts: 1, areManagersHosts: true, level: 8 });
+    const before = cluster.store.cluster?.spec;
+    const { exit, err } = await commandLineOf(cluster)(`swarm update --task-history-limit 3 ${flag} ${value}`);
+    expect([exit, err]).toEqual([1, expect.stringMatching(/upgrade/i)]);
+    expect(cluster.store.cluster?.spec).toEqual(before);
+  });
+});
