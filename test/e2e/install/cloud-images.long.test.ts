@@ -114,6 +114,16 @@ onRealHosts(...needs(["haproxy", "pebble", "curl", "perl"], "cloud images", { ti
     expect((await sh(oracle, "iptables -S InstanceServices")).match(/^-A/gm)).toHaveLength(3);
   });
 
+  test("a rule that is appended for one user keeps that user from a published port", async () => {
+    const rule = "OUTPUT -m owner --uid-owner 65534 -j REJECT";
+    const asNobody = () => sh(other, `setpriv --reuid 65534 curl -qs -m 3 http://${other.address}:8080/ || echo $?`);
+    await soon(async () => expect(await asNobody()).toContain("web 1"));
+    await sh(other, `iptables -A ${rule}`);
+    await soon(async () => expect(await asNobody()).toBe("7"));
+    await serves(other);
+    await sh(other, `iptables -D ${rule}`);
+  });
+
   test("Oracle's host works after a reboot", async () => {
     await oracle.shutDown("power cut");
     await oracle.powerOn();

@@ -99,10 +99,30 @@ describe("the jump to SKEP-OUTPUT", () => {
     ["no rule for one user", ["-A OUTPUT -d 169.254.0.0/16 -m owner --uid-owner 65534 -j REJECT"], undefined],
     ["no rule for one port", ["-A OUTPUT -d 169.254.0.0/16 -p tcp -m tcp --dport 80 -j REJECT"], undefined],
     ["no rule for other addresses", ["-A OUTPUT ! -d 169.254.0.0/16 -j DROP"], undefined],
-    ["no later rule", ["-A OUTPUT -j SKEP-OUTPUT", `-A OUTPUT ${oracle}`], undefined],
   ])("moves before %s", (_, rules, place) => {
     const input = movedOutputJump([...rules, "-A OUTPUT -j SKEP-OUTPUT"].join("\n"));
     expect(input?.match(/-I OUTPUT (\d)/)?.[1]).toBe(place);
+  });
+
+  test("does not fall behind a rule that iptables cannot list", () => {
+    expect(movedOutputJump("-A OUTPUT -j SKEP-OUTPUT\n-A OUTPUT -m other")).toBeUndefined();
+  });
+
+  test("ends up after the user's other rules and before Oracle's, wherever it was, and then stays", () => {
+    const jump = "-A OUTPUT -j SKEP-OUTPUT";
+    const mail = "-A OUTPUT -p tcp -m tcp --dport 25 -j REJECT";
+    for (const [before, after] of [
+      [[], []],
+      [[sandbox, mail], []],
+      [[sandbox], [`-A OUTPUT ${oracle}`, mail]],
+    ]) {
+      const others = [...before, ...after];
+      expect(movedOutputJump(others.join("\n"))).toBeUndefined();
+      for (let at = 0; at <= others.length; at++) {
+        const input = movedOutputJump(others.toSpliced(at, 0, jump).join("\n"));
+        expect(input?.match(/-I OUTPUT (\d)/)?.[1]).toBe(at === before.length ? undefined : `${before.length + 1}`);
+      }
+    }
   });
 });
 

@@ -1,6 +1,7 @@
 // Reads the chains of iptables, to find the rules that drop Skep's traffic without being meant for it.
 
 import { grouped } from "../collections.js";
+import { unknownRule } from "./native-rules.js";
 
 const jump = "-j SKEP-FORWARD";
 const outputJump = "-j SKEP-OUTPUT";
@@ -31,8 +32,9 @@ export function movedJump(listing: string): string | undefined {
 }
 
 /**
- * Does the same in OUTPUT, where a rule for all link-local addresses counts too. Oracle Cloud's images have one, to
- * protect the provider's services. `listing` has the whole table, because ufw and firewalld keep rules in other chains.
+ * Keeps the jump as late in OUTPUT as it can be, so that the rules for single users apply whenever they were added. It
+ * precedes only a rule for all packets or all link-local addresses, as Oracle Cloud's images have to protect the
+ * provider's services. `listing` has the whole table, because ufw and firewalld keep rules in other chains.
  */
 export function movedOutputJump(listing: string): string | undefined {
   const chains = rulesOf(listing);
@@ -45,9 +47,13 @@ export function movedOutputJump(listing: string): string | undefined {
     return chains.get(chain)?.some(covers) ?? false;
   };
   const output = chains.get("OUTPUT") ?? [];
-  const end = output.findIndex(covers);
-  if (end < 0 || output.indexOf(outputJump) < end) return undefined;
-  return `*filter\n-D OUTPUT ${outputJump}\n-I OUTPUT ${end + 1} ${outputJump}\nCOMMIT\n`;
+  const others = output.filter((rule) => rule !== outputJump);
+  const end = others.findIndex(covers);
+  const place = end < 0 ? others.length : end;
+  const at = output.indexOf(outputJump);
+  // A rule whose condition is unknown may be one that covers Skep's addresses.
+  if (at < 0 || at === place || (at < place && listing.includes(unknownRule))) return undefined;
+  return `*filter\n-D OUTPUT ${outputJump}\n-I OUTPUT ${place + 1} ${outputJump}\nCOMMIT\n`;
 }
 
 /** The chain in `iptables -S` that drops every forwarded packet before Skep's jump, if there is one. */

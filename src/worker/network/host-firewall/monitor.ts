@@ -70,6 +70,7 @@ export class FirewallMonitor {
     const lost = lostTraffic(this.#counts, counts, this.#lost);
     const isNew = lost.some((kind) => !this.#lost.includes(kind));
     this.#counts = counts;
+    await this.#placeOutputJump();
     if (this.#adaptations > 0 || isNew) await this.#adapt();
     // Without a closed chain, the user's rules drop single clients on purpose.
     const chainsOf = lost.length > 0 ? await this.#closedChains() : () => [];
@@ -83,6 +84,13 @@ export class FirewallMonitor {
     );
   }
 
+  /** Every check does this, because a rule that a user appends causes neither a reload nor a loss. */
+  async #placeOutputJump(): Promise<void> {
+    const { call, log } = this.#modules;
+    const input = movedOutputJump((await call(optional(iptables("-S")))) ?? "");
+    if (input !== undefined && (await this.#change("iptables", input))) log.info("moved SKEP-OUTPUT to its place");
+  }
+
   async #adapt(): Promise<void> {
     const { call, log } = this.#modules;
     this.#adaptations = Math.max(0, this.#adaptations - 1);
@@ -92,9 +100,6 @@ export class FirewallMonitor {
       if (await this.#change(program, input))
         log.info("moved SKEP-FORWARD before the firewall's last rule", { program });
     }
-    const input = movedOutputJump((await call(optional(iptables("-S")))) ?? "");
-    if (input !== undefined && (await this.#change("iptables", input)))
-      log.info("moved SKEP-OUTPUT before a rule that covers Skep's addresses");
     for (const tries of joinZone) for (const batch of tries) if ((await call(batch)) !== undefined) break;
   }
 

@@ -16,6 +16,9 @@ interface Statement {
   readonly xt?: { readonly name: string } | null;
 }
 
+/** Stands in a listing for a rule with a condition. */
+export const unknownRule = "-m other";
+
 const families: Readonly<Record<string, string>> = { iptables: "ip", ip6tables: "ip6" };
 
 /** Runs the batch. If iptables fails at a rule of nft's own, this repeats a listing, or the check or removal of a jump. */
@@ -48,7 +51,7 @@ function isOwn(chain: string): boolean {
 /** A policy or another program's rule, as in `iptables -S`. A rule with a condition only keeps its place. */
 function lineOf({ chain, rule }: Listed): string {
   if (chain?.policy) return `-P ${chain.name} ${chain.policy.toUpperCase()}\n`;
-  return rule && !isOwn(rule.chain) ? `-A ${rule.chain} ${verdictOf(rule.expr ?? []) ?? "-m other"}\n` : "";
+  return rule && !isOwn(rule.chain) ? `-A ${rule.chain} ${verdictOf(rule.expr ?? []) ?? unknownRule}\n` : "";
 }
 
 function verdictOf(statements: readonly Statement[]): string | undefined {
