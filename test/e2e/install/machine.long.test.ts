@@ -14,7 +14,8 @@ import { type Laptop, startSsh } from "../support/sshd.js";
 import { testDeb } from "../support/tarball.js";
 
 const timeout = 1_800_000;
-const patiently = { timeout: 300_000, interval: 1_000 };
+/** The emulated daemon may need three minutes only to start. */
+const patiently = { timeout: 600_000, interval: 1_000 };
 /** More requests would leave the emulated processor no time for other work. */
 const pauseSeconds = 0.25;
 const untilStopped = (first: string) => ["sh", "-c", `trap exit TERM; ${first}; sleep 99999 & wait`];
@@ -60,7 +61,10 @@ onRealHosts(
 
     afterEach(async ({ task }) => {
       if (task.result?.state !== "fail") return;
-      const journal = vm.type("journalctl -b -n 80 -u skep -u docker", { mayFail: true, timeoutMs: 60_000 });
+      const journal = vm.type("journalctl -b -u skep -u docker | grep -v stalled | tail -n 80; docker ps -a", {
+        mayFail: true,
+        timeoutMs: 120_000,
+      });
       console.error(h1.daemon.log(30), vm.console(20), await journal.catch(String));
     }, timeout);
 
