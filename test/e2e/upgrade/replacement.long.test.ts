@@ -45,10 +45,11 @@ describe.skipIf(!hasRelease(lastRelease))(`managers of ${lastRelease} that are r
 
   beforeAll(async () => {
     all = await startManagers("skep", 6, { program: releasedProgram(lastRelease) });
-    [h1, h2, h3, h4, h5, h6] = all.all;
+    const host = (number: number) => all.all[number - 1] ?? expect.unreachable();
+    [h1, h2, h3, h4, h5, h6] = [host(1), host(2), host(3), host(4), host(5), host(6)];
     await Promise.all([h5, h6].map(upgrade));
     await h1.http.ok("POST", "/swarm/init", { body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: h1.address } });
-    for (const host of [h2, h3]) await all.join(host, h1);
+    for (const each of [h2, h3]) await all.join(each, h1);
     await all.join(h4, h1, "Worker");
     await expectWorking(h1, h2, h3);
   });
@@ -80,7 +81,7 @@ describe.skipIf(!hasRelease(lastRelease))(`managers of ${lastRelease} that are r
 
   test("a worker is promoted after the only manager it was given is lost (moby/moby#37175, #45934)", async () => {
     await h1.end("SIGKILL");
-    await expect.poll(async () => [h2, h3].includes(await all.leader(h2))).toBe(true);
+    await expect.poll(async () => (await all.leader(h2))?.name).toMatch(/^h[23]$/);
     await demote(h1, h2);
     await skep(h2, "node rm --force h1");
     await upgrade(h4);

@@ -115,8 +115,8 @@ describe("the jump to SKEP-OUTPUT", () => {
       [[], []],
       [[sandbox, mail], []],
       [[sandbox], [`-A OUTPUT ${oracle}`, mail]],
-    ]) {
-      const others = [...before, ...after];
+    ] as const) {
+      const others: string[] = [...before, ...after];
       expect(movedOutputJump(others.join("\n"))).toBeUndefined();
       for (let at = 0; at <= others.length; at++) {
         const input = movedOutputJump(others.toSpliced(at, 0, jump).join("\n"));
