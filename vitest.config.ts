@@ -37,7 +37,7 @@ const integration = [
 const times = parseTimes(readFileSync(timesPath, "utf8"));
 
 /** An in-process file that takes longer is left out of `npm test`. */
-const fastSecondsMax = 1.5;
+const fastSecondsMax = 0.8;
 const slow = [...times].filter(([, seconds]) => seconds > fastSecondsMax).map(([file]) => file);
 
 /** These tests use only virtual time. CI runs them at idle priority, where one may get no CPU time for minutes. */

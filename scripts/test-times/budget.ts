@@ -15,7 +15,7 @@ const npmTest = { fast: 2, "main-job": 2 };
 
 export const budgets: readonly Budget[] = [
   // Of 3 minutes, `npm ci` and the imports take the rest.
-  { command: "npm test", lanes: npmTest, secondsMax: 85 },
+  { command: "npm test", lanes: npmTest, secondsMax: 55 },
   // Lower this as the files get faster. At 2,600 s, CI takes about 45 minutes.
   {
     command: ".ci/run",
