@@ -14,8 +14,7 @@ import { type Laptop, startSsh } from "../support/sshd.js";
 import { testDeb } from "../support/tarball.js";
 
 const timeout = 1_800_000;
-/** The emulated daemon may need three minutes only to start. */
-const patiently = { timeout: 600_000, interval: 1_000 };
+const patiently = { timeout: 300_000, interval: 1_000 };
 /** More requests would leave the emulated processor no time for other work. */
 const pauseSeconds = 0.25;
 const untilStopped = (first: string) => ["sh", "-c", `trap exit TERM; ${first}; sleep 99999 & wait`];
