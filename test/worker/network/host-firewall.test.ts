@@ -99,6 +99,7 @@ describe("the jump to SKEP-OUTPUT", () => {
     ["no rule for one user", ["-A OUTPUT -d 169.254.0.0/16 -m owner --uid-owner 65534 -j REJECT"], undefined],
     ["no rule for one port", ["-A OUTPUT -d 169.254.0.0/16 -p tcp -m tcp --dport 80 -j REJECT"], undefined],
     ["no rule for other addresses", ["-A OUTPUT ! -d 169.254.0.0/16 -j DROP"], undefined],
+    ["no later rule", ["-A OUTPUT -j SKEP-OUTPUT", `-A OUTPUT ${oracle}`], undefined],
   ])("moves before %s", (_, rules, place) => {
     const input = movedOutputJump([...rules, "-A OUTPUT -j SKEP-OUTPUT"].join("\n"));
     expect(input?.match(/-I OUTPUT (\d)/)?.[1]).toBe(place);
