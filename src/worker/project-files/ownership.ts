@@ -22,6 +22,9 @@ export interface User extends Claimant {
 /** In ascending order of the need to own the files. Root can usually write them anyway. */
 const roles = ["root reader", "reader", "root writer", "job", "writer"] as const;
 
+/** Sorts after the seniority of every task, which starts with a digit. */
+export const leastSeniority = "last";
+
 export function isUser(value: unknown): value is User {
   if (!isRecord(value)) return false;
   const { uid, gid, service, role, seniority = "" } = value;

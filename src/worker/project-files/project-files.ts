@@ -9,7 +9,7 @@ import { isDataMount, mountsSentFiles, sentFilesOf } from "../../model/index.js"
 import type { NodeFacts } from "../container/facts.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import { type ClaimedVersion, Claims } from "./claims.js";
-import { isSameOwner, type Owner, roleOf, type User } from "./ownership.js";
+import { isSameOwner, leastSeniority, type Owner, roleOf, type User } from "./ownership.js";
 import type { SentCopies, SyncedDirectories, SyncRequest } from "./storage.js";
 
 /** @limit Stacks: mounts of one task that a node downloads at a time */
@@ -147,13 +147,16 @@ export class ProjectFiles {
   }
 
   #userAt(path: string, task: TaskAssignment, owner: Owner): User {
+    const isWritable = mountsOf(task).some((mount) => mount.source === path && isDataMount(mount));
     // `service run --user` must not take the files from the service.
-    const writes = !task.spec?.isOneOff && mountsOf(task).some((mount) => mount.source === path && isDataMount(mount));
+    const writes = isWritable && !task.spec?.isOneOff;
+    // A one-off task that only reads them must not keep them from a service that starts later.
+    const yields = task.spec?.isOneOff && !isWritable;
     const isJob = task.desiredState === TaskState.COMPLETE;
     return {
       ...owner,
       service: task.serviceName,
-      ...(task.seniority && { seniority: task.seniority }),
+      ...(task.seniority && { seniority: yields ? leastSeniority : task.seniority }),
       role: roleOf({ isRoot: owner.uid === this.#root.uid, isJob, writes }),
     };
   }

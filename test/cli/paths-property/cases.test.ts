@@ -252,3 +252,16 @@ test("new data is never reported as unsaved before its first task exists, but th
   await must("service create -d --name idle --replicas 0 --mount type=bind,src=/srv/db,dst=/db web");
   expect(problems()).toContain("No backup covers everything that idle writes to /srv/db");
 });
+
+test("a one-off task that only read a directory does not keep it from a service", async () => {
+  const services = {
+    web: service(["./www/up:/up", "./www:/www:ro"], { user: "33" }),
+    check: service(["./www:/www:ro"], { user: "999", profiles: ["tools"] }),
+  };
+  const { must, seen } = await start("laptop", { services }, { "www/index": "1" });
+  await must("compose run --rm --interactive=false check");
+  await must("compose up -d");
+  await must("compose run --rm --interactive=false check");
+  // Without root, every task has the test's user.
+  expect(seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 33);
+});
