@@ -84,17 +84,18 @@ export function validateLeftData(
     const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
     if (successors.some(mounts)) return validateTarget(data, successors, facts) ?? [];
     const had = [...held, ...removed].filter(({ service }) => service === data.service).map(({ id }) => id);
-    // A service that the command does not name goes on with its directory, and a new one may write inside it.
+    // A service that the command does not name goes on with its data. A new one can only mistake the path of that data.
     const goesOn =
       change.orphans?.names.includes(data.service) === false &&
       change.staying.some((spec) => nameOf(spec) === data.service);
-    const swaps = successors.flatMap((successor) =>
-      writtenDataOf(successor).flatMap((use) =>
-        had.includes(use.id) || (goesOn && isWithin(use.id, data.id))
-          ? []
-          : (swapOf(change, data, successor, use, facts) ?? []),
-      ),
-    );
+    const isRelevant = ({ kind, to }: Swap) => !goesOn || (kind !== "other" && !isWithin(to, data.id));
+    const swaps = successors
+      .flatMap((successor) =>
+        writtenDataOf(successor).flatMap((use) =>
+          had.includes(use.id) ? [] : (swapOf(change, data, successor, use, facts) ?? []),
+        ),
+      )
+      .filter(isRelevant);
     const swap =
       swaps.findLast(({ kind }) => kind === "checkout") ??
       swaps.at(-1) ??

@@ -265,3 +265,10 @@ test("a one-off task that only read a directory does not keep it from a service"
   // Without root, every task has the test's user.
   expect(seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 33);
 });
+
+test("services with the same mount target get no warning if they start one after the other", async () => {
+  const services = { cache: service(["./cache:/data"]), files: service(["./files:/data"]) };
+  const { must } = await start("server", { services }, {});
+  await must("compose up -d cache");
+  expect(await must("compose up -d files")).not.toContain("WARNING");
+});

@@ -112,6 +112,7 @@ class User {
       `compose ${command.includes("FLAGS") ? command : `${command} FLAGS`}`.replace(" FLAGS", flagsOf(given));
     const { exit, out } = await this.#swarm.skep(line());
     if (out.includes("node_modules")) this.failures.push(`a hidden directory raises no question: ${line()}`);
+    if (out.includes(" in place of ")) this.failures.push(`an unchanged mount gets no warning: ${line()}`);
     if (exit !== 0) {
       const advised = [...out.matchAll(/--send-untracked (\.\S*)/g)].map(([, path = ""]) => path);
       for (const path of advised) this.#named.add(path);
