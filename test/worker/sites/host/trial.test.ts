@@ -4,7 +4,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { hasFilter, resetsTruncatedStreams, stallsDuplexStreams } from "../../../../src/worker/sites/build.js";
+import {
+  type Build,
+  hasFilter,
+  resetsTruncatedStreams,
+  stallsDuplexStreams,
+} from "../../../../src/worker/sites/build.js";
 import { tryProgram } from "../../../../src/worker/sites/host/trial.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
@@ -23,8 +28,9 @@ exec ${path} "$@"
 `;
   writeFileSync(join(folder, "haproxy"), wrapper, { mode: 0o755 });
   writeFileSync(join(folder, "trials"), "");
+  let faults = new Map<string, string>();
   const [started, { port }] = await Promise.all([
-    startProxy({ programFolders: [folder], tryProgram }),
+    startProxy({ programFolders: [folder], tryProgram: async (...args) => (faults = await tryProgram(...args)) }),
     startTask("web"),
   ]);
   const sites = [site("a.test", [route(port), route(port, { path: "/rpc", serviceId: "rpc", isH2c: true })])];
@@ -33,15 +39,19 @@ exec ${path} "$@"
   return {
     ...started,
     sites,
+    reason: [...faults.values()].join(),
     failed: readFileSync(join(started.root, "trial"), "utf8").split("\n").slice(1, -1),
     config: readFileSync(join(started.root, "1/haproxy.cfg"), "utf8"),
     trials: () => readFileSync(join(folder, "trials"), "utf8").length,
   };
 }
 
-/** A response with a length has no room for trailers. The self-test's messages have 15 bytes. */
-const withoutTrailers =
-  "/compression direction/d; /-req /d; s/compression type .*/compression type none\\n  http-response set-header content-length 15/";
+/** Before 3.2 had an option for it, a response with a length lost its trailers. The self-test's messages have 15 bytes. */
+function withoutTrailers({ version }: Build): string {
+  return version >= 302
+    ? "s/^frontend .*/&\\n  option http-drop-response-trailers/"
+    : "/compression direction/d; /-req /d; s/compression type .*/compression type none\\n  http-response set-header content-length 15/";
+}
 
 describe(...needs(["haproxy", "openssl"], "a new haproxy program"), () => {
   test("passes its trial, which neither a reload nor a restarted daemon repeats", async () => {
@@ -66,17 +76,20 @@ describe(...needs(["haproxy", "openssl"], "a new haproxy program"), () => {
     ["ignores the name of a pool", "reuse", "s/pool-purge-delay.*//", "server reused"],
     ["drops trailers", "grpc", withoutTrailers, "compression algo"],
     ["rejects a deprecated keyword", "grpc", "s/compression direction/compression gone/", "compression direction"],
-  ] as const)("that %s is used without %s", async ([what, feature, script, setting], { skip }) => {
+  ] as const)("that %s is used without %s", async ([what, feature, edit, setting], { skip }) => {
     const build = await installedBuild();
     skip(!hasFilter(build));
     skip(what.includes("truncated") && resetsTruncatedStreams(build));
     // Newer releases respond to a dropped request by themselves.
     skip(feature === "filter" && !what.includes("truncated") && build.version >= 300);
+    const script = typeof edit === "string" ? edit : edit(build);
     // Only 2.8 and later get that trial.
     const claims = feature === "grpc" && !stallsDuplexStreams(build) ? "s/version 2[.][0-9]/version 2.8/" : "";
     // An older program that poses as 2.8 does not know this keyword.
-    const { failed, config } = await serveWith(claims ? `/tune.memory.hot-size/d; ${script}` : script, claims);
+    const { failed, reason, config } = await serveWith(claims ? `/tune.memory.hot-size/d; ${script}` : script, claims);
     expect(failed).toEqual([feature]);
+    // A configuration that does not load fails every trial, so only one case may rely on that.
+    expect(reason.includes("has exited"), reason).toBe(what.includes("keyword"));
     expect(config).not.toContain(setting);
   });
 });
