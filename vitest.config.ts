@@ -24,7 +24,7 @@ const hangsMs = 300_000;
 const integration = [
   "test/{daemon,rpc,api/host,manager/certificates/host,worker/sites/host}/**/*.test.ts",
   "test/api/{access/deployer/certificates,certificates,cli,kept,modes}.test.ts",
-  "test/architecture/{coverage,programs,website,wire-format,workflows}.test.ts",
+  "test/architecture/{coverage,programs,wire-format,workflows}.test.ts",
   "test/cli/{machines,project-files/deploys,volumes/restore}.test.ts",
   "test/compose/{real-stacks,specification}.test.ts",
   "test/manager/{ca/rotation,service-metrics}.test.ts",

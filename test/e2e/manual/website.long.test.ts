@@ -7,9 +7,9 @@ import type { AddressInfo } from "node:net";
 import { extname } from "node:path";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { newPage, startBrowser } from "../e2e/support/browser.js";
-import { run } from "../e2e/support/process.js";
-import { needs } from "../support/programs.js";
+import { needs } from "../../support/programs.js";
+import { newPage, startBrowser } from "../support/browser.js";
+import { run } from "../support/process.js";
 
 const buildMs = 900_000;
 const types: Readonly<Record<string, string>> = {
