@@ -79,11 +79,15 @@ export function validateLeftData(
   // A pre_start step has the mounts of its service.
   const isStep = ({ id, writer }: HeldData) =>
     writer && isJob(writer.spec) && held.some((each) => each.id === id && each.writer && !isJob(each.writer.spec));
+  const known = new Set([...held, ...removed].map(({ service, id }) => `${service} ${id}`));
+  const had = (service: string, id: string) => known.has(`${service} ${id}`);
   return [...held.filter((data) => !isStep(data)), ...removed].flatMap((data) => {
     const successors = successorsOf(change, data);
     const mounts = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => id === data.id);
     if (successors.some(mounts)) return validateTarget(data, successors, facts) ?? [];
-    const had = [...held, ...removed].filter(({ service }) => service === data.service).map(({ id }) => id);
+    // A service that returns to its own data does not succeed another removed service.
+    const isNew = (successor: ServiceSpec, { id }: DataUse) =>
+      !had(data.service, id) && (data.writer !== undefined || !had(nameOf(successor), id));
     // A service that the command does not name goes on with its data. A new one can only mistake the path of that data.
     const goesOn =
       change.orphans?.names.includes(data.service) === false &&
@@ -92,7 +96,7 @@ export function validateLeftData(
     const swaps = successors
       .flatMap((successor) =>
         writtenDataOf(successor).flatMap((use) =>
-          had.includes(use.id) ? [] : (swapOf(change, data, successor, use, facts) ?? []),
+          isNew(successor, use) ? (swapOf(change, data, successor, use, facts) ?? []) : [],
         ),
       )
       .filter(isRelevant);

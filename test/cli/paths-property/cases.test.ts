@@ -272,3 +272,12 @@ test("services with the same mount target get no warning if they start one after
   await must("compose up -d cache");
   expect(await must("compose up -d files")).not.toContain("WARNING");
 });
+
+test("a service that returns to its data after down gets no warning about a removed service's data", async () => {
+  const services = { db: service(["./data/pg:/data"]), dump: service(["./data:/data"], { profiles: ["tools"] }) };
+  const { must } = await start("laptop", { services }, { "data/README": "1" });
+  await must("compose up -d");
+  await must("compose run --rm --interactive=false dump");
+  await must("compose down");
+  expect(await must("compose up -d")).not.toContain("WARNING");
+});
