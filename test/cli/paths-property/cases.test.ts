@@ -258,12 +258,13 @@ test("a one-off task that only read a directory does not keep it from a service"
     web: service(["./www/up:/up", "./www:/www:ro"], { user: "33" }),
     check: service(["./www:/www:ro"], { user: "999", profiles: ["tools"] }),
   };
-  const { must, seen } = await start("laptop", { services }, { "www/index": "1" });
+  const swarm = await start("laptop", { services }, { "www/index": "1" });
+  const { must } = swarm;
   await must("compose run --rm --interactive=false check");
   await must("compose up -d");
   await must("compose run --rm --interactive=false check");
   // Without root, every task has the test's user.
-  expect(seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 33);
+  expect(swarm.seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 33);
 });
 
 test("services with the same mount target get no warning if they start one after the other", async () => {
