@@ -1,12 +1,11 @@
-// Records the demo with `skep top` below it, and writes docs/images/demo.svg. It needs root, tmux and dockerd.
-//   sudo npm run demo:record
+// Records the demo with `skep top` below it, and writes docs/images/demo.svg. It needs tmux.
+//   npm run demo:record
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Tmux } from "../test/e2e/support/tmux.js";
-import { Dockerd } from "../test/support/dockerd.js";
 import { animatedSvg, type Frame } from "./demo/svg.js";
 
 const columns = 120;
@@ -15,13 +14,14 @@ const boardRows = 21;
 const frameMs = 400;
 const storyMaxMs = 180_000;
 const target = "docs/images/demo.svg";
+/** Selects the embedded engine. Six nodes that share a Docker Engine also report that they cannot all run overlay networks. */
+const noEngine = "unix:///no/docker.sock";
 
 await using story = await Tmux.start(columns, storyRows);
 await using board = await Tmux.start(columns, boardRows);
-const engine = await Dockerd.start();
 const folder = mkdtempSync(join(tmpdir(), "skep-"));
 try {
-  await story.press(`DOCKER_HOST=${engine.address} TMPDIR=${folder} node scripts/run.mjs scripts/demo.ts`, "Enter");
+  await story.press(`DOCKER_HOST=${noEngine} TMPDIR=${folder} node scripts/run.mjs scripts/demo.ts`, "Enter");
   // The board asks m2, because the demo kills m1.
   await board.press(`until node bin/skep.js -H unix://$(echo ${folder}/*/m2.sock) top; do sleep 0.3; done`, "Enter");
   await board.shows("SERVICE");
@@ -31,7 +31,6 @@ try {
 } finally {
   await story.press("C-c");
   await story.shows("daemons ended").catch(console.error);
-  await engine.close();
   rmSync(folder, { recursive: true });
 }
 
