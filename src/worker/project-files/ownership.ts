@@ -52,7 +52,7 @@ export function outranks(user: User, other: User): boolean {
   return lead > 0 || (lead === 0 && isSenior(user, other));
 }
 
-/** Whether the task was created first. A task that is created later never takes a directory from one that uses it. */
+/** Whether the task was created first. A later task takes a directory only from a claim with `leastSeniority`. */
 export function isSenior({ seniority }: Pick<Claimant, "seniority">, other: Claimant): boolean {
   return seniority !== undefined && seniority < (other.seniority ?? "");
 }
