@@ -15,6 +15,7 @@ export interface Claimant extends Owner {
 
 /** The user that a task runs as, and how it uses a directory. */
 export interface User extends Claimant {
+  /** Empty for a one-off task, whose service never comes back. */
   readonly service: string;
   readonly role: (typeof roles)[number];
 }
@@ -41,7 +42,8 @@ export function roleOf(use: { isRoot: boolean; isJob: boolean; writes: boolean }
 /** The files follow their service to a new user. Another service must outrank it, so a restart changes nothing. */
 export function nextOwner(owner: User, user: User): User {
   if (outranks(user, owner)) return user;
-  if (user.service !== owner.service && !(user.role === owner.role && isSameOwner(owner, user))) return owner;
+  const succeeds = user.service === owner.service || (user.role === owner.role && isSameOwner(owner, user));
+  if (!succeeds || user.service === "") return owner;
   if (user.seniority === owner.seniority) return user;
   const { seniority: _, ...successor } = user;
   return owner.seniority === undefined ? successor : { ...successor, seniority: owner.seniority };

@@ -155,7 +155,7 @@ export class ProjectFiles {
     const isJob = task.desiredState === TaskState.COMPLETE;
     return {
       ...owner,
-      service: task.serviceName,
+      service: task.spec?.isOneOff ? "" : task.serviceName,
       ...(task.seniority && { seniority: yields ? leastSeniority : task.seniority }),
       role: roleOf({ isRoot: owner.uid === this.#root.uid, isJob, writes }),
     };

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ImageUsers, userIdsOf } from "../../../src/engine/docker/image-user.js";
-import { nextOwner, roleOf, type User } from "../../../src/worker/project-files/ownership.js";
+import { leastSeniority, nextOwner, roleOf, type User } from "../../../src/worker/project-files/ownership.js";
 
 const passwd = "root:x:0:0::/root:/bin/sh\r\n# a comment\nnode:x:1000:1001::/home/node:/bin/sh";
 
@@ -53,4 +53,18 @@ test("the non-root service that writes a directory owns it, in any order of star
   const starts = fc.shuffledSubarray([...users, ...users], { minLength: 2 * users.length });
   fc.assert(fc.property(starts, (order) => order.reduce((owner, user) => nextOwner(owner, user)) === php));
   expect([userOf("php", 82), userOf("worker", 82)].map((user) => nextOwner(php, user).uid)).toEqual([82, 33]);
+});
+
+test("one-off tasks with any user neither take the files from a service, nor keep them from its next user", () => {
+  const reader = (service: string, uid: number, seniority: string) => ({
+    ...userOf(service, uid, { writes: false }),
+    seniority,
+  });
+  const web = reader("web", 33, "1");
+  const runs = fc.array(fc.tuple(fc.constantFrom(0, 33, 82, 999), fc.constantFrom("2", leastSeniority)));
+  const property = fc.property(runs, (each) => {
+    const owner = each.reduce<User>((last, [uid, seniority]) => nextOwner(last, reader("", uid, seniority)), web);
+    expect([owner.uid, nextOwner(owner, reader("web", 82, "3")).uid]).toEqual([33, 82]);
+  });
+  fc.assert(property);
 });
