@@ -144,7 +144,7 @@ async function timeSteps(side: Side): Promise<void> {
 }
 
 async function countUnchangedDeploys(side: Side): Promise<void> {
-  for (const kind of side.name === "skep" ? ["stack deploy", "compose up"] : [undefined]) {
+  for (const kind of side.name === baseline ? [undefined] : ["stack deploy", "compose up"]) {
     const name = kind === "stack deploy" ? "stack" : "project";
     const command = side.command({ swarm: `stack deploy ${name}`, ...(name === "project" && { compose: "up -d" }) });
     for (const count of [2, 30]) {
