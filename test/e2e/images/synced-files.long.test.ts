@@ -155,6 +155,34 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
       ).toBe("400:999:998 400:999:998");
     });
 
+    test("one-off tasks leave a key readable for its service, also across restarts and for a new user", async () => {
+      const onH2 = (text: string) => text.replace("deploy: {", "$& placement: { constraints: [node.hostname==h2] },");
+      const services = (user: string) =>
+        onH2(service("web", "./www:/www:ro, ./www/up:/up", `user: "${user}"`)) +
+        onH2(service("check", "./www:/www:ro", 'user: "999"\n    profiles: [tools]'));
+      const { laptop } = await projectOf("runs", services("33"), { "www/a.key": "k" });
+      const compose = async (line: string) => {
+        const options = { checkout: "runs", script: "chmod 400 www/a.key" };
+        const { code, text } = await laptop.skep(["compose", ...line.split(" ")], options);
+        expect(code, text).toBe(0);
+      };
+      const key = () => sh("runs_web", "cat /www/a.key; stat -c :%u /www/a.key");
+      await compose("run --rm -T check cat /www/a.key");
+      await compose("up -d");
+      await swarm.h(2).killDaemon();
+      await swarm.h(2).startDaemon();
+      await compose("run --rm -T check true");
+      expect(await key()).toBe("k:33");
+
+      await compose("down");
+      await compose("run --rm -T web cat /www/a.key");
+      await swarm.h(2).killDaemon();
+      await swarm.h(2).startDaemon();
+      await laptop.add({ "compose.yaml": `services:\n${services("82")}` });
+      await compose("up -d");
+      expect(await key()).toBe("k:82");
+    });
+
     // github.com/coollabsio/coolify/issues/8107, 2851, 4490 and 6535
     test("nested files and the long syntax work for a non-root user, also after an edit of the file", async () => {
       const mounts = [
