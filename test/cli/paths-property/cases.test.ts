@@ -285,11 +285,11 @@ test("a service that returns to its data after down gets no warning about a remo
 
 test("read-only files follow their service to a new user, also after a one-off task", async () => {
   const fileFor = (user: string) => ({ services: { web: service(["./www/up:/up", "./www:/www:ro"], { user }) } });
-  const { must, seen, save } = await start("laptop", fileFor("33"), { "www/index": "1" });
-  await must("compose up -d");
-  await must("compose down");
-  await must("compose run --rm --interactive=false web sh");
-  save({ "compose.yaml": JSON.stringify({ name: "shop", ...fileFor("82") }) });
-  await must("compose up -d");
-  expect(seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 82);
+  const swarm = await start("laptop", fileFor("33"), { "www/index": "1" });
+  await swarm.must("compose up -d");
+  await swarm.must("compose down");
+  await swarm.must("compose run --rm --interactive=false web sh");
+  swarm.save({ "compose.yaml": JSON.stringify({ name: "shop", ...fileFor("82") }) });
+  await swarm.must("compose up -d");
+  expect(swarm.seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 82);
 });
