@@ -81,8 +81,8 @@ describe("swarm upgrade", () => {
       const { code, out } = await swarm.upgrade(flags.trim());
       const renamed = out
         .replace(/\bm(?=\d)/g, "h")
-        .replaceAll("1.0.0", "0.8.0")
-        .replaceAll("2.0.0", "0.9.0");
+        .replaceAll("1.0.0", "0.9.0")
+        .replaceAll("2.0.0", "0.10.0");
       expect([code, missingLines(shown, renamed)], renamed).toEqual([0, []]);
     }
     expect(swarm.installed).toHaveLength(3);
