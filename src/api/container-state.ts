@@ -4,7 +4,7 @@
 import { type Clock, sleep } from "../base/index.js";
 import { type Task, TaskState } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { canOverrideStops, specOf, taskSpecOf, type View } from "../manager/control/index.js";
+import { specOf, taskSpecOf, type View } from "../manager/control/index.js";
 import {
   isJob,
   isOnNode,
@@ -23,9 +23,6 @@ import { type ApiRequest, type ApiResponse, bytesOf, done, errorResponse } from 
 /** @limit Stacks: time that `docker start` and `docker stop` wait for a service's container */
 const waitMaxMs = 10 * 60_000;
 const pollMs = 100;
-const graceDefaultSeconds = 10;
-const elsewhereText =
-  "the container is on another node, where --signal and a longer --timeout cannot reach it: set stop_signal or stop_grace_period";
 
 interface Modules {
   readonly view: View;
@@ -49,11 +46,11 @@ export function stateHandler(action: string, { task, serviceId = "", isById }: N
 
 function canHold(view: View, task: Task): boolean {
   const hasProcess = stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.STARTING;
-  return hasProcess && isWanted(task) && keepsContainers(taskSpecOf(view, task)) && canOverrideStops(view, [task]);
+  return hasProcess && isWanted(task) && keepsContainers(taskSpecOf(view, task));
 }
 
 /** Undefined: the request concerns only the container, as for one of several replicas. */
-function serviceHandler(action: string, serviceId: string, { view, clock, ask, relay }: Modules) {
+function serviceHandler(action: string, serviceId: string, { view, clock, ask }: Modules) {
   const service = view.table("service").get(serviceId);
   if (service === undefined) return undefined;
   const spec = specOf(view, service);
@@ -70,16 +67,6 @@ function serviceHandler(action: string, serviceId: string, { view, clock, ask, r
       : startOutcome(tasks().filter(({ id }) => !earlier.has(id)));
   };
   return async (request: ApiRequest): Promise<ApiResponse> => {
-    // An older node knows only the service's own signal and grace period, so the engine must act first. @compat 0.7
-    if (
-      stops &&
-      !canOverrideStops(view, tasks()) &&
-      tasks().some((task) => isOnNode(task) && task.status?.container?.containerId) &&
-      overridesStop(request.query, spec, relay !== undefined)
-    ) {
-      const stopped = (await relay?.(request)) ?? errorResponse(409, elsewhereText);
-      if (stopped.status >= 400 && stopped.status !== 404) return stopped;
-    }
     const body = bytesOf(JSON.stringify({ Services: [service.name] }));
     const headers = { ...request.headers, "content-type": "application/json" };
     const sent = await ask(
@@ -132,14 +119,6 @@ function timedOut(action: string, service: string): ApiResponse {
 
 function hasFinished(spec: ServiceSpec, tasks: readonly Task[]): boolean {
   return keepsContainers(spec) && replicasOf(spec) === 1 && tasks.length > 0 && !tasks.some(isWanted);
-}
-
-/** On another node, a shorter timeout yields to the grace period. A negative one has no end. */
-function overridesStop(query: string, spec: ServiceSpec, isLocal: boolean): boolean {
-  const params = new URLSearchParams(query);
-  const grace = spec.task?.container?.stopGracePeriod?.seconds ?? graceDefaultSeconds;
-  const seconds = Number(params.get("t") || grace);
-  return !!params.get("signal") || (isLocal ? seconds !== grace : seconds > grace || seconds < 0);
 }
 
 /** As in Docker, a container that has started may be unhealthy, or have exited. */

@@ -32,6 +32,4 @@ export interface PathPresence {
   readonly Marks?: readonly string[];
   /** With `List`: up to 10,000 files from each node, relative to the path. */
   readonly Entries?: readonly string[];
-  /** Why files cannot be sent to these nodes. A leader of 0.6 or 0.7 names its nodes of 0.5 here. */
-  readonly Obstacle?: string;
 }

@@ -10,9 +10,9 @@ import { type Mount, MountType, type Platform } from "../gen/skep/v1/specs.js";
 export const sentBytesMax = 2 * 1024 ** 3;
 /** @limit Stacks: files, directories and links that a deploy sends for one mount */
 export const sentEntriesMax = 200_000;
-/** @limit Stacks: size of a mount that a node or CLI before 0.8 can use */
+/** @limit Stacks: size of a mount that a CLI before 0.8 can use */
 export const archiveBytesMax = 100 * 1024 * 1024;
-/** @limit Stacks: files, directories and links of a mount that a node or CLI before 0.8 can use */
+/** @limit Stacks: files, directories and links of a mount that a CLI before 0.8 can use */
 export const archiveEntriesMax = 10_000;
 
 /** The archive's first entry, which is the mounted folder or file. */

@@ -1,5 +1,5 @@
 // The record of a project, and the config that stands for it. Removing that config makes the managers forget the
-// project. Its label holds the part of the record that 0.7 stored there.
+// project. 0.7 stored a part of the record in its label.
 
 import { isRecord, tryParseJson } from "../base/index.js";
 
@@ -48,12 +48,6 @@ export function parseProjectLabel(text = ""): ProjectLabel {
     accepted: listOf(accepted).map(textOf).filter(Boolean),
     ...(hadDefaults === true && { hadDefaults }),
   };
-}
-
-export function formatProjectLabel({ images, sent, accepted, hadDefaults }: ProjectLabel): string {
-  return JSON.stringify({ images, sent, accepted, ...(hadDefaults && { hadDefaults }) }, (_, value: unknown) =>
-    Array.isArray(value) ? value.slice(-projectEntriesMax) : value,
-  );
 }
 
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value.slice(-projectEntriesMax) : []);

@@ -26,5 +26,5 @@ export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: rea
   const joinsOverlay = networks.some((network) => network?.spec);
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));
-  return needsOf(spec, drivers, { joinsOverlay, encryption }, view);
+  return needsOf(spec, drivers, { joinsOverlay, encryption });
 }

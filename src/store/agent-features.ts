@@ -5,19 +5,13 @@ import type { ServiceSpec } from "../gen/skep/v1/specs.js";
 import { nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
-export const oldestRunningLevel = 7;
+export const oldestRunningLevel = 8;
 
 /** The refusal of a node that runs a release below `oldestRunningLevel`. */
-export const tooOldText = "the node runs Skep 0.6 or older, which cannot run beside 0.9: upgrade that node";
+export const tooOldText = "the node runs Skep 0.7 or older, which cannot run beside 0.10: upgrade that node";
 
 /** The first level with each feature. An older agent ignores the orders and the fields of the feature. */
 export const firstLevels = {
-  loadTests: 8,
-  composeTools: 8,
-  deployedFiles: 8,
-  moveDirectories: 8,
-  lifecycle: 8,
-  indexedFiles: 8,
   tlsToTasks: 9,
   pathRedirects: 9,
   mountedBuilds: 9,
@@ -39,20 +33,16 @@ export interface AgentRequirement {
 
 /** Parts of a spec that an older agent would ignore, so it gets no task with them. Sorted by level. */
 const requirements: readonly (AgentRequirement & { readonly isUsed: (spec: ServiceSpec) => boolean })[] = [
-  { feature: "lifecycle", part: "post_start and pre_stop", isUsed: ({ task }) => task?.container?.hooks !== undefined },
   { feature: "emulation", part: "a platform other than the node's", isUsed: ({ task }) => !!task?.container?.platform },
 ];
 
 /** The part that needs the newest agent; undefined: any agent will do. */
 export function agentRequirementOf(
   spec: ServiceSpec,
-  hasIndexedFiles = false,
   speaksTls = false,
   hasMountedBuild = false,
 ): AgentRequirement | undefined {
   if (speaksTls) return { feature: "tlsToTasks", part: "a route with /tls" };
   if (hasMountedBuild) return { feature: "mountedBuilds", part: "a mount of a built image" };
-  const newest = requirements.findLast(({ isUsed }) => isUsed(spec));
-  if (!hasIndexedFiles || (newest && firstLevels[newest.feature] > firstLevels.indexedFiles)) return newest;
-  return { feature: "indexedFiles", part: "a large mount of project files" };
+  return requirements.findLast(({ isUsed }) => isUsed(spec));
 }

@@ -4,7 +4,7 @@ import { append, getOrInsert, isStoredImage, parseImage, storedImageDomain, stor
 import type { Image } from "../gen/skep/v1/images.js";
 import type { Revision } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
-import { holdsIndexedFiles, holdsOneFile, mountedBuildOf, sentFilesOf } from "../model/index.js";
+import { holdsOneFile, mountedBuildOf, sentFilesOf } from "../model/index.js";
 import { imagesOfProjects } from "./projects.js";
 import type { View } from "./view.js";
 
@@ -49,11 +49,6 @@ export function revisionsByImage(view: View): ReadonlyMap<string, readonly Revis
 export function neededImageIds(view: View): ReadonlySet<string> {
   if (view.table("image").size === 0) return new Set();
   return new Set([...revisionsByImage(view).keys(), ...imagesOfProjects(view, { withChosen: true })]);
-}
-
-export function mountsIndexedFiles(view: View, spec: ServiceSpec): boolean {
-  const ids = spec.task?.container?.mounts.flatMap((mount) => sentFilesOf(mount) ?? []) ?? [];
-  return ids.flatMap((id) => view.table("image").get(id) ?? []).some(holdsIndexedFiles);
 }
 
 /** Whether the spec syncs a single project file to this path. */

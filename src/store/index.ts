@@ -69,7 +69,6 @@ export {
   findImage,
   imageIdOf,
   imageIdsOf,
-  mountsIndexedFiles,
   neededImageIds,
   revisionsByImage,
   syncsOneFile,
@@ -93,7 +92,6 @@ export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } fro
 export { isEndedRun } from "./one-offs.js";
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.js";
 export {
-  chosenBuildOf,
   claimedFilesOf,
   imagesOfProjects,
   isExternalVolume,

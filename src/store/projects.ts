@@ -44,7 +44,7 @@ export function projectLabelOf(config: Payload | undefined): string | undefined 
   return config?.spec?.annotations?.labels[projectLabel];
 }
 
-export function chosenBuildOf({ tag, image, platforms, replaces }: LabelledImage): ChosenBuild {
+function chosenBuildOf({ tag, image, platforms, replaces }: LabelledImage): ChosenBuild {
   const stored = platforms.map(({ Architecture = "", OS = "" }) => ({ architecture: Architecture, os: OS }));
   return { build: { tag, image, platforms: stored }, replaces, declinedBy: [] };
 }

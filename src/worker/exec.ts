@@ -55,8 +55,7 @@ export class ExecRun {
       this.#done.abort();
     };
     signal.addEventListener("abort", stop, { once: true, signal: this.#done.signal });
-    // @compat 0.7: without `hasWindow`, its leader expects a confirmation of each piece.
-    this.#reports.push({ report: { $case: "execId", value: this.#id }, hasWindow: true });
+    this.#reports.push({ report: { $case: "execId", value: this.#id } });
     try {
       for await (const { order } of attach(joinOutput(this.#reports))) if (order) await this.#handleOrder(order);
     } catch (error) {

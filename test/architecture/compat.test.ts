@@ -49,6 +49,6 @@ function needlessChecks(oldest: number): readonly string[] {
 test("no level check is left that can no longer fail", () => {
   expect(needlessChecks(oldestRunningLevel)).toEqual([]);
   expect(needlessChecks(oldestRunningLevel + 1)).toEqual(
-    expect.arrayContaining(["task.stopOverride", "lifecycle", "level 8"]),
+    expect.arrayContaining(["volume.diverged", "emulation", "level 9"]),
   );
 });

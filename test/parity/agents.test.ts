@@ -101,7 +101,7 @@ function anAgent({ isReachable = true } = {}) {
         leaders.push(leader);
         return leader.connection;
       },
-      daemonFacts: () => ({ skepVersion: "1", level: 7 }),
+      daemonFacts: () => ({ skepVersion: "1", level: 8 }),
       stateChanged: () => undefined,
       leaderIs: (addr) => sentTo.push(addr),
       removed: (message) => removed.push(message),

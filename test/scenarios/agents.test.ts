@@ -57,7 +57,7 @@ class Host {
         log: silentLog,
         metrics: silentMetrics,
         connect: () => this.#connect(),
-        daemonFacts: () => ({ name: this.#id, skepVersion: "1", level: 7 }),
+        daemonFacts: () => ({ name: this.#id, skepVersion: "1", level: 8 }),
         stateChanged: () => undefined,
         leaderIs: () => undefined,
         removed: () => undefined,

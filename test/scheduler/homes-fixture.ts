@@ -44,7 +44,7 @@ afterEach(async () => {
   for (const stop of running.splice(0)) await stop();
 });
 
-export async function homesFixture({ level = 7, keepsData = false } = {}) {
+export async function homesFixture({ level = 8, keepsData = false } = {}) {
   const m = memoryStore();
   /** By "node volume". */
   const copies = new Map<string, VolumeCopy>();

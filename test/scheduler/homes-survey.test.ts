@@ -114,7 +114,7 @@ describe("a node that does not answer", () => {
   });
 
   test("leaves the queried volume in the task's wait", async () => {
-    const w = await homesFixture({ level: 7 });
+    const w = await homesFixture();
     await w.start();
     await w.service("db", {});
     w.mute.add("n3");

@@ -116,14 +116,6 @@ test("a directory does not move with a named volume of its group", async () => {
   expect([(await skep(`volume move shop_rows ${other}`)).exit, holdersOf(uploads)]).toEqual([1, [home]]);
 });
 
-test("a node of 0.7 gets no directory", async () => {
-  const { cluster, skep, other, home, holdersOf } = await start();
-  Object.assign(cluster.host(other), { level: 7 }).killDaemon();
-  cluster.host(other).startDaemon();
-  await cluster.advance(5_000);
-  expect([(await skep(`volume move ${uploads} ${other}`)).exit, holdersOf(uploads)]).toEqual([1, [home]]);
-});
-
 test("a project that cannot start on the target returns, and the copy there is set aside", async () => {
   const { cluster, skep, home, other, hosts, holdersOf } = await start();
   vi.spyOn(cluster.host(other).engine, "create").mockRejectedValue(new SwarmError("InvalidArgument", "no luck"));

@@ -2,23 +2,16 @@
 
 import type { StackDeclaration, StackRecord } from "../../docker/index.js";
 import type { ImageBuild, Project, ProjectDeclaration } from "../../gen/skep/v1/projects.js";
-import { labelOf } from "../../manager/control/index.js";
+import { buildsByTag } from "../../manager/control/index.js";
 
 /** `builds`: by the service's name. */
 export function encodeProject(project: Project, builds: ReadonlyMap<string, ImageBuild>): StackRecord {
   const { sent, accepted, hadDefaults, declared, externalVolumes } = project;
   return {
-    Builds: [...builds].map(([Service, { tag, image, platforms }]) => ({
-      Service,
-      Tag: tag,
-      Image: image,
-      Platforms: platforms.map(({ architecture, os }) => ({ Architecture: architecture, OS: os })),
-    })),
-    Images: labelOf(project).images.map(({ tag, image, platforms, replaces }) => ({
-      Tag: tag,
-      Image: image,
-      Platforms: platforms,
-      Replaces: replaces,
+    Builds: [...builds].map(([Service, build]) => ({ Service, ...encodeBuild(build) })),
+    Images: buildsByTag(project).map(({ build, replaces, declinedBy }) => ({
+      ...encodeBuild(build),
+      Replaces: declinedBy.length > 0 ? [] : replaces,
     })),
     Sent: sent,
     Accepted: accepted,
@@ -26,6 +19,11 @@ export function encodeProject(project: Project, builds: ReadonlyMap<string, Imag
     ...(declared && { Declared: encodeDeclaration(declared) }),
     ExternalVolumes: externalVolumes,
   };
+}
+
+function encodeBuild({ tag, image, platforms }: ImageBuild = { tag: "", image: "", platforms: [] }) {
+  const Platforms = platforms.map(({ architecture, os }) => ({ Architecture: architecture, OS: os }));
+  return { Tag: tag, Image: image, Platforms };
 }
 
 function encodeDeclaration({

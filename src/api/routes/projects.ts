@@ -2,7 +2,7 @@
 
 import { type StackRecord, stackImageLabel, toJson } from "../../docker/index.js";
 import { Project } from "../../gen/skep/v1/projects.js";
-import { canRenewVolumes, formerProjectsOf, nextBuildsOf, projectOf, Stack } from "../../manager/control/index.js";
+import { formerProjectsOf, nextBuildsOf, projectOf, Stack } from "../../manager/control/index.js";
 import { managesStack } from "../../model/index.js";
 import type { DeployerRule } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
@@ -34,7 +34,7 @@ async function read(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(
     toJson({
       ...record,
-      CanRenewVolumes: canRenewVolumes(view),
+      CanRenewVolumes: true,
       ...describeRemoved(new Stack(view, id)),
       ...(FormerProject && { FormerProject }),
     } satisfies StackRecord),

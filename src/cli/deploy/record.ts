@@ -18,16 +18,11 @@ import {
 } from "../../docker/index.js";
 import { projectLabel } from "../../model/index.js";
 import type { Client } from "../client.js";
-import { hasCode } from "../errors.js";
 import { stackPath } from "../releases/path.js";
 import { listStackObjects } from "./read/members.js";
-import { changeLabel, recordIn } from "./record-label.js";
 
 export interface ProjectRecord
-  extends Pick<
-    StackRecord,
-    "Builds" | "Images" | "FormerProject" | "CanRenewVolumes" | "RemovedFiles" | "RemovedImages"
-  > {
+  extends Pick<StackRecord, "Builds" | "Images" | "FormerProject" | "RemovedFiles" | "RemovedImages"> {
   /** The absolute paths whose untracked files the user has agreed to send. */
   readonly sent: readonly string[];
   /** The unsent files and unsupported keys that the user has accepted. */
@@ -57,12 +52,10 @@ export interface RecordChange {
 
 /** `directory`: the ID of the project directory, for `FormerProject`. */
 export async function readRecord(project: string, client: Client, directory?: string): Promise<ProjectRecord> {
-  const { Sent, Accepted, HadDefaults, Declared, ExternalVolumes, ...rest } = await client
-    .get<StackRecord>(stackPath(project, "record"), { query: { directory } })
-    // @compat 0.7
-    .catch(async (error: unknown) =>
-      hasCode(error, "unknown-route") ? recordIn(await findConfig(project, client)) : Promise.reject(error),
-    );
+  const { Sent, Accepted, HadDefaults, Declared, ExternalVolumes, ...rest } = await client.get<StackRecord>(
+    stackPath(project, "record"),
+    { query: { directory } },
+  );
   const services = (Declared?.Services ?? []).map(
     ({ Key, Name, DependsOn, Awaits, RestartsWith }) =>
       [Key, { name: Name, dependencies: DependsOn, awaits: Awaits, restartsWith: RestartsWith }] as const,
@@ -83,7 +76,6 @@ export async function readRecord(project: string, client: Client, directory?: st
 export async function changeRecord(
   project: string,
   { chosen = [], sent = [], accepted = [], keep, forget }: RecordChange,
-  members: readonly Service[],
   client: Client,
 ): Promise<void> {
   const body: StackRecordRequest = {
@@ -95,14 +87,7 @@ export async function changeRecord(
       Forget: { Local: forget.images === "local", ...(forget.services && { Services: forget.services }) },
     }),
   };
-  try {
-    await client.post(stackPath(project, "record"), { body });
-  } catch (error) {
-    // @compat 0.7
-    if (!hasCode(error, "unknown-route")) throw error;
-    const running = members.map(({ Spec }) => ({ spec: Spec, build: buildOf(Spec) }));
-    await changeLabel(project, body, running, { client, find: () => findConfig(project, client) });
-  }
+  await client.post(stackPath(project, "record"), { body });
 }
 
 /** Returns a spec with the project's current build of this spec's tag. Undefined: the project has none. */

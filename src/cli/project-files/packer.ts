@@ -19,10 +19,6 @@ export interface PackerOptions {
   /** The path, as the Compose file writes it. */
   readonly shown: string;
   readonly isQuiet: boolean;
-  /** Rejects if the path may not be sent as an indexed image. */
-  readonly requireIndexed: () => Promise<void>;
-  /** Whether every node can read an indexed image. */
-  readonly allReadIndexed: () => Promise<boolean>;
 }
 
 /** @limit Stacks: size up to which a changed directory is sent whole */
@@ -67,7 +63,6 @@ export class Packer {
     const { entries } = contents;
     if (!fitsArchive(entries)) {
       requireWithinLimits(entries.size, totalBytesOf(entries));
-      await this.#options.requireIndexed();
       const indexed = await this.#packChanges(contents, indexedTagOf(entries), previous);
       if (indexed === undefined) throw new TooLarge("the names of its files are too long");
       return indexed;
@@ -75,7 +70,7 @@ export class Packer {
     const complete = await this.#withContentOf(contents, [...entries.keys()], previous);
     const isSmall = totalBytesOf(entries) + entries.size * tarBlockBytes <= wholeBytesMax;
     const archive = pack(complete, { compressesAhead: isSmall });
-    if (isSmall || entries.size === 1 || !(await this.#options.allReadIndexed())) return archive;
+    if (isSmall || entries.size === 1) return archive;
     return (await this.#packChanges(complete, archive.tag, previous)) ?? archive;
   }
 

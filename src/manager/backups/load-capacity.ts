@@ -2,7 +2,7 @@
 
 import type { Usage } from "../../docker/index.js";
 import { megabytes } from "../../model/index.js";
-import { agentCan, type BackupPlan, type View } from "../../store/index.js";
+import { type BackupPlan, type View } from "../../store/index.js";
 
 /** @limit Backups: free memory that the test of a dump needs, besides twice what its database uses */
 const spareBytes = 256 * 1024 * 1024;
@@ -10,9 +10,8 @@ const spareBytes = 256 * 1024 * 1024;
 /** Why the volume's home cannot load its dump now. `usage`: of that node. The node checks its disk itself. */
 export function loadObstacle(view: View, { row, service }: BackupPlan, usage: Usage): string | undefined {
   const home = view.table("node").get(row?.home ?? "");
-  if (home === undefined || !agentCan(home, "loadTests")) return "its home node needs a newer Skep";
-  const host = usage.Hosts?.[home.id];
-  if (host === undefined) return "its home node has not reported its free memory";
+  const host = home && usage.Hosts?.[home.id];
+  if (home === undefined || host === undefined) return "its home node has not reported its free memory";
   const freeBytes = (home.description?.resources?.memoryBytes ?? 0) * (1 - host.MemoryShare);
   const neededBytes = 2 * (usage.Services[service?.id ?? ""]?.MemoryBytes ?? 0) + spareBytes;
   return freeBytes < neededBytes

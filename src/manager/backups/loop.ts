@@ -82,7 +82,6 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
       requireActive(cluster?.backups);
-      if (verify === "load") requireLevel(tx, firstLevels.loadTests, "--verify load");
       if (savesCheckouts) requireLevel(tx, firstLevels.checkoutBackups, "--checkouts on");
       if (!cluster?.backups) return "";
       const chosen = {

@@ -13,14 +13,7 @@ import {
 import { Image } from "../../gen/skep/v1/images.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import {
-  holdsIndexedFiles,
-  holdsSentFiles,
-  isDesiredManager,
-  mountedBuildOf,
-  type NewImage,
-  nodeName,
-} from "../../model/index.js";
+import { holdsSentFiles, isDesiredManager, mountedBuildOf, type NewImage, nodeName } from "../../model/index.js";
 import {
   findImage,
   imageIdOf,
@@ -53,7 +46,6 @@ export class Images {
     const now = wallTime(this.#modules.clock.now());
     await this.#modules.writes.once(requestId, (tx) => {
       requireRoomForImage(tx, image.id);
-      if (holdsIndexedFiles(image)) requireLevel(tx, 8, "a large mount of project files");
       putImage(tx, image, tag, now);
       return image.id;
     });

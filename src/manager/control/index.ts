@@ -63,8 +63,8 @@ export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { previewHostWarnings } from "./previews/host-network.js";
 export { PreviewLoop } from "./previews/loop.js";
-export { countPath, stacksMounting, tooOldForIndexedFiles } from "./project-files.js";
-export { labelOf } from "./projects/label.js";
+export { countPath, stacksMounting } from "./project-files.js";
+export { buildsByTag } from "./projects/builds.js";
 export { formerProjectsOf, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
 export { livingProjects } from "./projects/removed.js";
 export { realNetworkWarning, realNetworkWarnings } from "./real-networks.js";
@@ -84,7 +84,7 @@ export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/
 export { fillProtection } from "./sites/protection-filler.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
-export { canOverrideStops, type StopOptions } from "./stop-options.js";
+export type { StopOptions } from "./stop-options.js";
 export { commonLevel, hasOlderManagers, requireStorableSpec } from "./storable.js";
 export { unpairedWarning } from "./unpairing.js";
 export type { UpdateOptions } from "./update.js";
@@ -98,7 +98,7 @@ export { awaitRecentWrites } from "./volumes/recent-writes.js";
 export { requireForgettable } from "./volumes/records.js";
 export { runningSuccessorOf } from "./volumes/stopped-writers.js";
 export { directoryNodeOf } from "./volumes/trees.js";
-export { canRenewVolumes, unnamedLosses } from "./volumes/unnamed.js";
+export { unnamedLosses } from "./volumes/unnamed.js";
 export { nodesWriting, type VolumeUser, volumeUsers } from "./volumes/users.js";
 export {
   changeOfService,

@@ -12,7 +12,7 @@ import {
   withRemovedNode,
   zoneLabel,
 } from "../../model/index.js";
-import { levelTooLowError, nodeLevel, onlyCopiesOn, requireWritable, type Transaction } from "../../store/index.js";
+import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../../store/index.js";
 import { demotionError } from "./demotion.js";
 import { findNode } from "./find.js";
 import type { ManagerStatuses } from "./manager-statuses.js";
@@ -97,7 +97,6 @@ export class Nodes {
   #withSpec(node: Node, asked: NodeSpec, specVersion: number): Node {
     const drainTimeout = asked.drainTimeout ?? node.spec?.drainTimeout;
     const allow = asked.allow ?? node.spec?.allow;
-    if (asked.movesDirectories) requireWritable(this.#modules.store, "node.spec.movesDirectories", "MoveDirectories");
     const isDrained = asked.availability === NodeAvailability.DRAIN;
     const movesDirectories = (isDrained && (asked.movesDirectories ?? node.spec?.movesDirectories)) || undefined;
     const spec = { ...asked, drainTimeout, movesDirectories, allow: allow?.kinds.length ? allow : undefined };

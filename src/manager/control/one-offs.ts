@@ -23,15 +23,7 @@ import {
   withPlainSlashes,
   writtenDataOf,
 } from "../../model/index.js";
-import {
-  isEndedRun,
-  requireLevel,
-  revisionOf,
-  specOf,
-  type Transaction,
-  taskSpecOf,
-  type View,
-} from "../../store/index.js";
+import { isEndedRun, revisionOf, specOf, type Transaction, taskSpecOf, type View } from "../../store/index.js";
 
 /** @limit Requests: concurrent `service run` commands */
 const oneOffsMax = 50;
@@ -47,7 +39,6 @@ export function specOfRun(
   if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
   if ([...view.table("service").all()].filter((each) => each.oneOffOf && !isEndedRun(view, each)).length >= oneOffsMax)
     throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
-  if (command.container) requireLevel(view, 8, "a run with a name, ports, aliases or labels, or in the background,");
   const own = runSpecOf(view, service);
   if (given && (given.annotations?.name !== service.name || stackOf(given) !== stackOf(own)))
     throw new SwarmError("InvalidArgument", `Spec must have the name and the stack of service ${service.name}`);

@@ -8,17 +8,15 @@ import {
   holdsSentFiles,
   isBlankFolder,
   isFolderPath,
-  isOrBecomesManager,
   isWithin,
   mountsSentFiles,
   type NodeCopies,
-  nodeName,
   satisfiesAll,
   sentFilesOf,
   stackOf,
   writtenDataOf,
 } from "../../model/index.js";
-import { agentCan, imageIdsOf, requireWritable, specOf, type View } from "../../store/index.js";
+import { imageIdsOf, requireWritable, specOf, type View } from "../../store/index.js";
 
 /** Refuses files that no node could fetch. `current`: the spec that this spec replaces. */
 export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
@@ -40,13 +38,6 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
     if (!imageIdsOf(current).includes(id) && !(image.isReady && image.holders.length > 0))
       throw refusal("FailedPrecondition", `its files are not on a majority of the managers: ${remedy}`);
   }
-}
-
-/** The names of the nodes to upgrade, before a large mount can be sent to the eligible ones. @compat 0.7 */
-export function tooOldForIndexedFiles(view: View, eligible: readonly Node[]): readonly string[] {
-  const nodes = new Set([...[...view.table("node").all()].filter(isOrBecomesManager), ...eligible]);
-  const old = [...nodes].filter((node) => node.description?.engine && !agentCan(node, "indexedFiles")).map(nodeName);
-  return old.length === 0 && (view.cluster?.level ?? 0) < 8 ? ["the managers"] : old;
 }
 
 export interface PathCounts {

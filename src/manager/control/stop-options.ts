@@ -1,8 +1,8 @@
 // Applies the timeout and the signal of one request to the tasks that it stops.
 
-import { type StopOverride, type Task } from "../../gen/skep/v1/objects.js";
+import { type StopOverride } from "../../gen/skep/v1/objects.js";
 import { isDirty, isLive, isStopped } from "../../model/index.js";
-import { agentCan, mayWrite, specOf, type Transaction, taskSpecOf, type View } from "../../store/index.js";
+import { specOf, type Transaction, taskSpecOf } from "../../store/index.js";
 
 export type StopOptions = Omit<StopOverride, "specVersion">;
 
@@ -19,10 +19,4 @@ export function overrideStops(tx: Transaction, serviceId: string, options: StopO
       !service || isStopped(service) || isDirty({ ...facts, revision: service.revision, current: specOf(tx, service) });
     if (stops) tx.put("task", { ...task, stopOverride });
   }
-}
-
-/** Whether the managers store the options, and the nodes of these tasks apply them. */
-export function canOverrideStops(view: View, tasks: readonly Task[]): boolean {
-  const nodes = tasks.filter(isLive).flatMap(({ nodeId }) => view.table("node").get(nodeId) ?? []);
-  return mayWrite(view, "task.stopOverride") && nodes.every((node) => agentCan(node, "lifecycle"));
 }

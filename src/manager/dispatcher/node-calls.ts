@@ -14,7 +14,7 @@ import {
   type RequestKind,
   type Unanswered,
 } from "../../model/index.js";
-import { agentCan } from "../../store/index.js";
+import { type AgentFeature, agentCan } from "../../store/index.js";
 
 /** A call notices this soon that its session has ended. */
 const sessionCheckMs = 250;
@@ -63,8 +63,8 @@ export class NodeCalls implements NodeCaller {
   ): Promise<AnswerOf<K> | Unanswered> {
     const { clock, sessionOf } = this.#modules;
     if (!repeat && sessionOf(node.id) === undefined) return notConnected;
-    const kind: (typeof nodeRequests)[RequestKind] = nodeRequests[$case];
-    if ("feature" in kind && !agentCan(node, kind.feature))
+    const { feature }: { readonly answer: string; readonly feature?: AgentFeature } = nodeRequests[$case];
+    if (feature && !agentCan(node, feature))
       return { kind: "old", message: "its Skep version is too old: upgrade that node" };
     const identified: object = "jobId" in value ? value : { ...value, number: ++this.#number };
     const request = { $case, value: identified } as NodeRequest;

@@ -85,7 +85,5 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     ...(cluster?.spec?.diskLimit && { diskLimit: cluster.spec.diskLimit }),
     moveIn: cluster?.moveIn && stateForNodes(view.table("service").all()),
     level: cluster?.level || newestLevel,
-    // @compat 0.7: without it, its agent does not ask which nodes visit a task.
-    leaderLevel: newestLevel,
   };
 }

@@ -23,7 +23,6 @@ import {
   withTaggedImage,
 } from "../../model/index.js";
 import {
-  agentCan,
   borrowedMountsOf,
   claimedFilesOf,
   confinementOf,
@@ -60,8 +59,7 @@ export function assignmentVersion(view: View, task: Task): number {
 }
 
 function filesOf(view: View, task: Task): readonly DeployedFiles[] {
-  const node = view.table("node").get(task.nodeId);
-  const isTold = isWanted(task) && node !== undefined && agentCan(node, "deployedFiles");
+  const isTold = isWanted(task) && view.table("node").get(task.nodeId) !== undefined;
   return isTold ? claimedFilesOf(view, taskSpecOf(view, task)) : [];
 }
 

@@ -4,7 +4,7 @@ import { groupBy, SwarmError } from "../../base/index.js";
 import type { SignalRequest, WrittenLayer } from "../../gen/skep/v1/dispatcher.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isOnNode, isWanted, keepsContainers, type NodeCaller, nodeName, stateOf } from "../../model/index.js";
-import { agentCan, taskSpecOf, type View } from "../../store/index.js";
+import { taskSpecOf, type View } from "../../store/index.js";
 
 /** @limit Services: timeout for a node to signal or pause containers, or to list the files in their writable layers */
 const withinMs = 20_000;
@@ -25,9 +25,6 @@ export class TaskContainers {
       const isGivenUp = node?.status?.state === NodeState.DOWN && !own.some(isWanted);
       return node && !isGivenUp ? { node, taskIds: own.map((task) => task.id) } : [];
     });
-    // @compat 0.7
-    const old = targets.find(({ node }) => !agentCan(node, "lifecycle"));
-    if (old) throw new SwarmError("FailedPrecondition", `${request.action} needs Skep 0.8 on ${nodeName(old.node)}`);
     const errorsOf = async ({ node, taskIds }: (typeof targets)[number]) => {
       const answer = await this.#calls.call(
         node,

@@ -15,7 +15,7 @@ import {
   taskName,
   writtenDataOf,
 } from "../../model/index.js";
-import { agentCan, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { specOf, taskSpecOf, type View } from "../../store/index.js";
 
 export interface ExecTarget {
   readonly taskId: string;
@@ -47,8 +47,7 @@ export function chooseExecTarget(view: View, { serviceId, slot, command }: ExecR
   const { task, node } = best;
   const name = taskName(service, task);
   const nodeName = node.description?.hostname || node.id;
-  const lacksTool = (command.detaches || command.copy?.path === "") && !agentCan(node, "composeTools");
-  const blocker = unusableReason(node) ?? (lacksTool && "which needs Skep 0.8 or newer for this");
+  const blocker = unusableReason(node);
   if (blocker) throw new SwarmError("FailedPrecondition", `task ${name} is on node ${nodeName}, ${blocker}`);
   return {
     taskId: task.id,

@@ -2,14 +2,13 @@
 
 import {
   backupLoad,
-  holdsIndexedFiles,
   holdsSentFiles,
   isOrBecomesManager,
   placementConstraints,
   satisfiesAll,
   sentFilesOf,
 } from "../../model/index.js";
-import { agentCan, claimedFilesOf, imageIdsOf, revisionId, specOf, taskSpecOf, type View } from "../../store/index.js";
+import { claimedFilesOf, imageIdsOf, revisionId, specOf, taskSpecOf, type View } from "../../store/index.js";
 
 /** The images of its tasks, of their services' updates, and of the tasks that follow a volume to it. */
 export function mayReadImage(view: View, nodeId: string, imageId: string): boolean {
@@ -35,13 +34,6 @@ export function otherVersionsOf(view: View, imageId: string): string[] {
   const versions = [...view.table("image").by("repository", imageId.split("@", 1)[0] ?? "")].filter(holdsSentFiles);
   if (!versions.some(({ id }) => id === imageId)) return [];
   return versions.flatMap(({ id, isReady, holders }) => (id !== imageId && isReady && holders.length > 0 ? id : []));
-}
-
-/** Whether the node's version can read the image's format. @compat 0.7 */
-export function canUnpack(view: View, nodeId: string, imageId: string): boolean {
-  const node = view.table("node").get(nodeId);
-  const image = view.table("image").get(imageId);
-  return !node || !image || !holdsIndexedFiles(image) || agentCan(node, "indexedFiles");
 }
 
 /** The last deploy may have sent newer files to a task's directory through another service. */

@@ -21,7 +21,7 @@ import {
   type ImageRequest,
 } from "../../gen/skep/v1/images.js";
 import type { Store } from "../../store/index.js";
-import { canUnpack, isManager, mayReadImage, otherVersionsOf } from "./access.js";
+import { isManager, mayReadImage, otherVersionsOf } from "./access.js";
 import type { AskManager, Blobs, Bytes, ManagerAddress, StoredBlob } from "./blobs.js";
 
 const checkEveryMs = 30_000;
@@ -103,10 +103,7 @@ export class ImageReplica {
   async *answer(nodeId: string, { request }: ImageRequest): Bytes {
     if (request?.$case === "manifests") {
       const { manifests, blobs } = this.#readable(nodeId, request.value);
-      const { store } = this.#modules;
-      if (!canUnpack(store, nodeId, request.value))
-        throw new SwarmError("FailedPrecondition", "a large mount of project files needs Skep 0.8: upgrade this node");
-      const otherVersions = otherVersionsOf(store, request.value).filter((id) => canUnpack(store, nodeId, id));
+      const otherVersions = otherVersionsOf(this.#modules.store, request.value);
       yield* singleChunk(ImageManifests.encode({ manifests, blobs, otherVersions }).finish());
     } else if (request?.$case === "blob") yield* this.#blob(nodeId, request.value);
     else if (request?.$case === "holdings" && isManager(this.#modules.store, nodeId))

@@ -15,12 +15,12 @@ export const nodeRequests = {
   countTraffic: { answer: "traffic" },
   findImage: { answer: "imageFound" },
   listCopies: { answer: "copies" },
-  listLayers: { answer: "layers", feature: "lifecycle" },
+  listLayers: { answer: "layers" },
   listPaths: { answer: "paths" },
   measureLatency: { answer: "latency" },
   pruneVolumes: { answer: "volumesPruned" },
   readAccessLog: { answer: "accessLog" },
-  signalTasks: { answer: "signalled", feature: "lifecycle" },
+  signalTasks: { answer: "signalled" },
   transfer: { answer: "transfer" },
 } as const satisfies { readonly [K in ToAgent["$case"]]?: { answer: ToLeader["$case"]; feature?: string } };
 

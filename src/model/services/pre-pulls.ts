@@ -1,6 +1,5 @@
 // Says whether a node pulls the image of an update before its task is replaced (R-418).
 
-import type { PrePull } from "../../gen/skep/v1/dispatcher.js";
 import type { Node } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { placementConstraints, satisfiesAll } from "../placement/constraints.js";
@@ -15,11 +14,6 @@ export function needsPrePull(node: Node, before: ServiceSpec, after: ServiceSpec
 export function mayNeedImage(node: Node, before: ServiceSpec, after: ServiceSpec): boolean {
   if (node.spec?.availability === NodeAvailability.DRAIN) return false;
   return mayHaveNewImage(before, after) && satisfiesAll(node, placementConstraints(after));
-}
-
-/** Names a pull in a task's status. @compat 0.7 */
-export function prePullKey({ forceUpdate, image }: Pick<PrePull, "forceUpdate" | "image">): string {
-  return `${forceUpdate} ${image}`;
 }
 
 /** Compares the images. `--force` is the usual way to get the new image of the same tag. */

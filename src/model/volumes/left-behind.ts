@@ -20,7 +20,7 @@ export interface DataChange {
   readonly staying: readonly ServiceSpec[];
   /** The release to which a rollback returns. */
   readonly release?: number;
-  /** In a deploy: the services that stay although the file no longer has them. A CLI of 0.7 does not tell. */
+  /** In a deploy: the services that stay although the file no longer has them. */
   readonly orphans?: {
     readonly names: readonly string[];
     /** The flag that would remove them. */

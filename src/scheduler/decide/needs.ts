@@ -21,7 +21,7 @@ import {
   spreadDescriptors,
   tlsPortsOf,
 } from "../../model/index.js";
-import { type AgentRequirement, agentRequirementOf, mountsIndexedFiles, type View } from "../../store/index.js";
+import { type AgentRequirement, agentRequirementOf } from "../../store/index.js";
 import type { Affinity } from "../affinity/affinity.js";
 
 export interface Needs {
@@ -83,12 +83,11 @@ export interface Plugin {
   readonly name: string;
 }
 
-/** `networkDrivers`: drivers of the node-local networks that the tasks join. `view` has their stored images. */
+/** `networkDrivers`: drivers of the node-local networks that the tasks join. */
 export function needsOf(
   spec: ServiceSpec,
   networkDrivers: readonly string[] = [],
   { joinsOverlay = false, encryption = false } = {},
-  view?: View,
 ): Needs {
   const reserved = spec.task?.resources?.reservations;
   const placement = spec.task?.placement;
@@ -106,12 +105,7 @@ export function needsOf(
     hostPorts: hostPortsOf(spec),
     maxReplicas: placement?.maxReplicas ?? 0,
     engine: engineRequirementOf(spec.task?.container),
-    agent: agentRequirementOf(
-      spec,
-      view && mountsIndexedFiles(view, spec),
-      tlsPortsOf(spec).length > 0,
-      spec.task?.container?.mounts.some(mountedBuildOf),
-    ),
+    agent: agentRequirementOf(spec, tlsPortsOf(spec).length > 0, spec.task?.container?.mounts.some(mountedBuildOf)),
     allowances: allowancesOf(spec),
     joinsOverlay,
     encryption,

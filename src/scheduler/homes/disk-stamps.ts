@@ -1,7 +1,7 @@
 // Remembers the latest disk stamp of each home, so that a clone from an earlier snapshot cannot take its place. A stamp
 // changes every minute, so the rows get it only when the home is lost, and once an hour in case the leader is lost too.
 
-import { mayWrite, type Transaction } from "../../store/index.js";
+import { type Transaction } from "../../store/index.js";
 
 /** Stamps count milliseconds. */
 const storeIntervalMs = 3_600_000;
@@ -38,7 +38,6 @@ export class DiskStamps {
     const [[nodeId, diskStamp] = ["", undefined]] = this.#due;
     this.#due.delete(nodeId);
     return (tx) => {
-      if (!mayWrite(tx, "volume.copy.diskStamp")) return;
       for (const row of [...tx.table("volume").by("home", nodeId)])
         if (row.copy && row.copy.diskStamp !== diskStamp)
           tx.put("volume", { ...row, copy: { ...row.copy, diskStamp } });

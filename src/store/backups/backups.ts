@@ -5,7 +5,6 @@ import { BackupRecord } from "../../gen/skep/v1/backup_record.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import { type BackupSnapshot, continuesBackups, manyFiles } from "../../model/index.js";
 import type { Transaction } from "../draft.js";
-import { mayWrite } from "../format.js";
 import type { View } from "../view.js";
 
 /** The stored record, or an empty one. */
@@ -28,18 +27,16 @@ export function raiseGeneration(tx: Transaction, volume: string, nodeId: string,
   // The last snapshot has the data that the restore has rejected, and must not pass for the volume's backup.
   const requested = record.requested + Number(record.isUnconfirmed);
   const raised = { generation: record.generation + 1, isRestored: true, isUnconfirmed: false, loss: undefined };
-  tx.put("backup", { ...record, ...raised, restored: contentsAfter(tx, record, data), source, requested });
+  tx.put("backup", { ...record, ...raised, restored: contentsAfter(record, data), source, requested });
 }
 
 /** Sums up restored data, so that the next backup notices its loss. */
 function contentsAfter(
-  view: View,
   { last, generation }: BackupRecord,
   { snapshot, diskBytes = 0 }: RestoredData,
 ): BackupRecord["restored"] {
   const isDump = snapshot?.kind === "dump";
-  const isKindStored = isDump === (last?.isDump ?? false) || mayWrite(view, "backup.restored.isDump");
-  if ((last ?? snapshot) === undefined || !isKindStored) return undefined;
+  if ((last ?? snapshot) === undefined) return undefined;
   const hasManyFiles = last?.contents?.hasManyFiles === true && (snapshot?.tree?.files ?? 0) >= manyFiles;
   const bytes = snapshot && isDump ? snapshot.bytes : diskBytes;
   return { generation: generation + 1, bytes, hasManyFiles, isRewritten: false, isDump };

@@ -3,7 +3,6 @@
 
 import type { Service, Task, TaskStatus } from "../../gen/skep/v1/objects.js";
 import { anonymousKeptDays, dataPolicy, isJob, replacesAllTasks } from "../../model/index.js";
-import { mayWrite } from "../format.js";
 import { nodeNameById, specOf, taskSpecOf } from "../joins.js";
 import type { View } from "../view.js";
 import { unnamedVolumesOf } from "./keeping.js";
@@ -14,7 +13,6 @@ export function withLateWrites(view: View, task: Task | undefined, status: TaskS
   const { container } = status;
   const service = task && container?.unnamed && view.table("service").get(task.serviceId);
   if (!service || !container.unnamed || task.revision === service.revision) return status;
-  if (!mayWrite(view, "task.status.container.unnamed.volumes.missedByRevision")) return status;
   const revision = replacesAllTasks(taskSpecOf(view, task), specOf(view, service)) ? service.revision : undefined;
   const volumes = container.unnamed.volumes.map((volume) => {
     const known = unnamedVolumesOf(task).find(({ path, isWritten }) => isWritten && path === volume.path);

@@ -14,13 +14,11 @@ export class PrePuller {
   /** The pulls of the leader's last list, also those that have ended. */
   #listed = new Map<string, AbortController>();
   #listedImages: readonly string[] = [];
-  /** The listed pulls that have succeeded or failed, by their service. */
-  readonly #ended = new Map<string, PrePull>();
   /** The pulls that the stops of tasks wait for, by task. Each of those tasks does its pull itself. */
   #awaited = new Map<string, PrePull>();
   readonly #onChange: (serviceId: string) => void;
 
-  /** `onChange`: a pull of the service has ended, or is awaited from now on, or no longer. */
+  /** `onChange`: a pull of the service is awaited from now on, or no longer. */
   constructor(images: Images, abortFanOut: AbortFanOut, onChange: (serviceId: string) => void) {
     this.#onChange = onChange;
     this.#images = images;
@@ -29,10 +27,6 @@ export class PrePuller {
 
   get listedImages(): readonly string[] {
     return this.#listedImages;
-  }
-
-  endedFor(serviceId: string): PrePull | undefined {
-    return this.#ended.get(serviceId);
   }
 
   awaitedBy(taskId: string): PrePull | undefined {
@@ -51,23 +45,17 @@ export class PrePuller {
     this.#listed = new Map(pulls.map((pull) => [pullKey(pull), before.get(pullKey(pull)) ?? this.#start(pull)]));
     for (const [key, stop] of before)
       if (!this.#listed.has(key)) stop.abort(new SwarmError("Aborted", "the update has ended"));
-    for (const [serviceId, pull] of this.#ended) if (!this.#listed.has(pullKey(pull))) this.#ended.delete(serviceId);
   }
 
   #start(pull: PrePull): AbortController {
     const stop = new AbortController();
-    const end = (): void => {
-      if (stop.signal.aborted) return;
-      this.#ended.set(pull.serviceId, pull);
-      this.#onChange(pull.serviceId);
-    };
     this.#abortFanOut
       .withSignal((daemon) => {
         const signal = AbortSignal.any([daemon, stop.signal]);
         return this.#semaphore.run(0, () => this.#images.prePull(pull, signal), signal);
       })
       // `Images` logs a failed pull.
-      .then(end, end);
+      .catch(() => {});
     return stop;
   }
 }

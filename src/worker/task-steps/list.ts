@@ -21,7 +21,6 @@ import { oneOffStep } from "./one-off.js";
 import { ownerStep } from "./owner.js";
 import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
-import { prePullReportStep } from "./pre-pull-report.js";
 import { probeStep } from "./probe.js";
 import { fetchedFilesStep, syncedFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
@@ -77,7 +76,6 @@ export const taskSteps: readonly MakeTaskStep[] = [
   takeOverStep,
   pauseReportStep,
   healthReportStep,
-  prePullReportStep,
   successorPullStep,
   failedLogsStep,
 ];

@@ -26,8 +26,6 @@ import type { Visitors } from "./visitors.js";
 /** The modules that all tasks of a node share. */
 export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "engine"> {
   readonly images: Images;
-  /** The pull for the service's update, once it has succeeded or failed. */
-  readonly endedPrePull: (serviceId: string) => PrePull | undefined;
   /** The pull that the task's stop waits for. */
   readonly awaitedPull: (taskId: string) => PrePull | undefined;
   /** How a task joins its overlay networks. Resolves once all its networks are ready. */

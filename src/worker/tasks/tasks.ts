@@ -313,7 +313,6 @@ export class Tasks {
       },
       images: new Images(this.#abortFanOut, { engine, clock, log, imageCollector: this.#modules.imageCollector }),
       awaitedPull: (taskId) => this.prePulls.awaitedBy(taskId),
-      endedPrePull: (serviceId) => this.prePulls.endedFor(serviceId),
       starts: new Semaphore(() => this.#options.startsMax ?? startConcurrency(engineWatch.info)),
       stops,
       quiesced: this.quiesced,

@@ -1,4 +1,4 @@
-// The record of a project, as the managers keep it: beside older versions, for limited users, and within its bounds.
+// The record of a project, as the managers keep it: from older versions, for limited users, and within its bounds.
 
 import { describe, expect, test } from "vitest";
 import { readAll } from "../../../src/base/index.js";
@@ -8,73 +8,47 @@ import { ReleaseOrigin } from "../../../src/gen/skep/v1/releases.js";
 import { forgetRemovedStacks } from "../../../src/manager/control/projects/removed.js";
 import { parseProjectLabel } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
-import { projectConfigOf, projectLabelOf } from "../../../src/store/index.js";
 import { commandLineOf, transportOf } from "../support/cluster.js";
 import { answer } from "../support/io.js";
 
 const digestOf = (build: number) => `sha256:${String(build).repeat(64)}`;
 
-async function start(level?: number) {
-  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true, ...(level && { level }) });
+async function start() {
+  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true });
   const state = { build: 1, file: "services: {db: {image: 'db:1'}}" };
   const registry = () => answer(200, { Descriptor: { digest: digestOf(state.build) } });
-  const userOf =
-    (lacksRecord: boolean) =>
-    async (...lines: readonly string[]) => {
-      let last = "";
-      for (const line of lines) {
-        const files = { "compose.yaml": `name: shop\n${state.file}` };
-        const { exit, out, err } = await commandLineOf(cluster, {
-          registry,
-          lacks: lacksRecord ? /\/record$/ : undefined,
-        })(line, { files });
-        expect(exit, `${line}\n${out}${err}`).toBe(0);
-        await cluster.advance(7_000);
-        last = out;
-      }
-      return last;
-    };
+  const ok = async (...lines: readonly string[]) => {
+    let last = "";
+    for (const line of lines) {
+      const files = { "compose.yaml": `name: shop\n${state.file}` };
+      const { exit, out, err } = await commandLineOf(cluster, { registry })(line, { files, stdin: "data" });
+      expect(exit, `${line}\n${out}${err}`).toBe(0);
+      await cluster.advance(7_000);
+      last = out;
+    }
+    return last;
+  };
   const { store } = cluster;
   return {
     cluster,
     state,
-    ok: userOf(false),
-    /** Finds no route for the record, so it reads and writes the config's label, as the CLI of 0.7 does. */
-    byLabel: userOf(true),
+    ok,
     build: (key = "db") => cluster.running(`shop_${key}`)[0]?.image.at(-1),
-    label: () => parseProjectLabel(projectLabelOf(projectConfigOf(store, "shop"))),
     releases: () => [...store.table("release").all()].map(({ number }) => number).sort((a, b) => a - b),
   };
 }
 
 describe("the config's label", () => {
-  test("carries builds from an older client to the record, and repairs back", async () => {
-    const { state, ok, byLabel, build } = await start();
-    await byLabel("compose up -d");
-    state.build = 2;
-    await byLabel("compose pull");
-    await ok("compose up -d");
-    expect(build()).toBe("2");
-    await ok("service rollback shop_db");
-    await byLabel("compose up -d");
-    expect(build()).toBe("1");
-    await ok("service rm shop_db");
-    await byLabel("compose up -d");
-    expect(build()).toBe("1");
-  });
-
-  test("is the whole record until every manager reads format 8, and is then taken over", async () => {
-    const { cluster, state, ok, build, label } = await start(7);
-    await ok("compose up -d", "compose down");
-    expect([cluster.store.table("project").size, label().hadDefaults]).toEqual([0, true]);
-    const [host = expect.unreachable()] = cluster.hosts;
-    host.level = 8;
-    host.killDaemon();
-    host.startDaemon();
-    await cluster.eventually("the level rises", () => cluster.store.cluster?.level === 8);
+  test("is the record of a project that 0.7 took down, until its next change", async () => {
+    const { cluster, state, ok, build } = await start();
+    const record = { images: [{ tag: "db:1", image: `db:1@${digestOf(1)}` }], hadDefaults: true };
+    const labels = `--label com.docker.stack.namespace=shop --label skep.stack.record=${JSON.stringify(record)}`;
+    await ok(`config create ${labels} shop_skep-compose -`);
     state.build = 2;
     await ok("compose up -d");
     expect([build(), cluster.store.table("project").get("shop")?.hadDefaults]).toEqual(["1", true]);
+    await ok("compose pull", "compose down", "compose up -d");
+    expect(build()).toBe("2");
   });
 
   test("may hold anything", () => {

@@ -72,12 +72,6 @@ async function start(volumes: string) {
   return {
     ...server,
     download,
-    restartAs: async (level: number) => {
-      server.host.killDaemon();
-      server.host.level = level;
-      server.host.startDaemon();
-      await server.cluster.advance(5_000);
-    },
     attempt,
     remount: (next: string) => (lines[0] = lines[0]?.replace(volumes, next) ?? ""),
     mountAt,
@@ -511,20 +505,14 @@ describe(...needs(["git"], "a deploy"), () => {
   describe("of more than 1 MiB", () => {
     const withVendor = { ...withKey, "conf/lib/vendor": "v".repeat(1_100_000) };
 
-    test("is an archive beside a node of 0.7, keeps it after the upgrade, and then sends only changes", async () => {
-      const { ok, cluster, restartAs } = await start("./conf:/conf:ro");
+    test("sends only its changes", async () => {
+      const { ok, cluster } = await start("./conf:/conf:ro");
       const laptop = repository(withVendor);
-      const change = (text: string) => ok(writeTree(laptop, { "conf/app": text }));
-      await restartAs(7);
-      expect(await ok(laptop)).toContain("sent 2 parts");
+      await ok(laptop);
       const tasks = cluster.running("shop_web");
-      await restartAs(8);
       for (const checkout of [laptop, cloneOf(laptop)]) await ok(checkout);
       expect(cluster.running("shop_web")).toEqual(tasks);
-      await change("2");
-      expect(await change("3")).toMatch(/sent 3 parts, \d+ ?B/);
-      await restartAs(7);
-      expect(await change("4")).toContain("sent 2 parts");
+      expect(await ok(writeTree(laptop, { "conf/app": "2" }))).toMatch(/sent 3 parts, \d+ ?B/);
     });
 
     test("gives a CLI of 0.7 the files and their senders as an archive", async () => {
@@ -539,13 +527,11 @@ describe(...needs(["git"], "a deploy"), () => {
       expect([...(senders?.keys() ?? [])]).toEqual(["a.key"]);
     });
 
-    test.each([7, 8])("returns to the image that the same files had at level %i", async (level) => {
-      const { ok, mountAt, restartAs } = await start("./conf:/conf:ro");
+    test("returns to the image that the same files had", async () => {
+      const { ok, mountAt } = await start("./conf:/conf:ro");
       const laptop = repository(withVendor);
-      await restartAs(level);
       await ok(laptop);
       const first = mountAt("/conf");
-      await restartAs(8);
       for (const text of ["2", "1"]) await ok(writeTree(laptop, { "conf/app": text }));
       expect(mountAt("/conf")).toEqual(first);
     });
@@ -565,20 +551,6 @@ describe(...needs(["git"], "a deploy"), () => {
       expect(await ok(writeTree(laptop, { "conf/app": "2" }))).toMatch(/sent 3 parts, \d+ ?B/);
       await ok(writeTree(cloneOf(laptop), { "conf/model": "small" }));
       expect(await sentAt("/conf")).toBe("a.key:k app:1 model:small");
-    });
-
-    test("never reaches a node of 0.7", async () => {
-      const { ok, attempt, skep, cluster, restartAs } = await start("./conf:/conf:ro");
-      const laptop = repository(withKey);
-      sh(laptop, grow);
-      await ok(laptop);
-      await restartAs(7);
-      expect(await attempt(laptop, "deploy", "other")).toMatchObject({ exit: 1, out: expect.stringContaining("0.8") });
-      await skep("service scale -d shop_web=2");
-      await cluster.advance(5_000);
-      expect(cluster.running("shop_web")).toHaveLength(1);
-      await restartAs(8);
-      expect(cluster.running("shop_web")).toHaveLength(2);
     });
 
     test("leaves tasks on the node's own path until it is asked to send a copy", async () => {

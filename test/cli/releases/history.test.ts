@@ -51,7 +51,7 @@ test("unsupported managers get no deploy, and the first release can return to se
   const { direct, deploy, ok, history, image } = await startShop();
   const older: HttpTransport = async (address, request) =>
     request.path.includes("/stacks/shop/") ? answer(404, { message: "page not found" }) : direct(address, request);
-  expect((await deploy(["web: {image: a}"], "", older)).err).toContain("requires Skep 0.7 or newer");
+  expect((await deploy(["web: {image: a}"], "", older)).err).toContain("requires Skep 0.8 or newer");
   const fifth: HttpTransport = async (address, request) =>
     request.path.endsWith("/data-plan") ? answer(404, { message: "page not found" }) : direct(address, request);
   expect((await deploy(["web: {image: a, volumes: [/srv:/data]}"], "", fifth)).err).toContain("needs a newer Skep");

@@ -1,4 +1,5 @@
-// A real RabbitMQ without `hostname:` keeps a durable queue. 0.7 deploys it on the worker h2. Each test builds on the last.
+// A real RabbitMQ without `hostname:` keeps a durable queue. 0.7 deploys it on the worker h2, and the swarm then goes
+// through 0.9. Each test builds on the last.
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -8,7 +9,7 @@ import { projectShell } from "../support/compose/shell.js";
 import { skepProgram } from "../support/daemon.js";
 import { busybox, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { hasRelease, ninthRelease, releasedProgram, seventhRelease } from "../support/release.js";
 import { nodeStates, replaceDaemon, serviceContainers, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const file = `
@@ -43,20 +44,13 @@ onRealHosts(...needs(["restic", "rclone"], "RabbitMQ"), () => {
       await sh(`skep node update --availability pause h1; skep compose up --wait --ignore-unsupported
         skep node update --availability active h1`);
       await declare("orders");
+      for (const host of hosts.all) await replaceDaemon(hosts, host, releasedProgram(ninthRelease), hosts.host(1));
     }, 400_000);
     afterAll(() => hosts?.end());
 
-    test("a restart on a worker of 0.7, which creates a container", async () => {
-      const before = await containerOf("web");
-      await replaceDaemon(hosts, hosts.host(1), skepProgram);
-      await sh("skep compose restart -t 20");
-      expect((await containerOf("web"))?.id).not.toBe(before?.id);
-      await expectQueue();
-    });
-
     test("the upgrade and a restart, and the hook stays ignored", async () => {
       const before = await hosts.host(2).containers();
-      await replaceDaemon(hosts, hosts.host(2), skepProgram, hosts.host(1));
+      for (const host of hosts.all) await replaceDaemon(hosts, host, skepProgram, hosts.host(1));
       await sh("skep compose up --wait");
       expect(await hosts.host(2).containers()).toEqual(before);
       await sh("skep compose restart");

@@ -1,5 +1,5 @@
 // Scheduled backups of PostgreSQL under a writer, while processes die and other features act on the same volume.
-// h1 to h3 are managers. The worker h4 has the database, and runs release 0.7 at first.
+// h1 to h3 are managers. The worker h4 has the database, and runs release 0.8 at first.
 
 import { readFileSync } from "node:fs";
 import { dirname, join as joinPath } from "node:path";
@@ -14,7 +14,7 @@ import { eventually } from "../support/eventually.js";
 import { type Image, layProgram } from "../support/images.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { childrenOf } from "../support/process.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { scaled } from "../support/scale.js";
 import { join, leaderOf, nodeStates } from "../support/swarm.js";
 
@@ -36,7 +36,7 @@ const withDump: Image = {
 
 const title = needs(["postgres", "restic", "weed", "curl"], "a backup of PostgreSQL", { timeout: 3 * withinMs });
 
-describe.skipIf(!hasRelease(seventhRelease))(...title, () => {
+describe.skipIf(!hasRelease(eighthRelease))(...title, () => {
   let hosts: Hosts;
   let bucket: Awaited<ReturnType<typeof startBucket>>;
   let db: Database;
@@ -106,7 +106,7 @@ describe.skipIf(!hasRelease(seventhRelease))(...title, () => {
   beforeAll(async () => {
     hosts = await startHosts(4, { images: [withDump] });
     [door, home] = [hosts.host(1), hosts.host(4)];
-    home.daemon.program = releasedProgram(seventhRelease);
+    home.daemon.program = releasedProgram(eighthRelease);
     [bucket] = await Promise.all([startBucket(hosts), ...hosts.all.map((host) => host.startDaemon())]);
     await skep(`swarm init --advertise-addr ${door.address} --dispatcher-heartbeat 10s`);
     for (const host of hosts.all.slice(1)) await join(host, door, host === home ? "worker" : "manager");
@@ -125,7 +125,7 @@ describe.skipIf(!hasRelease(seventhRelease))(...title, () => {
     for (const { name, daemon } of hosts.all) console.log(`--- ${name}\n${daemon.log(25)}`);
   }, withinMs);
 
-  test("saves the volume of a home of release 0.7, before and after its upgrade", async () => {
+  test("saves the volume of a home of release 0.8, before and after its upgrade", async () => {
     const { containerId } = await db.expectWhole();
     key = /SKEPKEY-\S+/.exec((await skep(`backup init ${bucket.url} --env-file ${bucket.envFile}`)).stdout)?.[0] ?? "";
     await until("the volume is saved", async () => (await statuses()).every(({ State }) => State === "ok"));

@@ -9,7 +9,7 @@ import type { Target } from "../support/bucket.js";
 import { skepProgram } from "../support/daemon.js";
 import { asRoot, busybox } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 
 let swarm: BackupSwarm;
 let s3: Target;
@@ -121,8 +121,8 @@ onRealHosts(...title, () => {
     await expectEqualBackup("cases");
   });
 
-  test.skipIf(!hasRelease(seventhRelease))("works before and after a downgrade of the home to 0.7", async () => {
-    for (const program of [releasedProgram(seventhRelease), skepProgram]) {
+  test.skipIf(!hasRelease(eighthRelease))("works before and after a downgrade of the home to 0.8", async () => {
+    for (const program of [releasedProgram(eighthRelease), skepProgram]) {
       await swarm.worker.killDaemon("SIGTERM");
       swarm.worker.daemon.program = program;
       await swarm.worker.startDaemon();

@@ -1,4 +1,4 @@
-// Filters and the kept lines of failed tasks, on a manager and a worker that begins with 0.7. The tests build on each
+// Filters and the kept lines of failed tasks, on a manager and a worker that begins with 0.8. The tests build on each
 // other.
 
 import { readdirSync, statSync } from "node:fs";
@@ -7,7 +7,7 @@ import { exampleOf } from "../../support/manual.js";
 import { skepProgram } from "../support/daemon.js";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { scaled } from "../support/scale.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
@@ -21,17 +21,17 @@ let hosts: Hosts;
 let h2: Host;
 
 onRealHosts("log search", () => {
-  describe.skipIf(!hasRelease(seventhRelease))("on two hosts", { timeout: 400_000 }, () => {
+  describe.skipIf(!hasRelease(eighthRelease))("on two hosts", { timeout: 400_000 }, () => {
     beforeAll(async () => {
       hosts = await startHosts(2, { images: [busybox] });
       h2 = hosts.host(2);
-      h2.daemon.program = releasedProgram(seventhRelease);
+      h2.daemon.program = releasedProgram(eighthRelease);
       await startSwarm(hosts);
       await setHeartbeat(hosts.host(1), "4s");
     }, 400_000);
     afterAll(() => hosts?.end());
 
-    test("a node of 0.7 gives the same matches as a new node", async () => {
+    test("a node of 0.8 gives the same matches as a new node", async () => {
       await create("count --mode global", "seq 20000; echo Done; sleep 900");
       await expect.poll(() => sh("skep service logs --raw -i --grep DONE count"), slowly).toBe("Done\nDone\n");
       const last = await sh("skep service logs --raw --grep 777 --tail 2 count | sort");

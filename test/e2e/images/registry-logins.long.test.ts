@@ -1,4 +1,4 @@
-// The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of release 0.7.
+// The swarm's logins, against Docker's own registry. h1 and h2 are managers, and h3 is a worker of release 0.8.
 
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { type RunOptions, run } from "../support/process.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { join as joinSwarm, setHeartbeat } from "../support/swarm.js";
 
 const registry = "127.0.0.1:5000";
@@ -20,11 +20,11 @@ const registries = new Map<string, number | undefined>();
 /** Everything that the client has printed. */
 let printed = "";
 
-describe.skipIf(!hasRelease(seventhRelease))(
+describe.skipIf(!hasRelease(eighthRelease))(
   ...needs(["docker-registry", "htpasswd"], "the swarm's login to a registry"),
   () => {
     beforeAll(async () => {
-      const old = releasedProgram(seventhRelease);
+      const old = releasedProgram(eighthRelease);
       hosts = await startHosts(3, { images: [busybox] });
       hosts.host(3).daemon.program = old;
       await startRegistries();

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
 import { eventually, type Hosts, run, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { type Laptop, sshdLog, startSsh } from "../support/sshd.js";
 import { testDeb, testRelease } from "../support/tarball.js";
 
@@ -20,7 +20,7 @@ mkdir $2; cd $2; dpkg-deb -R $1 deb; arch=$(dpkg --print-architecture)
 tar -C deb/usr/lib -c skep | gzip -1 > skep-0.5.0-linux-$arch.tar.gz
 dpkg-deb -Znone -b deb skep_0.5.0_$arch.deb >/dev/null; rm -r deb; sha256sum skep* > SHA256SUMS`;
 
-describe.skipIf(!hasRelease(seventhRelease))("over ssh", { timeout: slowMs }, () => {
+describe.skipIf(!hasRelease(eighthRelease))("over ssh", { timeout: slowMs }, () => {
   onRealHosts(...needs(["ssh", "sshd", "sudo", "systemd"], "node add and swarm upgrade"), () => {
     let hosts: Hosts;
     let laptop: Laptop;
@@ -59,7 +59,7 @@ describe.skipIf(!hasRelease(seventhRelease))("over ssh", { timeout: slowMs }, ()
     };
 
     beforeAll(async () => {
-      const old = String(releasedProgram(seventhRelease).at(-1));
+      const old = String(releasedProgram(eighthRelease).at(-1));
       [{ folder: release }, { deb }] = [await testRelease(), await testDeb()];
       hosts = await startHosts(4);
       laptop = await startSsh(hosts, { systemd: true });

@@ -11,7 +11,7 @@ import { metrics, replaceProgram, shell, startDaemon } from "../support/network-
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { type Place, placeOf, untilClean } from "../support/overlay.js";
 import { docker, soon, taskOn } from "../support/plain-containers.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { join as joinSwarm, setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const service = "service create -d --no-resolve-image --stop-grace-period 0s";
@@ -201,11 +201,11 @@ onRealHosts("the fast path", () => {
   });
 });
 
-describe.skipIf(!hasRelease(seventhRelease))(`the fast path after a downgrade to ${seventhRelease}`, () => {
+describe.skipIf(!hasRelease(eighthRelease))(`the fast path after a downgrade to ${eighthRelease}`, () => {
   afterAll(() => hosts?.end());
 
   test("loses no frame when addresses change their nodes", async () => {
-    const old = releasedProgram(seventhRelease);
+    const old = releasedProgram(eighthRelease);
     hosts = await startHosts(2, { images: [web("1")] });
     [h1, h2] = [hosts.host(1), hosts.host(2)];
     h1.daemon.program = old;

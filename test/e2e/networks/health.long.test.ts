@@ -18,7 +18,7 @@ import {
   startWebSwarm,
 } from "../support/network-health.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 
 const canEncrypt = ["wireguard-go", "wg"].every(has);
 
@@ -31,7 +31,7 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [web("1")] });
     [manager, worker, old] = [hosts.host(1), hosts.host(2), hosts.host(3)];
-    if (hasRelease(seventhRelease)) old.daemon.program = releasedProgram(seventhRelease);
+    if (hasRelease(eighthRelease)) old.daemon.program = releasedProgram(eighthRelease);
     if (canEncrypt) await worker.start(["wireguard-go", "--foreground", "skw0"], join(worker.folder, "wireguard.log"));
     await startWebSwarm(hosts);
     await soon("all tasks answer", async () => expect(await answering(worker)).toEqual(["h1", "h2", "h3"]));

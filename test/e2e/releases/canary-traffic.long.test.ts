@@ -8,7 +8,7 @@ import type { Service } from "../../../src/docker/index.js";
 import { needs, programPath } from "../../support/programs.js";
 import { asRoot, busybox, eventually, type Host, type Hosts, nodeWeb, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const withinMs = 150_000;
@@ -157,14 +157,14 @@ onRealHosts(...needs(["traefik"], "canaries behind Traefik", { timeout: 3 * with
 });
 
 onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () => {
-  const nodes = ["h1", ...(hasRelease(seventhRelease) ? ["h2"] : []), ...(hasRelease(eighthRelease) ? ["h3"] : [])];
+  const nodes = ["h1", ...(hasRelease(eighthRelease) ? ["h2"] : []), ...(hasRelease(ninthRelease) ? ["h3"] : [])];
   const create = "service create --no-resolve-image --canary 1 --canary-promote-after 10s --update-monitor 1s";
 
   beforeAll(async () => {
     hosts = await startHosts(3, { images: [nodeWeb] });
     host = hosts.host(1);
-    if (nodes.includes("h2")) hosts.host(2).daemon.program = releasedProgram(seventhRelease);
-    if (nodes.includes("h3")) hosts.host(3).daemon.program = releasedProgram(eighthRelease);
+    if (nodes.includes("h2")) hosts.host(2).daemon.program = releasedProgram(eighthRelease);
+    if (nodes.includes("h3")) hosts.host(3).daemon.program = releasedProgram(ninthRelease);
     await startSwarm(hosts);
     await setHeartbeat(host, "4s");
   }, 3 * withinMs);

@@ -1,4 +1,4 @@
-// Protected routes on two hosts that first run release 0.7. The worker keeps that release.
+// Protected routes on two hosts that first run release 0.8. The worker keeps that release.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { users } from "../../worker/sites/support.js";
 import { skepProgram } from "../support/daemon.js";
 import { type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, releasedProgram } from "../support/release.js";
 import { siteImage } from "../support/site-traffic/index.js";
 import { replaceDaemon, startSwarm } from "../support/swarm.js";
 
@@ -59,13 +59,13 @@ onRealHosts(...needs(["haproxy", "curl"], "a protected route", { timeout: 900_00
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [siteImage] });
     manager = hosts.host(1);
-    for (const { daemon } of hosts.all) daemon.program = releasedProgram(seventhRelease);
+    for (const { daemon } of hosts.all) daemon.program = releasedProgram(eighthRelease);
     await startSwarm(hosts);
     await skep("swarm update --dispatcher-heartbeat 20s");
   }, 600_000);
   afterAll(() => hosts?.end());
 
-  test("keeps its answers in the upgrade, and a worker of 0.7 then enforces the new rules", async () => {
+  test("keeps its answers in the upgrade, and a worker of 0.8 then enforces the new rules", async () => {
     const web = ["a.test", password] as const;
     const hook = ["a.test/hook"] as const;
     expect(await docker(`stack deploy ${fileOf({ web, hook })} shop`)).toMatchObject({ code: 0 });

@@ -1,4 +1,4 @@
-// The rules of a site on two hosts, of which one first runs release 0.7.
+// The rules of a site on two hosts, of which one first runs release 0.8.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { users } from "../../worker/sites/support.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
-import { releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, releasedProgram } from "../support/release.js";
 import { siteImage } from "../support/site-traffic/index.js";
 import { replaceDaemon, serviceContainers, startSwarm } from "../support/swarm.js";
 
@@ -81,7 +81,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [siteImage] });
     [first, second] = [hosts.host(1), hosts.host(2)];
-    second.daemon.program = releasedProgram(seventhRelease);
+    second.daemon.program = releasedProgram(eighthRelease);
     pebble = await Pebble.start(hosts);
     await pebble.point(name, [second]);
     await startSwarm(hosts);
@@ -93,7 +93,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
   });
   afterAll(() => hosts?.end());
 
-  test("a node of 0.7 enforces a password before and after its upgrade", async () => {
+  test("a node of 0.8 enforces a password before and after its upgrade", async () => {
     expect(await deploy({})).toMatchObject({ code: 0 });
     expect(await statuses()).toBe("200 200");
     const before = await serviceContainers(hosts, "staging_web");

@@ -1,5 +1,5 @@
 // A private swarm gets a wildcard certificate, and Chromium signs in to one of its sites through oauth2-proxy. No host
-// has a DNS record, so the authority cannot reach them. h2 runs 0.8, and h3 runs 0.7.
+// has a DNS record, so the authority cannot reach them. h2 runs 0.8, and h3 runs 0.9.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -20,7 +20,7 @@ import {
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
-import { eighthRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { siteImage } from "../support/site-traffic/index.js";
 import { startSwarm } from "../support/swarm.js";
 import { Tmux } from "../support/tmux.js";
@@ -64,7 +64,7 @@ onRealHosts(
       vi.stubEnv("SKEP_CLOUDFLARE_API", `http://${pebble.address}:8080/client/v4`);
       for (const name of ["no_proxy", "NO_PROXY"]) vi.stubEnv(name, "*");
       hosts.host(2).daemon.program = releasedProgram(eighthRelease);
-      hosts.host(3).daemon.program = releasedProgram(seventhRelease);
+      hosts.host(3).daemon.program = releasedProgram(ninthRelease);
       await startSwarm(hosts);
       await first.skep(["secret", "create", "dns-token", "-"], { input: `${cloudflareToken}\n` });
       const dns = "--acme-dns-domain example.com --acme-dns-secret cloudflare:dns-token";
@@ -76,7 +76,7 @@ onRealHosts(
       await hosts?.end();
     });
 
-    test("three sites share one order, and the deploy names the older nodes", async () => {
+    test("three sites share one order, and the deploy names the node of 0.8", async () => {
       const app = { ...recipeOf("sign-in", "wiki").service, image: siteImage.name, user: "1000" };
       const placement = { constraints: ["node.role==manager"] };
       const services = Object.entries({ login: signInService(), provider: provider.service, wiki: app }).map(
@@ -86,10 +86,10 @@ onRealHosts(
       const { code, stdout, stderr } = await deployFile(first, "office", file);
       expect([code, stderr], stdout).toEqual([
         1,
-        expect.stringMatching(/wiki.example.com: .*\(h[23]\b.*upgrade that node/),
+        expect.stringMatching(/wiki.example.com: .*\(h2\b.*upgrade that node/),
       ]);
       expect([await Promise.all(hosts.all.map((host) => statusAt(host))), pebble.orders]).toEqual([
-        ["302", "404", "404"],
+        ["302", "404", "302"],
         1,
       ]);
       await expect.poll(apiLog, patiently).toBe("listening\n1 records\n0 records\n");

@@ -20,12 +20,7 @@ export async function leaveReplicaCopy(s: DataSwarm, name: string): Promise<{ ho
 }
 
 /** Runs both prunes once `host` has set the replica's copy aside. Returns the copy's name. */
-export async function expectReplicaCopyKept(
-  s: DataSwarm,
-  name: string,
-  host: Host,
-  { prunesEngine = true } = {},
-): Promise<string> {
+export async function expectReplicaCopyKept(s: DataSwarm, name: string, host: Host): Promise<string> {
   const listed = async () => (await s.engine(host, "volume ls -q")).stdout.split("\n");
   const aside = await s.until("the copy is set aside", async () =>
     (await listed()).find((each) => each.startsWith(`${name}.skep-aside-`)),
@@ -35,11 +30,9 @@ export async function expectReplicaCopyKept(
     `${aside} on ${host.name} was not removed: a replica wrote to this copy`,
   );
   await s.until("the service runs there", async () => (await s.hostOf(name)) === host);
-  if (prunesEngine) {
-    await s.until("the copy is protected", () => s.engine(host, `inspect skep-newer-copy.${aside}`));
-    // Engines before 23 prune named volumes without being asked.
-    await s.engine(host, "volume prune -af").catch(() => s.engine(host, "volume prune -f"));
-  }
+  await s.until("the copy is protected", () => s.engine(host, `inspect skep-newer-copy.${aside}`));
+  // Engines before 23 prune named volumes without being asked.
+  await s.engine(host, "volume prune -af").catch(() => s.engine(host, "volume prune -f"));
   expect((await s.skep(`volume backup ${aside} --node ${host.name} --mode live`)).stdout).toContain("upload-2");
   return aside;
 }

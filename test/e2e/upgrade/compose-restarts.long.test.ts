@@ -1,9 +1,9 @@
-// A worker of an earlier version cannot adopt a container, so it restarts a Compose service in a new one.
+// A worker of an earlier version restarts a Compose service in the same container.
 
 import { expect, test } from "vitest";
 import { projectShell } from "../support/compose/shell.js";
 import { startHosts } from "../support/index.js";
-import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const file = `
@@ -17,7 +17,7 @@ services:
     deploy: {placement: {constraints: [node.role==worker]}}
 volumes: {data: {}}`;
 
-for (const release of [seventhRelease, eighthRelease])
+for (const release of [eighthRelease, ninthRelease])
   test.runIf(hasRelease(release))(`a worker of ${release} restarts a service with its data`, async () => {
     await using hosts = await startHosts(2);
     hosts.host(2).daemon.program = releasedProgram(release);
@@ -25,11 +25,9 @@ for (const release of [seventhRelease, eighthRelease])
     await setHeartbeat(hosts.host(1), "4s");
     const sh = projectShell(hosts, file);
     await sh("skep compose up --wait --wait-timeout 60; skep compose exec -T db touch /data/row");
-    // A worker of 0.7 creates a new container.
-    const kept = release === seventhRelease ? "" : "/tmp/own\n";
     for (const script of ["skep compose restart", "skep compose stop; skep compose start"]) {
       await sh(`skep compose exec -T db touch /tmp/own; ${script}`);
-      expect(await sh("skep compose exec -T db find /data /tmp -type f"), script).toBe(`/data/row\n${kept}`);
+      expect(await sh("skep compose exec -T db find /data /tmp -type f"), script).toBe("/data/row\n/tmp/own\n");
       expect(await hosts.host(2).containers()).toHaveLength(1);
     }
   });

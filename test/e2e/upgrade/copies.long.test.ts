@@ -1,4 +1,4 @@
-// An earlier release sets a replica's copy aside. The new leader keeps and reports it, also beside older managers.
+// 0.8 sets a replica's copy aside. The new leader keeps and reports it, also beside older managers.
 
 import { expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -6,7 +6,7 @@ import { skepProgram } from "../support/daemon.js";
 import { DataSwarm } from "../support/data-swarm.js";
 import { asRoot, busybox } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { expectReplicaCopyKept, leaveReplicaCopy } from "../support/replica-copy.js";
 import { leaderOf } from "../support/swarm.js";
 import { install } from "./install.js";
@@ -14,34 +14,27 @@ import { install } from "./install.js";
 const electionsMax = 12;
 
 onRealHosts(...needs(["rsync"], "a replica's copy"), () => {
-  test.skipIf(!hasRelease(seventhRelease)).each([eighthRelease, seventhRelease])(
-    "that %s has set aside outlives the upgrade",
-    async (release) => {
-      const s = await DataSwarm.start(3, [asRoot(busybox)], releasedProgram(release));
-      try {
-        const { home, other } = await leaveReplicaCopy(s, "uploads");
-        await s.skep(`node update --availability drain ${home.name}`);
-        await s.until("the task has moved", async () => (await s.hostOf("uploads")) === other);
-        expect((await s.attempt("system status")).text).not.toContain("their own copies");
+  test.runIf(hasRelease(eighthRelease))("that 0.8 has set aside outlives the upgrade", async () => {
+    const s = await DataSwarm.start(3, [asRoot(busybox)], releasedProgram(eighthRelease));
+    try {
+      const { home, other } = await leaveReplicaCopy(s, "uploads");
+      await s.skep(`node update --availability drain ${home.name}`);
+      await s.until("the task has moved", async () => (await s.hostOf("uploads")) === other);
+      expect((await s.attempt("system status")).text).not.toContain("their own copies");
 
-        await s.skep("node promote h2 h3");
-        await s.until("all vote", async () => (await s.skep("node ls")).stdout.match(/Reachable/g)?.length === 2);
-        await install(s.h(1), skepProgram);
-        await electFirstHost(s);
-        // A node creates placeholder containers only since 0.8.
-        const prunesEngine = release !== seventhRelease || other === s.h(1);
-        const aside = await expectReplicaCopyKept(s, "uploads", other, { prunesEngine });
+      await s.skep("node promote h2 h3");
+      await s.until("all vote", async () => (await s.skep("node ls")).stdout.match(/Reachable/g)?.length === 2);
+      await install(s.h(1), skepProgram);
+      await electFirstHost(s);
+      const aside = await expectReplicaCopyKept(s, "uploads", other);
 
-        for (const host of [s.h(2), s.h(3)]) await install(host, skepProgram);
-        await s.until("the problem names the copy", async () =>
-          (await s.attempt("system status")).text.includes(aside),
-        );
-        await expectReplicaCopyKept(s, "uploads", other);
-      } finally {
-        await s.hosts.end();
-      }
-    },
-  );
+      for (const host of [s.h(2), s.h(3)]) await install(host, skepProgram);
+      await s.until("the problem names the copy", async () => (await s.attempt("system status")).text.includes(aside));
+      await expectReplicaCopyKept(s, "uploads", other);
+    } finally {
+      await s.hosts.end();
+    }
+  });
 });
 
 /** Restarts each other leader. */

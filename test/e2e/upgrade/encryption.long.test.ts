@@ -1,4 +1,4 @@
-// A swarm of 0.7 on public addresses is upgraded while clients use its overlay network and its routing mesh.
+// A swarm of 0.8 on public addresses is upgraded while clients use its overlay network and its routing mesh.
 
 import { afterEach, describe, expect, test } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -9,7 +9,7 @@ import { loadImage } from "../support/load/image.js";
 import { skep } from "../support/network-health.js";
 import { containerProcesses } from "../support/overlay.js";
 import { taskOn } from "../support/plain-containers.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { replaceDaemon } from "../support/swarm.js";
 import { startTopology, type Topology } from "../support/topologies/index.js";
 import {
@@ -22,11 +22,11 @@ import {
   untilProblems,
 } from "../support/topologies/shop.js";
 
-const [title, options] = needs(["wireguard-go", "wg", "tcpdump"], "a busy swarm of 0.7 on public addresses", {
+const [title, options] = needs(["wireguard-go", "wg", "tcpdump"], "a busy swarm of 0.8 on public addresses", {
   timeout: 900_000,
 });
 
-describe.skipIf(!hasRelease(seventhRelease))(title, options, () => {
+describe.skipIf(!hasRelease(eighthRelease))(title, options, () => {
   let topology: Topology;
 
   afterEach(async ({ task }) => {
@@ -39,7 +39,7 @@ describe.skipIf(!hasRelease(seventhRelease))(title, options, () => {
       images: [shopImage, loadImage],
     });
     const [h1, h2, h3] = topology.all as [Host, Host, Host];
-    for (const host of topology.all) host.daemon.program = releasedProgram(seventhRelease);
+    for (const host of topology.all) host.daemon.program = releasedProgram(eighthRelease);
     await topology.internet.closePort(h3, "4790/udp");
     await formSwarm(topology, h1.address, { heartbeat: "4s" });
     await deployShop(topology, { web: h2, db: h3 });
@@ -71,8 +71,8 @@ describe.skipIf(!hasRelease(seventhRelease))(title, options, () => {
     expect(await isReadable(topology, h1, h2, h3)).toBe(false);
     expect(await containerProcesses(topology)).toEqual(before);
 
-    // A worker that goes back to 0.7 stays encrypted.
-    await replaceDaemon(topology, h2, releasedProgram(seventhRelease), h1);
+    // A worker that goes back to 0.8 stays encrypted.
+    await replaceDaemon(topology, h2, releasedProgram(eighthRelease), h1);
     await untilPaths(topology, h1, [/^h2 .*, encrypted$/, /^h3 .*, encrypted$/]);
     expect(await isReadable(topology, h1)).toBe(false);
   });

@@ -1,4 +1,4 @@
-// Three managers of 0.7 or 0.8 are upgraded in the manual's order. Meanwhile clients use published ports, names
+// Three managers of 0.8 or 0.9 are upgraded in the manual's order. Meanwhile clients use published ports, names
 // and the API, and none of them repeats a request. The tests share one swarm and build on one another.
 
 import { readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { nameServerPid, setResolvConf, startUpstreams } from "../support/names/i
 import { type Repeater, repeatImage, startRepeaters } from "../support/names/repeat.js";
 import { containerProcesses } from "../support/overlay.js";
 import { docker, page, soon, taskOn } from "../support/plain-containers.js";
-import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { leaderOf, managerStates, replaceDaemon, startSwarm } from "../support/swarm.js";
 import { WriteLoad } from "../support/write-load.js";
 
@@ -29,7 +29,7 @@ let load: LoadClient;
 let repeaters: () => Promise<readonly Repeater[]>;
 const [title, options] = needs(["gcc", "musl-gcc"], "a busy swarm of %s", { timeout });
 
-describe.skipIf(!hasRelease(seventhRelease)).each([seventhRelease, eighthRelease])(title, options, (release) => {
+describe.skipIf(!hasRelease(eighthRelease)).each([eighthRelease, ninthRelease])(title, options, (release) => {
   let writes: WriteLoad | undefined;
   let before: readonly string[];
 

@@ -1,4 +1,4 @@
-// One swarm goes from 0.7 through a mix with 0.8 to this release, under a load of writes. Each release leads it in turn.
+// One swarm goes from 0.8 through a mix with 0.9 to this release, under a load of writes. Each release leads it in turn.
 
 import { createReadStream, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { newestLevel, type Store, type TableName } from "../../../src/store/inde
 import { skepProgram } from "../support/daemon.js";
 import { eventually } from "../support/eventually.js";
 import { type ManagerHost, type Managers, startManagers } from "../support/managers.js";
-import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { WriteLoad } from "../support/write-load.js";
 
 const tables: readonly TableName[] = ["cluster", "node", "service", "revision", "task", "network", "request", "volume"];
@@ -57,13 +57,13 @@ const web = {
   },
 };
 
-describe.skipIf(!hasRelease(seventhRelease))(
-  `managers of ${seventhRelease}, of ${eighthRelease} and of this version`,
+describe.skipIf(!hasRelease(eighthRelease))(
+  `managers of ${eighthRelease}, of ${ninthRelease} and of this version`,
   () => {
     let all: Managers;
     let load: WriteLoad;
-    let seventh: readonly string[];
     let eighth: readonly string[];
+    let ninth: readonly string[];
     let asked: unknown;
     let rollouts = 0;
     const managers = (): readonly ManagerHost[] => all.all.slice(0, 3);
@@ -75,9 +75,9 @@ describe.skipIf(!hasRelease(seventhRelease))(
 
     beforeAll(async () => {
       // A build blocks this process. Under the load, that would count as a silence of the swarm.
-      seventh = releasedProgram(seventhRelease);
       eighth = releasedProgram(eighthRelease);
-      all = await startManagers("skep", 5, { program: seventh });
+      ninth = releasedProgram(ninthRelease);
+      all = await startManagers("skep", 5, { program: eighth });
       await all.form(3);
       await host(1).http.ok("POST", "/services/create", { body: web });
       asked = await specOf(host(1));
@@ -97,18 +97,18 @@ describe.skipIf(!hasRelease(seventhRelease))(
 
     test("managers of all three releases accept writes and either CLI, whether the newest or the oldest leads", async () => {
       await upgrade(host(1));
-      await upgrade(host(2), eighth);
-      await workUnderEitherLeader(seventh);
-      expect(levelAtLeader()).toBe(7);
-    });
-
-    test("a manager is downgraded, and the same holds beside 0.8 alone", async () => {
-      await upgrade(host(2));
-      await upgrade(host(1), eighth);
-      await upgrade(host(1));
-      for (const each of [host(3), host(5)]) await upgrade(each, eighth);
+      await upgrade(host(2), ninth);
       await workUnderEitherLeader(eighth);
       expect(levelAtLeader()).toBe(8);
+    });
+
+    test("a manager is downgraded, and the same holds beside 0.9 alone", async () => {
+      await upgrade(host(2));
+      await upgrade(host(1), ninth);
+      await upgrade(host(1));
+      for (const each of [host(3), host(5)]) await upgrade(each, ninth);
+      await workUnderEitherLeader(ninth);
+      expect(levelAtLeader()).toBe(9);
     });
 
     test("the last manager is upgraded: the newer format is used from then on, and nothing is lost", async () => {
@@ -153,10 +153,10 @@ describe.skipIf(!hasRelease(seventhRelease))(
       const refused = await host(1).http.post(`/nodes/${worker?.ID}/update?version=${worker?.Version.Index}`, body);
       expect([refused.status, refused.text]).toEqual([
         400,
-        expect.stringContaining("node h5 supports formats up to 8"),
+        expect.stringContaining("node h5 supports formats up to 9"),
       ]);
       await host(2).end("SIGTERM");
-      host(2).skep.program = eighth;
+      host(2).skep.program = ninth;
       await host(2)
         .start()
         .catch(() => {});
@@ -164,7 +164,7 @@ describe.skipIf(!hasRelease(seventhRelease))(
         () =>
           host(2)
             .skep.log(200)
-            .includes(`has format ${newestLevel}, but this version of Skep supports formats up to 8`),
+            .includes(`has format ${newestLevel}, but this version of Skep supports formats up to 9`),
         {
           what: "the old one says why",
           withinMs: 30_000,
@@ -246,7 +246,7 @@ describe.skipIf(!hasRelease(seventhRelease))(
       const raised = managers().flatMap(({ skep }) => [
         ...skep.log(100_000).matchAll(/all managers support it format=(\d+)/g),
       ]);
-      return Math.max(7, ...raised.map(([, level]) => Number(level)));
+      return Math.max(8, ...raised.map(([, level]) => Number(level)));
     }
   },
 );

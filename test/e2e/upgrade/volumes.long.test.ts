@@ -5,11 +5,11 @@ import type { Swarm, VolumeRecord } from "../../../src/docker/index.js";
 import { skepProgram } from "../support/daemon.js";
 import { eventually } from "../support/eventually.js";
 import { type Host, type Hosts, startHosts, web as webImage } from "../support/index.js";
-import { eighthRelease, hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { nodeStates, serviceContainers, setHeartbeat, startSwarm } from "../support/swarm.js";
 import { install } from "./install.js";
 
-describe.skipIf(!hasRelease(seventhRelease)).each([seventhRelease, eighthRelease])(
+describe.skipIf(!hasRelease(eighthRelease)).each([eighthRelease, ninthRelease])(
   "a swarm of %s on volumes",
   (release) => {
     const timeout = 240_000;

@@ -8,7 +8,7 @@ import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js"
 import { skepProgram } from "../support/daemon.js";
 import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { hasRelease, releasedProgram, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
 import { cgroupOf } from "../support/run-folder.js";
 import { startSwarm, untilRunning } from "../support/swarm.js";
 
@@ -167,10 +167,10 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
     await restartWorker(() => worker.startDaemon());
   });
 
-  test.runIf(hasRelease(seventhRelease))(
+  test.runIf(hasRelease(eighthRelease))(
     "a volume moves to and from the last release, which also backs it up",
     async () => {
-      worker.daemon.program = releasedProgram(seventhRelease);
+      worker.daemon.program = releasedProgram(eighthRelease);
       await restartWorker(() => worker.startDaemon());
       const tree = await shell(manager, await serve(manager, "both", makeTree), printTree);
       for (const host of [worker, manager]) {

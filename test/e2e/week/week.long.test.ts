@@ -4,7 +4,7 @@ import { describe, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { eighthRelease, hasRelease, seventhRelease } from "../support/release.js";
+import { eighthRelease, hasRelease, ninthRelease } from "../support/release.js";
 import { releasedDeb, testDeb } from "../support/tarball.js";
 import { live } from "../support/week/check.js";
 import { askDoctor, rebootAll, release, restartDaemon, restartEngine, setUp } from "../support/week/events.js";
@@ -57,7 +57,7 @@ onRealHosts(...needs([...weekPrograms, "weed"], "a user's week"), () => {
       await live(week, "a promotion of former managers", () => changeRole(week, "promote", others));
     });
 
-    test.runIf(hasRelease(seventhRelease)).each([seventhRelease, eighthRelease])(
+    test.runIf(hasRelease(eighthRelease)).each([eighthRelease, ninthRelease])(
       "in the upgrade from %s",
       async (commit) => {
         const { deb } = await testDeb();

@@ -79,7 +79,7 @@ describe("a session", () => {
     await leader.clock.settle();
     const statusOf = (id: string) => leader.store.table("node").get(id)?.status;
     for (let tries = 0; tries < 20; tries += 1) {
-      const agents = ["n", "joining"].map((id) => new FakeAgent(leader, id, { description: { level: 6 } }));
+      const agents = ["n", "joining"].map((id) => new FakeAgent(leader, id, { description: { level: 7 } }));
       await leader.clock.advance(3_000);
       for (const { received } of agents) {
         expect(received).toMatchObject([{ message: { value: { kind: RefusalKind.PROTOCOL, message: tooOldText } } }]);
@@ -90,7 +90,7 @@ describe("a session", () => {
     expect([statusOf("n")?.isTooOld, statusOf("joining")?.isTooOld]).toEqual([true, true]);
     await leader.clock.advance(30_000);
     expect(statusOf("n")).toMatchObject({ state: NodeState.DOWN, message: tooOldText });
-    new FakeAgent(leader, "n", { description: { level: 7 } }).keepBeating();
+    new FakeAgent(leader, "n", { description: { level: 8 } }).keepBeating();
     await leader.clock.settle();
     expect(statusOf("n")).toMatchObject({ state: NodeState.READY, suspended: false, message: "" });
     await leader.stop();

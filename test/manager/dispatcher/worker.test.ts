@@ -46,7 +46,7 @@ class Host {
         log: silentLog,
         metrics: silentMetrics,
         connect: () => this.#connect(),
-        daemonFacts: () => ({ skepVersion: "1", level: 7 }),
+        daemonFacts: () => ({ skepVersion: "1", level: 8 }),
         stateChanged: () => {},
         leaderIs: () => {},
         removed: (message) => this.removed.push(message),

@@ -11,7 +11,7 @@ import { findProject } from "./project.js";
 import { withStopTimeout } from "./timeout.js";
 
 export async function down(given: ComposeCall<typeof downFlags>): Promise<void> {
-  const call = await withStopTimeout(given);
+  const call = withStopTimeout(given);
   const { flags, args, io } = call;
   const project = await findProject(call);
   const request: RemovalRequest = {

@@ -46,17 +46,12 @@ async function runTask(
 ): Promise<number> {
   const { Container } = body;
   const { ID, Name } = await client
-    .post<{ readonly ID: string; readonly Name?: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
+    .post<{ readonly ID: string; readonly Name: string }>(`${wholeSpecPrefix}/skep/v1/services/${name}/run-spec`, {
       body,
       headers: auth === undefined ? {} : { "X-Registry-Auth": auth },
     })
     .catch(needsNewerManagers("compose run"));
   const path = `/skep/v1/runs/${ID}`;
-  // @compat 0.7
-  if (Container && !Name) {
-    await client.delete(path);
-    throw new CliError("these flags of 'compose run' need a newer Skep version on every manager");
-  }
   const options = {
     path,
     hasInput: body.AttachStdin,

@@ -7,7 +7,6 @@ import { untilServicesStop } from "../../deploy/apply/removal.js";
 import { changeStack } from "../../deploy/apply/state.js";
 import { chooseMembers } from "../../deploy/decide/keys.js";
 import { listMembers, objectName } from "../../deploy/read/members.js";
-import { hasOlderNodes } from "../../deploy/read/versions.js";
 import type { StartRequest } from "../../deploy/request.js";
 import { startServices, stopServices } from "../../deploy/state.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -18,7 +17,7 @@ import { findProject } from "./project.js";
 import { withStopTimeout } from "./timeout.js";
 
 export async function stop(given: ComposeCall<typeof stopFlags>): Promise<void> {
-  const call = await withStopTimeout(given);
+  const call = withStopTimeout(given);
   await stopServices(await findProject(call), call.args, call);
 }
 
@@ -29,9 +28,6 @@ export async function kill(call: ComposeCall<typeof killFlags>): Promise<void> {
     client,
   } = call;
   if (signal !== undefined && !isSignal(signal)) throw new CliError(`invalid signal: ${signal}`);
-  // @compat 0.7
-  if (signal !== undefined && (await hasOlderNodes(client)))
-    throw new CliError("kill --signal needs Skep 0.8 on every node");
   const project = await findProject(call);
   const all = chooseMembers(project, await listMembers(project.name, client), call.args);
   const stops = ({ Spec }: Service): boolean =>
@@ -75,7 +71,7 @@ export async function start(call: ComposeCall<typeof startFlags>): Promise<void>
 }
 
 export async function restart(given: ComposeCall<typeof restartFlags>): Promise<void> {
-  const call = await withStopTimeout(given);
+  const call = withStopTimeout(given);
   await warnOfChangedPayloads(call);
   await startServices(await findProject(call), { ...requestOf("restart", call), noDeps: call.flags["no-deps"] }, call);
 }

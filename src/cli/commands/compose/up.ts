@@ -21,7 +21,7 @@ const conflicts: readonly (readonly [readonly UpFlag[], readonly UpFlag[]])[] = 
 ];
 
 export async function up(given: ComposeCall<typeof upFlags>): Promise<number> {
-  const call = await withStopTimeout(given);
+  const call = withStopTimeout(given);
   const { flags, io } = call;
   for (const sides of conflicts) {
     const [left, right] = sides.map((names) => names.find((name) => flags[name]));

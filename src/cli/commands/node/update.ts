@@ -63,11 +63,6 @@ export const update = verb({
     }
     const notes = await dataNotes(client, node, spec);
     await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
-    // An older leader ignores the field. @compat 0.7
-    if (given["move-directories"] && !(await client.get<Node>(`/nodes/${node.ID}`)).Spec.MoveDirectories)
-      throw new CliError(
-        `${name} is drained, but its directories stay: --move-directories needs Skep 0.8 on every manager`,
-      );
     for (const note of notes) io.stderr.write(`${note}\n`);
     io.stdout.write(`${name}\n`);
   },

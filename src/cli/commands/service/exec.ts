@@ -47,10 +47,8 @@ export async function execIn(
   const query = { h, w, by: env["SUDO_USER"] ?? env["USER"] };
   if (target === "") throw new CliError("the service name must not be empty");
   const created = await client
-    .post<NewExec & { readonly Detached?: boolean }>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
+    .post<NewExec>(`/skep/v1/services/${segment(target)}/exec`, { body, query })
     .catch(needsNewerManagers("service exec"));
-  // @compat 0.7
-  if (body.Detach && !created.Detached) throw new CliError("--detach needs a newer Skep version on every manager");
   return runExec({ ...created, hasInput: body.AttachStdin, hasTty: body.Tty }, { client, io });
 }
 

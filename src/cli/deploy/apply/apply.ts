@@ -27,8 +27,7 @@ export async function applyPlan(
   lost?: AbortSignal,
 ): Promise<Applied> {
   const { name: stack } = plan;
-  for (const { change, members } of operationsOf(plan, "record"))
-    await changeRecord(stack, change, members, context.client);
+  for (const { change } of operationsOf(plan, "record")) await changeRecord(stack, change, context.client);
   const payloadIds = await provideResources(plan, context);
   await removeServices(plan, context);
   const objects = operationsOf(plan, "remove object");

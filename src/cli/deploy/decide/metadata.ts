@@ -13,16 +13,11 @@ export function withPresentMetadata(spec: ServiceSpec, present: ServiceSpec, wan
   return { ...spec, Labels: { ...kept, ...(expose && { [metadataLabels.expose]: expose }), ...spec.Labels } };
 }
 
-/** `isSupported`: every node knows the labels. An older one would show the hash to viewers. @compat 0.7 */
-export function withNewMetadata(
-  operation: ServiceOperation,
-  { file }: Selection,
-  isSupported: boolean,
-): ServiceOperation {
+/** Adds the labels to a service that is created, or is changed anyway. */
+export function withNewMetadata(operation: ServiceOperation, { file }: Selection): ServiceOperation {
   const { name, key, role, action, precedes, spec, plan, causes } = operation;
   const isChanged = plan.Changes.some(({ Field }) => !Field.startsWith("Mode")) || causes.includes(recreateCause);
   if (role !== "deploy" || precedes || action === "keep" || (action === "update" && !isChanged)) return operation;
-  if (!isSupported && spec.Labels?.[metadataLabels.hash] === undefined) return operation;
   const own = file.services.find((each) => each.name === name)?.spec.Labels;
   const added = Object.entries(file.metadata?.get(key) ?? {}).filter(([label]) => own?.[label] === undefined);
   return { ...operation, spec: { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(added) } } };

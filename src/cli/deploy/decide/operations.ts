@@ -1,7 +1,7 @@
 // A plan: the operations of a command with their reasons, and its warnings and refusals.
 
 import type { StackNetwork, StackVolume } from "../../../compose/index.js";
-import type { Service, ServiceSpec } from "../../../docker/index.js";
+import type { ServiceSpec } from "../../../docker/index.js";
 import type { PlannedMount } from "../prepare/mounts/describe.js";
 import type { StackObject } from "../read/removal-snapshot.js";
 import type { RecordChange } from "../record.js";
@@ -23,7 +23,7 @@ export interface ProjectPlan extends Findings {
 }
 
 export type Operation = { readonly name: string; readonly reasons: readonly string[] } & (
-  | { readonly type: "record"; readonly change: RecordChange; readonly members: readonly Service[] }
+  | { readonly type: "record"; readonly change: RecordChange }
   | ({ readonly type: "create network" } & StackNetwork)
   | ({ readonly type: "create volume" } & StackVolume)
   | ({ readonly type: "payload" } & PayloadChange)

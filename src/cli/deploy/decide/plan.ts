@@ -21,12 +21,7 @@ import { judgeJobs } from "./unfinished-jobs.js";
 export function planDeploy(
   selection: Selection,
   request: DeployRequest,
-  {
-    members,
-    record,
-    volumes,
-    state,
-  }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "record" | "volumes" | "state">>,
+  { members, volumes, state }: Pick<Snapshot, "members"> & Partial<Pick<Snapshot, "volumes" | "state">>,
   prepared: Prepared,
   answers: Answers,
 ): ProjectPlan {
@@ -45,7 +40,7 @@ export function planDeploy(
       return withoutRecreation(trial, jobs?.due.get(trial.name) === "again");
     })
     .flatMap((trial) => serviceOperation(trial, request, prepared) ?? [])
-    .map((each) => withNewMetadata(each, selection, record?.CanRenewVolumes === true));
+    .map((each) => withNewMetadata(each, selection));
   const pruned = request.prunes ? orphans : [];
   const staying = request.prunes ? [] : orphans.filter((orphan) => isWorthNaming(orphan, request));
   const renews = request.flags["renew-anon-volumes"];
@@ -54,7 +49,7 @@ export function planDeploy(
   const newVolumes =
     file.unusedVolumes?.filter(({ name }) => !volumes?.Volumes.some(({ Name }) => Name === name)) ?? [];
   const operations: readonly Operation[] = [
-    ...recordOperations(file.name, request, trials, answers, members),
+    ...recordOperations(file.name, request, trials, answers),
     ...resources.newNetworks.map((network) => ({ ...network, type: "create network", reasons: [] }) as const),
     ...newVolumes.map((volume) => ({ ...volume, type: "create volume", reasons: [] }) as const),
     ...resources.payloads.map((payload) => {
@@ -80,7 +75,6 @@ export function planDeploy(
     newVolumes[0] &&
       volumes?.Warnings[0] &&
       `cannot create the volume ${newVolumes[0].name}, which may exist on a node that does not respond: ${volumes.Warnings[0]}`,
-    renews && !record?.CanRenewVolumes ? "--renew-anon-volumes needs a newer Skep version on every node" : undefined,
     request.until === "submitted" ? undefined : missingImagesError(services, !isCompose(request)),
     request.flags.force ? undefined : capacityLossError(services, pruned),
   ].flatMap((text) => text ?? []);
@@ -229,14 +223,13 @@ function recordOperations(
   request: DeployRequest,
   trials: readonly Trial[],
   { sent, accepted }: Answers,
-  members: readonly Service[],
 ): readonly Operation[] {
   const isFresh = isCompose(request) && (request.flags.build || request.flags.pull === "always");
   const chosen = trials.flatMap(({ role, spec, isRebuilt, mountedImages = [] }) =>
     (isFresh || isRebuilt) && role !== "receive" ? [spec, ...mountedImages] : [],
   );
   if (chosen.length + sent.length + accepted.length === 0) return [];
-  return [{ type: "record", name, change: { chosen, sent, accepted }, members, reasons: [] }];
+  return [{ type: "record", name, change: { chosen, sent, accepted }, reasons: [] }];
 }
 
 /** `run` leaves a service without replicas, where Compose leaves no container to warn about. */

@@ -22,7 +22,7 @@ function planRm(project: Outline, request: RemovalRequest, snapshot: RemovalSnap
   );
   if (chosen.length === 0) return {};
   return {
-    operations: [...keepImages(project, request, chosen, members), ...removeInOrder(chosen, snapshot)],
+    operations: [...keepImages(project, request, chosen), ...removeInOrder(chosen, snapshot)],
     warnings: request.deletesVolumes ? ["--volumes is ignored. To delete a volume, use 'skep volume rm'"] : [],
   };
 }
@@ -51,7 +51,7 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
   const unused = staying ? [] : own.filter(({ id }) => deletesVolumes || id !== recordId);
   return {
     operations: [
-      ...(deletesVolumes ? [] : keepImages(project, request, chosen, members)),
+      ...(deletesVolumes ? [] : keepImages(project, request, chosen)),
       ...removeInOrder(chosen, snapshot),
       ...unused.map((object) => ({ ...object, type: "remove object", reasons: [] }) as const),
       ...(deletesVolumes ? [deleteVolumes(project, snapshot)] : []),
@@ -76,11 +76,10 @@ function keepImages(
   { name, services }: Outline,
   { targets, rmi }: RemovalRequest,
   chosen: readonly Service[],
-  members: readonly Service[],
 ): readonly Operation[] {
   const named = [...chosen.map(objectName), ...targets.flatMap((key) => services?.get(key)?.name ?? [])];
   const forget = rmi && { services: targets.length > 0 ? [...new Set(named)] : undefined, images: rmi };
-  return [{ type: "record", name, change: { keep: true, ...(forget && { forget }) }, members, reasons: [] }];
+  return [{ type: "record", name, change: { keep: true, ...(forget && { forget }) }, reasons: [] }];
 }
 
 /** An application stops before its database. */

@@ -1,4 +1,4 @@
-// Leaves out the `post_start` and `pre_stop` hooks that a project has chosen to ignore, or that a node cannot run.
+// Leaves out the `post_start` and `pre_stop` hooks that a project has chosen to ignore.
 
 import { withContainer } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
@@ -6,7 +6,6 @@ import { warn } from "../../io.js";
 import type { Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
-import { hasOlderNodes } from "../read/versions.js";
 import { readRecord } from "../record.js";
 
 const fields = [
@@ -22,8 +21,6 @@ export async function withUsableHooks(
   const hooked = members.filter(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Hooks).map(objectName);
   if (hooked.length === 0 && !file.services.some(({ spec }) => spec.TaskTemplate.ContainerSpec?.Hooks)) return file;
   const { accepted } = record ?? (await readRecord(file.name, client));
-  // @compat 0.7
-  const isTooOld = hooked.length === 0 && (await hasOlderNodes(client));
   const ignored: string[] = [];
   const services = file.services.map((service) => {
     const { Hooks } = service.spec.TaskTemplate.ContainerSpec ?? {};
@@ -31,9 +28,8 @@ export async function withUsableHooks(
     const kept = fields.flatMap(([key, field]) => {
       const path = `services.${service.key}.${key}`;
       if (!Hooks?.[field]) return [];
-      if (!isTooOld && !accepted.includes(path)) return [[field, Hooks[field]]];
-      const reason = isTooOld ? "hooks need Skep 0.8 on every node" : "the project was created without this hook";
-      ignored.push(`${file.name}: ${path}: ignored: ${reason}`);
+      if (!accepted.includes(path)) return [[field, Hooks[field]]];
+      ignored.push(`${file.name}: ${path}: ignored: the project was created without this hook`);
       return [];
     });
     // An absent field would keep its value.

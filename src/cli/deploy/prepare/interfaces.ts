@@ -9,7 +9,6 @@ import { warn } from "../../io.js";
 import type { Snapshot } from "../decide/facts.js";
 import type { ReadStack } from "../read/files.js";
 import { objectName } from "../read/members.js";
-import { hasOlderNodes } from "../read/versions.js";
 
 export async function withInterfaceNames(
   file: ReadStack,
@@ -43,7 +42,6 @@ export async function withInterfaceNames(
 }
 
 async function findObstacle(client: Client): Promise<string | undefined> {
-  if (await hasOlderNodes(client)) return "it needs Skep 0.8 on every node";
   const nodes = await client.get<readonly Node[]>("/nodes");
   if (nodes.some(({ Description }) => Number.parseInt(Description?.Engine?.EngineVersion ?? "", 10) < 28))
     return "it needs Docker Engine 28 on every node";

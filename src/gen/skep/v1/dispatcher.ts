@@ -478,10 +478,6 @@ export interface SessionState {
   readonly reconnectSpreadMs?:
     | number
     | undefined;
-  /** The highest level that the leader reads. Leaders below level 6 send none. */
-  readonly leaderLevel?:
-    | number
-    | undefined;
   /** The volumes of which this node may have an old copy with writes that the home lacks. */
   readonly newerCopies: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -4041,7 +4037,6 @@ function createBaseSessionState(): SessionState {
     onlyCopies: [],
     diskLimit: undefined,
     reconnectSpreadMs: undefined,
-    leaderLevel: undefined,
     newerCopies: [],
   };
 }
@@ -4080,9 +4075,6 @@ export const SessionState = {
     }
     if (message.reconnectSpreadMs !== undefined) {
       writer.uint32(256).uint32(message.reconnectSpreadMs);
-    }
-    if (message.leaderLevel !== undefined) {
-      writer.uint32(264).uint32(message.leaderLevel);
     }
     for (const v of message.newerCopies) {
       writer.uint32(7682).string(v!);
@@ -4175,13 +4167,6 @@ export const SessionState = {
 
           message.reconnectSpreadMs = reader.uint32();
           continue;
-        case 33:
-          if (tag !== 264) {
-            break;
-          }
-
-          message.leaderLevel = reader.uint32();
-          continue;
         case 960:
           if (tag !== 7682) {
             break;
@@ -4219,7 +4204,6 @@ export const SessionState = {
     message.onlyCopies = object.onlyCopies?.map((e) => e) || [];
     message.diskLimit = object.diskLimit ?? undefined;
     message.reconnectSpreadMs = object.reconnectSpreadMs ?? undefined;
-    message.leaderLevel = object.leaderLevel ?? undefined;
     message.newerCopies = object.newerCopies?.map((e) => e) || [];
     return message;
   },

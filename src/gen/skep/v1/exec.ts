@@ -89,10 +89,6 @@ export interface ExecReport {
     | { readonly $case: "failure"; readonly value: string }
     | { readonly $case: "inputBytesTaken"; readonly value: number }
     | undefined;
-  /** In the first message: the node uses the window of the offer. */
-  readonly hasWindow?:
-    | boolean
-    | undefined;
   /** With a failure: the engine did not respond, so it may have started the command. */
   readonly isOutcomeUnknown?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -571,7 +567,7 @@ export const ExecOrder = {
 };
 
 function createBaseExecReport(): ExecReport {
-  return { report: undefined, hasWindow: undefined, isOutcomeUnknown: undefined };
+  return { report: undefined, isOutcomeUnknown: undefined };
 }
 
 export const ExecReport = {
@@ -598,9 +594,6 @@ export const ExecReport = {
       case "inputBytesTaken":
         writer.uint32(72).uint32(message.report.value);
         break;
-    }
-    if (message.hasWindow !== undefined) {
-      writer.uint32(64).bool(message.hasWindow);
     }
     if (message.isOutcomeUnknown !== undefined) {
       writer.uint32(80).bool(message.isOutcomeUnknown);
@@ -665,13 +658,6 @@ export const ExecReport = {
 
           message.report = { $case: "inputBytesTaken", value: reader.uint32() };
           continue;
-        case 8:
-          if (tag !== 64) {
-            break;
-          }
-
-          message.hasWindow = reader.bool();
-          continue;
         case 10:
           if (tag !== 80) {
             break;
@@ -717,7 +703,6 @@ export const ExecReport = {
     ) {
       message.report = { $case: "inputBytesTaken", value: object.report.value };
     }
-    message.hasWindow = object.hasWindow ?? undefined;
     message.isOutcomeUnknown = object.isOutcomeUnknown ?? undefined;
     return message;
   },

@@ -803,7 +803,7 @@ export interface ContainerStatus {
   readonly health?:
     | string
     | undefined;
-  /** For a task of a site: the last pull for its replacement that has ended on this node, as `prePullKey` names it. */
+  /** From agents up to 0.9, for a leader of 0.7: the last pull for the task's replacement that has ended. */
   readonly prePulled?:
     | string
     | undefined;

@@ -62,7 +62,7 @@ export function withChosen(project: Project, builds: readonly ImageBuild[], runn
   );
 }
 
-export function withChoices(project: Project, choices: readonly ChosenBuild[]): Project {
+function withChoices(project: Project, choices: readonly ChosenBuild[]): Project {
   const byTag = new Map(choices.map((each) => [each.build?.tag, each]));
   const others = project.builds.filter(({ build }) => !byTag.has(build?.tag));
   return { ...project, builds: [...others, ...byTag.values()].slice(-projectEntriesMax) };
@@ -105,4 +105,15 @@ export function withoutBuilds(project: Project, { services, isLocal }: Forgotten
     builds: project.builds.filter((each) => !isForgotten(each)),
     removedServices: [...removed.values()],
   };
+}
+
+/** One build for each tag. That of a removed service takes the place of an outdated choice. */
+export function buildsByTag(project: Project): readonly ChosenBuild[] {
+  const byTag = new Map(project.builds.map((each) => [each.build?.tag, each]));
+  for (const { name, build } of project.removedServices) {
+    const chosen = byTag.get(build?.tag)?.build;
+    if (build && chosen && nextBuildOf(project, name, build).image !== chosen.image)
+      byTag.set(build.tag, { build, replaces: [], declinedBy: [] });
+  }
+  return [...byTag.values()];
 }

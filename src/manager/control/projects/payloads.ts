@@ -3,13 +3,13 @@
 
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { deepEqual, type PayloadKind, payloadName, referencesOf, stackOf } from "../../../model/index.js";
-import { mayWrite, projectConfigOf, releasesOf, revisionOf, type View } from "../../../store/index.js";
+import { projectConfigOf, releasesOf, revisionOf, type View } from "../../../store/index.js";
 
 /** Whether a version that is being removed must stay. */
 export function staysForReleases(view: View, kind: PayloadKind, row: Payload): boolean {
   const stack = stackOf(row.spec) ?? "";
   const isDown = view.table("stackLock").get(stack)?.isRemoval && projectConfigOf(view, stack) !== undefined;
-  return isDown === true && mayWrite(view, "project") && releasedPayloadIds(view, kind, stack).has(row.id);
+  return isDown === true && releasedPayloadIds(view, kind, stack).has(row.id);
 }
 
 export function releasedPayloadIds(view: View, kind: PayloadKind, stack: string): ReadonlySet<string> {

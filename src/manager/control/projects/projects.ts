@@ -5,7 +5,6 @@ import { type ImageBuild, type Project } from "../../../gen/skep/v1/projects.js"
 import { PayloadSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   defaultsLabel,
-  formatProjectLabel,
   isWithin,
   preStartOwnerOf,
   projectConfigData,
@@ -32,7 +31,6 @@ import {
   withoutBuilds,
   withRunning,
 } from "./builds.js";
-import { labelOf } from "./label.js";
 import { updateProject } from "./record.js";
 
 export interface ProjectChange {
@@ -108,7 +106,7 @@ function runningBuildsOf(stack: Stack): Builds {
 function requireConfig(tx: Transaction, project: string, id: string): void {
   if (projectConfigOf(tx, project)) return;
   const name = projectConfigName(project);
-  const labels = { [stackLabel]: project, [projectLabel]: formatProjectLabel(labelOf(projectOf(tx, project))) };
+  const labels = { [stackLabel]: project, [projectLabel]: "{}" };
   const spec = PayloadSpec.fromPartial({ annotations: { name, labels }, data: Buffer.from(projectConfigData) });
   validatePayload("config", spec);
   createPayload(tx, "config", { id, meta: undefined, spec, number: 1 });

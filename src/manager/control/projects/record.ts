@@ -1,42 +1,21 @@
-// Stores the record of a project, keeps its config in step, and forgets the project.
+// Stores the record of a project, and forgets the project when its config is removed.
 
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { Project } from "../../../gen/skep/v1/projects.js";
-import { PayloadSpec } from "../../../gen/skep/v1/specs.js";
-import { deepEqual, formatProjectLabel, parseProjectLabel, projectLabel } from "../../../model/index.js";
-import {
-  mayWrite,
-  projectConfigOf,
-  projectLabelOf,
-  projectOf,
-  projectOfConfig,
-  type Transaction,
-} from "../../../store/index.js";
-import { labelOf, withLabel } from "./label.js";
+import { deepEqual } from "../../../model/index.js";
+import { projectConfigOf, projectOf, projectOfConfig, type Transaction } from "../../../store/index.js";
 
-/** Until every manager reads format 8, only the part in the config's label is stored. */
 export function updateProject(tx: Transaction, name: string, change: (project: Project) => Project): void {
   const before = projectOf(tx, name);
   const after = change(before);
-  if (deepEqual(before, after)) return;
-  if (mayWrite(tx, "project")) tx.put("project", after);
-  const config = projectConfigOf(tx, name);
-  const text = config && formatProjectLabel(labelOf(after));
-  if (config === undefined || text === formatProjectLabel(parseProjectLabel(projectLabelOf(config)))) return;
-  const { name: configName = "", labels } = config.spec?.annotations ?? {};
-  const annotations = { name: configName, labels: { ...labels, [projectLabel]: text } };
-  tx.put("config", { ...config, spec: PayloadSpec.fromPartial({ ...config.spec, annotations }) });
+  if (!deepEqual(before, after)) tx.put("project", after);
 }
 
 /** Follows a client's write of a config. `after` is undefined for a removal. */
 export function recordConfig(tx: Transaction, before: Payload | undefined, after: Payload | undefined): void {
   const name = (after && projectOfConfig(after)) ?? (before && projectOfConfig(before));
-  const row = name === undefined ? undefined : tx.table("project").get(name);
-  if (row === undefined) return;
-  const [old, now] = [before, after].map((each) => parseProjectLabel(projectLabelOf(each)));
-  const isRemoved = projectConfigOf(tx, row.id) === undefined;
-  const changed = isRemoved ? withoutMemory(row) : old && now && withLabel(row, old, now);
-  if (changed && !deepEqual(row, changed)) tx.put("project", changed);
+  if (name !== undefined && tx.table("project").get(name) && !projectConfigOf(tx, name))
+    updateProject(tx, name, withoutMemory);
 }
 
 /**

@@ -16,7 +16,6 @@ import {
   stackOf,
 } from "../../../model/index.js";
 import {
-  mayWrite,
   projectConfigOf,
   releaseId,
   releasesOf,
@@ -44,7 +43,7 @@ interface SpecChange {
 export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): void {
   const { before, after } = change;
   const stack = stackOf(after);
-  if (!stack || after.task?.isOneOff || !mayWrite(tx, "project")) return;
+  if (!stack || after.task?.isOneOff) return;
   const name = after.annotations?.name ?? "";
   const { lock, rollback, target } = operationOn(tx, stack);
   const isRollback = change.isRollback || rollback !== undefined;
@@ -79,7 +78,7 @@ export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): 
 export function recordRemoval(tx: Transaction, service: Service, isDown: boolean): void {
   const spec = specOf(tx, service);
   const stack = stackOf(spec);
-  if (!stack || service.oneOffOf || !mayWrite(tx, "project")) return;
+  if (!stack || service.oneOffOf) return;
   const { name, id } = service;
   const { rollback, target } = operationOn(tx, stack);
   const addresses = (spec.task?.networks ?? []).flatMap(({ target: networkId }) =>

@@ -5,7 +5,7 @@ import type { DeployedFiles } from "../../../gen/skep/v1/projects.js";
 import { Release, type ReleasedService, type StackLock } from "../../../gen/skep/v1/releases.js";
 import { RestartCondition } from "../../../gen/skep/v1/specs.js";
 import { effectiveRestartPolicy, isTerminal, type ReleaseResult, replicasOf, stateOf } from "../../../model/index.js";
-import { mayWrite, projectOf, releaseId, releasesOf, type Transaction } from "../../../store/index.js";
+import { projectOf, releaseId, releasesOf, type Transaction } from "../../../store/index.js";
 import { withSettledFiles } from "../projects/files.js";
 import { updateProject } from "../projects/record.js";
 import { isMinor, memberOf, releaseChanges, Stack } from "./stack.js";
@@ -108,8 +108,7 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
 export function suspendRelease(tx: Transaction, stack: Stack): void {
   const [newest] = stack.releases;
   if (newest?.result !== "deploying") return;
-  const awaitsStart = mayWrite(tx, "release.awaitsStart") || undefined;
-  concludeRelease(tx, { ...newest, awaitsStart }, "interrupted", "the stack was stopped");
+  concludeRelease(tx, { ...newest, awaitsStart: true }, "interrupted", "the stack was stopped");
   settleFiles(tx, stack);
 }
 
@@ -157,7 +156,7 @@ function recordRefusal(tx: Transaction, { name, releases: [newest] }: Stack, { o
 /** Notes whether the last deploy ended without a change and without a release, so that a rollback has nothing to undo. */
 export function markRefusal(tx: Transaction, stack: string, isRefused: boolean): void {
   const [newest] = releasesOf(tx, stack);
-  if (newest && mayWrite(tx, "release.precedesRefusal") && (newest.precedesRefusal ?? false) !== isRefused)
+  if (newest && (newest.precedesRefusal ?? false) !== isRefused)
     tx.put("release", { ...newest, precedesRefusal: isRefused || undefined });
 }
 

@@ -22,19 +22,17 @@ import type { NodeFacts } from "./facts.js";
 
 export function secondWriters(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
   const { before, after, staying, orphans } = change;
-  // A CLI of 0.7 also leaves out the services that it has not selected, so it gets no refusal. @compat 0.7
-  const writers = staying
-    .filter((spec) => orphans?.names.includes(nameOf(spec)) ?? before.includes(spec))
-    .filter((spec) => !isJob(spec) && runs(view, spec));
+  if (orphans === undefined) return [];
+  const writers = staying.filter((spec) => orphans.names.includes(nameOf(spec)) && !isJob(spec) && runs(view, spec));
   if (writers.length === 0) return [];
   return after
-    .filter((spec) => !isJob(spec) && replicasOf(spec) !== 0 && nameOf(spec) !== orphans?.oneOff)
+    .filter((spec) => !isJob(spec) && replicasOf(spec) !== 0 && nameOf(spec) !== orphans.oneOff)
     .flatMap((spec) => {
       const earlier = before.find((old) => nameOf(old) === nameOf(spec) && runs(view, old));
       const known = earlier ? writtenDataOf(earlier).map(({ id }) => id) : [];
       const added = writtenDataOf(spec).filter(({ id, writers }) => !known.includes(id) && writers !== "many");
       return writers.flatMap((orphan) => {
-        const found = added.flatMap((use) => conflictOf(orphan, spec, use, change, facts) ?? []);
+        const found = added.flatMap((use) => conflictOf(orphan, spec, use, orphans.pruneFlag, facts) ?? []);
         return found.find(({ remedies }) => remedies) ?? found.slice(0, 1);
       });
     });
@@ -44,15 +42,14 @@ function conflictOf(
   orphan: ServiceSpec,
   spec: ServiceSpec,
   { id, mount }: DataUse,
-  { orphans }: DataChange,
+  flag: string,
   facts: NodeFacts,
 ): ChangeFinding | undefined {
   const theirs = singleWriterUsesOf(orphan).find((use) => use.id === id);
   if (theirs === undefined || facts.isOnlyRead(id, nameOf(orphan))) return undefined;
   const service = nameOf(spec);
-  const flag = orphans?.pruneFlag ?? "--prune";
   const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(id)} alongside ${service}, which can corrupt a database`;
-  if (orphans && takesOver(orphan, spec, mount.target)) {
+  if (takesOver(orphan, spec, mount.target)) {
     const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
     return { service, text, remedies: [`remove ${nameOf(orphan)} with ${flag}`, share] };
   }

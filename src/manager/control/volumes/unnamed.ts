@@ -22,13 +22,10 @@ import {
   stackOf,
 } from "../../../model/index.js";
 import {
-  agentCan,
   type KeptVolume,
   keptVolumesOf,
-  mayWrite,
   nameKey,
   nodeLevel,
-  requireWritable,
   rowsForChange,
   startedTasksOf,
   type Transaction,
@@ -54,20 +51,11 @@ export function releaseUnnamedVolumes(tx: Transaction, spec: ServiceSpec, releas
 
 /** The first task of this new service, or of its `pre_start` step, sets the files of its anonymous volumes aside. */
 export function renewUnnamedVolumes(tx: Transaction, spec: ServiceSpec, releasedAt: WallTime): void {
-  requireWritable(tx, "volume.keptAt.isRenewed", "renewing anonymous volumes");
   for (const row of keptVolumesOf(tx, spec)) {
     const { service, path, from } = row.keptAt;
     if (from.length === 0 && row.id === keptMount(service, stackOf(spec), path).source)
       tx.put("volume", { ...row, keptAt: { ...row.keptAt, releasedAt, isRenewed: true } });
   }
-}
-
-/** An older node would start with the old files. */
-export function canRenewVolumes(view: View): boolean {
-  return (
-    mayWrite(view, "volume.keptAt.isRenewed") &&
-    [...view.table("node").all()].every((node) => agentCan(node, "composeTools"))
-  );
 }
 
 /**

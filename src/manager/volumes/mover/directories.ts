@@ -3,17 +3,9 @@
 
 import { shellQuote } from "../../../base/index.js";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
-import type { Node } from "../../../gen/skep/v1/objects.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
-import {
-  isBindFolder,
-  isBlankFolder,
-  isFolderPath,
-  isWithin,
-  nodeName,
-  withPlainSlashes,
-} from "../../../model/index.js";
-import { agentCan, mayWrite, nodeNameById, type View } from "../../../store/index.js";
+import { isBindFolder, isBlankFolder, isFolderPath, isWithin, withPlainSlashes } from "../../../model/index.js";
+import { nodeNameById, type View } from "../../../store/index.js";
 import type { Group } from "./group.js";
 
 export function directoriesOf({ volumes }: Pick<Group, "volumes">): readonly Volume[] {
@@ -35,14 +27,10 @@ export function consentBlocker(view: View, group: Pick<Group, "home" | "volumes"
   return `programs on the host may use ${path}, so it moves only with 'skep node update --availability drain --move-directories ${node}' or 'skep volume move ${shellQuote(path)} NODE'`;
 }
 
-/** Why this node can neither send nor receive the group's directories. */
-export function supportBlocker(view: View, group: Group, node: Node): string | undefined {
-  const directories = directoriesOf(group);
-  if (directories.length === 0) return undefined;
-  const odd = directories.find(({ id }) => !isFolderPath(id));
-  if (odd) return `the path ${odd.id} is too long, or is not normalized`;
-  if (!mayWrite(view, "volume.oldCopies")) return "moving a directory needs Skep 0.8 on every manager";
-  return agentCan(node, "moveDirectories") ? undefined : `moving a directory needs Skep 0.8 on ${nodeName(node)}`;
+/** Why no node can send or receive the group's directories. */
+export function oddPathBlocker(group: Pick<Group, "volumes">): string | undefined {
+  const odd = directoriesOf(group).find(({ id }) => !isFolderPath(id));
+  return odd && `the path ${odd.id} is too long, or is not normalized`;
 }
 
 /** `mounted`: what the home has at each path that the group mounts. */

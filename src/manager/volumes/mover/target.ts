@@ -16,7 +16,7 @@ import {
 } from "../../../model/index.js";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.js";
 import { anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.js";
-import { consentBlocker, supportBlocker } from "./directories.js";
+import { consentBlocker, oddPathBlocker } from "./directories.js";
 import { type MoveFacts, noFacts, sourceBlocker, targetBlocker } from "./facts.js";
 import { type Group, groupToMove, isLive, type VolumeConsumer } from "./group.js";
 
@@ -39,10 +39,7 @@ export function plannedMove(view: View, volume: Volume, facts: MoveFacts): Plann
   const reasons: string[] = [];
   for (const node of rankedNodes(view, group)) {
     const reason =
-      nodeBlocker(view, group, node) ??
-      supportBlocker(view, group, node) ??
-      targetBlocker(view, group, node.id, facts) ??
-      pathBlocker(view, group, node);
+      nodeBlocker(view, group, node) ?? targetBlocker(view, group, node.id, facts) ?? pathBlocker(view, group, node);
     if (reason === undefined) return { group, to: node };
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
@@ -53,8 +50,7 @@ export function plannedMove(view: View, volume: Volume, facts: MoveFacts): Plann
 
 /** Why the group cannot move to this node; undefined: it can. */
 export function blockerTo(view: View, group: Group, node: Node, facts = noFacts): string | undefined {
-  const reason =
-    nodeBlocker(view, group, node) ?? supportBlocker(view, group, node) ?? targetBlocker(view, group, node.id, facts);
+  const reason = nodeBlocker(view, group, node) ?? targetBlocker(view, group, node.id, facts);
   return (
     groupBlocker(view, group) ??
     sourceBlocker(view, group, facts) ??
@@ -79,8 +75,8 @@ function groupBlocker(view: View, { home, volumes, users }: Group): string | und
     return "the nodes have not yet reported which copy is the newest";
   const lost = volumes.find(isCopyLost);
   if (lost) return `${dataName(lost.id)} ${lossText(lost, nodeName(node))}`;
-  const unsupported = supportBlocker(view, { home, volumes, users }, node);
-  if (unsupported) return unsupported;
+  const odd = oddPathBlocker({ volumes });
+  if (odd) return odd;
   const { service, path } = volumes.find(({ keptAt }) => keptAt?.from.length)?.keptAt ?? {};
   if (service)
     return `the files of ${service} at ${path} are only moved into it when a new task starts: 'skep service update --force ${service}' starts one`;

@@ -19,7 +19,7 @@ import {
   TooLarge,
   type UntrackedPath,
 } from "../../../project-files/index.js";
-import { areAllNodesNew, requireNewNodes, requireRequestIfBound } from "./large-paths.js";
+import { requireRequestIfBound } from "./large-paths.js";
 import { listOnNodes, localKindOf } from "./path-presence.js";
 import { hiddenNamesOf, mountsInside, type ProjectPath, presentImageOf } from "./project-paths.js";
 import type { MountPlan, PathState } from "./resolve.js";
@@ -69,12 +69,7 @@ export class ContentsReader {
     const { path, stack } = state;
     const selection = await this.#select(state, kind === "copy");
     if (!fitsArchive(selection.entries) && mayStayOnNodes(state, kind)) requireRequestIfBound(state);
-    const requireIndexed = () => requireNewNodes(state, this.#context.client);
-    const allReadIndexed = () => areAllNodesNew(stack, this.#context.client);
-    const packer = new Packer(
-      { ...path, stack, isQuiet: this.#isQuiet, requireIndexed, allReadIndexed },
-      this.#context,
-    );
+    const packer = new Packer({ ...path, stack, isQuiet: this.#isQuiet }, this.#context);
     await packer.scan(selection.entries);
     const present = presentImageOf(path) ?? (kind === "synced" ? await this.#withheldVersion(state) : undefined);
     if (present && localKindOf(path.path) === undefined) {

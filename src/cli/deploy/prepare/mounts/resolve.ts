@@ -124,16 +124,12 @@ function isUnknown({ path, found }: PathState): boolean {
   return found.every(({ Lacking }) => Lacking === 0) || (path.isBound && found.some(({ Unknown }) => Unknown > 0));
 }
 
-function plansFor({ path: { source, shown, present }, found }: PathState) {
+function plansFor({ path: { source, shown } }: PathState) {
   const bind = (reason: string): MountPlan => ({ kind: "bind", source, reason });
-  const leftBehind = (reason: string): MountPlan => ({ ...bind(reason), isLeftBehind: true });
-  // @compat 0.7: its swarm may still have nodes that cannot receive files.
-  const blocker = present ? undefined : found.find(({ Obstacle }) => Obstacle)?.Obstacle;
-  const sent = (plan: MountPlan): MountPlan => (blocker ? leftBehind(blocker) : plan);
   return {
     bind,
-    leftBehind,
-    copy: (reason: string) => sent({ kind: "copy", source: shown, reason }),
-    synced: (reason: string) => sent({ kind: "synced", source, reason }),
+    leftBehind: (reason: string): MountPlan => ({ ...bind(reason), isLeftBehind: true }),
+    copy: (reason: string): MountPlan => ({ kind: "copy", source: shown, reason }),
+    synced: (reason: string): MountPlan => ({ kind: "synced", source, reason }),
   };
 }
