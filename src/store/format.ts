@@ -10,7 +10,7 @@ import type { View } from "./view.js";
  * The highest level this version reads. A manager announces it; the swarm's level is the lowest that a manager
  * announced.
  */
-export const newestLevel = 9;
+export const newestLevel = 10;
 
 /**
  * The fields stored since a level above 1, by path: the table, then the fields. `enum TaskState.NAME` is a new value.

@@ -47,6 +47,7 @@ describe("every field in proto/ beyond format 1", () => {
     { paths: pathsIn("format-6.txt"), levels: [6] },
     { paths: pathsIn("format-7.txt"), levels: [7] },
     { paths: pathsIn("format-8.txt"), levels: [8] },
+    { paths: pathsIn("format-9.txt"), levels: [9] },
   ];
   const levelsOf = (path: string) => released.find(({ paths }) => paths.has(path))?.levels ?? [newestLevel];
   const added = storedPaths().filter(({ path }) => !first.has(path));
