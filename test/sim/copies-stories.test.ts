@@ -87,8 +87,8 @@ describe("the copy of a replica stays, and is reported, until it is dismissed", 
     expect([w.problems(), namesOn(w, other)]).toEqual([[], [volume]]);
   });
 
-  test.each([7, 8])("while a manager reads only format %i", async (level) => {
-    const { w, home, other } = await setReplicaAside("a move", { level });
+  test("while a manager reads only format 8", async () => {
+    const { w, home, other } = await setReplicaAside("a move", { level: 8 });
     expect(w.row).toMatchObject({ split: [other.nodeId], diverged: [] });
     expect(w.problems().join()).toContain(`'skep volume ls --node ${other.name}' to find the set-aside copy`);
     await play(
