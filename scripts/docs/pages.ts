@@ -4,6 +4,7 @@ import { openApiDocument } from "./api.js";
 import { apiPage } from "./api-page.js";
 import { commandsPage, daemonPage } from "./commands.js";
 import { composePage } from "./compose.js";
+import { defaultsPage } from "./defaults.js";
 import { labelsPage } from "./labels.js";
 import { limitsPage } from "./limits.js";
 import { logLinesPage } from "./log-lines.js";
@@ -21,6 +22,7 @@ export const generatedPages: Readonly<Record<string, () => string>> = {
   "docs/reference/commands.md": commandsPage,
   "docs/reference/compose.md": composePage,
   "docs/reference/daemon.md": daemonPage,
+  "docs/reference/defaults.md": defaultsPage,
   "docs/reference/labels.md": labelsPage,
   "docs/reference/limits.md": () => limitsPage(sources()),
   "docs/reference/log-lines.md": () => logLinesPage(sources()),

@@ -9,7 +9,7 @@ import {
   defaultDataPathPort,
   defaultSubnetSize,
   heartbeatMsOf,
-  upgradedDataPolicy,
+  settingOf,
 } from "../model/index.js";
 import {
   computed,
@@ -113,6 +113,8 @@ export const swarmSpec = table("swarm.Spec", {
   TaskDefaults: struct("taskDefaults", taskDefaults),
   EncryptionConfig: struct("encryption", encryption),
   ACME: object("acme", acmeConfig, skepOnly),
+  /** The version that gives absent settings their values, such as `0.10`. `latest` is stored as a version. */
+  Defaults: omitEmptyText("defaults", skepOnly),
   DataPolicy: omitEmptyText("dataPolicy", skepOnly),
   Rebalance: omitEmptyText("rebalance", skepOnly),
   /** The addresses and subnets whose forwarding headers the sites keep. An update without the field keeps the list. */
@@ -172,7 +174,8 @@ function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpe
     taskDefaults: from.has("TaskDefaults") ? asked.taskDefaults : stored?.taskDefaults,
     // An upgraded swarm shows a policy without storing it, and clients send it back.
     dataPolicy:
-      !dataPolicy || dataPolicy === (stored?.dataPolicy ?? upgradedDataPolicy) ? stored?.dataPolicy : dataPolicy,
+      !dataPolicy || dataPolicy === settingOf("data-policy", { spec: stored }) ? stored?.dataPolicy : dataPolicy,
+    defaults: asked.defaults || stored?.defaults,
     rebalance: asked.rebalance || stored?.rebalance,
     proxyProtocol: from.has("ProxyProtocol") ? asked.proxyProtocol : stored?.proxyProtocol,
     trustedProxies: from.has("TrustedProxies") ? asked.trustedProxies : stored?.trustedProxies,
@@ -214,7 +217,7 @@ export interface JoinTokens {
 /** Encodes the cluster. It shows the data policy that is in effect, and the heartbeat period for this many nodes. */
 export function encodeClusterInfo(cluster: Cluster, nodes: number): ClusterInfo {
   const dispatcher = { heartbeatPeriod: wallTime(heartbeatMsOf(cluster.spec, nodes)) };
-  const dataPolicy = cluster.spec?.dataPolicy ?? upgradedDataPolicy;
+  const dataPolicy = settingOf("data-policy", cluster);
   return encode(clusterInfo, { ...cluster, spec: cluster.spec && { ...cluster.spec, dispatcher, dataPolicy } });
 }
 

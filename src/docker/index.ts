@@ -27,6 +27,7 @@ export * from "./cluster.js";
 export type * from "./common.js";
 export type * from "./container.js";
 export * from "./convergence.js";
+export * from "./defaults.js";
 export { differences } from "./differences.js";
 export * from "./enum-names.js";
 export type { Labels } from "./fields.js";

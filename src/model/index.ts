@@ -33,6 +33,7 @@ export { loginAuthFor, loginId, loginServer } from "./cluster/login.js";
 export type { Quorum, QuorumManager } from "./cluster/quorum.js";
 export { type RegistryFault, registryFaultOf } from "./cluster/registry-errors.js";
 export { certificatesIn, trustedRoots } from "./cluster/roots.js";
+export * from "./cluster/versioned-defaults.js";
 export * from "./cluster/webhooks.js";
 export * from "./duration.js";
 export { deepEqual, isDirty, replacesAllTasks } from "./equal.js";

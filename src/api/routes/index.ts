@@ -10,6 +10,7 @@ import { scheduledBackupRoutes } from "./backups/backups.js";
 import { backupRestoreRoutes } from "./backups/restores.js";
 import { certificateRoutes } from "./certificates.js";
 import { containerRoutes } from "./containers.js";
+import { defaultsRoutes } from "./defaults.js";
 import { distributionRoutes } from "./distribution.js";
 import { drillRoutes } from "./drill.js";
 import { execRoutes } from "./exec.js";
@@ -52,6 +53,7 @@ import { swarmVolumeRoutes } from "./volumes/swarm.js";
 export const routes: readonly Route[] = [
   ...systemRoutes,
   ...swarmRoutes,
+  ...defaultsRoutes,
   ...nodeRoutes,
   ...serviceRoutes,
   ...historyRoutes,

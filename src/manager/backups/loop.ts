@@ -11,6 +11,7 @@ import {
   type ScheduledBackups,
   type SetupRequest,
   type SetupStep,
+  settingOf,
   type TargetProbe,
 } from "../../model/index.js";
 import {
@@ -86,11 +87,11 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
       if (!cluster?.backups) return "";
       const chosen = {
         ...(verify && { verify }),
-        ...(savesCheckouts !== undefined && { savesCheckouts: savesCheckouts || undefined }),
+        ...(savesCheckouts !== undefined && { savesCheckouts }),
       };
       tx.put("cluster", { ...cluster, backups: { ...cluster.backups, ...chosen } });
       // As after `backup init`, the first backup does not wait for its schedule.
-      if (savesCheckouts && !cluster.backups.savesCheckouts)
+      if (savesCheckouts && settingOf("checkouts", cluster) === "off")
         for (const { id, checkout, pattern, blocker } of backupPlansOf(tx))
           if (checkout && pattern && blocker?.kind !== "fault")
             change(tx, id, ({ requested }) => ({ requested: requested + 1 }));

@@ -13,6 +13,7 @@ import {
   type View,
 } from "../../store/index.js";
 import { checkWildcardsKept } from "./certificates/wildcards.js";
+import { withStorableDefaults } from "./defaults.js";
 import { outOfSequence } from "./version.js";
 import { checkWebhookSecrets } from "./webhooks.js";
 import type { Writes } from "./write.js";
@@ -65,15 +66,15 @@ export class ClusterControl {
 
   /** Replaces the whole spec, and rotates tokens and the root if asked to. */
   async update(requestId: string, version: number, asked: ClusterSpec, rotate: TokenRotation): Promise<void> {
-    const spec = withoutEmptyWebhooks(asked);
-    validateCluster(spec);
+    validateCluster(asked);
     // A repeated request has an old version. It must get its first answer, so only the write refuses the version.
     const isCurrent = this.#store.cluster?.meta?.version === version;
-    const settings = isCurrent ? await this.#settingsFor(spec.ca) : undefined;
+    const settings = isCurrent ? await this.#settingsFor(asked.ca) : undefined;
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
       if (cluster === undefined) throw rpcError("NotFound", "no cluster");
       if (settings === undefined || cluster.meta?.version !== version) throw outOfSequence();
+      const spec = withStorableDefaults(tx, withoutEmptyWebhooks(asked));
       checkWebhookSecrets(tx, spec);
       checkAccountBinding(tx, spec);
       if (spec.acme?.dns) requireWritable(tx, "cluster.spec.acme.dns", "--acme-dns-domain");

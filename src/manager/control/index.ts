@@ -43,6 +43,7 @@ export { findCredential, serverNamesIn } from "./access/credentials.js";
 export { lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
 export { type CertificateAuthority } from "./cluster.js";
 export { Control } from "./control.js";
+export { latestDefaultsOf } from "./defaults.js";
 export { demotionError } from "./demotion.js";
 export { refuseInDrill } from "./drill.js";
 export { findNetwork, findNode, findService, findTask } from "./find.js";

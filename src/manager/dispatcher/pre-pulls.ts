@@ -3,7 +3,15 @@
 import type { PrePull } from "../../gen/skep/v1/dispatcher.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { isUpdating, isWanted, loginAuthFor, needsPrePull, pullPolicyOf, sharesContainer } from "../../model/index.js";
+import {
+  isUpdating,
+  isWanted,
+  loginAuthFor,
+  needsPrePull,
+  pullPolicyOf,
+  settingOf,
+  sharesContainer,
+} from "../../model/index.js";
 import { specOf, successorToPullFor, taskSpecOf, type View } from "../../store/index.js";
 
 /**
@@ -55,5 +63,7 @@ function prePullOf(view: View, serviceId: string, { task, annotations }: Service
 
 /** Returns the spec version to which a node ties its backoff after failed pulls, or undefined if the swarm has none. */
 export function backoffVersionOf(view: View, serviceId: string): number | undefined {
-  return view.cluster?.spec?.pullBackoff === "on" ? view.table("service").get(serviceId)?.specVersion : undefined;
+  return settingOf("pull-backoff", view.cluster) === "on"
+    ? view.table("service").get(serviceId)?.specVersion
+    : undefined;
 }

@@ -13,6 +13,7 @@ import {
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
+  changesDataPolicy,
   deepEqual,
   fallbackRevisionOf,
   hasDiskFault,
@@ -84,7 +85,7 @@ export class ChangeFilter {
     // A paused update gets its last good revision once the store can keep it.
     if (row?.level !== previous?.level)
       for (const service of this.#view.table("service").all()) if (hasUpdate(service)) queue.addRecount(service.id);
-    if (row?.spec?.dataPolicy === previous?.spec?.dataPolicy) return;
+    if (!changesDataPolicy(previous, row)) return;
     for (const service of this.#view.table("service").all()) {
       if (hasLocalMounts(specOf(this.#view, service))) queue.addService(service.id);
     }

@@ -3,6 +3,7 @@
 import { ClusterSpec } from "../../gen/skep/v1/specs.js";
 import { seconds } from "../duration.js";
 import { clusterName } from "../validation/cluster.js";
+import { latestDefaults } from "./versioned-defaults.js";
 
 export const defaultHistoryLimit = 5;
 /** 90 days. */
@@ -44,6 +45,7 @@ export function initialClusterSpec(asked: ClusterSpec = ClusterSpec.fromPartial(
     ...(asked.diskLimit && { diskLimit: asked.diskLimit }),
     ...(asked.pullBackoff && { pullBackoff: asked.pullBackoff }),
     ...(asked.siteConnections && { siteConnections: asked.siteConnections }),
+    ...(asked.defaults && { defaults: asked.defaults === "latest" ? latestDefaults() : asked.defaults }),
   };
 }
 

@@ -2,6 +2,7 @@
 
 import { isAddress, millis, parseCidr, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { defaultsVersions } from "../cluster/versioned-defaults.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { rebalanceMode } from "../labels/placement.js";
 import { validateTrafficEncryption } from "../networks/addressing.js";
@@ -48,6 +49,7 @@ export function validateCluster(spec: ClusterSpec): void {
   if (spec.acme) validateAcme(spec.acme);
   validateProxies("TrustedProxies", spec.trustedProxies?.subnets ?? []);
   validateProxies("ProxyProtocol", spec.proxyProtocol?.subnets ?? []);
+  validateChoice("Defaults", spec.defaults, [...defaultsVersions.map(({ version }) => version), "latest"]);
   validateDataPolicy("DataPolicy", spec.dataPolicy);
   validateDiskLimit(spec.diskLimit);
   validateTrafficEncryption(spec.trafficEncryption);
@@ -69,7 +71,10 @@ export function validateCluster(spec: ClusterSpec): void {
 function validateChoice(field: string, value: string | undefined, choices: readonly string[]): void {
   if (!value || choices.includes(value)) return;
   const asked = JSON.stringify(value.slice(0, 64));
-  throw rpcError("InvalidArgument", `${field} must be ${choices.join(" or ")}, not ${asked}`);
+  throw rpcError(
+    "InvalidArgument",
+    `${field} must be ${choices.slice(0, -1).join(", ")} or ${choices.at(-1)}, not ${asked}`,
+  );
 }
 
 /** @limit Sites: addresses and subnets in `--trusted-proxy`, and in `--proxy-protocol` */

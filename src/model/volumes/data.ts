@@ -3,6 +3,7 @@
 import { rpcError } from "../../base/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
 import { MountType, type PortConfig, PublishMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { settingOf } from "../cluster/versioned-defaults.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 import { allMountsOf, dataUsesOf, dataWriters, hasOneSlot, isDataSource, isLocalMount } from "./uses.js";
@@ -21,16 +22,19 @@ export const dataPolicy = defineLabel({
   help: 'Action when a task cannot stay with its data ("follow", "pin", "prefer")',
 });
 
-/** The default of a swarm that an earlier release made. Its tasks fail over as they did before. */
-export const upgradedDataPolicy = "prefer";
-
 export function dataPolicyOf(spec: ServiceSpec, cluster: Cluster | undefined): DataPolicy {
-  return dataPolicy.of(spec) ?? asPolicy(cluster?.spec?.dataPolicy) ?? upgradedDataPolicy;
+  return settingOf("data-policy", cluster, dataPolicy.of(spec)) as DataPolicy;
 }
 
 /** Whether somebody has accepted that the service starts without its data. An upgrade's default is no such choice. */
 export function hasChosenPrefer(spec: ServiceSpec, cluster: Cluster | undefined): boolean {
   return (dataPolicy.of(spec) ?? cluster?.spec?.dataPolicy) === "prefer";
+}
+
+/** Whether `dataPolicyOf` or `hasChosenPrefer` may give another result after this change of the cluster. */
+export function changesDataPolicy(before: Cluster | undefined, after: Cluster | undefined): boolean {
+  const isChosenAnew = before?.spec?.dataPolicy !== after?.spec?.dataPolicy;
+  return isChosenAnew || settingOf("data-policy", before) !== settingOf("data-policy", after);
 }
 
 /** Whether the service's own label `pin` binds all its replicas and folders. */

@@ -6,6 +6,7 @@ import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { ReplicaCopies } from "../../gen/skep/v1/volume.js";
 import {
+  changesDataPolicy,
   departedAsRow,
   hasLocalMounts,
   isBindFolder,
@@ -74,7 +75,7 @@ export class ReplicaTracker {
       this.#noteService(change.id);
       this.#reviewAll();
     } else if (change.table === "cluster") {
-      if (change.row?.spec?.dataPolicy !== change.previous?.spec?.dataPolicy) this.rebuild();
+      if (changesDataPolicy(change.previous, change.row)) this.rebuild();
     } else if (change.table === "node") {
       if (change.row === undefined) this.#reviewAll();
       if (isResponsive(change.row) !== isResponsive(change.previous)) this.#noteNode(change.id);

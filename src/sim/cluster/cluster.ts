@@ -8,6 +8,7 @@ import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { findNode, findService } from "../../manager/control/index.js";
 import type { LeaderRuntime, ManagerFiles, ManagerOptions } from "../../manager/index.js";
+import { type DefaultsVersion } from "../../model/index.js";
 import { revisionOf, type Store, type Transaction } from "../../store/index.js";
 import { SeededRandom } from "../random.js";
 import { VirtualClock } from "../time.js";
@@ -39,6 +40,8 @@ export interface SimClusterOptions {
   readonly areManagersHosts?: boolean;
   /** The level of the stored format. The host of m1 announces it, and so keeps the swarm there. */
   readonly level?: number;
+  /** As for `swarm init --defaults`. */
+  readonly defaults?: DefaultsVersion | undefined;
   readonly engine?: EmbeddedOptions;
   /** The delay in one direction. */
   readonly linkDelayMs?: number;
@@ -108,7 +111,9 @@ export class SimCluster {
   static async start(options: SimClusterOptions = {}): Promise<SimCluster> {
     const cluster = new SimCluster(options);
     const { managers = 1, hosts = 3, areManagersHosts = managers > 1 } = options;
-    await cluster.do(cluster.manager.init(NodeAvailability[areManagersHosts ? "ACTIVE" : "DRAIN"], options.level));
+    await cluster.do(
+      cluster.manager.init(NodeAvailability[areManagersHosts ? "ACTIVE" : "DRAIN"], options.level, options.defaults),
+    );
     await cluster.eventually("the manager leads", () => cluster.manager.leading !== undefined, startMaxMs);
     const { nodeId } = cluster.manager;
     const clusterId = cluster.store.cluster?.id ?? "";

@@ -13,6 +13,7 @@ import {
   isOnNode,
   isWanted,
   isWithin,
+  savesCheckouts,
 } from "../../model/index.js";
 import type { View } from "../view.js";
 import { type MountedPath, mountedPathsOf } from "../volumes/paths.js";
@@ -43,7 +44,7 @@ export function homedDirectories(view: View): readonly string[] {
 
 /** One for each stack with bind mounts. It reads every service. */
 export function checkoutsOf(view: View): readonly Checkout[] {
-  const isOn = view.cluster?.backups?.savesCheckouts;
+  const isOn = savesCheckouts(view.cluster);
   const mounted = mountedPathsOf(view);
   const homed = mounted.length > 0 ? homedDirectories(view) : [];
   return [...groupBy(mounted, ({ stack }) => stack)].map(([stack, own]) => {

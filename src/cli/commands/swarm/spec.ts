@@ -1,6 +1,8 @@
 // The flags for the cluster's settings, and the spec that they produce from the current one.
+
 import { decodeLeniently } from "../../../base/index.js";
 import type { ExternalCA, SwarmSpec } from "../../../docker/index.js";
+import { defaultsVersions } from "../../../model/index.js";
 import { CliError } from "../../errors.js";
 import { int, list, oneOf, uint } from "../../flags/basic.js";
 import type { FlagValues } from "../../flags/flag.js";
@@ -17,6 +19,10 @@ export const specFlags = {
     ["follow", "pin", "prefer"],
     'Default for a task that must leave its volume\'s node: "follow" (move the volume too), ' +
       '"pin" (wait for that node) or "prefer" (start elsewhere without the data)',
+  ),
+  defaults: oneOf(
+    [...defaultsVersions.map(({ version }) => version), "latest"],
+    'Version of Skep whose defaults apply, such as "0.10", or "latest" for all current safeguards',
   ),
   rebalance: oneOf(
     ["auto", "manual"],
@@ -51,6 +57,7 @@ export const emptySpec: SwarmSpec = {
 /** `fallbackCert`: the root for an external CA that names none of its own. */
 export async function editedSpec(spec: SwarmSpec, flags: SpecValues, io: Io, fallbackCert = ""): Promise<SwarmSpec> {
   if (flags["data-policy"] === "") throw new CliError("--data-policy must be follow, pin or prefer");
+  if (flags.defaults === "") throw new CliError("--defaults must be a version such as 0.10, or latest");
   if (flags.rebalance === "") throw new CliError("--rebalance must be auto or manual");
   const { "snapshot-interval": interval, "max-snapshots": kept, "external-ca": cas } = flags;
   const { SnapshotInterval, KeepOldSnapshots, ...raft } = spec.Raft;
@@ -80,6 +87,7 @@ export async function editedSpec(spec: SwarmSpec, flags: SpecValues, io: Io, fal
     EncryptionConfig: { AutoLockManagers: flags.autolock ?? spec.EncryptionConfig.AutoLockManagers },
     ...(await editedAcme(spec, flags, io)),
     ...(flags["data-policy"] !== undefined && { DataPolicy: flags["data-policy"] }),
+    ...(flags.defaults !== undefined && { Defaults: flags.defaults }),
     ...(proxies && { TrustedProxies: proxies }),
     ...(balancers && { ProxyProtocol: balancers }),
     ...(flags.rebalance !== undefined && { Rebalance: flags.rebalance }),

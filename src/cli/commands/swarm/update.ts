@@ -46,6 +46,7 @@ export const update = verb({
     if (flags["traffic-encryption"] === "") throw new CliError("--traffic-encryption must be auto, always or off");
     const swarm = await client.get<Swarm>("/swarm");
     const own = definedFields({
+      Defaults: flags.defaults,
       TrafficEncryption: flags["traffic-encryption"],
       DiskLimit: flags["disk-limit"],
       PullBackoff: flags["pull-backoff"],

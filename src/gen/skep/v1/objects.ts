@@ -1143,7 +1143,7 @@ export interface BackupSettings {
   readonly replacedBy?:
     | string
     | undefined;
-  /** The backups include the paths that projects mount from checkouts on the nodes. */
+  /** The backups include the paths that projects mount from checkouts on the nodes. Absent: see ClusterSpec.defaults. */
   readonly savesCheckouts?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

@@ -701,7 +701,7 @@ export interface ClusterSpec {
   readonly acme?:
     | AcmeConfig
     | undefined;
-  /** For services without the label skep.data: follow, pin or prefer. Absent: prefer, as in a swarm that was upgraded. */
+  /** For services without the label skep.data: follow, pin or prefer. Absent: see defaults. */
   readonly dataPolicy?:
     | string
     | undefined;
@@ -730,12 +730,16 @@ export interface ClusterSpec {
   readonly trafficEncryption?:
     | string
     | undefined;
-  /** Whether a node spaces out the failing pulls that count against a rate limit: on or off. Absent: off. */
+  /** Whether a node spaces out the failing pulls that count against a rate limit: on or off. Absent: see defaults. */
   readonly pullBackoff?:
     | string
     | undefined;
-  /** How many clients the proxy of a small host accepts: auto, which follows its memory, or max. Absent: max. */
-  readonly siteConnections?: string | undefined;
+  /** How many clients the proxy of a small host accepts: auto, which follows its memory, or max. Absent: see defaults. */
+  readonly siteConnections?:
+    | string
+    | undefined;
+  /** The version of Skep that gives each absent setting its value, such as 0.10. Never latest. Absent: 0.9. */
+  readonly defaults?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6113,6 +6117,7 @@ function createBaseClusterSpec(): ClusterSpec {
     trafficEncryption: undefined,
     pullBackoff: undefined,
     siteConnections: undefined,
+    defaults: undefined,
   };
 }
 
@@ -6171,6 +6176,9 @@ export const ClusterSpec = {
     }
     if (message.siteConnections !== undefined) {
       writer.uint32(9210).string(message.siteConnections);
+    }
+    if (message.defaults !== undefined) {
+      writer.uint32(9602).string(message.defaults);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6309,6 +6317,13 @@ export const ClusterSpec = {
 
           message.siteConnections = reader.string();
           continue;
+        case 1200:
+          if (tag !== 9602) {
+            break;
+          }
+
+          message.defaults = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6360,6 +6375,7 @@ export const ClusterSpec = {
     message.trafficEncryption = object.trafficEncryption ?? undefined;
     message.pullBackoff = object.pullBackoff ?? undefined;
     message.siteConnections = object.siteConnections ?? undefined;
+    message.defaults = object.defaults ?? undefined;
     return message;
   },
 };

@@ -17,6 +17,7 @@ import {
   mayBeSettings,
   type NodeCopies,
   type NodeVolumes,
+  savesCheckouts,
 } from "../../../model/index.js";
 import {
   allowsNode,
@@ -78,8 +79,8 @@ function directoriesToCheck(view: View): readonly string[] {
   const { backups } = view.cluster ?? {};
   // A restored swarm needs these homes to restore their data.
   if (backups?.isSuspended || !mayWrite(view, "volume.provisionalHome")) return [];
-  const homed = backups?.savesCheckouts ? homedDirectories(view) : [];
-  const homeless = (backups?.savesCheckouts ? mountedPathsOf(view) : []).flatMap((each) =>
+  const homed = savesCheckouts(view.cluster) ? homedDirectories(view) : [];
+  const homeless = (savesCheckouts(view.cluster) ? mountedPathsOf(view) : []).flatMap((each) =>
     ownerOf(view, each) && !view.table("volume").get(each.path) && !homed.some((home) => isWithin(each.path, home))
       ? each.path
       : [],
@@ -130,9 +131,9 @@ function review(tx: Transaction, row: Volume, mounted: readonly MountedPath[], r
     return tx.put("volume", { ...row, provisionalHome: undefined });
   const isLost = isCopyLost(row) || !responses.some(({ node, copies }) => node.id === row.home && copies);
   // A fresh clone on another node must not take the place of data that a restore can bring back.
-  if (isLost && tx.cluster?.backups?.savesCheckouts && tx.table("backup").get(row.id)?.last) return;
+  if (isLost && savesCheckouts(tx.cluster) && tx.table("backup").get(row.id)?.last) return;
   // The home outlasts `down`, and a deploy from another checkout, whose project directory no longer contains the path.
   const isOwned = mounted.some((each) => ownerOf(tx, { ...each, isInProject: true }));
-  const isNeeded = tx.cluster?.backups?.savesCheckouts && (mounted.length === 0 || isOwned);
+  const isNeeded = savesCheckouts(tx.cluster) && (mounted.length === 0 || isOwned);
   if (!isNeeded || holdersOf(row.id, responses).some(({ node }) => node.id !== row.home)) tx.delete("volume", row.id);
 }

@@ -8,7 +8,7 @@ import {
   type ProxySettings,
   type ProxySite,
 } from "../../../gen/skep/v1/sites.js";
-import { canaryWeight, deepEqual } from "../../../model/index.js";
+import { canaryWeight, deepEqual, settingOf } from "../../../model/index.js";
 import {
   acmeThumbprintOf,
   certificateFor,
@@ -68,7 +68,7 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
   const rules = new Map(ruled.rules.map((each) => [each.serviceId, kept(each, before.rules.get(each.serviceId))]));
   const trustedProxies = view.cluster?.spec?.trustedProxies?.subnets ?? [];
   const proxyProtocol = view.cluster?.spec?.proxyProtocol;
-  const fitsMemory = view.cluster?.spec?.siteConnections === "auto" || undefined;
+  const fitsMemory = settingOf("site-connections", view.cluster) === "auto" || undefined;
   const acmeThumbprint = acmeThumbprintOf(view);
   const settings = kept({ trustedProxies, proxyProtocol, fitsMemory, acmeThumbprint }, before.settings);
   const isSame =

@@ -14,6 +14,7 @@ import {
   localDataOf,
   type Note,
   nextRunMs,
+  savesCheckouts,
   verifyModeOf,
 } from "../../../model/index.js";
 import {
@@ -45,7 +46,7 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
     At: timeText(nowMs),
     State,
     ...(settings && { Target: settings.target, Verify: verifyModeOf(settings) }),
-    ...(settings?.savesCheckouts && { Checkouts: true }),
+    ...(savesCheckouts(view.cluster) && { Checkouts: true }),
     Backups: shown.map((plan) => backupStatusOf(view, plan, nowMs)).sort((a, b) => compareNatural(a.Name, b.Name)),
     ...(names === undefined && { Unsaved: unsavedData(view, plans) }),
     ...(paths.length > 0 && { UnsavedPaths: paths }),

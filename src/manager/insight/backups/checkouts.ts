@@ -1,12 +1,12 @@
 // Lists the bind mounts that no task writes, and that no backup holds. Pure.
 
 import type { UnsavedPath } from "../../../docker/index.js";
-import { backupSchedule, backupUnsaved } from "../../../model/index.js";
+import { backupSchedule, backupUnsaved, savesCheckouts } from "../../../model/index.js";
 import { type BackupPlan, type CheckoutPath, checkoutsOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
 export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly UnsavedPath[] {
-  const isOn = view.cluster?.backups?.savesCheckouts ?? false;
+  const isOn = savesCheckouts(view.cluster);
   const others = checkoutsOf(view).flatMap(({ others }) => others.map((each) => [each, reasonOf(each, isOn)] as const));
   const left = plans.flatMap(({ checkout, record, blocker }) =>
     (checkout?.paths ?? []).map((each) => {
@@ -28,10 +28,10 @@ export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly
     .sort((a, b) => compareNatural(a.Name, b.Name));
 }
 
-function reasonOf({ role, isInProject, isDeclined }: CheckoutPath, savesCheckouts: boolean): string {
+function reasonOf({ role, isInProject, isDeclined }: CheckoutPath, isOn: boolean): string {
   if (!isInProject) return role === "data" ? "it is data without a home node" : "it is a host path";
   if (isDeclined) return `the label ${backupSchedule.name} or ${backupUnsaved.name} excludes it`;
-  return savesCheckouts
+  return isOn
     ? "the project's files are backed up on another node"
     : "it is in a checkout on the node: run 'skep backup update --checkouts on'";
 }

@@ -1,7 +1,7 @@
 // Suggests a fix when a registry refuses the pull of a task's image.
 
 import { parseImage } from "../../../base/index.js";
-import { isRejectedUnstarted, registryFaultOf } from "../../../model/index.js";
+import { isRejectedUnstarted, registryFaultOf, settingOf } from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
 
 /** The words of Docker Hub, Distribution, GitHub, GitLab, Amazon, Google and Azure, through both image stores. */
@@ -26,7 +26,7 @@ export function loginHints(
       return [
         `${login}, because a login has a rate limit of its own`,
         "wait until the registry's limit resets",
-        ...(view.cluster?.spec?.pullBackoff === "on" ? [] : [backoffHint]),
+        ...(settingOf("pull-backoff", view.cluster) === "on" ? [] : [backoffHint]),
       ];
     if (fault === "silent" || !refusal.test(Error)) return [];
     return [

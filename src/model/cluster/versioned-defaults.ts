@@ -1,0 +1,90 @@
+// The defaults that `--defaults VERSION` selects.
+//
+// - A setting has its explicit value, else that of the swarm's version, else that of 0.9.
+// - Only `settingOf` applies the version. All other code asks it for a setting.
+// - Every row has an override, and the values of a released version never change.
+
+import { compareVersions } from "../../base/index.js";
+import type { BackupSettings } from "../../gen/skep/v1/objects.js";
+import type { ClusterSpec } from "../../gen/skep/v1/specs.js";
+
+/** Oldest first. `level`: the stored format that every manager must support. */
+export const defaultsVersions = [
+  { version: "0.9", level: 10 },
+  { version: "0.10", level: 10 },
+] as const;
+export type DefaultsVersion = (typeof defaultsVersions)[number]["version"];
+
+/** The parts of the cluster that settings depend on. */
+export interface SwarmSettings {
+  readonly spec?: Partial<ClusterSpec> | undefined;
+  readonly backups?: Partial<BackupSettings> | undefined;
+}
+
+export interface DefaultRow {
+  /** The default of 0.9, and that of each later version which changed it. */
+  readonly values: { readonly "0.9": string } & { readonly [version in DefaultsVersion]?: string };
+  /** The effect of the newest value, for the manual and for `swarm update`. */
+  readonly effect: string;
+  /** The flag or label that sets an explicit value. */
+  readonly override: string;
+  /** The page that describes the setting, relative to `docs/reference`. */
+  readonly page: string;
+  /** The explicit value, if the swarm stores the override. Callers of `settingOf` pass any other. */
+  readonly stored?: (swarm: SwarmSettings) => string | undefined;
+}
+
+export const defaultRows = {
+  checkouts: {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "Backups include the paths that projects mount from checkouts on the nodes.",
+    override: "skep backup update --checkouts",
+    page: "backups.md#project-files",
+    stored: ({ backups }) =>
+      backups?.savesCheckouts === undefined ? undefined : backups.savesCheckouts ? "on" : "off",
+  },
+  "pull-backoff": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "A node waits up to 30 minutes between failing pulls that count against a registry's rate limit.",
+    override: "skep swarm update --pull-backoff",
+    page: "deploys.md#registry-logins",
+    stored: ({ spec }) => spec?.pullBackoff,
+  },
+  "site-connections": {
+    values: { "0.9": "max", "0.10": "auto" },
+    effect: "The proxy of a host with less than 4 GB accepts only as many connections as its memory can hold.",
+    override: "skep swarm update --site-connections",
+    page: "sites.md#the-proxy-on-each-node",
+    stored: ({ spec }) => spec?.siteConnections,
+  },
+  "data-policy": {
+    values: { "0.9": "prefer", "0.10": "follow" },
+    effect: "A task never starts without its volume. Swarms created by 0.3 or later already have this policy.",
+    override: "skep swarm update --data-policy",
+    page: "../guides/storage.md",
+    stored: ({ spec }) => spec?.dataPolicy,
+  },
+} as const satisfies Readonly<Record<string, DefaultRow>>;
+
+export type SettingName = keyof typeof defaultRows;
+
+/** The value of a setting in this swarm. `explicit` is that of a command's flag or a service's label, and wins. */
+export function settingOf(name: SettingName, swarm: SwarmSettings | undefined, explicit?: string): string {
+  const { values, stored }: DefaultRow = defaultRows[name];
+  const selected = swarm?.spec?.defaults || "0.9";
+  const since = defaultsVersions.findLast(({ version }) => values[version] && compareVersions(version, selected) <= 0);
+  return explicit || (swarm && stored?.(swarm)) || (since && values[since.version]) || values["0.9"];
+}
+
+/**
+ * The version that `latest` stands for, if all managers support this level of the stored format. The swarm stores that
+ * version, so that an upgrade changes nothing.
+ */
+export function latestDefaults(level = Number.POSITIVE_INFINITY): DefaultsVersion | undefined {
+  return defaultsVersions.findLast((each) => each.level <= level)?.version;
+}
+
+/** Whether backups are set up, and include checkouts. */
+export function savesCheckouts(swarm: SwarmSettings | undefined): boolean {
+  return swarm?.backups !== undefined && settingOf("checkouts", swarm) === "on";
+}
