@@ -36,6 +36,9 @@ export function dnsCertificateName(dns: AcmeDns | undefined, name: string): stri
 export const certificateFaults = ["dns", "port", "refused", "rate-limit", "unreachable", "secret"] as const;
 export type CertificateFault = (typeof certificateFaults)[number];
 
+/** Marks a stored failure that only says why an order is still waiting. */
+export const delayedFault = "delayed";
+
 export interface CertificateState {
   /**
    * - `pending`: there is no certificate yet, and no attempt has failed.
@@ -46,6 +49,8 @@ export interface CertificateState {
   readonly notAfterMs?: number;
   /** A deploy has asked for a new attempt, which has not ended yet. */
   readonly isRetried?: boolean;
+  /** Why the order takes long. */
+  readonly delay?: { readonly reason: string; readonly remedy: string };
   readonly failure?: {
     readonly fault: CertificateFault;
     readonly reason: string;

@@ -1,17 +1,34 @@
 // Writes and deletes the TXT records of DNS-01 challenges (RFC 8555 §8.4). A new leader can repeat each call.
 
-import { type Clock, listSome, truncate } from "../../base/index.js";
+import { type Clock, exponentialMs, listSome, truncate } from "../../base/index.js";
+import type { SiteCertificate } from "../../gen/skep/v1/certificates.js";
 import { isWildcard } from "../../model/index.js";
 import { dnsLoginOf, type View } from "../../store/index.js";
 import type { Acme } from "./acme.js";
 import { DnsError, type DnsProvider, type DnsZone } from "./dns-provider.js";
 import type { Fault } from "./failures.js";
 
-/** @limit Sites: time for a DNS-01 record to appear on the zone's name servers */
-const appearMs = 8 * 60_000;
+/**
+ * It ends before a deploy stops waiting. The order stays, and the leader keeps looking.
+ * @limit Sites: time for a DNS-01 record to appear on the zone's name servers
+ */
+const appearMs = 270_000;
+/** After this time, a waiting deploy says which name servers lack the record. */
+const tellAfterMs = 30_000;
+/**
+ * The name servers are anycast, so the leader sees only their nearest location. The authority asks from several.
+ * @limit Sites: wait for a visible DNS-01 record to reach all locations; it doubles with each failed order
+ */
+const spreadFirstMs = 30_000;
+/** @limit Sites: maximum wait for a visible DNS-01 record to reach all locations */
+const spreadMaxMs = 4 * 60_000;
 /** @limit Sites: wait for a DNS-01 record if the leader cannot ask the zone's name servers */
 const unseenWaitMs = 2 * 60_000;
 const nameServersMax = 8;
+const unseenAdvice =
+  "Delete any CNAME or NS record with that name. If the managers' network intercepts DNS, add --force to the next command.";
+
+export type Delay = Required<Pick<Fault, "message" | "advice">>;
 
 export interface DnsContext {
   readonly acme: Acme;
@@ -23,12 +40,18 @@ interface Written {
   readonly value: string;
   readonly zone: DnsZone;
   readonly atMs: number;
+  /** Since when no name server has lacked the record. */
+  seenSinceMs?: number | undefined;
+  /** Why the leader has been waiting for long. */
+  delay?: string | undefined;
 }
 
 export class DnsRecords {
   readonly #clock: Clock;
   /** By certificate. While the leader waits for a record, it asks only the name servers, not the rate-limited API. */
   readonly #written = new Map<string, Written>();
+  /** By certificate: the challenges that have failed in a row. `site retry` resets the count in the store. */
+  readonly #failures = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -45,20 +68,45 @@ export class DnsRecords {
   }
 
   /** Adds the record unless it exists, and returns whether the authority may look for it. */
-  async publish(name: string, value: string, skipsCheck: boolean, context: DnsContext): Promise<boolean> {
+  async publish(
+    { id: name, skipsCheck, failure }: SiteCertificate,
+    value: string,
+    context: DnsContext,
+  ): Promise<boolean> {
     const known = this.#written.get(name);
-    const { zone, atMs } = known?.value === value ? known : await this.#write(name, value, context);
-    const servers = skipsCheck ? [] : zone.nameServers.slice(0, nameServersMax);
+    const written = known?.value === value ? known : await this.#write(name, value, context);
+    const servers = skipsCheck ? [] : written.zone.nameServers.slice(0, nameServersMax);
     const answers = await Promise.all(servers.map((each) => context.acme.txtAt(each, recordOf(name), context.signal)));
-    const ageMs = this.#clock.monotonic() - atMs;
+    const nowMs = this.#clock.monotonic();
+    const ageMs = nowMs - written.atMs;
     const lacking = servers.filter((_, at) => answers[at]?.includes(value) === false);
-    if (lacking.length === 0) return (servers.length > 0 && !answers.includes(undefined)) || ageMs >= unseenWaitMs;
+    if (lacking.length === 0) {
+      const failures = Math.max(failure?.orders ?? 0, this.#failures.get(name) ?? 0);
+      const spreadMs = exponentialMs({ firstMs: spreadFirstMs, maxMs: spreadMaxMs }, failures + 1);
+      const isSeen = servers.length > 0 && !answers.includes(undefined);
+      if (isSeen) written.seenSinceMs ??= nowMs;
+      written.delay = undefined;
+      // A record that cannot be seen gets the same extra time after a failure.
+      const sinceMs = written.seenSinceMs ?? written.atMs + unseenWaitMs - spreadFirstMs;
+      return nowMs - sinceMs >= spreadMs;
+    }
+    const where = listSome(lacking, 4);
+    written.seenSinceMs = undefined;
+    if (ageMs >= tellAfterMs) written.delay = `the TXT record ${recordOf(name)} has not appeared on ${where} yet`;
     if (ageMs < appearMs) return false;
     this.#written.delete(name);
-    throw new DnsError(
-      `the TXT record ${recordOf(name)} did not appear on ${listSome(lacking, 4)}`,
-      "Delete any CNAME or NS record with that name. If the managers' network intercepts DNS, add --force to the next command.",
-    );
+    throw new DnsError(`the TXT record ${recordOf(name)} did not appear on ${where}`, unseenAdvice);
+  }
+
+  /** Says which name servers have lacked the record for long. */
+  delayOf(name: string): Delay | undefined {
+    const message = this.#written.get(name)?.delay;
+    return message === undefined ? undefined : { message, advice: unseenAdvice };
+  }
+
+  noteChallenge(name: string, hasFailed: boolean): void {
+    if (hasFailed) this.#failures.set(name, (this.#failures.get(name) ?? 0) + 1);
+    else this.#failures.delete(name);
   }
 
   /** Deletes this swarm's records of a certificate. Returns false if no token is left that can see their zone. */
@@ -100,7 +148,8 @@ export function asRecordFault(name: string, { message }: Fault): Fault {
   return {
     fault: "refused",
     message: `the certificate authority did not find the TXT record ${recordOf(name)}: ${message.replace(/^.*?: /, "")}`,
-    advice: "Check that the domain uses the DNS provider's name servers, and that its DNSSEC records are valid.",
+    advice:
+      "The next order gives the record more time to spread. If that fails too, check that the domain uses the DNS provider's name servers, and that its DNSSEC records are valid.",
   };
 }
 

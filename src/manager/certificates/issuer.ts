@@ -191,15 +191,15 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
   async #record(before: SiteCertificate, outcome: Outcome, { account, signal }: StepContext): Promise<void> {
     const { writer, clock, log } = this.modules;
     signal.throwIfAborted();
-    if (outcome.kind === "waiting") return;
     const facts = { generation: account.generation, nowMs: clock.now(), authorityNowMs: this.#time.now() };
+    if (outcome.kind === "waiting" && rowAfter(before, outcome, facts) === before) return;
     await writer.update((tx) => {
       const row = rowOf(tx, before.id);
       // A user has asked for a new attempt during the check, so the check is out of date.
       if (outcome.kind === "failed" && outcome.fault.isCheck && row.meta?.version !== before.meta?.version) return;
       tx.put("certificate", rowAfter(row, outcome, facts));
     });
-    if (outcome.kind === "gone") return;
+    if (outcome.kind === "gone" || outcome.kind === "waiting") return;
     this.#attempts.add(1, { outcome: outcome.kind === "failed" ? outcome.fault.fault : outcome.kind });
     if (outcome.kind === "failed") this.#logFailure(before, outcome.fault);
     else if (outcome.kind === "ordered") log.info("certificate ordered", { site: before.id });

@@ -1,10 +1,11 @@
 // The writes of the loop. Pure.
 
-import { AcmeAccount, SiteCertificate } from "../../gen/skep/v1/certificates.js";
+import { AcmeAccount, CertificateFailure, SiteCertificate } from "../../gen/skep/v1/certificates.js";
 import { AcmeConfig } from "../../gen/skep/v1/specs.js";
-import { deepEqual } from "../../model/index.js";
+import { deepEqual, delayedFault } from "../../model/index.js";
 import { acmeAccountId, type Transaction, type View } from "../../store/index.js";
 import type { Acme } from "./acme.js";
+import type { Delay } from "./dns-records.js";
 import { type FailureFacts, failureAfter } from "./failures.js";
 import type { Outcome } from "./steps.js";
 
@@ -38,7 +39,7 @@ export function putAccount(tx: Transaction, acme: Acme): void {
 export function rowAfter(row: SiteCertificate, outcome: Outcome, facts: FailureFacts): SiteCertificate {
   switch (outcome.kind) {
     case "waiting":
-      return row;
+      return withDelay(row, outcome.delay, facts);
     case "gone":
       return { ...row, order: undefined };
     case "ordered":
@@ -60,4 +61,13 @@ export function rowAfter(row: SiteCertificate, outcome: Outcome, facts: FailureF
     default:
       return outcome satisfies never;
   }
+}
+
+/** Stores why an order waits, as a failure without a wait. It keeps the counts, and hides no real failure. */
+function withDelay(row: SiteCertificate, delay: Delay | undefined, { generation }: FailureFacts): SiteCertificate {
+  const { failure } = row;
+  const stored = failure?.fault === delayedFault ? failure.message : "";
+  if (failure?.waitMs || stored === (delay?.message ?? "")) return row;
+  const next = { generation, ...failure, fault: delayedFault, message: delay?.message ?? "", advice: delay?.advice };
+  return { ...row, failure: CertificateFailure.fromPartial(next) };
 }

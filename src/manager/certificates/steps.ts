@@ -16,7 +16,7 @@ import type { AuthorityClock } from "./authority-clock.js";
 import { type CheckFacts, checkName, directoryFault, withCause } from "./check.js";
 import { certificateLifeMinMs, renewalTimeMs } from "./decide.js";
 import { DnsError } from "./dns-provider.js";
-import { asRecordFault, type DnsRecords, faultOfDns } from "./dns-records.js";
+import { asRecordFault, type Delay, type DnsRecords, faultOfDns } from "./dns-records.js";
 import { type Fault, faultOf } from "./failures.js";
 
 export interface StepContext {
@@ -36,7 +36,12 @@ export type Outcome =
   | { readonly kind: "issued"; readonly issued: IssuedCertificate }
   | { readonly kind: "failed"; readonly fault: Fault }
   | { readonly kind: "gone" }
-  | { readonly kind: "waiting"; readonly isAnswered?: boolean | undefined; readonly retryAfterMs?: number | undefined };
+  | {
+      readonly kind: "waiting";
+      readonly isAnswered?: boolean | undefined;
+      readonly retryAfterMs?: number | undefined;
+      readonly delay?: Delay | undefined;
+    };
 
 /** `isDue` is asked again after the authority has told its time. */
 export async function placeOrder(row: SiteCertificate, context: StepContext, isDue: () => boolean): Promise<Outcome> {
@@ -72,7 +77,10 @@ export function authorityOf({ acme, view, settings, account, signal }: StepConte
 export async function failedWith(name: string, error: unknown, context: StepContext): Promise<Outcome> {
   const fault = error instanceof DnsError ? faultOfDns(error) : faultOf(error);
   if (fault.fault !== "dns" && fault.fault !== "port") return { kind: "failed", fault };
-  if (usesDns(context.view, name)) return { kind: "failed", fault: asRecordFault(name, fault) };
+  if (usesDns(context.view, name)) {
+    context.records.noteChallenge(name, true);
+    return { kind: "failed", fault: asRecordFault(name, fault) };
+  }
   return { kind: "failed", fault: await withCause(context.acme, fault, checkFacts(name, context), context.signal) };
 }
 
@@ -89,19 +97,26 @@ function checkFacts(name: string, { view, random, account }: StepContext): Check
 }
 
 export async function advanceOrder(
-  { id: name, skipsCheck, dnsSecret }: SiteCertificate,
+  row: SiteCertificate,
   order: CertificateOrder,
   answers: boolean,
   context: StepContext,
 ): Promise<Outcome> {
   const { view, time, records, account } = context;
-  const publish = (value: string) => records.publish(name, value, skipsCheck, context);
+  const { id: name, dnsSecret } = row;
+  const publish = (value: string) => records.publish(row, value, context);
   const dns = dnsSecret && usesDns(view, name) ? { thumbprint: account.thumbprint, publish } : undefined;
   const authority = await authorityOf(context);
   const progress = await authority.advance({ url: order.url, name, key: order.key, answers, dns });
   if (progress.status === "waiting")
-    return { kind: "waiting", isAnswered: progress.isAnswered, retryAfterMs: progress.retryAfterMs };
+    return {
+      kind: "waiting",
+      isAnswered: progress.isAnswered,
+      retryAfterMs: progress.retryAfterMs,
+      delay: records.delayOf(name),
+    };
   if (progress.status === "gone") return { kind: "gone" };
+  records.noteChallenge(name, false);
   await time.set(authority);
   const issued = acceptChain(name, progress.bundle, order.directory, time.now());
   if (typeof issued !== "string") return { kind: "issued", issued };

@@ -48,6 +48,9 @@ export class SimAuthority implements Acme {
   nameServer: "current" | "stale" | "silent" = "current";
   /** While it is set, the provider refuses every call with this text. */
   dnsRefusal: string | undefined;
+  /** The authority sees a TXT record this much later than the leader does. */
+  spreadMs = 0;
+  readonly #txtAddedMs = new Map<string, number>();
   windowOf: (chain: string) => RenewalWindow | undefined = () => undefined;
   readonly #orders = new Map<string, SimOrder>();
   readonly #clock: Clock;
@@ -95,6 +98,7 @@ export class SimAuthority implements Acme {
         later(() => {
           const id = String(++this.#txtIds);
           this.txt.set(id, { ...record, id, name });
+          this.#txtAddedMs.set(record.value, this.#clock.now());
         }),
       remove: (_, id) => later(() => void this.txt.delete(id)),
     };
@@ -134,6 +138,8 @@ export class SimAuthority implements Acme {
     if (status === "pending" && !answers) return { status: "waiting" };
     if (status === "pending" && dns && !(await dns.publish(url))) return { status: "waiting" };
     if (answers) this.answered.push(name);
+    if (status === "pending" && dns && this.#clock.now() - (this.#txtAddedMs.get(url) ?? 0) < this.spreadMs)
+      throw new AuthorityError({ type: "unauthorized", detail: "No TXT record found" });
     const problem = this.failedChallenges.get(name);
     if (status === "validating" && problem) throw new AuthorityError(problem);
     if (status === "ready") {

@@ -6,6 +6,7 @@ import {
   type CertificateState,
   certificateFaults,
   certificateRemedy,
+  delayedFault,
   dnsCertificateName,
   payloadName,
   validityAt,
@@ -58,10 +59,11 @@ export function certificateFor(view: View, { name, secret }: CertifiedName): Cer
 export function certificateStateOf(view: View, site: CertifiedName, nowMs: number): CertificateState {
   const bundle = certificateFor(view, site);
   const failure = site.secret ? secretFailure(view, site.name, site.secret) : orderFailure(view, site.name);
-  if (bundle === undefined) return failure ? { status: "failed", failure } : { status: "pending" };
+  const delay = site.secret ? {} : orderDelay(view, site.name);
+  if (bundle === undefined) return failure ? { status: "failed", failure } : { status: "pending", ...delay };
   const isRetried =
     !site.secret && view.table("certificate").get(orderedNameOf(view, site.name))?.failure?.waitMs === 0;
-  const attempt = failure ? { failure } : isRetried && { isRetried };
+  const attempt = failure ? { failure } : isRetried && { isRetried, ...delay };
   return { status: validityAt(bundle, nowMs), notAfterMs: bundle.notAfterMs, ...attempt };
 }
 
@@ -108,11 +110,17 @@ function orderFailure(view: View, name: string): CertificateState["failure"] {
   if (!failure?.waitMs || failure.generation !== generation) return undefined;
   const fault = certificateFaults.find((each) => each === failure.fault) ?? "refused";
   const nextAttemptMs = millis(failure.at) + failure.waitMs;
-  const remedy = failure.advice
-    ? `${failure.advice} Then run 'skep site retry ${name}'.`
-    : certificateRemedy(fault, name);
+  const remedy = failure.advice ? withRetry(failure.advice, name) : certificateRemedy(fault, name);
   return { fault, reason: failure.message, remedy, nextAttemptMs };
 }
+
+function orderDelay(view: View, name: string): Pick<CertificateState, "delay"> {
+  const { order, failure } = view.table("certificate").get(orderedNameOf(view, name)) ?? {};
+  if (!order || failure?.fault !== delayedFault || !failure.advice) return {};
+  return { delay: { reason: failure.message, remedy: withRetry(failure.advice, name) } };
+}
+
+const withRetry = (advice: string, name: string): string => `${advice} Then run 'skep site retry ${name}'.`;
 
 /** The bundle, or why there is none for these names. */
 function ownBundle(view: View, secret: string, names: readonly string[]): NamedBundle | string {

@@ -58,14 +58,15 @@ async function start(domains: readonly string[] = ["example.com"]) {
 
 test("a leader that dies at any moment leaves no record, whether the site stays or is removed", async () => {
   let withRecord = 0;
-  for (let atMs = 0; atMs < 2_500; atMs += 50)
+  // Nothing happens while the record spreads.
+  for (let atMs = 0; atMs < 45_000; atMs += atMs < 1_500 ? 50 : atMs < 30_000 ? 9_500 : 150)
     for (const isRemoved of [false, true]) {
       const { authority, store, pass, elect, state, removeSite } = await start();
       await pass(atMs);
       withRecord += authority.txt.size;
       if (isRemoved) await removeSite();
       elect();
-      await pass(10_000);
+      await pass(minute);
       const marked = [...store.table("certificate").all()].filter(({ dnsSecret }) => dnsSecret);
       expect([atMs, authority.txt.size, marked]).toEqual([atMs, 0, []]);
       if (!isRemoved) expect([atMs, state().status]).toEqual([atMs, "valid"]);
@@ -83,7 +84,7 @@ test("a site keeps its certificate until the wildcard is issued, and the other w
   await pass(5_000);
   expect([chain(), state()]).toMatchObject([own, { status: "valid", failure: { reason: "no token" } }]);
   authority.dnsRefusal = undefined;
-  await pass(minute);
+  await pass(2 * minute);
   expect([chain() === own, orders()]).toEqual([false, [name, "*.example.com"]]);
   await pass(130 * minute);
   expect([orders(), authority.txt.size]).toEqual([[name, "*.example.com", "*.example.com"], 0]);
@@ -97,12 +98,36 @@ test("a site keeps its certificate until the wildcard is issued, and the other w
 test("a record that does not appear is named, and spends no validation", async () => {
   const { authority, pass, state, orders } = await start();
   authority.nameServer = "stale";
-  await pass(9 * minute);
+  await pass(minute);
+  expect(state()).toMatchObject({ status: "pending", delay: { remedy: expect.stringContaining("intercepts DNS") } });
+  await pass(4 * minute);
   expect(state().failure?.reason).toBe("the TXT record _acme-challenge.example.com did not appear on ns.test");
   expect(authority.answered).toEqual([]);
   authority.nameServer = "current";
   await pass(minute);
   expect([state().status, orders().length, authority.txt.size]).toEqual(["valid", 1, 0]);
+});
+
+test.each([
+  [25_000, 1],
+  [55_000, 2],
+  [110_000, 3],
+])("a record that needs %i ms to reach the authority passes in order %i", async (spreadMs, count) => {
+  const { authority, pass, state, orders } = await start();
+  authority.spreadMs = spreadMs;
+  await pass(30 * minute);
+  expect([state().status, orders().length]).toEqual(["valid", count]);
+});
+
+test("a record that appears late is no longer blamed, and still gets its time to spread", async () => {
+  const { authority, pass, state } = await start();
+  authority.nameServer = "stale";
+  await pass(2 * minute);
+  authority.nameServer = "current";
+  await pass(25_000);
+  expect([state(), authority.answered]).toEqual([{ status: "pending" }, []]);
+  await pass(minute);
+  expect(state().status).toBe("valid");
 });
 
 test("a leader that cannot ask the name servers waits two minutes", async () => {

@@ -33,8 +33,33 @@ test("twenty previews cause no further order, and no node gets the token", async
   expect(served?.certificates).toHaveLength(1);
   expect(JSON.stringify(served)).not.toContain(token);
   await ok("site retry --renew pr-1.example.com");
-  await cluster.advance(20_000);
+  await cluster.advance(60_000);
   expect(cluster.authority.requested.map(({ name }) => name)).toEqual(["*.example.com", "*.example.com"]);
+});
+
+test.each([
+  ["", "did not appear on ns.test"],
+  [" --wait-timeout 60", "has not appeared on ns.test yet"],
+])("on a network that intercepts DNS, up --wait%s says why it gives up, and its fix works", async (limit, reason) => {
+  const { cluster, ok, skep } = await start();
+  cluster.authority.nameServer = "stale";
+  await ok(`swarm update ${flags}`);
+  const up = () => skep(`compose -p shop up --wait${limit}`, { files: { "compose.yaml": file("shop.example.com") } });
+  const { exit, err } = await up();
+  expect([exit, err]).toEqual([1, expect.stringMatching(`does not work:\n.*${reason}\n.*intercepts DNS, add --force`)]);
+  await ok("site retry --force shop.example.com");
+  await cluster.advance(150_000);
+  expect((await up()).exit).toBe(0);
+});
+
+test("a retry by hand gives the record more time than the failed order had", async () => {
+  const { cluster, ok, skep } = await start();
+  cluster.authority.spreadMs = 55_000;
+  await ok(`swarm update ${flags}`);
+  const up = () => skep("compose -p shop up --wait", { files: { "compose.yaml": file("shop.example.com") } });
+  expect((await up()).err).toContain("The next order gives the record more time");
+  await ok("site retry shop.example.com");
+  expect((await up()).exit).toBe(0);
 });
 
 test("a wrong setting is refused without quoting the token, and a setting in use stays", async () => {

@@ -12,6 +12,7 @@ import packet from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../../scripts/free-ports.js";
 import { systemClock } from "../../../../src/base/host/index.js";
+import type { Clock } from "../../../../src/base/index.js";
 import { Cluster, Payload } from "../../../../src/gen/skep/v1/objects.js";
 import { hostAcme } from "../../../../src/manager/certificates/host/index.js";
 import { txtAt } from "../../../../src/manager/certificates/host/look.js";
@@ -98,10 +99,24 @@ async function start(names: readonly string[], { token = cloudflareToken, isOrde
     leading.abort();
     memory.changeLeader();
     const { signal } = (leading = new AbortController());
-    const acme: Acme = { ...hostAcme(env), txtAt: (...asked) => txtAt(...asked, newResolver) };
+    // Each sight of a record skips the time that it gets to spread. Timers end early, so that they notice.
+    let skippedMs = 0;
+    const clock: Clock = {
+      ...systemClock,
+      monotonic: () => systemClock.monotonic() + skippedMs,
+      after: (delayMs, fn) => systemClock.after(Math.min(delayMs, 250), fn),
+    };
+    const acme: Acme = {
+      ...hostAcme(env),
+      async txtAt(...asked) {
+        const values = await txtAt(...asked, newResolver);
+        if (values?.some((value) => !value.includes("other-"))) skippedMs += 30_000;
+        return values;
+      },
+    };
     // No node serves the names, as on a host that the authority cannot reach.
     const confirmations = () => ({ serving: 0, waiting: 1 });
-    new CertificateIssuer({ ...memory, clock: systemClock, acme, confirmations })
+    new CertificateIssuer({ ...memory, clock, acme, confirmations })
       .run(signal)
       .catch((error: unknown) => signal.aborted || expect.fail(String(error)));
   };
