@@ -5,6 +5,7 @@ import { type Json, JsonObject, parseJson, printJson } from "../docker/index.js"
 import { findReplaced, mayShowReplaced, withComposeNames } from "./container-names.js";
 import type { ApiModules } from "./modules.js";
 import type { NetworkAliases } from "./network-aliases.js";
+import { withResumedHealth } from "./resumed-health.js";
 import { withoutIdSuffix } from "./swarm-ids.js";
 
 const withContainers = /^\/(containers(\/[^/]+)?\/json|system\/df)$/;
@@ -17,13 +18,13 @@ export function describesContainers(method: string, path: string): boolean {
   return method === "GET" && withContainers.test(path);
 }
 
-/** Shows containers with the swarm's networks, and with the names from their Compose files. */
+/** Shows containers with the swarm's networks, the names from their Compose files, and their health before a backup. */
 export async function withSwarmNames(
   text: string,
   { aliases, modules }: { readonly aliases: NetworkAliases; readonly modules: ApiModules },
 ): Promise<string> {
   const replaced = mayShowReplaced(text) ? await findReplaced(modules) : undefined;
-  return withComposeNames(await withSwarmNetworks(text, aliases), replaced);
+  return withComposeNames(await withSwarmNetworks(await withResumedHealth(text, modules), aliases), replaced);
 }
 
 /** Shows bridges as the swarm's networks. The text stays as it is unless it names a network of the swarm. */

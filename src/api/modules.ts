@@ -174,6 +174,8 @@ export interface SwarmNode {
   attacher(): NetworkAttacher | undefined;
   /** Keeps a Compose container of this node from being restarted, or starts it again. False: nothing has changed. */
   setHold?(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean>;
+  /** The last pause of a container for a backup. Without one, it is an ended pause at the daemon's start. */
+  lastPause?(containerId: string): { readonly atMs: number; readonly isOver: boolean } | undefined;
   /** The connection to the leader, while another node is known to lead. */
   leader(): LeaderProxy | undefined;
   /** The refusal of all requests to the leader, while the swarm has managers of a release that is too old. */

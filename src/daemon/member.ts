@@ -191,6 +191,10 @@ export class Member {
     return stored && !stored.overlay ? undefined : this.#worker.attacher;
   }
 
+  lastPause(containerId: string): ReturnType<Worker["lastPause"]> {
+    return this.#worker.lastPause(containerId);
+  }
+
   setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
     return this.#worker.setHold(containerId, isHeld, signal);
   }

@@ -70,6 +70,7 @@ export interface LocalNodeModules {
 
 export class LocalNode implements SwarmNode {
   readonly #modules: LocalNodeModules;
+  readonly #startedAtMs: number;
   readonly #leaderRoute = new LeaderRoute();
   #phase: Phase = { kind: "inactive" };
   /** Ends the current attempt to start, if the node leaves meanwhile. */
@@ -79,6 +80,7 @@ export class LocalNode implements SwarmNode {
 
   constructor(modules: LocalNodeModules) {
     this.#modules = modules;
+    this.#startedAtMs = modules.clock.now();
   }
 
   /** The running membership, if there is one. */
@@ -131,6 +133,10 @@ export class LocalNode implements SwarmNode {
 
   attacher(): NetworkAttacher | undefined {
     return this.member?.attacher;
+  }
+
+  lastPause(containerId: string): ReturnType<Member["lastPause"]> {
+    return this.member?.lastPause(containerId) ?? { atMs: this.#startedAtMs, isOver: true };
   }
 
   async setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {

@@ -37,6 +37,7 @@ import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
 import { NewerCopies } from "./volumes/newer-copies.js";
+import type { Pause } from "./volumes/quiesced.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
 import type { StartBlocker } from "./volumes/write-gate.js";
 
@@ -302,6 +303,11 @@ export class Worker {
   /** Keeps a Compose container from being restarted after the engine has stopped it, or ends that. False: no change. */
   setHold(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean> {
     return setHold(containerId, isHeld, { ...this.#modules, findTask: (id) => this.#tasks.find(id) }, signal);
+  }
+
+  /** The last pause of a container for a backup, since this worker has started. */
+  lastPause(containerId: string): Pause | undefined {
+    return this.#tasks.quiesced.lastPause(containerId);
   }
 
   /** Undefined: the engine has no plain containers. */

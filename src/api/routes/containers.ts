@@ -1,5 +1,5 @@
-// Filters the engine's containers by whether they are tasks, by their project, and by the swarm's networks. The engine cannot, because it
-// is in no swarm.
+// Filters the engine's containers by whether they are tasks, by their project, by the swarm's networks, and by their health
+// before a backup. The engine cannot, because it is in no swarm.
 
 import { type Call, type HandlerResult, passToEngine } from "../call.js";
 import { fetchText } from "../collect.js";
@@ -11,6 +11,7 @@ import { readFilters } from "../filters.js";
 import { errorResponse, jsonText } from "../http.js";
 import { forCaller } from "../redact/engine-reads.js";
 import { listedContainers } from "../redact/engine-rules.js";
+import { healthsOf } from "../resumed-health.js";
 import { here, type Route } from "../route.js";
 
 export const containerRoutes: readonly Route[] = [
@@ -21,7 +22,8 @@ type Filters = ReturnType<typeof readFilters>;
 
 async function list(call: Call): Promise<HandlerResult> {
   const requested = call.query.get("filters");
-  if (!/is-task|"network"|"name"|"id"|swarm\.task\.|com\.docker\.compose\./.test(requested)) return passToEngine;
+  if (!/is-task|"network"|"name"|"id"|"health"|swarm\.task\.|com\.docker\.compose\./.test(requested))
+    return passToEngine;
   const given = readFilters(requested);
   const { network, name, id, label } = given;
   const filters: Filters = {
@@ -42,12 +44,13 @@ async function list(call: Call): Promise<HandlerResult> {
   const sent = isTask ? { ...others, label: [...(others["label"] ?? []), taskLabel] } : filters;
   const isByProject = label?.some((each) => each.startsWith("com.docker.compose."));
   const replaced = isByProject ? await findReplaced(call.shared.modules) : undefined;
-  if (replaced?.size) return listWhere(call, sent, ({ Id }) => !replaced.has(Id));
+  if (replaced?.size || tellsHealthApart(sent)) return listWhere(call, sent, ({ Id }) => !replaced?.has(Id));
   return { passToEngine: true, query: queryWith(call, sent) };
 }
 
 interface Row {
   readonly Id: string;
+  readonly Status?: string;
   readonly Labels: Readonly<Record<string, string>> | null;
 }
 
@@ -58,12 +61,30 @@ async function listWhere(call: Call, filters: Filters, isListed: (row: Row) => b
   const path = enginePath(request.path, shared.engineProbe.facts.apiVersion);
   // `limit` counts the remaining containers, and includes stopped ones.
   const all = limit > 0 ? { all: "1", limit: undefined } : {};
-  const requested = { method: "GET", path, query: queryWith(call, filters, all), signal: request.closed() };
+  const { health = [] } = filters;
+  // The engine has the containers that a backup has paused among the unhealthy ones.
+  const sent = tellsHealthApart(filters) ? { ...filters, health: [...health, "unhealthy"] } : filters;
+  const requested = { method: "GET", path, query: queryWith(call, sent, all), signal: request.closed() };
   const { status, text } = await fetchText(shared.modules.engine, requested);
   if (status !== 200) return errorResponse(status, (JSON.parse(text) as { readonly message: string }).message);
-  const left = (JSON.parse(await withSwarmNames(text, shared)) as readonly Row[]).filter(isListed);
+  const rows = (JSON.parse(await withSwarmNames(text, shared)) as readonly Row[]).filter(isListed);
+  const left = tellsHealthApart(filters) ? await withHealth(rows, health, call) : rows;
   const shown = JSON.stringify(limit > 0 ? left.slice(0, limit) : left);
   return jsonText(forCaller(call, listedContainers, shown));
+}
+
+function tellsHealthApart({ health = [] }: Filters): boolean {
+  return health.includes("healthy") !== health.includes("unhealthy");
+}
+
+/** `rows` have the corrected health in their status, unless they are paused or have ended. */
+async function withHealth(rows: readonly Row[], wanted: readonly string[], { shared }: Call): Promise<readonly Row[]> {
+  const shown = ({ Status = "" }: Row) => /\((healthy|unhealthy)\)$/.exec(Status)?.[1];
+  const others = await healthsOf(
+    rows.filter((row) => !shown(row)),
+    shared.modules,
+  );
+  return rows.filter((row) => wanted.includes(shown(row) ?? others.get(row.Id) ?? ""));
 }
 
 function queryWith(

@@ -19,12 +19,35 @@ export interface QuiescibleTask {
 /** `closed`: no writer starts. `stopped`: the running tasks also stop. */
 type Gate = "closed" | "stopped";
 
+export interface Pause {
+  /** The wall time by which every health check from before the pause has started. */
+  readonly atMs: number;
+  readonly isOver: boolean;
+}
+
+/** Far more than the containers of a node. */
+const pausesMax = 4_096;
+
 export class QuiescedVolumes {
   readonly tasks = new Set<QuiescibleTask>();
   readonly #gates = new Map<string, Gate>();
   /** For each task, the `mark` after its volume was last opened. */
   readonly #openedAt = new WeakMap<QuiescibleTask, number>();
+  /** By container ID, with the newest last. */
+  readonly #pauses = new Map<string, Pause>();
   #openings = 0;
+
+  lastPause(containerId: string): Pause | undefined {
+    return this.#pauses.get(containerId);
+  }
+
+  notePause(containerIds: readonly string[], pause: Pause): void {
+    for (const id of containerIds) {
+      this.#pauses.delete(id);
+      this.#pauses.set(id, pause);
+    }
+    for (const id of [...this.#pauses.keys()].slice(0, -pausesMax)) this.#pauses.delete(id);
+  }
 
   /** The present moment, for `hasHeld`. */
   get mark(): number {

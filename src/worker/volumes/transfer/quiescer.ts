@@ -105,7 +105,7 @@ export class Quiescer {
 
   /** Runs the work while the writers are paused. A container that a user has paused stays paused. */
   async #paused<T>(volumes: Volumes, work: Work<T>, boundMs: number, signal: AbortSignal): Promise<Quiesced<T>> {
-    const { clock, pauseGuard } = this.#modules;
+    const { clock, pauseGuard, quiesced } = this.#modules;
     const writers = await this.#settledWriters(volumes, signal);
     const ids = writers.filter(({ state }) => state === "running").map(({ id }) => id);
     if (ids.length === 0)
@@ -119,6 +119,7 @@ export class Quiescer {
     let value: T;
     let working: Promise<T> | undefined;
     try {
+      quiesced.notePause(ids, { atMs: Number.POSITIVE_INFINITY, isOver: false });
       await mapAtMost(ids, ids.length, (id) => this.#pause(id, bounded.signal));
       bounded.signal.throwIfAborted();
       working = this.#whileStill(volumes, writers, work, bounded.signal);
@@ -129,7 +130,9 @@ export class Quiescer {
     } finally {
       timer.cancel();
       bounded.abort();
+      const atMs = clock.now();
       outcome.notResumed = await this.#resume(ids);
+      quiesced.notePause(ids, { atMs, isOver: true });
       outcome.quiescedMs = this.#record(volumes, "paused", startedMs);
       if (outcome.notResumed === "") await guard.disarm();
       else guard.fire();

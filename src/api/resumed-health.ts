@@ -1,0 +1,94 @@
+// Hides what a backup's pause does to the health of a container. The engine calls a container unhealthy from a pause until
+// its next check (moby#46203). Traefik would drop its route, and a tool such as autoheal would restart it.
+//
+// - A container that was healthy before the pause is reported as healthy, until a check has started since.
+// - A pause by anybody else shows what the engine says.
+// - A daemon does not know who paused a container before its own start. If that container runs again, it counts as ours.
+
+import { mapAtMost, tryParseJson } from "../base/index.js";
+import { type Json, JsonObject, parseJson, printJson } from "../docker/index.js";
+import { fetchText, readEngineJson } from "./collect.js";
+import type { ApiModules } from "./modules.js";
+
+type Modules = Pick<ApiModules, "node" | "engine" | "clock" | "engineSlackMs">;
+
+interface Inspected {
+  readonly Id?: string;
+  readonly Config?: { readonly Healthcheck?: { readonly Retries?: number } | null };
+  readonly State?: {
+    readonly Running?: boolean;
+    readonly Paused?: boolean;
+    readonly StartedAt?: string;
+    readonly Health?: {
+      readonly Status?: string;
+      readonly FailingStreak?: number;
+      readonly Log?: readonly { readonly Start?: string; readonly ExitCode?: number }[] | null;
+    } | null;
+  };
+}
+
+const retriesDefault = 3;
+/** A list must not hang with one container. */
+const inspectMs = 2_000;
+const concurrentInspectsMax = 8;
+
+/** Corrects the engine's JSON for one container, or for a list of them. Any other text stays as it is. */
+export async function withResumedHealth(text: string, modules: Modules): Promise<string> {
+  if (!text.includes("unhealthy")) return text;
+  const found = tryParseJson(text);
+  if (!Array.isArray(found))
+    return isOnlyResumed(found ?? {}, modules)
+      ? print(set(parseJson(text), ["State", "Health", "Status"], healthy))
+      : text;
+  const rows = found as readonly { Id: string; Status?: string; Health?: { Status?: string } }[];
+  const doubtful = rows.filter(
+    ({ Status, Health }) => Status?.endsWith("(unhealthy)") || Health?.Status === "unhealthy",
+  );
+  const healths = await healthsOf(doubtful, modules);
+  if (![...healths.values()].includes("healthy")) return text;
+  const corrected = (row: Json): Json => set(set(row, ["Status"], healthy), ["Health", "Status"], healthy);
+  return print(
+    (parseJson(text) as readonly Json[]).map((row, at) =>
+      healths.get(rows[at]?.Id ?? "") === "healthy" ? corrected(row) : row,
+    ),
+  );
+}
+
+/** The corrected health of each container that the engine can inspect, in the words of the filter `health`. */
+export async function healthsOf(
+  rows: readonly { readonly Id: string }[],
+  modules: Modules,
+): Promise<ReadonlyMap<string, string>> {
+  const healths = new Map<string, string>();
+  await mapAtMost(rows, concurrentInspectsMax, async ({ Id }) => {
+    const found = await readEngineJson<Inspected>(modules, inspectMs, `/containers/${Id}/json`, (request) =>
+      fetchText(modules.engine, request),
+    ).catch(() => undefined);
+    if (found) healths.set(Id, isOnlyResumed(found, modules) ? "healthy" : found.State?.Health?.Status || "none");
+  });
+  return healths;
+}
+
+/** Whether nothing but a pause of Skep's makes the engine call the container unhealthy. */
+function isOnlyResumed({ Id = "", Config, State = {} }: Inspected, { node }: Modules): boolean {
+  const { Status, FailingStreak = 0, Log } = State.Health ?? {};
+  const pause = State.Running && Status === "unhealthy" ? node.lastPause?.(Id) : undefined;
+  if (pause === undefined || (State.Paused && pause.isOver)) return false;
+  const checks = Log ?? [];
+  const starts = [State.StartedAt, ...checks.map(({ Start }) => Start)].map((time) => Date.parse(time ?? ""));
+  return (
+    FailingStreak < (Config?.Healthcheck?.Retries || retriesDefault) &&
+    checks.some(({ ExitCode }) => ExitCode === 0) &&
+    starts.every((ms) => ms <= pause.atMs)
+  );
+}
+
+const healthy = (status: string): string => status.replace("unhealthy", "healthy");
+const print = (json: Json): string => `${printJson(json)}\n`;
+
+/** Changes the text at a path, and keeps the order of the fields. */
+function set(json: Json, [field, ...rest]: readonly string[], change: (text: string) => string): Json {
+  if (field === undefined) return typeof json === "string" ? change(json) : json;
+  if (!(json instanceof JsonObject)) return json;
+  return new JsonObject(json.entries.map(([name, value]) => [name, name === field ? set(value, rest, change) : value]));
+}
