@@ -16,6 +16,8 @@ export interface SiteRoute {
   readonly RedirectTo?: string;
   /** The exact paths of this route that redirect. Absent: there is none. */
   readonly PathRedirects?: readonly { readonly From: string; readonly To: string }[];
+  /** Up to 10 parts of this route whose requests go elsewhere. Without a service, they get 404. Absent: there is none. */
+  readonly Exceptions?: readonly { readonly URL: string; readonly ServiceName?: string }[];
   /** `degraded`: some nodes or some requests fail. `stopped`: visitors get the maintenance page. */
   readonly State: "ready" | "pending" | "degraded" | "failed" | "stopped";
   /** What keeps visitors out. Absent: nothing does. */

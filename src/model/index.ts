@@ -127,11 +127,14 @@ export * from "./sites/sealed.js";
 export * from "./sites/sign-in.js";
 export * from "./sites/sites.js";
 export {
+  lostProtectionPhrase,
   pinnedConnectionsHint,
   traefikHintPhrase,
+  traefikLossPhrase,
   traefikProtectionFault,
   unreadTraefikLabels,
 } from "./sites/traefik.js";
+export { traefikRestrictions } from "./sites/traefik-restrictions.js";
 export * from "./tasks/compose-labels.js";
 export {
   drainMsOf,

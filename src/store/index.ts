@@ -116,6 +116,7 @@ export {
   type TableName,
   tableNames,
 } from "./schema.js";
+export { type Overlap, overlapsOf, overlapText } from "./sites/overlaps.js";
 export * from "./sites/protection.js";
 export { claimFor, opening, rowsOfLabels } from "./sites/protection-by-labels.js";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.js";

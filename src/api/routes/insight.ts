@@ -181,6 +181,7 @@ function decodeServiceChange({ control, version }: LeaderCall, body: Reader, now
           ? stored
           : preserveServiceFields(requested(), stored, version),
     options: { rollback, registryAuthFrom: "spec", nowMs },
+    finalLabels: body.object("FinalSpec")?.textMap("Labels"),
   };
 }
 

@@ -16,7 +16,9 @@ import {
   findService,
   heldSpecOf,
   lockedStackWarning,
+  lostProtectionWarning,
   openRouteWarnings,
+  overlapWarnings,
   previewHostWarnings,
   previousSpecOf,
   realNetworkWarnings,
@@ -125,6 +127,8 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
     ...(service ? routeWarnings(control.view, service, undefined) : []),
     ...(service ? previewHostWarnings(control.view, service) : []),
     ...(service ? realNetworkWarnings(control.view, specOf(control.view, service)) : []),
+    ...(service ? overlapWarnings(control.view, service, undefined) : []),
+    lostProtectionWarning([control.view], spec, undefined),
   );
   return jsonText(JSON.stringify({ ID: id, Warnings }), 201);
 }
@@ -222,6 +226,8 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
     ...(now && repeats ? openRouteWarnings(control.view, now) : []),
     ...(now ? [...previewHostWarnings(control.view, now), ...zoneScalingWarnings(control.view, now, stored)] : []),
     ...(now ? realNetworkWarnings(control.view, specOf(control.view, now), repeats ? undefined : stored) : []),
+    ...(now ? overlapWarnings(control.view, now, repeats ? undefined : stored) : []),
+    now && lostProtectionWarning([control.view], heldSpecOf(control.view, now), stored),
   );
   return jsonText(JSON.stringify({ Warnings }));
 }

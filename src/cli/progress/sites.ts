@@ -58,6 +58,7 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
   );
   for (const line of routes.filter((each) => !broken.includes(each)).map(readyLine))
     if (!wait.printed?.has(line)) view.note(line);
+  for (const line of routes.flatMap((route) => exceptionLine(route, routes))) io.stderr.write(`${line}\n`);
   if (broken.length === 0) return;
   const groups = [...groupBy(broken, ({ Fault }) => Fault?.Reason).values()];
   const lines = groups.slice(0, causesMax).flatMap((group) => {
@@ -88,6 +89,14 @@ function readyLine(route: SiteRoute): string {
   if (Fault?.Kind !== "unconfirmed") return Fault ? faultLine(route) : line;
   const share = Nodes.Serving < Nodes.Wanted ? ` on only ${Nodes.Serving} of ${Nodes.Wanted} nodes` : "";
   return `${line}${share}: ${escapeControls(Fault.Reason)}`;
+}
+
+/** Names the parts of a route that go elsewhere, unless the command has printed a line for them anyway. */
+function exceptionLine({ URL, Exceptions = [] }: SiteRoute, all: readonly SiteRoute[]): string | [] {
+  const parts = Exceptions.filter((part) => !all.some((each) => each.URL === part.URL)).map(
+    (part) => `${part.URL} ${part.ServiceName ? `goes to ${part.ServiceName}` : "returns 404"}`,
+  );
+  return parts.length > 0 ? `${URL} does not get all of its requests: ${listSome(parts, urlsMax)}` : [];
 }
 
 function faultLine({ URL, Fault }: SiteRoute): string {

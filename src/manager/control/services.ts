@@ -55,6 +55,8 @@ export interface ServiceRequest {
   readonly options: UpdateOptions;
   /** Who asks, which may decide the target of a rollback. */
   readonly author?: string;
+  /** The labels that the deploy will send. `spec` lacks those of sites until the deploy has freed the proxy's ports. */
+  readonly finalLabels?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface StackRequest {

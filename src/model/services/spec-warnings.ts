@@ -6,7 +6,7 @@ import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.js";
 import { labelWarnings } from "../labels/index.js";
 import { httpRoutes } from "../labels/sites.js";
 import { holdSeconds } from "../sites/closed-routes.js";
-import { foreignMiddlewareWarning, traefikWarning, unreadTraefikLabels } from "../sites/traefik.js";
+import { traefikWarning, unreadTraefikLabels } from "../sites/traefik.js";
 import {
   dataLabel,
   dataName,
@@ -33,12 +33,12 @@ export interface SpecHistory {
 }
 
 export function specWarnings(spec: ServiceSpec, history: SpecHistory = {}): readonly string[] {
+  const { specs = () => [] } = history;
   return [
     ...labelWarnings(spec),
-    traefikWarning(spec),
-    unreadTraefikLabels(spec, history.specs ?? (() => [])),
+    traefikWarning(spec, specs),
+    unreadTraefikLabels(spec, specs),
     ...(history.mayOverlap ? [] : [stopFirstWarning(spec), slowHealthcheckWarning(spec)]),
-    foreignMiddlewareWarning(spec, history.before),
     separateDataWarning(withPin(spec, history.before), history),
     lostDefaultsWarning(spec, history.before),
     canaryWarning(spec),

@@ -19,10 +19,14 @@ const pollMs = 15_000;
 const noReuseFlag = "--serversTransport.maxIdleConnsPerHost=-1";
 const drainRemedy = "the container label skep.drain=20s and a stop grace period of 20s";
 
-/** Undefined if Traefik does not route to the service's tasks, or the service has a remedy. */
-export function traefikWarning(spec: ServiceSpec): string | undefined {
+/** The CLI takes this warning from the plan if a later service of the same deploy brings Traefik. */
+export const traefikLossPhrase = "Traefik loses requests";
+
+/** Undefined if no Traefik routes to the service's tasks, or the service has a remedy. `specs`: those of all services. */
+export function traefikWarning(spec: ServiceSpec, specs: () => readonly ServiceSpec[]): string | undefined {
   const labels = labelsOf(spec);
   if (isJob(spec) || !isRouted(labels) || drainMsOf(spec.task?.container) > pollMs) return undefined;
+  if (httpRoutes.textIn(spec) !== undefined || ![spec, ...specs()].some(mayBeProxy)) return undefined;
   const hasVirtualAddress = spec.endpoint?.mode !== EndpointMode.DNSRR;
   if (hasVirtualAddress && usesVirtualAddress(labels)) return undefined;
   // A sticky session needs the address of its task.
@@ -31,7 +35,7 @@ export function traefikWarning(spec: ServiceSpec): string | undefined {
     hasVirtualAddress && !isSticky
       ? `the service label traefik.swarm.lbswarm=true (Traefik 2: traefik.docker.lbswarm=true), and start Traefik with ${noReuseFlag}`
       : drainRemedy;
-  return `Traefik loses requests for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
+  return `${traefikLossPhrase} for up to 15 s when a task of ${spec.annotations?.name} is replaced. Add ${remedy}.`;
 }
 
 /** The CLI drops this hint if a later service of the same deploy brings a proxy. */
@@ -52,15 +56,17 @@ export function unreadTraefikLabels(spec: ServiceSpec, specs: () => readonly Ser
 
 function mayBeProxy({ endpoint, task }: ServiceSpec): boolean {
   const publishes = endpoint?.ports.some(({ publishedPort }) => proxyPorts.includes(publishedPort)) ?? false;
-  return publishes || /(^|\/)traefik($|[:@])/.test(task?.container?.image ?? "");
+  const isTraefik = /(^|\/)traefik($|[:@])/.test(task?.container?.image ?? "");
+  return publishes || isTraefik || /(--|traefik_)providers[._](docker|swarm)/i.test(settingsOf(task));
+}
+
+function settingsOf(task: ServiceSpec["task"]): string {
+  return [task?.container?.command, task?.container?.args, task?.container?.env].flat().join(" ");
 }
 
 /** Traefik's Docker provider reads the labels of containers. If its settings are in a file, a Compose project suggests it. */
 function readsServices(proxies: readonly ServiceSpec[], spec: ServiceSpec): boolean {
-  const settings = proxies
-    .flatMap(({ task }) => [task?.container?.command, task?.container?.args, task?.container?.env])
-    .flat()
-    .join(" ");
+  const settings = proxies.map(({ task }) => settingsOf(task)).join(" ");
   if (/providers[._](swarm|docker[._]swarmmode(?!=false))/i.test(settings)) return true;
   return !/providers[._]docker/i.test(settings) && spec.annotations?.labels[defaultsLabel] === undefined;
 }
@@ -107,20 +113,8 @@ export function traefikProtectionFault(labels: Labels = {}, containerLabels: Lab
   return undefined;
 }
 
-/** Warns of a first route whose router uses a middleware from elsewhere. Only Traefik knows what that middleware does. */
-export function foreignMiddlewareWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
-  const isNew = httpRoutes.textIn(spec) !== undefined && !(before && httpRoutes.textIn(before));
-  if (!isNew || siteGuards.some(({ label }) => label.textIn(spec) !== undefined)) return undefined;
-  const labels = [...labelsOf(spec)];
-  const isOwn = (name: string): boolean =>
-    labels.some(([key]) => key.startsWith(`traefik.http.middlewares.${name.toLowerCase().split("@")[0]}.`));
-  const [foreign] = labels
-    .flatMap(([key, value]) => (/^traefik\.http\.routers\.[^.]+\.middlewares$/.test(key) ? value.split(",") : []))
-    .map((name) => name.trim())
-    .filter((name) => name !== "" && !isOwn(name));
-  if (foreign === undefined) return undefined;
-  return `Skep's proxy ignores Traefik's middleware ${JSON.stringify(truncate(foreign, 64))}. If it restricted access to ${spec.annotations?.name}, set skep.http.password, skep.http.allow or skep.http.auth.`;
-}
+/** Starts the warning about a site that Traefik protected. The CLI prints such warnings last, before it changes anything. */
+export const lostProtectionPhrase = "PROTECTION LOST:";
 
 /** The likely reason why a new task gets no requests, as a sentence. */
 export function pinnedConnectionsHint(spec: ServiceSpec): string {

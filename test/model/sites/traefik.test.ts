@@ -30,9 +30,12 @@ test.each<[string, Record<string, string>, object, string | undefined]>([
   ["Traefik turned off", { ...routed, "traefik.enable": "false" }, {}, undefined],
   ["Traefik's own dashboard", { ...routed, "traefik.http.routers.web.service": "api@internal" }, {}, undefined],
   ["no labels", {}, {}, undefined],
+  ["a site of Skep's proxy", { ...routed, "skep.http": "a.test:80" }, {}, undefined],
 ])("%s", (_, labels, more, remedy) => {
-  const warning = traefikWarning(ServiceSpec.fromPartial({ annotations: { name: "web", labels }, ...more }));
-  expect(warning).toEqual(remedy && expect.stringContaining(remedy));
+  const spec = ServiceSpec.fromPartial({ annotations: { name: "web", labels }, ...more });
+  const traefik = ServiceSpec.fromPartial({ task: { container: { image: "traefik:v3" } } });
+  expect(traefikWarning(spec, () => [traefik])).toEqual(remedy && expect.stringContaining(remedy));
+  expect(traefikWarning(spec, () => [spec])).toBeUndefined();
 });
 
 const routerLabels = (rule: string, more: Readonly<Record<string, string>> = {}) => ({

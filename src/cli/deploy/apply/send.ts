@@ -6,7 +6,7 @@ import {
   type ServiceUpdateResponse,
   stackLabel,
 } from "../../../docker/index.js";
-import { traefikHintPhrase } from "../../../model/index.js";
+import { lostProtectionPhrase, traefikHintPhrase, traefikLossPhrase } from "../../../model/index.js";
 import type { Client, Query } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { hasCode } from "../../errors.js";
@@ -34,8 +34,14 @@ export async function sendService(
   };
   // Only the plan knows the services that the deploy has not sent yet.
   const isEarly = (text: string): boolean => text.startsWith(traefikHintPhrase) && !change.plan.Warnings.includes(text);
-  const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void =>
-    Warnings?.filter((text) => !said.includes(text) && !isEarly(text)).forEach((text) => io.stderr.write(`${text}\n`));
+  const planned = (phrase: string) => change.plan.Warnings.filter((text) => text.startsWith(phrase));
+  const isSaid = (text: string): boolean =>
+    said.includes(text) ||
+    (text.startsWith(lostProtectionPhrase) && planned(lostProtectionPhrase).some((each) => said.includes(each)));
+  const warn = ({ Warnings }: Partial<ServiceUpdateResponse>): void => {
+    for (const text of new Set([...planned(traefikLossPhrase), ...(Warnings ?? [])]))
+      if (!isSaid(text) && !isEarly(text)) io.stderr.write(`${text}\n`);
+  };
   if (present && change.goal !== "running" && action === "keep") return present.ID;
   if (present?.Stopped && action === "keep") {
     // An update would run a completed job again.

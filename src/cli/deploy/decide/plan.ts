@@ -1,7 +1,7 @@
 // The planner of a deploy: turns the selection, the snapshot and the leader's dry runs into operations. Pure.
 
 import { mountsOf, type Service, type ServiceSpec, withContainer } from "../../../docker/index.js";
-import { renewedLabel, sidecarLabel } from "../../../model/index.js";
+import { lostProtectionPhrase, renewedLabel, sidecarLabel } from "../../../model/index.js";
 import { manualScaleOf } from "../../releases/manual.js";
 import type { Prepared } from "../prepare/prepare.js";
 import type { Answers } from "../prepare/questions.js";
@@ -90,6 +90,7 @@ export function planDeploy(
     ...(refusals.length > 0 || request.isDryRun
       ? []
       : [...missingImageLines(services), ...orphanWarning(staying, request)]),
+    ...deployed.flatMap(({ plan }) => plan.Warnings.filter((text) => text.startsWith(lostProtectionPhrase))),
   ];
   return { name: file.name, operations, warnings, refusals, payloadIds: resources.ids };
 }

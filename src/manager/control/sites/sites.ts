@@ -40,6 +40,8 @@ import {
   claimsOfRevision,
   heldSpecOf,
   ingressOf,
+  overlapsOf,
+  overlapText,
   revisionOf,
   type ServiceClaim,
   sitePayloadOf,
@@ -123,6 +125,22 @@ export function otherClaims(view: View, serviceId: string): readonly ServiceClai
   return [...view.table("service").all()].flatMap((service) =>
     service.id === serviceId ? [] : revisionsInForce(view, service).flatMap((n) => claimsOfRevision(view, service, n)),
   );
+}
+
+const overlapWarningsMax = 5;
+
+/** Warns if a new route of the service takes or loses requests that no label asks for. `view` has the change. */
+export function overlapWarnings(view: View, service: Service, before: ServiceSpec | undefined): readonly string[] {
+  const had = new Set(before && siteClaimsOf(before).map(routeKey));
+  const gained = siteClaimsOf(specOf(view, service)).filter((claim) => !had.has(routeKey(claim)));
+  if (gained.length === 0) return [];
+  return overlapsOf(sitesOf(view))
+    .filter(
+      ({ loser, part, isAsked }) =>
+        !isAsked && gained.some((each) => each.name === part.name || routeKey(each) === routeKey(loser)),
+    )
+    .slice(0, overlapWarningsMax)
+    .map(overlapText);
 }
 
 function inheritsLabels(asked: ServiceSpec, stored: ServiceSpec | undefined): boolean {

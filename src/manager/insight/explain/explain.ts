@@ -17,7 +17,7 @@ import {
   unreadTraefikLabels,
 } from "../../../model/index.js";
 import { allSpecsOf, slotKeyOf, specOf, type View } from "../../../store/index.js";
-import { countTasks, findService, isTaskRunning } from "../../control/index.js";
+import { countTasks, findService, isTaskRunning, lostProtectionWarning } from "../../control/index.js";
 import { convergenceOf } from "../convergence.js";
 import { loginHints } from "../images/login-hints.js";
 import { silenceBlocking } from "../mass-failure.js";
@@ -67,6 +67,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...closedPortHints(view, service),
     closedRouteOf(view, service, nowMs)?.text ?? [],
     start?.isOverdue ? start.text : (startProgressOf(view, service, nowMs)?.Notice ?? []),
+    (spec.sites && lostProtectionWarning([view], spec, spec)) ?? [],
     unreadTraefikLabels(spec, () => allSpecsOf(view)) ?? [],
     recreate
       ? `Each restart keeps the container's files, such as a stale PID file. ${recreate} creates a new container.`

@@ -16,6 +16,8 @@ import {
 } from "../../../store/index.js";
 import {
   type Control,
+  lostProtectionWarning,
+  overlapWarnings,
   plannedRouteWarnings,
   realNetworkWarnings,
   type ServiceRequest,
@@ -102,6 +104,10 @@ export function* planChange(
   const Notes = plannedNotes(draft, service, nowMs);
   const from = previous && heldSpecOf(before, previous);
   const to = heldSpecOf(draft, service, spec);
+  const { annotations } = to;
+  const final =
+    annotations && request.finalLabels ? { ...to, annotations: { ...annotations, labels: request.finalLabels } } : to;
+  const unprotected = lostProtectionWarning([before, draft], final, from);
   return {
     before: from,
     after: to,
@@ -126,12 +132,14 @@ export function* planChange(
         ...adminSocketWarnings(spec),
         ...addressConflictWarnings(draft, service.id, spec),
         ...plannedRouteWarnings(draft, service, from),
+        ...overlapWarnings(draft, service, from),
         ...realNetworkWarnings(draft, spec, from),
         ...zoneScalingWarnings(draft, service, from),
         ...anonymousPlanWarnings(before, draft, service),
         ...diskWaitWarnings(before, service, draft),
         ...diskPressureWarnings(before, service),
         ...places.Warnings,
+        ...(unprotected ? [unprotected] : []),
       ],
     },
   };

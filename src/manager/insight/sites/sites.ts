@@ -1,6 +1,6 @@
 // Evaluates each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
 
-import { listSome, plural } from "../../../base/index.js";
+import { groupBy, listSome, plural } from "../../../base/index.js";
 import { type SiteFault, type SiteRoute, stallLimitMs } from "../../../docker/index.js";
 import { type Node, NodeState, type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
@@ -28,6 +28,8 @@ import {
 import {
   certificateStateOf,
   issuedNameOf,
+  type Overlap,
+  overlapsOf,
   type ServiceClaim,
   type Site,
   sitesOf,
@@ -49,6 +51,7 @@ const recentMs = 20_000;
 const handOverMs = 4_000;
 /** For this long after the start of a service's first task, a node may not know the task yet. */
 const spreadMs = 10_000;
+const exceptionsMax = 10;
 
 interface Assessment {
   readonly State: SiteRoute["State"];
@@ -62,6 +65,7 @@ export class SiteEvaluator {
   readonly #nowMs: number;
   #sites: ReadonlyMap<string, Site> | undefined;
   #protection: ProtectionEvaluator | undefined;
+  #overlaps: ReadonlyMap<ServiceClaim, readonly Overlap[]> | undefined;
   #nodes: readonly Node[] | undefined;
   #absent: readonly AbsentProxy[] | undefined;
 
@@ -101,6 +105,14 @@ export class SiteEvaluator {
     const PathRedirects = (httpRedirectPaths.of(specOf(this.#view, service)) ?? [])
       .filter(({ from }) => routeFor(site.claims, from) === claim)
       .map(({ from, to }) => ({ From: from, To: to }));
+    this.#overlaps ??= groupBy(overlapsOf([...this.#allSites.values()]), ({ loser }) => loser);
+    const Exceptions = (this.#overlaps.get(claim) ?? [])
+      .toSorted((a, b) => Number(a.isAsked) - Number(b.isAsked))
+      .slice(0, exceptionsMax)
+      .map(({ part, winner }) => ({
+        URL: routeUrl({ ...part, isPlain: (winner ?? claim).isPlain }),
+        ...(winner && { ServiceName: winner.service.name }),
+      }));
     const issuedName = issuedNameOf(this.#view, name);
     const guards = redirectTo === undefined ? this.protection.guardsOf(service, claim) : {};
     const closure = this.protection.closureOf(service, claim);
@@ -127,6 +139,7 @@ export class SiteEvaluator {
       Port: port,
       ...(claim.speaksTls && redirectTo === undefined && { TLS: true }),
       ...(redirectTo === undefined && PathRedirects.length > 0 && { PathRedirects }),
+      ...(Exceptions.length > 0 && { Exceptions }),
       ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
       ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceAssessment(name) : { State: "ready" })),
       ...guards,
@@ -224,9 +237,9 @@ function conflictOf({ claims }: Site, claim: ServiceClaim): Assessment | undefin
   return fault("failed", "conflict", `the service ${conflict} has the same route, and gets its requests`, remedy);
 }
 
-function certificateAssessment({ status, failure, isRetried }: CertificateState): Assessment | undefined {
+function certificateAssessment({ status, failure, isRetried, delay }: CertificateState): Assessment | undefined {
   if (status === "pending" || (status === "expired" && isRetried))
-    return fault("pending", "wait", "waiting for its certificate");
+    return fault("pending", "wait", `waiting for its certificate${delay ? `: ${delay.reason}` : ""}`, delay?.remedy);
   if (status !== "failed" && status !== "expired") return undefined;
   const state = status === "failed" ? "it has no certificate" : "its certificate has expired";
   const remedy = failure?.remedy ?? "'skep system status'";
