@@ -5,7 +5,7 @@
 // - Another service's definition can show what a router's middleware is, but never clears it. That service may be gone
 //   in the middle of a deploy, which must not be refused after its first change.
 
-import { truncate } from "../../base/index.js";
+import { getOrInsert, truncate } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import type { SiteGuard } from "./protection.js";
 import { namesOverlap, pathCovers, type Route } from "./routes.js";
@@ -148,16 +148,18 @@ function routerRestrictions(router: Router, definitions: Labels): readonly Restr
   ];
 }
 
+/** The paths that the routers of a service match, by its labels. */
+const routedPaths = new WeakMap<Labels, ReadonlySet<string>>();
+
 /** Whether the rule leaves out a path, as in `!PathPrefix("/admin")`, which no other router of the service has. */
 function hidesPath(router: Router): boolean {
-  const pathsOf = (each: Router, sign: string) =>
-    [...rulesOf(each).matchAll(/(!?)[ (]{0,9}path\w{0,9} ?\(([^()]*)\)/gi)].flatMap(([, not, path]) =>
-      not === sign ? (path ?? "") : [],
-    );
-  const excluded = pathsOf(router, "!");
-  if (excluded.length === 0) return false;
-  const routed = routersOf(router.labels).flatMap((each) => pathsOf(each, ""));
-  return excluded.some((path) => !routed.includes(path));
+  const routed = () => new Set(routersOf(router.labels).flatMap((each) => pathsOf(each, "")));
+  return pathsOf(router, "!").some((path) => !getOrInsert(routedPaths, router.labels, routed).has(path));
+}
+
+function pathsOf(router: Router, sign: "" | "!"): readonly string[] {
+  const found = [...rulesOf(router).matchAll(/(!?)[ (]{0,9}path\w{0,9} ?\(([^()]*)\)/gi)];
+  return found.flatMap(([, not, path = ""]) => (not === sign ? path : []));
 }
 
 /** `trusted`: the labels whose definitions can clear a middleware. */

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { EndpointMode, ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { parseRoutes } from "../../../src/model/index.js";
 import { traefikWarning, unreadTraefikLabels } from "../../../src/model/sites/traefik.js";
+import { traefikRestrictions } from "../../../src/model/sites/traefik-restrictions.js";
 import { translateRouters } from "../../../src/model/sites/traefik-routes.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { freshSeed } from "../../support/seeds.js";
@@ -106,4 +107,25 @@ test.each([
   const spec = ServiceSpec.fromPartial({ annotations: { name: "web" }, task: { container: { labels } } });
   const text = unreadTraefikLabels(spec, () => [ServiceSpec.fromPartial({ task: { container: other } })]);
   expect(text).toEqual(advice && expect.stringContaining(advice));
+});
+
+test("no other labels or flags hide a file's middleware, or bring a control character into a warning", () => {
+  const random = new SeededRandom(freshSeed(2));
+  const text = (pieces: readonly string[], glue: string) =>
+    Array.from({ length: 1 + random.int(5) }, () => pieces[random.int(pieces.length)]).join(glue);
+  const starts = ["http.routers.web", "http.middlewares.a", "http.middlewares.sso", "tcp.routers.a", "frontend"];
+  const keys = ["middlewares", "middlewares[0]", "chain", "compress", "rule", "service", "auth.basic", "\u001b", ""];
+  const values = ["a", "sso", ",", "@", "@docker", "!Path(`/a`)", "(", "\n", "\u001b", " ", "__proto__"];
+  const flags = ["--entrypoints.a.http.middlewares=", "--entryPoints=Name:", " CA:", ...values];
+  for (let round = 0; round < 1_000; round++) {
+    const label = () => [`traefik.${starts[random.int(starts.length)]}.${text(keys, ".")}`, text(values, "")];
+    const container = { labels: Object.fromEntries(Array.from({ length: 8 }, label)), args: [text(flags, "")] };
+    const labels = { "traefik.http.routers.web.middlewares": "sso@file" };
+    const specs = [ServiceSpec.fromPartial({ annotations: { labels }, task: { container } })];
+    const names = traefikRestrictions({ own: specs, others: specs, proxies: specs, routes: [] }).map(
+      ({ name }) => name,
+    );
+    expect(names).toContain('middleware "sso@file"');
+    expect(names.join()).not.toMatch(/\p{Cc}/u);
+  }
 });
