@@ -26,7 +26,7 @@ export const eighthRelease = "e0a68b79";
 /** The release with stored format 9. */
 export const ninthRelease = "6a92eab1";
 /** The release whose scripts the checkout must run. `SKEP_LAST_RELEASE` names another commit. */
-export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? eighthRelease;
+export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? ninthRelease;
 
 const folder = resolve(".cache/releases");
 

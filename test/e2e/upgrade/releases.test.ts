@@ -6,7 +6,7 @@ import { describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
 import { realHosts } from "../support/detect.js";
 import { run } from "../support/process.js";
-import { eighthRelease } from "../support/release.js";
+import { ninthRelease } from "../support/release.js";
 
 const folder = "test/e2e/upgrade/releases";
 const timeoutMs = 600_000;
@@ -18,7 +18,7 @@ const releasesWith = (script: string): readonly string[] =>
     .map((path) => path.slice(0, -script.length - 1));
 
 /** The first part of a check reads everything that was stored. The other parts operate on it, which takes minutes. */
-const isOperated = (release: string): boolean => process.env["SKEP_RELEASES"] === "all" || release === eighthRelease;
+const isOperated = (release: string): boolean => process.env["SKEP_RELEASES"] === "all" || release === ninthRelease;
 const stored = releasesWith("check.mjs");
 
 // A script waits for half of its time. Without namespaces, all scripts would use the same loopback addresses.

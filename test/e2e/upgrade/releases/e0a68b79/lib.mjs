@@ -1,12 +1,10 @@
-// What format 8 adds to ../a81e8b05/lib.mjs, and the projects that make.mjs and check.mjs both deploy.
+// What format 8 adds to ../a81e8b05/lib.mjs, and the projects that check.mjs deploys again.
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import fs from "node:fs";
-import http from "node:http";
 import path from "node:path";
 import { onHost, read as readFormat7, writeFiles } from "../a81e8b05/lib.mjs";
 import { shell } from "../e4d4c45b/lib.mjs";
-import { digestOf, until } from "../lib/hosts.mjs";
+import { until } from "../lib/hosts.mjs";
 import { outsideHost } from "../lib/outside.mjs";
 
 /** Also the placeholders, and the records and releases of all projects, including those that are down. */
@@ -32,37 +30,6 @@ export async function read(hosts, name) {
       .map(({ Spec }) => Spec.Name)
       .sort(),
   };
-}
-
-/** A registry in which every tag has the build `registry.build`. Embedded engines download nothing. */
-export async function startRegistry(build) {
-  const registry = { build };
-  const blobs = new Map();
-  const oci = "application/vnd.oci.image.";
-  const put = (kind, json) => {
-    const body = JSON.stringify(json);
-    blobs.set(digestOf(body), [oci + kind, body]);
-    return { mediaType: oci + kind, digest: digestOf(body), size: body.length };
-  };
-  const manifestOf = (number) =>
-    put("manifest.v1+json", {
-      schemaVersion: 2,
-      mediaType: `${oci}manifest.v1+json`,
-      layers: [],
-      config: put("config.v1+json", { config: { Env: [`BUILD=${number}`] } }),
-    });
-  const server = http.createServer(({ url }, response) => {
-    const digest = /sha256:\w+$/.exec(url)?.[0] ?? manifestOf(registry.build).digest;
-    const [type, body] = url === "/v2/" ? ["application/json", "{}"] : (blobs.get(digest) ?? []);
-    response
-      .writeHead(
-        body ? 200 : 404,
-        body && { "content-type": type, "content-length": body.length, "docker-content-digest": digest },
-      )
-      .end(body);
-  });
-  await once(server.listen(5000, outsideHost).unref(), "listening");
-  return Object.assign(registry, { digestOf: (number) => manifestOf(number).digest });
 }
 
 const image = `${outsideHost}:5000/db:latest`;

@@ -4,8 +4,8 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { onHost, writeFiles } from "../a81e8b05/lib.mjs";
+import { containersOf } from "../e0a68b79/lib.mjs";
 import { addresses, Hosts, run } from "../lib/hosts.mjs";
-import { containersOf } from "./lib.mjs";
 
 const [script, checkout] = process.argv.slice(1);
 const file = path.join(path.dirname(script), "outputs.json");
