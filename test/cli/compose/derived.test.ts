@@ -77,6 +77,41 @@ describe("the owner of two sidecars", () => {
     expect((await specOf("vpn")).Labels?.["skep.http"]).toBe("http://b.test:82");
   });
 
+  const site = (more = "") => `deploy: {labels: {skep.http: 'http://a.test:81'${more}}}`;
+  const allowing = site(", skep.http.allow: 10.0.0.0/8");
+  test.each([
+    ["ports: ['81:81']", "", "port 81/tcp stays open"],
+    ["", "ports: ['81:81/udp']", "port 81/udp stays closed"],
+    ["ports: ['81:81']", "ports: ['127.0.0.1:81:81']", "port 81/tcp keeps its old settings"],
+    ["ports: ['81:81']", "ports: ['81:80', '82:82']", "port 81/tcp keeps its old settings, port 82/tcp stays closed"],
+    [allowing, "", "its site stays open"],
+    ["", allowing, "its site stays closed"],
+    [site(), allowing, "its site keeps its old settings"],
+    [site(", skep.http.allow: all"), site(), "its site keeps its old settings"],
+  ])("names the sidecar that it leaves with {%s}, although the file has {%s}", async (before, after, effect) => {
+    const { ok, edit, skep } = await start(...file(before, "ports: ['83:83']"));
+    await ok("up -d");
+    const warningsOf = async (line: string) => (await skep(`compose ${line}`)).err.match(/.*not deploy.*/g) ?? [];
+    expect(await warningsOf("up -d vpn")).toEqual([]);
+    edit(...file(after, "ports: ['83:83']"));
+    const warning = `WARNING: a has changed in the Compose file, but this command does not deploy it: ${effect}. Run 'skep compose up -d a'`;
+    for (const line of ["up -d vpn", "--dry-run up -d vpn", "up -d b", "up -d --no-deps b"])
+      expect(await warningsOf(line), line).toEqual([warning]);
+    for (const line of ["up -d a", "up -d vpn"])
+      expect(await skep(`compose ${line}`), line).toMatchObject({
+        exit: 0,
+        err: expect.not.stringContaining("not deploy"),
+      });
+  });
+
+  test("gets no warning for its own ports, or for a sidecar that was never deployed", async () => {
+    const { ok, edit, skep } = await start(...file("ports: ['81:81']", "ports: ['83:83']"));
+    await ok("up -d a");
+    edit(...file("ports: ['81:81']", "ports: ['84:83']", ", ports: ['85:85']"));
+    for (const line of ["up -d --no-deps a", "up -d vpn"])
+      expect(await skep(`compose ${line}`), line).toMatchObject({ exit: 0, err: "" });
+  });
+
   test("that 0.8 has deployed is not updated, and opens no port of the other one", async () => {
     const { ok, edit, skep, specOf } = await start(...file("ports: ['81:81']", "ports: ['83:83']"));
     await ok("up -d");

@@ -1,7 +1,7 @@
 // The conversion moves some keys of a service into the spec of another: a sidecar's ports, sites and names go to the
 // owner of its network, and `links` gives an alias to its target. Those keys change when the service that asked for them
 // is deployed, and only then. Pure.
-import { isRecord, tryParseJson } from "../../../base/index.js";
+import { groupBy, isRecord, tryParseJson } from "../../../base/index.js";
 import type { Stack, StackService } from "../../../compose/index.js";
 import {
   modelOf,
@@ -105,6 +105,30 @@ export function ownerSpec(service: StackService, members: readonly Service[], le
     : service.spec;
 }
 
+/**
+ * Warns of each sidecar whose ports or site differ between the file and `spec`, which the command gives to their owner.
+ * `left`: the keys of the existing services that the command leaves as they are, by name.
+ */
+export function keptKeyWarnings(owner: StackService, spec: ServiceSpec, left: ReadonlyMap<string, string>): string[] {
+  const stored = tryParseJson(spec.Labels?.[originsLabel] ?? "");
+  const kept = isRecord(stored) ? stored : {};
+  const inFile = originsInFile(owner);
+  const effects = [...new Set([...idsOf(spec), ...idsOf(owner.spec)])].flatMap((id) => {
+    const [is, wanted] = [spec, owner.spec].map((each) => settingsOf(each, id));
+    const origin = inFile.get(id) ?? kept[isSiteLabel(id) ? httpRoutes.name : id];
+    const key = origin !== owner.name && left.get(String(origin));
+    if (!key || is === wanted) return [];
+    // A site's labels are named together.
+    const [has, gets] = [spec, owner.spec].map((each) => idsOf(each).includes(isSiteLabel(id) ? httpRoutes.name : id));
+    const effect = has === gets ? "keeps its old settings" : has ? "stays open" : "stays closed";
+    return { key, text: `${isSiteLabel(id) ? "its site" : `port ${id}`} ${effect}` };
+  });
+  return [...groupBy(effects, ({ key }) => key)].map(([key, own]) => {
+    const texts = [...new Set(own.map(({ text }) => text))].join(", ");
+    return `${key} has changed in the Compose file, but this command does not deploy it: ${texts}. Run 'skep compose up -d ${key}'`;
+  });
+}
+
 /** The name of a service by the ID of a port, or by the label of the site. */
 type Origins = ReadonlyMap<string, string>;
 
@@ -177,12 +201,19 @@ function mixPorts(
 ): readonly PortConfig[] {
   const ids = new Set([...wanted, ...present].map(idOf).filter((id) => origins.has(id)));
   const mixed = [...ids].flatMap((id) => (isTaken(id) ? wanted : present).filter((port) => idOf(port) === id));
-  const textOf = (ports: readonly PortConfig[]) =>
-    ports
-      .map((port) => [idOf(port), port.TargetPort, port.HostIP || "", port.PublishMode ?? "ingress"].join())
-      .sort()
-      .join();
   return textOf(mixed) === textOf(present) ? present : mixed;
+}
+
+function textOf(ports: readonly PortConfig[]): string {
+  return ports
+    .map((port) => [idOf(port), port.TargetPort, port.HostIP || "", port.PublishMode ?? "ingress"].join())
+    .sort()
+    .join();
+}
+
+/** A text that is equal for two specs if they agree on this port or label. */
+function settingsOf(spec: ServiceSpec, id: string): string | undefined {
+  return isSiteLabel(id) ? spec.Labels?.[id] : textOf(portsOf(spec).filter((port) => idOf(port) === id));
 }
 
 /** A site comes with all its labels, whichever service has them, so that it never opens without its protection. */

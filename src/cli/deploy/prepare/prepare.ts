@@ -18,7 +18,7 @@ import { type Candidate, type Resources, type Snapshot } from "../decide/facts.j
 import { withDataNodes } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
 import { withPresentMetadata } from "../decide/metadata.js";
-import { ownerSpec, receivedSpec } from "../decide/moved-keys.js";
+import { keptKeyWarnings, ownerSpec, receivedSpec } from "../decide/moved-keys.js";
 import { needsPlatform, platformError, withEmulation } from "../decide/platforms.js";
 import type { Selection } from "../decide/select.js";
 import {
@@ -124,14 +124,29 @@ export async function prepareServices(
     ),
   );
   warn(takeover.warnings, io);
+  const kept = request.command === "run" ? [] : leftSidecarWarnings(candidates, selection, known);
   return {
     resources,
     trials,
     mounts: files.mounts,
     leftBehind: files.leftBehind,
     takeover,
-    warnings: [...(await selinuxWarnings(stack, client)), ...warnings, ...dropped, ...overwritten],
+    warnings: [...(await selinuxWarnings(stack, client)), ...warnings, ...dropped, ...overwritten, ...kept],
   };
+}
+
+function leftSidecarWarnings(
+  candidates: readonly Candidate[],
+  { file, roles }: Selection,
+  known: ReadonlyMap<string | undefined, Service>,
+): readonly string[] {
+  const left = new Map(
+    file.services.flatMap(({ name, key }) => (roles.get(name) !== "deploy" && known.has(name) ? [[name, key]] : [])),
+  );
+  return file.services.flatMap((owner) => {
+    const spec = left.size > 0 && candidates.find(({ name }) => name === owner.name)?.spec;
+    return spec ? keptKeyWarnings(owner, spec, left) : [];
+  });
 }
 
 /** Uploads the project files, and has the leader check what the new mounts do to the stack's data. */
