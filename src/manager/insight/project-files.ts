@@ -18,7 +18,7 @@ export const projectFileKinds = {
         first &&
         ([
           `deploy with ${first.flags} to take the project's version`,
-          "or commit the node's version, and deploy it",
+          "commit the node's version, and deploy it",
         ] as const);
       return remedies && { severity: "warning", message: first.message, remedies };
     },

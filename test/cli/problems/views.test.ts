@@ -36,10 +36,13 @@ test.each(kinds)("every view has the problem %s, with its remedy", async (kind) 
   await clock.advance(row.afterMs ?? 0);
   const { Problems } = await list({ kind });
   expect(Problems).toMatchObject([{ Kind: kind, Message: expect.stringContaining(row.says) }]);
+  // The views join the remedies with "or".
+  expect(`, or ${Problems[0]?.Remedies.join(", or ")}`).not.toMatch(/, or (or|and)\b|[.,;], or /i);
   expect(counted(kind)).toBe(1);
   const shown = await views();
   for (const [view, text] of Object.entries(shown)) {
     expect(text, view).toContain(Problems[0]?.Message);
+    expect(text, `a doubled word in ${view}`).not.toMatch(/(?<![\w-])(or|and|then|to|the|a|run) \1\s/i);
     const remedy = Problems[0]?.Remedies[0];
     if (view !== "explain" || !remedy?.startsWith("'skep service explain web'")) expect(text, view).toContain(remedy);
   }
