@@ -16,7 +16,9 @@ export const changeFlags = {
     { shown: '"always"' },
   ),
   "replace-changed": list("Take the project's version of the files under this path that were also changed on the node"),
-  "send-untracked": list("Also send the files under this project path that Git does not track"),
+  "send-untracked": list(
+    "Also send the untracked files under this project path, except into a writable mount inside it that has data but no project files",
+  ),
   "with-registry-auth": toggle("Send registry authentication details to Swarm agents"),
 };
 

@@ -1,5 +1,5 @@
-// Runs a script for each correction in docs/reference/upgrades.md on 0.8 and on the checkout, and asserts both results.
-// A prune after `system restore` is not covered.
+// Runs a script for each change of 0.9 in docs/reference/upgrades.md on 0.8 and on the checkout, and asserts both results.
+// A prune after `system restore`, registry logins and the reports of backups are not covered.
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -78,6 +78,26 @@ const onOneNode: readonly Correction[] = [
       say $(skep service inspect \${STACK}_vpn --format '{{range .Endpoint.Ports}}{{.PublishedPort}} {{end}}')`,
     was: "8131 8132",
     is: "8131",
+  },
+  {
+    name: "up of an owner keeps the port that the file has dropped from its sidecar, and says so",
+    script: `${file(sidecars('"8134:82"').replace("8131", "8133"))}
+      skep compose up -d\n${file(sidecars("").replace("8131", "8133"))}
+      skep compose up -d vpn 2> warnings
+      say $(grep -c "port 8134/tcp stays open. Run 'skep compose up -d b'" warnings || true)
+      say $(skep service inspect \${STACK}_vpn --format '{{range .Endpoint.Ports}}{{.PublishedPort}} {{end}}')`,
+    was: "0 8133",
+    is: "1 8133 8134",
+  },
+  {
+    name: "a copy of a template takes over the project of the same name that is down",
+    script: `mkdir -p acme/$STACK/data; cd acme/$STACK\n${file(`web: {${app}, volumes: ["./data:/data"]}`)}
+      cp -a ../../acme ../../globex
+      skep compose up -d; skep compose exec -T web touch /data/acme; skep compose down
+      cd ../../globex/$STACK
+      say $(code skep compose up -d) $(skep compose exec -T web ls /data || true)`,
+    was: "1",
+    is: "0 acme",
   },
   {
     name: "a replaced container matches no filter for its project",
