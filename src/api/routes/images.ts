@@ -2,7 +2,7 @@
 
 import { isDigest, parseImage, storedRepository } from "../../base/index.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
-import { findImage, requireRoomForImage } from "../../manager/control/index.js";
+import { findImage, requireRoomForImage, tooOldForIndexedFiles } from "../../manager/control/index.js";
 import {
   type BlobUpload,
   buildPlatformOf,
@@ -59,8 +59,7 @@ function platforms({ control: { view }, request }: LeaderCall): ApiResponse {
   const active = eligible.filter(({ spec }) => spec?.availability !== NodeAvailability.DRAIN);
   const nodes = [active, eligible].find(({ length }) => length > 0) ?? all;
   const names = nodes.flatMap(({ description }) => buildPlatformOf(description?.platform) ?? []);
-  // The CLIs of 0.8 and 0.9 send no large mount without `TooOldForLargeFiles`.
-  return json({ Platforms: [...new Set(names)].sort(), TooOldForLargeFiles: [] });
+  return json({ Platforms: [...new Set(names)].sort(), TooOldForLargeFiles: tooOldForIndexedFiles(view, eligible) });
 }
 
 async function missing(call: LeaderCall): Promise<ApiResponse> {

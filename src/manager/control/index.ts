@@ -64,7 +64,7 @@ export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { previewHostWarnings } from "./previews/host-network.js";
 export { PreviewLoop } from "./previews/loop.js";
-export { countPath, stacksMounting } from "./project-files.js";
+export { countPath, stacksMounting, tooOldForIndexedFiles } from "./project-files.js";
 export { buildsByTag } from "./projects/builds.js";
 export { formerProjectsOf, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
 export { livingProjects } from "./projects/removed.js";
