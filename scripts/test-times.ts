@@ -1,10 +1,12 @@
 // `npm run test:times` copies the newest measured time of each test file from .cache/tests to test/times.tsv, and checks
-// the budgets. With `--check`, it only checks. See docs/internals/testing.md.
+// the budgets. The times of long files go to test/long-times.tsv. With `--check`, it only checks.
+// See docs/internals/testing.md.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { testFiles } from "./test-run/files.js";
 import { budgetErrors, budgetedFiles, budgets, spentSeconds } from "./test-times/budget.js";
 import { formatTimes, parseTimes, type Times, timesPath } from "./test-times/list.js";
+import { formatPhases, longTimesPath, parsePhases, phaseReports } from "./test-times/phases.js";
 
 const reports = ".cache/tests";
 
@@ -20,11 +22,22 @@ for (const error of budgetErrors(files, times)) {
 }
 
 function refresh(): void {
-  // Each report is named after the time of its run, so later ones replace earlier ones.
-  const names = (existsSync(reports) ? readdirSync(reports) : []).filter((name) => name.endsWith(".tsv")).sort();
-  const all = [timesPath, ...names.map((name) => `${reports}/${name}`)].flatMap((path) => [...read(path)]);
-  const paths = new Set(budgetedFiles(testFiles()).map(({ file }) => file));
+  const before = testFiles();
+  const all = [timesPath, ...reportsIn(reports)].flatMap((path) => [...read(path)]);
+  const paths = new Set(budgetedFiles(before).map(({ file }) => file));
   writeFileSync(timesPath, formatTimes(new Map(all.filter(([file]) => paths.has(file)))));
+
+  const long = [longTimesPath, ...reportsIn(phaseReports)]
+    .filter((path) => existsSync(path))
+    .flatMap((path) => [...parsePhases(readFileSync(path, "utf8"))])
+    .filter(([path]) => !paths.has(path) && before.some(({ file }) => file === path));
+  if (long.length > 0) writeFileSync(longTimesPath, formatPhases(new Map(long)));
+}
+
+/** Each report is named after the time of its run, so later ones replace earlier ones. */
+function reportsIn(directory: string): readonly string[] {
+  const names = existsSync(directory) ? readdirSync(directory) : [];
+  return names.flatMap((name) => (name.endsWith(".tsv") ? `${directory}/${name}` : [])).sort();
 }
 
 function read(path: string): Times {

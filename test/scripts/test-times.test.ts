@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { budgetErrors, budgets, spentSeconds } from "../../scripts/test-times/budget.js";
 import { formatTimes, parseTimes } from "../../scripts/test-times/list.js";
+import { formatPhases, parsePhases, phasesOf } from "../../scripts/test-times/phases.js";
 
 const budgetOf = (name: string) => budgets.find(({ command }) => command === name) ?? expect.unreachable();
 const errorsOf = (projectName: string, seconds: number) =>
@@ -38,4 +39,13 @@ test("the list is sorted and rounded, and a damaged line is an error", () => {
   expect(text).toBe("a\t12.3\nb\t0.0\n");
   expect(Object.fromEntries(parseTimes(text))).toEqual({ a: 12.3, b: 0 });
   expect(() => parseTimes(`${text}<<<<<<< HEAD\n`)).toThrow("<<<<<<< HEAD");
+});
+
+test("the setup of a long file is the time in which no case runs", () => {
+  const during = (from: number, to: number) => ({ startTime: from * 1_000, duration: (to - from) * 1_000 });
+  const phases = phasesOf(100_000, [during(70, 80), during(20, 50), during(25, 30), during(40, 60)]);
+  expect(phases).toEqual({ setup: 50, cases: 50 });
+  const times = new Map([["a.long.test.ts", { ...phases, setup: 1.5 }]]);
+  expect(parsePhases(formatPhases(times))).toEqual(times);
+  expect(() => parsePhases("a.long.test.ts\t1.5\n")).toThrow("a.long.test.ts");
 });
