@@ -61,7 +61,7 @@ class SlowFirst extends BaseSequencer {
   }
 }
 
-/** Only `npm run test:release` runs these tests on real hosts. */
+/** Only `npm run test:areas` and `npm run test:release` run these tests on real hosts. */
 const long = ["test/e2e/**/*.long.test.ts"];
 /** These build dist/ again, look for leftover hosts, or raise their CPU priority and would starve the hosts of other files. */
 const longAlone = [

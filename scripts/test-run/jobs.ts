@@ -1,4 +1,4 @@
-// The jobs of a release run and of a soak run.
+// The jobs of a release run, of a soak run, and of a run of areas.
 
 import type { TestFile } from "./files.js";
 
@@ -62,6 +62,7 @@ const soakSizes: readonly Variant[] = [
 
 /** The tests of a file build on each other. Without --bail, those after a failure would each wait for a timeout. */
 const vitest = ["node_modules/.bin/vitest", "run", "--reporter=verbose", "--bail=1", "--allowOnly=false"];
+const phasesReporter = "--reporter=./scripts/test-times/phases-reporter.ts";
 
 const packagesScript = '.ci/packages "" "--node-$(dpkg --print-architecture)" "$(node scripts/skep-node.mjs)"';
 
@@ -73,9 +74,14 @@ export function releaseJobs(files: readonly TestFile[]): readonly Job[] {
     { name: ".ci/packages", command: ["sh", "-c", packagesScript], mode: "exclusive" },
     jobOf({ file: "test/seeds", projectName: "simulation" }, { SIM_SEEDS: "100" }),
     ...variantJobs(seedCounts, files, "test"),
-    ...files.filter(({ projectName }) => projectName.startsWith("long")).map((file) => jobOf(file)),
+    ...fileJobs(files.filter(({ projectName }) => projectName.startsWith("long"))),
     ...variantJobs([...hostVariants, ...releaseSizes], files),
   ];
+}
+
+/** Runs each file at its usual size, and records the time of the long ones. */
+export function fileJobs(files: readonly TestFile[]): readonly Job[] {
+  return files.map((file) => jobOf(file, {}, file.projectName.startsWith("long") ? [phasesReporter] : []));
 }
 
 /** The soak sizes, and every network file without br_netfilter. */
@@ -104,12 +110,12 @@ function variantJobs(variants: readonly Variant[], files: readonly TestFile[], r
   });
 }
 
-function jobOf({ file, projectName }: TestFile, env: Variant[1] = {}): Job {
+function jobOf({ file, projectName }: TestFile, env: Variant[1] = {}, flags: readonly string[] = []): Job {
   return {
     name: [file, ...Object.entries(env).map((pair) => pair.join("="))].join(" "),
-    command: [...vitest, "--project", projectName, file],
+    command: [...vitest, ...flags, "--project", projectName, file],
     env,
-    mode: projectName === "simulation" ? "idle" : projectName.endsWith("-alone") ? "exclusive" : undefined,
+    mode: projectName === "simulation" ? "idle" : /-alone$|^main-job$/.test(projectName) ? "exclusive" : undefined,
     isSlow: slowFiles.test(file),
   };
 }

@@ -2,7 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { type Job, releaseJobs, shardOf, soakJobs } from "../../scripts/test-run/jobs.js";
+import { areas } from "../../scripts/test-run/area-table.js";
+import { areaErrors, areasOf, selectChanged, selectNamed } from "../../scripts/test-run/areas.js";
+import { fileJobs, type Job, releaseJobs, shardOf, soakJobs } from "../../scripts/test-run/jobs.js";
 import { type RunOptions, runJobs } from "../../scripts/test-run/runner.js";
 
 describe("the list of jobs", () => {
@@ -34,6 +36,16 @@ describe("the list of jobs", () => {
       files.some(({ file, projectName }) => command.at(-1) === file && command.at(-2) !== projectName),
     );
     expect(namesOf(wrong)).toEqual([]);
+  });
+
+  test("only a long file at its usual size records its time", () => {
+    const timed = [...jobs, ...soakJobs(files)].filter(({ command }) => command.join().includes("phases-reporter"));
+    expect(namesOf(timed)).toEqual(files.flatMap(({ file }) => (file.includes(".long.") ? file : [])).sort());
+  });
+
+  test("the main job runs beside no other file, because it builds dist/ again", () => {
+    const all = ["main-job", "e2e"].map((projectName) => ({ file: "a.test.ts", projectName }));
+    expect(fileJobs(all).map(({ mode }) => mode)).toEqual(["exclusive", undefined]);
   });
 
   test("the shards have each job once, however a machine orders the files", () => {
@@ -161,5 +173,74 @@ describe.runIf(process.platform === "linux")("the runner", () => {
     vi.stubEnv("SKEP_CHECKOUT", "/another");
     const check = job("a", '[ "$SKEP_CHECKOUT,$SKEP_REAL_HOSTS,$SKEP_ENGINE" = ,required,26 ]');
     expect(await run([{ ...check, env: { SKEP_ENGINE: "26" } }])).toEqual({ a: true });
+  });
+});
+
+describe("the areas", () => {
+  const tests = readdirSync("test/e2e", { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts"))
+    .map((name) => `test/e2e/${name}`);
+  const homes = "test/e2e/volumes/homes.test.ts";
+  const swarm = "test/e2e/support/data-swarm.ts";
+  const select = (...changed: readonly string[]) =>
+    selectChanged(changed, tests, (path) => (path === homes || path === swarm ? [homes] : []), areas);
+
+  test.each([
+    ["src/store/volumes/new.ts", "volumes"],
+    ["src/api/routes/sites.ts", "sites"],
+    ["src/worker/task-steps/unnamed-volumes.ts", "volumes"],
+    ["src/cli/commands/compose/images.ts", "compose images"],
+    ["src/worker/task-steps/new.ts", "nodes"],
+    ["src/worker/task-steps/confined-new.ts", "access"],
+    ["src/manager/orchestrator/update/new.ts", "releases"],
+    ["src/manager/capacity.ts", "core"],
+    ["test/e2e/networks/new.long.test.ts", "networks"],
+    ["test/e2e/networks/zones.test.ts", "internet"],
+    ["test/e2e/networks/sidecars.long.test.ts", "compose networks"],
+  ])("%s belongs to: %s", (path, names) => {
+    expect(areasOf(path, areas).join(" ")).toBe(names);
+  });
+
+  test("a source selects its whole area, with the long files", () => {
+    const selection = select("src/scheduler/homes/record.ts");
+    expect(selection).toEqual(selectNamed(["volumes"], tests, areas));
+    expect(selection.tests).toEqual(expect.arrayContaining([homes, "test/e2e/volumes/data.long.test.ts"]));
+    expect(selection.tests.filter((path) => !path.startsWith("test/e2e/volumes/"))).toEqual([]);
+  });
+
+  test("a test or its helper selects only that test, and a file that no test imports selects its area", () => {
+    for (const path of [homes, swarm]) expect(select(path)).toEqual({ areas: [], tests: [homes] });
+    expect(select("test/e2e/upgrade/releases/run.sh").areas).toEqual(["upgrade"]);
+  });
+
+  test("docs, simulators, other tests and deleted tests select nothing", () => {
+    const changed = ["docs/guides/sites.md", "src/sim/volumes.ts", "test/cli/a.test.ts", "test/e2e/sites/a.test.ts"];
+    expect(select(...changed)).toEqual({ areas: [], tests: [] });
+  });
+
+  test("an unknown name is an error that lists the areas", () => {
+    for (const name of ["volume", "constructor"])
+      expect(() => selectNamed([name], tests, areas)).toThrow(/no area ".*volumes/);
+  });
+
+  test("a file without an area, and an entry without a file, are errors", () => {
+    const table = { a: { names: ["sites", "gone"], sources: ["src/api/*", "src/gone/"], tests: ["a/", "!a/left"] } };
+    const covered = ["src/x/sites.ts", "src/api/b.ts", "src/sim/b.ts", "docs/b.md", "test/e2e/a/b.test.ts"];
+    const left = [
+      "src/x/websites.ts",
+      "src/api/x/b.ts",
+      "src/simple.ts",
+      "test/e2e/b.test.ts",
+      "test/e2e/a/left.test.ts",
+    ];
+    expect(areaErrors([...covered, ...left], table)).toEqual([
+      ...left.map((path) => `${path} is in no area.`),
+      "The area a lists gone, which matches no file.",
+      "The area a lists src/gone/, which matches no file.",
+    ]);
+  });
+
+  test("each has at most 25 files", () => {
+    expect(Object.keys(areas).filter((name) => selectNamed([name], tests, areas).tests.length > 25)).toEqual([]);
   });
 });

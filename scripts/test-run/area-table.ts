@@ -1,0 +1,118 @@
+// The areas of `npm run test:areas`: which real-host tests cover which sources. areas.ts has the rules.
+
+export interface Area {
+  /** A feature's name, as it appears in the names of its directories and files in every layer of src/. */
+  readonly names?: readonly string[];
+  /** Sources that no name covers. `a/` is a whole directory, `a/*` only its own files, and `a/b` a prefix. */
+  readonly sources?: readonly string[];
+  /** The same patterns, relative to test/e2e. One that starts with `!` leaves files to other areas. */
+  readonly tests: readonly string[];
+}
+
+const internet = "networks/{cut-off,firewalls,providers,tunnel-faults,zones}";
+const outages = "nodes/{mass-failure,new-manager,outage}";
+const projectFiles = "images/{indexed-files,large-project,power-cut,project-files,synced-files}";
+
+/** A file takes about a minute of a run on two cores. Keep an area near 15 files, and a slow file counts for several. */
+export const areas: Readonly<Record<string, Area>> = {
+  access: {
+    names: ["access", "audit", "ca", "identity", "keys", "payload", "payloads", "redact", "rotations", "ssh"],
+    sources: ["src/cli/{tls,context,saved-host}.ts", "src/daemon/api/", "src/worker/task-steps/{confined-,sockets}"],
+    tests: ["access/", "services/secrets", "shared-swarm/"],
+  },
+  apps: { sources: ["examples/"], tests: ["apps/", "manual/postgres"] },
+  backups: { names: ["backups", "drill", "quiesce", "restic", "state-file"], tests: ["backups/"] },
+  certificates: { names: ["certificates"], tests: ["certificates/"] },
+  clients: {
+    sources: ["src/api/{*,attach/,decode/,encode/,events/,host/,relay/,routes/}", "src/docker/", "src/gotemplate/"],
+    tests: ["clients/", "!clients/compose"],
+  },
+  compose: {
+    names: ["compose", "deploy", "projects", "sidecar", "sidecars", "stack", "stacks"],
+    tests: ["clients/{compose,docker-stack}", "services/stacks", "networks/sidecars", "shared-swarm/"],
+  },
+  // What all features share. These tests touch each of them briefly.
+  core: {
+    sources: [
+      "proto/",
+      "src/{base,gen}/",
+      "src/{cli,daemon,manager,model,store,worker}/*",
+      "src/cli/{flags/,host/,commands/*}",
+      "src/manager/control/",
+      "src/model/{cluster,labels,validation}/",
+    ],
+    tests: ["shared-swarm/", "services/main-job", "manual/{demo-embedded,quick-start}", "week/week.test"],
+  },
+  "daily-work": { names: ["exec", "logs", "one-off", "one-offs", "port-forward"], tests: ["daily-work/"] },
+  harness: { sources: ["test/e2e/support/", "Dockerfile", "docker-compose.test.yml"], tests: ["harness/"] },
+  images: {
+    names: ["emulation", "images", "logins", "registries", "registry"],
+    tests: ["images/", `!${projectFiles}`],
+  },
+  insight: {
+    names: ["board", "completion", "doctor", "explain", "notifier", "notify", "problems", "top", "ui", "usage"],
+    sources: ["src/manager/insight/", "src/cli/commands/system/"],
+    tests: ["cli/", "ui/"],
+  },
+  install: {
+    names: ["machines"],
+    sources: ["bin/", "packaging/", "scripts/{build.mjs,bundle.mjs,release}", "src/daemon/process/"],
+    tests: ["install/"],
+  },
+  internet: {
+    names: ["host-firewall", "tunnel", "zones"],
+    tests: [internet, "cli/doctor-nat"],
+  },
+  managers: {
+    names: ["members", "raft", "rpc"],
+    sources: ["src/daemon/{connection,managing,storage}/", "src/cli/commands/swarm/"],
+    tests: ["managers/", outages, "upgrade/replacement"],
+  },
+  manual: { sources: ["README.md", "docs/learn/", "scripts/demo", "website/"], tests: ["manual/", "!manual/postgres"] },
+  migration: { names: ["migration"], tests: ["migration/"] },
+  networks: { names: ["allocator", "listeners", "network", "networks", "ports"], tests: ["networks/", `!${internet}`] },
+  nodes: {
+    names: ["node", "nodes"],
+    sources: [
+      "src/engine/",
+      "src/daemon/on-demand/",
+      "src/manager/dispatcher/",
+      "src/worker/{agent,container,host,task-steps,tasks}/",
+    ],
+    tests: ["nodes/", `!${outages}`],
+  },
+  previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },
+  "project-files": {
+    names: ["mounts", "project-files"],
+    tests: [projectFiles, "volumes/{matrix,validation,writers}"],
+  },
+  releases: {
+    names: ["canaries", "canary", "drain", "progress", "releases", "replacement", "rollouts", "traffic"],
+    sources: ["src/manager/orchestrator/update/"],
+    tests: ["releases/", "networks/load", "sites/{bad-releases,slow-starts}"],
+  },
+  services: {
+    names: ["autoscaler", "groups", "jobs", "placement", "probe", "rebalancer"],
+    sources: [
+      "src/cli/commands/service/",
+      "src/manager/orchestrator/",
+      "src/model/{services,tasks}/",
+      "src/scheduler/",
+    ],
+    tests: ["services/", "jobs/"],
+  },
+  sites: { names: ["sites"], tests: ["sites/"] },
+  upgrade: {
+    names: ["upgrade"],
+    sources: ["src/store/{format,agent-features}.ts", "src/daemon/too-old.ts"],
+    tests: ["upgrade/"],
+  },
+  volumes: { names: ["homes", "volumes"], tests: ["volumes/", "!volumes/{validation,writers,matrix.long}"] },
+  week: { tests: ["week/"] },
+};
+
+/** Each file in these directories must belong to an area. */
+export const sourceRoots: readonly string[] = ["bin", "examples", "packaging", "proto", "src"];
+
+/** No real host runs the simulators. */
+export const untestedSources: readonly string[] = ["src/sim/"];

@@ -1,0 +1,74 @@
+// What a run of jobs does with the machine and the terminal.
+
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { statSync } from "node:fs";
+import { createServer } from "node:net";
+import { cpus } from "node:os";
+import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Job } from "./jobs.js";
+import { type Result, runJobs } from "./runner.js";
+
+export const resultsRoot = resolve(".cache/test-runs");
+
+const lanes = { min: 2, max: 4 };
+const cpuSampleMs = 8_000;
+const spareCoresMin = 0.4;
+
+/** Locks the checkout, installs the missing programs, and builds. `groups`: flags of `npm run programs`. */
+export async function prepareRun(...groups: readonly string[]): Promise<void> {
+  if (process.getuid?.() !== 0) throw new Error("The real-host tests need root.");
+  await lockCheckout();
+  execFileSync("npm", ["run", "programs", "--", ...groups], { stdio: "inherit" });
+  execFileSync("npm", ["run", "build"], { stdio: "inherit" });
+}
+
+/** Prints each result and a summary, and sets the exit code. The results go to the directory `commit`. */
+export async function runAndSummarize(jobs: readonly Job[], commit: string, isUnchanged: () => boolean): Promise<void> {
+  const stop = new AbortController();
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => stop.abort());
+  console.log(`The results and logs go to ${resultsRoot}/${commit}`);
+  const options = { root: resultsRoot, commit, lanes, hasSpareCpu, signal: stop.signal, isUnchanged, onResult: print };
+  summarize(jobs, await runJobs(jobs, options));
+}
+
+export function reportError(error: unknown): void {
+  console.error(error instanceof Error ? error.message : error);
+  process.exitCode = 2;
+}
+
+/** A second run would rebuild dist/ and overwrite the results. The kernel frees an abstract socket with its process. */
+async function lockCheckout(): Promise<void> {
+  const { dev, ino } = statSync(".");
+  const server = createServer().listen(`\0skep-test-run-${dev}-${ino}`).unref();
+  await once(server, "listening").catch((cause: unknown) => {
+    throw new Error("Another test run is using this checkout.", { cause });
+  });
+}
+
+/** Many tests mostly wait for timers. */
+async function hasSpareCpu(): Promise<boolean> {
+  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  const before = idleMs();
+  await sleep(cpuSampleMs);
+  return (idleMs() - before) / cpuSampleMs >= spareCoresMin;
+}
+
+function summarize(jobs: readonly Job[], results: readonly Result[]): void {
+  console.log("\nSlowest jobs:");
+  for (const result of results.toSorted((a, b) => b.seconds - a.seconds).slice(0, 10)) print(result);
+  const failed = results.filter(({ hasPassed }) => !hasPassed);
+  for (const { name, directory } of failed) console.log(`FAILED: ${name}: see ${directory}/output.log`);
+  const jobMinutes = Math.round(results.reduce((sum, { seconds }) => sum + seconds, 0) / 60);
+  console.log(
+    `\nThis run took ${Math.round(process.uptime() / 60)} min. All recorded jobs add up to ${jobMinutes} min.`,
+  );
+  const passed = results.length - failed.length;
+  console.log(`${passed} jobs passed, ${failed.length} failed, ${jobs.length - results.length} not run`);
+  process.exitCode = passed === jobs.length ? 0 : 1;
+}
+
+function print({ name, hasPassed, seconds }: Result): void {
+  console.log(`${hasPassed ? "ok  " : "FAIL"} ${seconds.toFixed().padStart(5)} s  ${name}`);
+}
