@@ -97,7 +97,6 @@ export {
   isExternalVolume,
   keptHostnameOf,
   projectConfigOf,
-  projectLabelOf,
   projectOf,
   projectOfConfig,
   syncedFilesOf,

@@ -40,7 +40,7 @@ export function projectOfConfig(row: Payload): string | undefined {
   return hasName && !row.removedAt && projectLabelOf(row) !== undefined ? stack : undefined;
 }
 
-export function projectLabelOf(config: Payload | undefined): string | undefined {
+function projectLabelOf(config: Payload | undefined): string | undefined {
   return config?.spec?.annotations?.labels[projectLabel];
 }
 

@@ -105,7 +105,7 @@ await opened(2, "shop.tar.gz", [], async (hosts, outside) => {
         .readdirSync(volumes)
         .flatMap((name) => textsIn(volumes, `${name}/_data/row`))
         .filter((row) => row && row !== "home")
-        .sort();
+        .sort((a, b) => a.localeCompare(b));
     const pruned = (wanted) => async () => {
       await succeeds(s("volume", "prune", "--force"));
       for (const name of fs.readdirSync(volumes).filter((each) => each.includes("_rows")))

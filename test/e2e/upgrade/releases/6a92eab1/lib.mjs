@@ -55,12 +55,13 @@ export async function startDnsProvider(records, { refusesDeletes = false } = {})
       ? undefined
       : (provider.records = provider.records.filter(({ id }) => !pathname.endsWith(`/${id}`)));
   };
-  const server = http.createServer(async (request, response) => {
+  const serve = async (request, response) => {
     const result = answer(request, Buffer.concat(await request.toArray()));
     response
       .writeHead(result ? 200 : 403, { "content-type": "application/json" })
       .end(JSON.stringify({ success: Boolean(result), result }));
-  });
+  };
+  const server = http.createServer((request, response) => void serve(request, response));
   await once(server.listen(8001, outsideHost).unref(), "listening");
   return provider;
 }
@@ -82,33 +83,21 @@ export function serveLogin(hosts, pem) {
       }),
     );
   };
-  return setInterval(() => containerOf(hosts, "login_app").then(follow, () => {}), 1000);
+  return setInterval(() => void containerOf(hosts, "login_app").then(follow, () => {}), 1000);
 }
 
 /** The status, the target of a redirect, the first line of a task's page, and the certificate. That is compared, not verified. */
-export function visit(address, cookie = "") {
+export async function visit(address, cookie = "") {
   const { hostname: host, pathname, search } = new URL(`https://${address}`);
-  return new Promise((done) => {
-    const request = https.get(
-      {
-        host: "127.0.0.1",
-        servername: host,
-        path: pathname + search,
-        headers: { host, cookie },
-        rejectUnauthorized: false,
-        agent: false,
-        timeout: 10_000,
-      },
-      async (answer) => {
-        const certificate = answer.socket.getPeerCertificate().fingerprint256;
-        const [text] = /^fixture.*/.exec(Buffer.concat(await answer.toArray().catch(() => [])).toString()) ?? [];
-        done({ status: answer.statusCode, location: answer.headers.location, text, certificate });
-      },
-    );
-    request
-      .on("timeout", () => request.destroy(new Error("no answer")))
-      .on("error", ({ message }) => done({ message }));
+  const options = { host: "127.0.0.1", servername: host, path: pathname + search, headers: { host, cookie } };
+  const answer = await new Promise((done) => {
+    const request = https.get({ ...options, rejectUnauthorized: false, agent: false, timeout: 10_000 }, done);
+    request.on("timeout", () => request.destroy(new Error("no answer"))).on("error", done);
   });
+  if (answer instanceof Error) return { message: answer.message };
+  const certificate = answer.socket.getPeerCertificate().fingerprint256;
+  const [text] = /^fixture.*/.exec(Buffer.concat(await answer.toArray().catch(() => [])).toString()) ?? [];
+  return { status: answer.statusCode, location: answer.headers.location, text, certificate };
 }
 
 export async function pages() {
