@@ -10,7 +10,7 @@ import { healthRules } from "./live.js";
 import { clientRules } from "./rules/addresses.js";
 import { isServiceIn, type RuledSites, type RulePart } from "./rules/part.js";
 import { trialRule } from "./rules/passwords.js";
-import { cookieLines, has, refuse, routeField } from "./syntax.js";
+import { anyPunctuation, cookieLines, has, refuse, routeField } from "./syntax.js";
 
 export interface SiteOptions {
   /** Absent: challenges go to the site. */
@@ -39,6 +39,7 @@ export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly str
     ...healthRules,
     ...siteRules,
     ...(thumbprint === undefined ? [] : challengeRules(thumbprint)),
+    ...connectionRules,
     ...clientRules(hasTrusted),
     ...forwardingRules(hasTrusted),
   ];
@@ -130,17 +131,28 @@ function challengeRules(thumbprint: string): readonly string[] {
   return ours.map((isOurs) => `return status 200 ${answer} if ${isChallenge} ${isOurs} !{ var(txn.site) -m beg * }`);
 }
 
+const namesOwnHeaders = "{ req.fhdr(connection) -m sub -i x- remote- }";
+const connectionRules = [
+  // After an upgrade to HTTP/2, no rule would see the client's further requests. It continues with HTTP/1.1 instead.
+  "del-header upgrade if { req.fhdr(upgrade) -m sub -i h2 }",
+  // A proxy in the task would remove the headers that `Connection` names, such as the client's address or groups.
+  `set-header connection upgrade if ${namesOwnHeaders} { req.fhdr(upgrade) -m found }`,
+  `del-header connection if ${namesOwnHeaders}`,
+];
+
+/** The names that some server reads as `X-Forwarded-…`, but that a trusted proxy would not have replaced. */
+const forwardedAliases = "^x[^a-z0-9-]forwarded[^a-z0-9]|^x-forwarded[^a-z0-9-]";
+
 function forwardingRules(hasTrusted: boolean): readonly string[] {
   const count = (header: string): string => `req.fhdr_cnt(${header})`;
   const unlessSent = (header: string, value: string): string =>
     `add-header ${header} ${value}${hasTrusted ? ` if { ${count(header)} eq 0 }` : ""}`;
   return [
-    // Many servers read `_` in the name of a header as `-`.
-    "del-header '^(forwarded$|x[-_]forwarded[-_]|x[-_]real[-_]ip$)' -m reg if !trusted",
+    `del-header '${anyPunctuation("^(forwarded$|x-forwarded-|x-real-ip$)")}' -m reg if !trusted`,
     ...(hasTrusted
       ? [
           // A CDN passes on the visitor's own headers, except for the few that it sets itself.
-          "del-header '^(forwarded$|x_forwarded[-_]|x-forwarded_|x[-_]real[-_]ip$|x-forwarded-host$)' -m reg",
+          `del-header '${anyPunctuation("^(forwarded$|x-real-ip$|x-forwarded-host$)")}|${forwardedAliases}' -m reg`,
           `add-header x-forwarded-for %[src] if { ${count("x-forwarded-for")} gt 1 }`,
           `set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], %[src]" if { ${count("x-forwarded-for")} eq 1 }`,
           `add-header x-forwarded-port 443 if { ${count("x-forwarded-port")} eq 0 } { req.hdr(x-forwarded-proto,1) -i https }`,

@@ -7,6 +7,9 @@ export const has = (name: string): string => `{ var(txn.${name}) -m found }`;
 /** Whether HAProxy has received the whole request or response. */
 export const isBuffered = "{ internal.htx.has_eom }";
 
+/** Widens a pattern for the names of headers. Many servers read any punctuation in a name as `-`. */
+export const anyPunctuation = (pattern: string): string => pattern.replaceAll("-", "[^a-z0-9]");
+
 export function refuse(status: number, text: string): string {
   return String.raw`return status ${status} content-type text/plain string "${text}\n"`;
 }

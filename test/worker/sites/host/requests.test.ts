@@ -87,7 +87,14 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
     const [{ serve, get }, { port }] = await Promise.all([startProxy(), startTask("web")]);
     const sites = [site("a.test", [route(port)]), site("tls.test", [route(port, { isPlain: false })])];
     const headers = { "X-Forwarded-For": "192.0.2.1", "X-Forwarded-Proto": "https" };
-    const forged = { ...headers, "X-Real-IP": "192.0.2.1", X_Forwarded_For: "192.0.2.1", Forwarded: "for=192.0.2.1" };
+    const forged = {
+      ...headers,
+      "X-Real-IP": "192.0.2.1",
+      X_Forwarded_For: "192.0.2.1",
+      Forwarded: "for=192.0.2.1",
+      "X.Forwarded.For": "192.0.2.1",
+      "X-Real.IP": "192.0.2.1",
+    };
     for (const trustedProxies of [[], ["127.0.0.8/30", "fd00::/8", "no address"]]) {
       await serve(sites, { settings: { acmeThumbprint: "", trustedProxies } });
       const direct = seen(await get("a.test", "/", { headers: forged, from: "127.0.0.2" }));
@@ -108,14 +115,37 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       "x-real-ip": "192.0.2.2",
     });
     // A CDN and a balancer pass on what the visitor has sent.
-    const chosen = ["X-Real-IP", "X_Real_IP", "X-Forwarded-Host", "X_Forwarded_For", "Forwarded"].map((name) => [
-      name,
-      "evil",
-    ]);
+    const chosen = [
+      "X-Real-IP",
+      "X_Real_IP",
+      "X-Forwarded-Host",
+      "X_Forwarded_For",
+      "X.Forwarded-For",
+      "X-Forwarded.For",
+      "X.Real.IP",
+      "Forwarded",
+    ].map((name) => [name, "evil"]);
     const passed = { ...Object.fromEntries(chosen), "X-Forwarded-For": "192.0.2.1, 127.0.0.10" };
     const behind = seen(await get("a.test", "/", { headers: passed, from: "127.0.0.9" }));
     expect(behind).toMatchObject({ "x-real-ip": "192.0.2.1", "x-forwarded-host": "a.test" });
     expect(JSON.stringify(behind)).not.toContain("evil");
+  });
+
+  test("lets no client have a later proxy remove its headers, or leave the rules behind with h2c", async () => {
+    const [{ serve, get }, { port }] = await Promise.all([startProxy(), startTask("web")]);
+    await serve([site("a.test", [route(port)])]);
+    const named = "X-Real-IP, x-forwarded-for, Remote-User, X-Auth-Request-Groups";
+    for (const connection of [`keep-alive, ${named}`, ["TE", named]])
+      expect
+        .soft(seen(await get("a.test", "/", { headers: { connection } }))["connection"] ?? "")
+        .not.toMatch(/x-|remote/i);
+    for (const upgrade of ["h2c", "H2C", "a, h2c", "h2"]) {
+      const headers = { connection: "Upgrade, HTTP2-Settings", upgrade, "http2-settings": "AAMAAABkAAQAAP__" };
+      expect.soft(seen(await get("a.test", "/", { headers }))["upgrade"] ?? "").not.toMatch(/h2/i);
+    }
+    const other = await get("a.test", "/", { headers: { connection: `Upgrade, ${named}`, upgrade: "tcp" } });
+    expect(seen(other)).toMatchObject({ upgrade: "tcp", connection: expect.stringMatching(/upgrade/i) });
+    expect(seen(other)["connection"]).not.toMatch(/x-|remote/i);
   });
 
   test("binds certificates to their names, and leaves out only what is bad", async () => {
