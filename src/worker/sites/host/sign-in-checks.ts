@@ -1,5 +1,4 @@
-// Tries each sign-in address as a visitor who has not signed in. The proxy keeps a site with a wrong address closed by
-// itself, and this tells the user why.
+// Tries each sign-in address as a visitor who has not signed in, to tell the user about a wrong one.
 
 import { get } from "node:http";
 import { join } from "node:path";
@@ -9,6 +8,7 @@ import { isWildcard, parseSignIn, type SignInAddress } from "../../../model/inde
 import { hopFile, jailFolder } from "../config.js";
 import type { SiteFaults, SiteSet } from "../proxy.js";
 import { questionHost, stranger } from "../rules/sign-in-script.js";
+import { admits, type SignInAnswer, signInFault } from "../rules/sign-in-verdict.js";
 
 const answerMs = 5_000;
 /** The node confirms a new rule after this time even without a result, because the sign-in service may be starting. */
@@ -46,18 +46,15 @@ export class SignInChecks {
 
 async function run(check: Check, socketPath: string, site: string, address: SignInAddress): Promise<void> {
   check.dueAtMs = Number.POSITIVE_INFINITY;
-  let status = await ask(socketPath, address, isWildcard(site) ? stranger.host : site);
-  // A sign-in service may not know the stranger's site, and its policy may leave a real site open.
-  const isMissing = status === 404 && !isWildcard(site);
-  if (status < 300) status = await ask(socketPath, address, stranger.host);
-  const cause = isMissing ? "responds with 404" : status < 300 && "admits everyone";
-  const fault = `the site returns 503, because its sign-in address ${address.text} ${cause}: correct skep.http.auth`;
-  check.fault = cause ? fault : undefined;
-  check.dueAtMs = performance.now() + repeatMs[cause ? "failed" : status >= 500 ? "unknown" : "passed"];
+  const first = await ask(socketPath, address, isWildcard(site) ? stranger.host : site);
+  const own = isWildcard(site) ? undefined : first;
+  const last = own && admits(own) ? await ask(socketPath, address, stranger.host) : first;
+  check.fault = signInFault(address.text, own, last);
+  check.dueAtMs = performance.now() + repeatMs[check.fault ? "failed" : last.status >= 500 ? "unknown" : "passed"];
 }
 
-/** Returns the status, or 503 if none comes. */
-function ask(socketPath: string, address: SignInAddress, host: string): Promise<number> {
+/** Returns the head of the response, or 503 if none comes. */
+function ask(socketPath: string, address: SignInAddress, host: string): Promise<SignInAnswer> {
   const headers = {
     host: address.name,
     "user-agent": "skep",
@@ -72,7 +69,10 @@ function ask(socketPath: string, address: SignInAddress, host: string): Promise<
   const path = address.text.slice(address.name.length);
   return new Promise((resolve) => {
     get({ socketPath, path, headers, agent: false, signal: timeoutSignal(answerMs) })
-      .on("response", (answer) => resolve(answer.on("error", () => undefined).resume().statusCode ?? 503))
-      .on("error", () => resolve(503));
+      .on("response", (answer) => {
+        answer.on("error", () => undefined).resume();
+        resolve({ status: answer.statusCode ?? 503, headers: answer.headersDistinct });
+      })
+      .on("error", () => resolve({ status: 503, headers: {} }));
   });
 }

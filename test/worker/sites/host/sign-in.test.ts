@@ -130,6 +130,32 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     expect([await serve(sites, { rules }), await status("a.test")]).toEqual([{}, 200]);
   });
 
+  test("reports a site as open or closed exactly when a stranger finds it so", async () => {
+    const { serve, web, login, status, service } = await start();
+    const heads = [{}, { "remote-user": "" }, { "Remote-User": "guest" }, { "x-forwarded-user": "guest" }].flatMap(
+      (named) => [named, { ...named, "content-type": "text/html" }],
+    );
+    const cases = heads.flatMap((headers) => [200, 401, 404].map((foreign) => ({ headers, foreign })));
+    service.answer = ({ url = "", headers: asked }, response) => {
+      const { headers, foreign = 500 } = cases[Number(url.slice(1))] ?? {};
+      response.writeHead(asked["x-forwarded-host"] === "skep-check.invalid" ? foreign : 200, headers).end();
+    };
+    const sites = [
+      site("login.test", [route(login.port, { serviceId: "login" })]),
+      ...cases.map((_, at) => site(`s${at}.test`, [route(web.port, { serviceId: `s${at}` })], hasSignIn)),
+    ];
+    const set = { rules: cases.map((_, at) => rulesOf(`s${at}`, { signIn: `login.test/${at}` })) };
+    await serve(sites, set);
+    const expected: Record<string, unknown> = {};
+    for (const [at, { foreign }] of cases.entries()) {
+      const got = await status(`s${at}.test`);
+      if (got === 200 && foreign !== 200) continue;
+      expected[`s${at}.test`] = expect.stringContaining(got === 200 ? "is open to the public" : `returns ${got}`);
+    }
+    expect(Object.keys(expected)).toHaveLength(16);
+    await expect.poll(() => serve(sites, set)).toEqual(expected);
+  });
+
   test("never asks a wildcard or itself, and runs between the allowlist and the maintenance page", async () => {
     const { serve, wiki, wildcard, login, status, service, reached } = await start();
     const unsound = site("login.test", [route(login.port, { serviceId: "login", path: "/a b" })]);
@@ -244,8 +270,9 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     // These describe the connection, or Traefik itself.
     const own = /^(host|connection|content-length|accept-encoding|x-forwarded-server|x-real-ip)$/;
     const question = async (...asked: Parameters<typeof send>) => {
+      service.asked.length = 0;
       await send(...asked);
-      const { method, url, headers: all = {} } = service.asked.at(-1) ?? {};
+      const { method, url, headers: all = {} } = service.asked[0] ?? {};
       return { method, url, ...Object.fromEntries(Object.entries(all).filter(([name]) => !own.test(name))) };
     };
     for (const [method, path] of Object.entries({ GET: "/", POST: "/a%2Fb/c?d=e%26&f", DELETE: "/a?" }))
