@@ -1,45 +1,113 @@
 // The rules about the paths of routes.
+//
+// Whoever decides about a request must see the path that the task will serve. The proxy cannot know which of a path's
+// readings that is, so a request passes only if all of them would:
+//
+// 1. A path whose readings cannot be listed is refused.
+// 2. Skep decides by route. If a reading is below a guarded path, the request must spell that path as its route does.
+//    Otherwise `//Admin` would go to the open route above `/admin`, which may run the same application.
+// 3. A sign-in service has rules that Skep does not know, so sign-in-script.ts asks it about each reading.
+// 4. Headers that replace the path on some servers are removed.
 
-import { isGuarded } from "../../../model/index.js";
-import { has, refuse, routeField } from "../syntax.js";
+import type { ProxyRoute, ProxySite } from "../../../gen/skep/v1/sites.js";
+import { isGuarded, pathCovers } from "../../../model/index.js";
+import { anyPunctuation, has, refuse, routeField } from "../syntax.js";
 import { isServiceIn, type RuledSites, type RulePart, servicesWith } from "./part.js";
+import { decodedPath, fullReadings, isAmbiguous, unreadablePattern } from "./readings.js";
 
-/** Stands in guarded.map for a closed path. No service has this id. */
+export const refuseSpelling = refuse(400, "This spelling of the path is not allowed.");
+
+/** Stands in place of a service's id for a closed path. */
 const closedMark = "@";
+/** Stands for a path without a guard. */
+const openMark = "*";
+/** gunicorn removes SCRIPT_NAME from the path, and some PHP frameworks prefer the other names to the request line. */
+const pathHeaders = `${anyPunctuation("^x-(original|rewrite)-url$")}|^(script_name|path_info)$`;
 
-/**
- * Refuses closed paths, and other spellings of a guarded path. They would go to the open route above it, which may run
- * the same application, and that may read `//Admin` or `/%61dmin` as `/admin`.
- */
-export function spellingPart({ sites, rules }: RuledSites): RulePart {
-  const guardOf = (id: string): string => (isGuarded(rules.get(id)) ? id : "*");
-  const mixed = sites.filter(
-    ({ routes, closed }) => closed || routes.some(({ path, serviceId }) => path && isGuarded(rules.get(serviceId))),
-  );
-  if (mixed.length === 0) return {};
-  const isMixed = "{ var(txn.site) -m str -f guarded.list }";
-  const refusal = refuse(400, "This spelling of the path is not allowed.");
-  const plain = String.raw`path,url_dec,lower,regsub("[;#][^/]*","",g),regsub("[/\\x5c][./\\x5c]*[/\\x5c]|\\x5c","/",g)`;
-  const hasDots = String.raw`{ path,url_dec -m reg '[/\\][.][.]([/\\;#]|$)' }`;
-  const lines = mixed.flatMap(({ name, routes, closed }) =>
-    [
-      ...(closed?.paths ?? []).map((path) => ({ path, guard: closedMark })),
-      ...routes.map(({ path, serviceId }) => ({ path, guard: guardOf(serviceId) })),
-    ]
-      .toSorted((a, b) => b.path.length - a.path.length)
-      .map(({ path, guard }) => `${name}${path.toLowerCase()}/ ${guard}`),
-  );
+interface GuardedPath {
+  readonly path: string;
+  /** The id of the service, or `closedMark`. */
+  readonly guard: string;
+}
+
+/** Refuses closed paths, and spellings that would get around an access rule. */
+export function spellingPart(ruled: RuledSites): RulePart {
+  const sites = ruled.sites
+    .map((site) => ({ site, guarded: guardedPaths(site, ruled) }))
+    .filter(({ guarded }) => guarded.length > 0);
+  const checked = sites.flatMap(({ site, guarded }) => {
+    const hasInnerGuard = guarded.some(({ path, guard }) => path !== "" || guard === closedMark);
+    const dependsOnPath = ({ path, serviceId }: ProxyRoute): boolean =>
+      hasInnerGuard || path !== "" || ruled.rules.get(serviceId)?.signIn !== undefined;
+    return site.routes.filter(dependsOnPath).map(({ serviceId }) => `${site.name}:${serviceId}`);
+  });
+  if (checked.length === 0) return {};
   return {
-    request: [
-      `set-var(txn.plain) '${plain}' if ${isMixed} !{ path_sub %00 } !${hasDots}`,
-      `${refusal} if ${isMixed} !${has("plain")}`,
-      `set-var(txn.guard) var(txn.site),concat(,txn.plain,/),map_beg(guarded.map) if ${has("plain")}`,
-      `${refuse(404, "No service has this path.")} if { var(txn.guard) -m str ${closedMark} }`,
-      `${refusal} if ${has("guard")} !{ var(txn.guard) -m str * } !{ var(txn.guard),strcmp(txn.service) eq 0 }`,
-    ],
-    files: { "guarded.list": mixed.map(({ name }) => name), "guarded.map": lines },
+    request: spellingRules,
+    files: {
+      "checked.list": checked,
+      "guarded.map": sites.flatMap(({ site, guarded }) =>
+        guarded.map((each) => `${site.name}${each.path.toLowerCase()}/ ${markOf(each)}`),
+      ),
+      "spelled.map": sites.flatMap(({ site, guarded }) => spelledLines(site, guarded)),
+    },
   };
 }
+
+/** The longest comes first. */
+function guardedPaths({ routes, closed }: ProxySite, { rules }: RuledSites): readonly GuardedPath[] {
+  return [
+    ...(closed?.paths ?? []).map((path) => ({ path, guard: closedMark })),
+    ...routes.flatMap(({ path, serviceId }) => (isGuarded(rules.get(serviceId)) ? { path, guard: serviceId } : [])),
+  ].toSorted((a, b) => b.path.length - a.path.length);
+}
+
+const markOf = ({ guard, path }: GuardedPath): string => `${guard}:${path}`;
+
+/** Maps each route to the nearest guarded path at or above it, and each closed path to `closedMark` alone. */
+function spelledLines({ name, routes, closed }: ProxySite, guarded: readonly GuardedPath[]): readonly string[] {
+  const nearest = (path: string): string => {
+    const found = guarded.find((each) => pathCovers(each.path, path));
+    return found ? markOf(found) : openMark;
+  };
+  return [
+    ...(closed?.paths ?? []).map((path) => ({ path, mark: closedMark })),
+    ...routes.map(({ path }) => ({ path, mark: nearest(path) })),
+  ]
+    .toSorted((a, b) => b.path.length - a.path.length)
+    .map(({ path, mark }) => `${name}${path}/ ${mark}`);
+}
+
+const isChecked = has("spelled");
+const refuseClosed = refuse(404, "No service has this path.");
+
+/** Sets `txn.evaded` to a guarded path that this reading is below, although the request has not spelled it. */
+function readingRules(reading: string, at: number): readonly string[] {
+  const isDue = at === 0 ? isChecked : has("is_ambiguous");
+  const isOther = (expression: string): string => `!{ ${expression} eq 0 }`;
+  const evades = [
+    `!{ var(txn.guard) -m str ${openMark} }`,
+    isOther("var(txn.guard),strcmp(txn.spelled)"),
+    isOther("var(txn.guard),field(1,:),strcmp(txn.service)"),
+  ];
+  return [
+    `set-var(txn.reading) ${reading} if ${isDue}`,
+    `set-var(txn.guard) var(txn.site),concat(,txn.reading,/),lower,map_beg(guarded.map,${openMark}) if ${isDue}`,
+    `set-var(txn.evaded) var(txn.guard) if ${isDue} ${evades.join(" ")}`,
+  ];
+}
+
+const spellingRules = [
+  `set-var(txn.spelled) var(txn.site),concat(,txn.path,/),map_beg(spelled.map) if { var(txn.site),concat(:,txn.service) -m str -f checked.list }`,
+  `set-var(txn.decoded) ${decodedPath} if ${isChecked} { path,url_dec -m found } !{ path_sub %00 }`,
+  `${refuseSpelling} if ${isChecked} !${has("decoded")} || { var(txn.decoded) -m reg ${unreadablePattern} }`,
+  `${refuseClosed} if { var(txn.spelled) -m str ${closedMark} }`,
+  `set-var(txn.is_ambiguous) bool(1) if ${isChecked} ${isAmbiguous}`,
+  ...fullReadings.flatMap(readingRules),
+  `${refuseClosed} if { var(txn.evaded) -m beg ${closedMark} }`,
+  `${refuseSpelling} if ${has("evaded")}`,
+  `del-header '${pathHeaders}' -m reg if ${isChecked}`,
+];
 
 export function stripPart(ruled: RuledSites): RulePart {
   const services = servicesWith(ruled, ({ stripsPath }) => stripsPath);

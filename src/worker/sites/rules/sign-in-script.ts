@@ -3,11 +3,19 @@
 //
 // A mistyped address may respond with 200 to everyone, as a health check does. So if a response admits a request without
 // naming a user, the action asks again about a stranger on a site that does not exist, whom a sign-in service refuses.
+// sign-in-verdict.ts has the same rule for the node's own check.
+//
+// A path with several readings gets one question for each, as paths.ts explains. The first question is about the path as
+// it was sent, and only its response reaches the client or the task.
 
 import { holdSeconds, type SignInAddress } from "../../../model/index.js";
+import { readingsScript } from "./readings.js";
+import { identity } from "./sign-in-verdict.js";
 
 export const signInFile = "sign-in.lua";
-export const admittedVariable = "is_admitted";
+/** The script stores its outcome here, unless it has relayed a refusal or has failed. */
+export const outcomeVariable = "sign_in_outcome";
+export const outcomes = { admitted: "admitted", misspelled: "misspelled", preflight: "preflight", page: "page" };
 /** @limit Sites: cookies that a sign-in service can set when it admits a request */
 const cookiesMax = 8;
 export const cookieVariables = Array.from({ length: cookiesMax }, (_, at) => `sign_in_cookie_${at + 1}`);
@@ -21,14 +29,18 @@ export const stranger = { host: "skep-check.invalid", client: "192.0.2.1" };
 /** No client can send this name, and a process that does not know the address has no site for it. */
 export const questionHost = ({ name, path }: SignInAddress): string => `@${name}${path}`;
 
+const identityTests = [
+  ...identity.names.map((name) => `name == "${name}"`),
+  ...identity.prefixes.map((prefix) => `name:sub(1, ${prefix.length}) == "${prefix}"`),
+];
+
 export const signInScript = (hopSocket: string): string => String.raw`local passed = { "cookie", "authorization",
   "proxy-authorization", "accept", "accept-language", "user-agent", "x-requested-with", "origin", "sec-fetch-mode",
   "access-control-request-method", "access-control-request-headers" }
 local framing = { connection = true, ["keep-alive"] = true, ["content-length"] = true, ["transfer-encoding"] = true }
 
 local function isIdentity(name)
-  return name:find("^remote%-") or name:find("^x%-authentik%-") or name:find("^x%-auth%-request%-")
-    or name == "x-forwarded-user"
+  return ${identityTests.join(" or ")}
 end
 
 local function readHead(socket)
@@ -90,19 +102,46 @@ local function refusesStranger(address)
   return true
 end
 
-local function admit(txn, address, headers)
-  local isNamed = false
-  for name, values in pairs(headers) do
-    if isIdentity(name) then
-      for _, value in ipairs(values) do
-        txn.http:req_add_header(name, value)
-        isNamed = isNamed or value ~= ""
-      end
-      -- A full buffer takes no header.
-      if txn.f:req_fhdr_cnt(name) ~= #values then return end
+-- Returns "admitted", "refused", "page", or nothing if the sign-in service has failed.
+local function judge(address, answer)
+  if not answer or answer.status == 404 or answer.status >= 500 then return end
+  if answer.status >= 300 then return "refused" end
+  local kind = answer.headers["content-type"]
+  if kind and kind[1]:lower():find("html", 1, true) then return "${outcomes.page}" end
+  for name, values in pairs(answer.headers) do
+    if isIdentity(name) and table.concat(values) ~= "" then return "${outcomes.admitted}" end
+  end
+  if refusesStranger(address) then return "${outcomes.admitted}" end
+end
+
+${readingsScript}
+
+-- Returns the first verdict about another reading of the path that is no admission.
+local function judgeReadings(txn, address, visit, lines)
+  local path, query = visit.uri:match("^([^?]*)(.*)")
+  local asked, readings = { [path] = true }, readingsOf(path)
+  if not readings then return "${outcomes.misspelled}" end
+  for _, reading in ipairs(readings) do
+    if not asked[reading] then
+      asked[reading] = true
+      visit.uri = reading .. query
+      local verdict = judge(address, ask(address, visit, lines))
+      if verdict == "refused" then return "${outcomes.misspelled}" end
+      if verdict ~= "${outcomes.admitted}" then return verdict end
     end
   end
-  if not isNamed and not refusesStranger(address) then return end
+  return "${outcomes.admitted}"
+end
+
+-- Copies the identity headers and the cookies. Returns whether they fit.
+local function copyIdentity(txn, headers)
+  for name, values in pairs(headers) do
+    if isIdentity(name) then
+      for _, value in ipairs(values) do txn.http:req_add_header(name, value) end
+      -- A full buffer takes no header.
+      if txn.f:req_fhdr_cnt(name) ~= #values then return false end
+    end
+  end
   local count = 0
   for _, cookie in ipairs(headers["set-cookie"] or {}) do
     -- The protected site draws its own canary.
@@ -111,7 +150,7 @@ local function admit(txn, address, headers)
       txn:set_var("txn.sign_in_cookie_" .. count, cookie)
     end
   end
-  txn:set_var("txn.${admittedVariable}", 1)
+  return true
 end
 
 core.register_action("sign-in", { "http-req" }, function(txn)
@@ -127,12 +166,14 @@ core.register_action("sign-in", { "http-req" }, function(txn)
   local visit = { method = txn.sf:method(), proto = isTls and "https" or "http", host = txn:get_var("txn.host"),
     uri = txn.sf:pathq(), client = tostring(txn:get_var("txn.client")) }
   local answer = visit.uri:find("^/") and ask(address, visit, lines)
-  if not answer or answer.status == 404 or answer.status >= 500 then return end
-  local headers = answer.headers
-  if answer.status >= 300 then
-    for name in pairs(framing) do headers[name] = nil end
-    return txn:done({ status = answer.status, headers = headers, body = answer.body })
+  local outcome = judge(address, answer)
+  if outcome == "refused" then
+    for name in pairs(framing) do answer.headers[name] = nil end
+    return txn:done({ status = answer.status, headers = answer.headers, body = answer.body })
   end
-  local kind = headers["content-type"] and headers["content-type"][1]:lower() or ""
-  if not kind:find("html", 1, true) then admit(txn, address, headers) end
+  if outcome == "${outcomes.admitted}" and txn:get_var("txn.is_ambiguous") then
+    outcome = judgeReadings(txn, address, visit, lines)
+  end
+  if outcome == "${outcomes.admitted}" and not copyIdentity(txn, answer.headers) then return end
+  if outcome then txn:set_var("txn.${outcomeVariable}", outcome) end
 end)`;

@@ -1,13 +1,13 @@
 // Single sign-on: asks a sign-in service about each request, as Traefik's `forwardAuth` does. The question enters the
-// frontend `routes` through the hop. The script only sets a variable on success, and a rule refuses every request without
-// that variable, so an error in the script keeps the site closed.
+// frontend `routes` through the hop. A rule refuses every request that the script has not marked as admitted, so an
+// error in the script keeps the site closed.
 
 import { parseSignIn, type SignInAddress } from "../../../model/index.js";
-import { has, refuse } from "../syntax.js";
+import { anyPunctuation, has, refuse } from "../syntax.js";
 import type { RuledSites, RulePart } from "./part.js";
-import { admittedVariable, cookieVariables, questionHost } from "./sign-in-script.js";
+import { refuseSpelling } from "./paths.js";
+import { cookieVariables, outcomes, outcomeVariable, questionHost } from "./sign-in-script.js";
 
-/** Many servers read any punctuation in the name of a header as `-`. */
 const identityHeaders =
   "^(remote-|x-authentik-|x-auth-request-|x-forwarded-(user|email|groups|preferred-username|access-token)$)";
 
@@ -17,6 +17,9 @@ export function signsIn({ sites, rules }: RuledSites): boolean {
 
 /** Whether the request is a question of the script. */
 export const isQuestion = has("question");
+
+const isOutcome = (name: keyof typeof outcomes): string => `{ var(txn.${outcomeVariable}) -m str ${outcomes[name]} }`;
+const stayClosed = (text: string): string => `${refuse(503, text)} hdr cache-control no-store`;
 
 export function signInPart(ruled: RuledSites): RulePart {
   if (!signsIn(ruled)) return {};
@@ -36,9 +39,11 @@ export function signInPart(ruled: RuledSites): RulePart {
     request: [
       ...["set-log-level silent", "unset-var(txn.logged)"].map((each) => `${each} if ${isQuestion}`),
       "set-var(txn.sign_in) var(txn.service),map_str(sign-in.map)",
-      `del-header '${identityHeaders.replaceAll("-", "[^a-z0-9]")}' -m reg if { var(txn.site) -m str -f sign-in.list } || ${has("sign_in")}`,
+      `del-header '${anyPunctuation(identityHeaders)}' -m reg if { var(txn.site) -m str -f sign-in.list } || ${has("sign_in")}`,
       `lua.sign-in if ${has("sign_in")} !${isQuestion}`,
-      `${refuse(503, "The sign-in service is unavailable.")} hdr cache-control no-store if ${has("sign_in")} !${has(admittedVariable)}`,
+      `${refuseSpelling} if ${isOutcome("misspelled")}`,
+      `${stayClosed("The sign-in service responded with HTML instead of a decision.")} if ${isOutcome("page")}`,
+      `${stayClosed("The sign-in service is unavailable.")} if ${has("sign_in")} !${isOutcome("admitted")}`,
     ],
     response: cookieVariables.map((name) => `add-header set-cookie %[var(txn.${name})] if ${has(name)}`),
     files: {

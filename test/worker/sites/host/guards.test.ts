@@ -57,7 +57,7 @@ describe(...needs(["haproxy"], "a password"), () => {
       withPassword,
     );
     const paths =
-      "/admin /admin/ /admin?a //admin /Admin /%61dmin /admin%2fa /./admin /.//./admin /a/../admin /a/%2e%2e/admin /a/..;/admin /;a/admin /admin;a /\\admin /admin\\a /admin#a /admin%00 /%61dmin/%zz /admin/public/../a /admin/PUBLIC";
+      "/admin /admin/ /admin?a //admin /Admin /%61dmin /admin%2fa /./admin /.//./admin /a/../admin /a/%2e%2e/admin /a/..;/admin /;a/admin /admin;a /\\admin /admin\\a /admin#a /admin%00 /%61dmin/%zz /admin/public/../a /admin/PUBLIC //a%20b/admin";
     const heads = [
       ...[
         "A.TEST",
@@ -75,7 +75,7 @@ describe(...needs(["haproxy"], "a password"), () => {
       ...[...paths.split(" "), "admin", "http://m.test/admin"].map((path) => `GET ${path} HTTP/1.1\r\nhost: m.test`),
     ];
     for (const head of heads) expect.soft(await raw(head), head).toMatch(/^40[01]$/);
-    for (const path of ["/", "/admins", "//a%20b/admin", "/admin/public/a"])
+    for (const path of ["/", "/admins", "//a%20b/c/admin", "/a//admin", "/admin/public/a"])
       expect(await status("m.test", path)).toBe(200);
     expect(await status("m.test", "/admin/a", { headers: ann })).toBe(200);
   });

@@ -156,6 +156,20 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     await expect.poll(() => serve(sites, set)).toEqual(expected);
   });
 
+  test("asks once about an ordinary path, and once about each reading of another", async () => {
+    const { serve, sites, status, service } = await start();
+    await serve(sites, { rules });
+    const questions = async (path: string) => {
+      expect(await status("a.test", path, ann)).toBe(200);
+      return service.asked.splice(0).map(({ headers }) => headers["x-forwarded-uri"]);
+    };
+    for (const path of ["/", "/A/b.c?d=//;%2f", "/caf%C3%A9%20a", "/.well-known/a"])
+      expect(await questions(path)).toEqual([path]);
+    expect(await questions("/a%2Fb?c")).toEqual(["/a%2Fb?c", "/a!b?c", "/a/b?c"]);
+    for (const path of [`/a/%${"25".repeat(64)}41`, `/a/%252525252541${"a".repeat(50_000)}`])
+      expect([await status("a.test", path, ann), service.asked.splice(0).length]).toEqual([400, 1]);
+  });
+
   test("never asks a wildcard or itself, and runs between the allowlist and the maintenance page", async () => {
     const { serve, wiki, wildcard, login, status, service, reached } = await start();
     const unsound = site("login.test", [route(login.port, { serviceId: "login", path: "/a b" })]);

@@ -96,6 +96,7 @@ export const closesConnections = () =>
 /** By default it answers with its name, and returns the request's headers in the header `seen`. */
 export async function startTask(name: string, answer?: RequestListener, port = 0) {
   const server = createServer(
+    { maxHeaderSize: 128 * 1024 },
     answer ?? (({ headers }, response) => response.setHeader("seen", JSON.stringify(headers)).end(name)),
   );
   onTestFinished(() => server.closeAllConnections());
