@@ -7,6 +7,7 @@ import type { ProxySite } from "../../../gen/skep/v1/sites.js";
 import { isWildcard, parsePasswords } from "../../../model/index.js";
 import { has, refuse, section } from "../syntax.js";
 import { isServiceIn, type RuledSites, type RulePart } from "./part.js";
+import { allowPreflight, isPreflight } from "./preflights.js";
 
 /** @limit Sites: different wrong passwords that one address may try in a minute, for one service on one node */
 const guessesMax = 10;
@@ -20,15 +21,6 @@ const inChecker = `{ so_name -m str ${checker} }`;
 export const trialLogin = "trial:trial";
 const trialHash = "$2y$04$P9R0vfNKCQj8q7Em8k748uNwbXHZmkW5DDYzuL.jkZJMZGs9XlHTm";
 export const trialRule = `return status 204 if ${inChecker} !${has("host")} { http_auth(trial) }`;
-
-const isPreflight = "METH_OPTIONS { req.fhdr(origin) -m found } { req.fhdr(access-control-request-method) -m found }";
-
-/**
- * A browser sends its CORS preflight without a login, so the proxy answers in place of the task. With the origin `*`, the
- * browser adds no saved login and no cookie, so only a script that knows the password gets through.
- */
-const preflight = (origin: string): string =>
-  `${refuse(200, "ok")} hdr access-control-allow-origin '${origin}' hdr access-control-allow-methods '%[req.fhdr(access-control-request-method)]' hdr access-control-allow-headers '%[req.fhdr(access-control-request-headers)]' hdr cache-control no-store`;
 
 export function passwordPart({ sites, rules }: RuledSites): RulePart {
   const guarded = [...rules.values()].filter(({ passwords }) => passwords !== undefined);
@@ -51,9 +43,9 @@ export function passwordPart({ sites, rules }: RuledSites): RulePart {
       `set-var(txn.is_preflight) bool(1) if ${isPreflight} ${isAsked}`,
       ...lists.map(
         ({ name }) =>
-          `${preflight("%[req.fhdr(origin)]")} hdr access-control-allow-credentials true if ${has("is_preflight")} ${isServiceIn(`${name}.list`)} { req.fhdr(origin) -m str -f ${name}-origins.list }`,
+          `${allowPreflight("%[req.fhdr(origin)]")} hdr access-control-allow-credentials true if ${has("is_preflight")} ${isServiceIn(`${name}.list`)} { req.fhdr(origin) -m str -f ${name}-origins.list }`,
       ),
-      `${preflight("*")} if ${has("is_preflight")}`,
+      `${allowPreflight("*")} if ${has("is_preflight")}`,
       // An application's own token is no guess of the password.
       `set-var(txn.login) req.fhdr(authorization,1),sha2,base64,concat(,txn.service) if ${isAsked} { req.fhdr(authorization,1) -m beg -i 'basic ' }`,
       `${ask} if ${isAsked} !${has("login")} || { var(txn.login),in_table(wrong_logins) }`,

@@ -167,6 +167,7 @@ core.register_action("sign-in", { "http-req" }, function(txn)
     uri = txn.sf:pathq(), client = tostring(txn:get_var("txn.client")) }
   local answer = visit.uri:find("^/") and ask(address, visit, lines)
   local outcome = judge(address, answer)
+  if outcome == "refused" and txn:get_var("txn.is_preflight") then outcome = "${outcomes.preflight}" end
   if outcome == "refused" then
     for name in pairs(framing) do answer.headers[name] = nil end
     return txn:done({ status = answer.status, headers = answer.headers, body = answer.body })

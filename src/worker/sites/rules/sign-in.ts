@@ -6,6 +6,7 @@ import { parseSignIn, type SignInAddress } from "../../../model/index.js";
 import { anyPunctuation, has, refuse } from "../syntax.js";
 import type { RuledSites, RulePart } from "./part.js";
 import { refuseSpelling } from "./paths.js";
+import { allowPreflight, isPreflight } from "./preflights.js";
 import { cookieVariables, outcomes, outcomeVariable, questionHost } from "./sign-in-script.js";
 
 const identityHeaders =
@@ -40,7 +41,10 @@ export function signInPart(ruled: RuledSites): RulePart {
       ...["set-log-level silent", "unset-var(txn.logged)"].map((each) => `${each} if ${isQuestion}`),
       "set-var(txn.sign_in) var(txn.service),map_str(sign-in.map)",
       `del-header '${anyPunctuation(identityHeaders)}' -m reg if { var(txn.site) -m str -f sign-in.list } || ${has("sign_in")}`,
+      `set-var(txn.is_preflight) bool(1) if ${has("sign_in")} ${isPreflight}`,
       `lua.sign-in if ${has("sign_in")} !${isQuestion}`,
+      // Only the sign-in service knows who may use another site, so no origin gets credentials by default.
+      `${allowPreflight("*")} if ${isOutcome("preflight")}`,
       `${refuseSpelling} if ${isOutcome("misspelled")}`,
       `${stayClosed("The sign-in service responded with HTML instead of a decision.")} if ${isOutcome("page")}`,
       `${stayClosed("The sign-in service is unavailable.")} if ${has("sign_in")} !${isOutcome("admitted")}`,

@@ -156,6 +156,31 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     await expect.poll(() => serve(sites, set)).toEqual(expected);
   });
 
+  test("responds to a CORS preflight that the sign-in service refuses", async () => {
+    const { serve, sites, get, service, reached } = await start();
+    const asked = { origin: "https://app.test", "access-control-request-method": "PUT" };
+    const preflight = async () => {
+      const { status, body, headers } = await get("a.test", "/", { method: "OPTIONS", headers: asked });
+      return [
+        status,
+        body,
+        ...["origin", "credentials", "methods"].map((each) => headers[`access-control-allow-${each}`]),
+      ];
+    };
+    await serve(sites, { rules });
+    expect(await preflight()).toEqual([200, "ok\n", "*", undefined, "PUT"]);
+    const headers = "Access-Control-Allow-Origin: https://app.test\nAccess-Control-Allow-Credentials: true";
+    await serve(sites, { rules: [rulesOf("web", { signIn, headers })] });
+    expect(await preflight()).toEqual([200, "ok\n", "https://app.test", "true", "PUT"]);
+    for (const other of [{ method: "OPTIONS" }, { method: "PUT", headers: asked }])
+      expect((await get("a.test", "/", other)).status).toBe(302);
+    service.answer = (_, response) => response.writeHead(500).end();
+    expect([(await preflight())[0], reached]).toEqual([503, []]);
+    service.answer = (question, response) =>
+      question.headers["x-forwarded-method"] === "OPTIONS" ? response.end() : strict(question, response);
+    expect((await preflight()).slice(0, 2)).toEqual([200, "web 0"]);
+  });
+
   test("asks once about an ordinary path, and once about each reading of another", async () => {
     const { serve, sites, status, service } = await start();
     await serve(sites, { rules });
