@@ -1,6 +1,7 @@
 // Single sign-on, TLS to tasks, redirects and the guide's recipes, as one stack.
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { BlockList } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
@@ -10,7 +11,9 @@ import {
   frontDoorImage,
   frontDoorPrograms,
   nginxService,
+  publicPathService,
   recipeOf,
+  signInRecipes,
   signInService,
 } from "../support/front-door.js";
 import type { Hosts } from "../support/index.js";
@@ -42,10 +45,11 @@ onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"
     const nas = recipeOf("proxies#a-backend-outside-docker", "nas").service;
     const wiki = nginxService(
       "wiki",
-      'listen 443 ssl; ssl_certificate /run/secrets/tls; ssl_certificate_key /run/secrets/tls; return 200 "$ssl_server_name $http_x_auth_request_user $http_x_real_ip";',
+      'listen 443 ssl; ssl_certificate /run/secrets/tls; ssl_certificate_key /run/secrets/tls; return 200 "$ssl_server_name $http_x_auth_request_user $http_x_real_ip"; add_header x-peer $remote_addr;',
       {
         ...recipeOf("sign-in", "wiki").service.deploy.labels,
         "skep.http": "wiki.example.com:443/tls",
+        "skep.http.auth": signInRecipes().groupAddress,
         "skep.http.redirect-paths": "/ /admin/",
       },
       { secrets: ["tls"] },
@@ -53,7 +57,11 @@ onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"
     const all = {
       front: front.service,
       nas: { ...nas, entrypoint: "socat", command: String(nas.command).replace("192.0.2.9", visitor.address) },
-      login: { ...signInService(["--htpasswd-file=/users"]), configs: ["users"] },
+      login: {
+        ...signInService(["--htpasswd-file=/users", "--htpasswd-user-group=admins", signInRecipes().webhooksFlag]),
+        configs: ["users"],
+      },
+      hooks: publicPathService("wiki:443", "/public:8080/tls"),
       wiki: wiki.service,
     };
     const services = Object.entries(all).map(([name, each]) => {
@@ -76,6 +84,28 @@ onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"
     expect(await visit("https://wiki.example.com/admin/", ...ann, ...forged)).toBe(
       `wiki.example.com ann ${visitor.address} 200`,
     );
+  });
+
+  test("a webhook passes without a sign-in, and opens no other page", async () => {
+    const post = (path: string) => visit(`https://wiki.example.com${path}`, "--path-as-is", "-X", "POST");
+    for (const path of ["/hooks/a", "/hooks/a%2Fb//c", "/public/a"])
+      expect(await post(path)).toBe(`wiki.example.com  ${visitor.address} 200`);
+    for (const path of ["/hooks/../admin/", "/hooks/..%2fadmin/", "//admin/hooks/", "/public/%252e%252e/admin/"])
+      expect(await post(path), path).toMatch(/ 400$/);
+    expect(await post("/admin/")).toContain(" 302 ");
+  });
+
+  test("a task sees the proxy in the subnet that the manual's command prints", async () => {
+    const format = "{{range .IPAM.Config}}{{.Subnet}}{{end}}";
+    expect(readFileSync("docs/reference/sites.md", "utf8")).toContain(`inspect shop_default --format '${format}'`);
+    const { stdout } = await hosts.host(1).skep(["network", "inspect", "door_default", "--format", format]);
+    const [first = "", length] = stdout.trim().split("/");
+    const subnet = new BlockList();
+    subnet.addSubnet(first, Number(length));
+    for (const host of hosts.all) {
+      const head = await visitor.get(host, "https://wiki.example.com/admin/", "--head", ...ann);
+      expect(subnet.check(/^x-peer: (\S+)/m.exec(head)?.[1] ?? ""), head).toBe(true);
+    }
   });
 
   test("the recipes serve a backend outside Docker, and nginx's files, rewrites and limits", async () => {

@@ -1,6 +1,6 @@
 // The examples of the guides to single sign-on and proxies, with the real nginx, socat and oauth2-proxy in one image.
 
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { blocksOf, exampleOf } from "../../support/manual.js";
@@ -66,6 +66,19 @@ export function signInService(flags: readonly string[] = []): ComposeService {
     entrypoint: "oauth2-proxy",
     command: [...[service.command ?? []].flat(), ...own, ...flags],
   };
+}
+
+/** The guide's address for one group, and its flag for webhooks. */
+export function signInRecipes(): { readonly groupAddress: string; readonly webhooksFlag: string } {
+  const [label = "", flag = ""] = blocksOf(exampleOf("sign-in#groups-and-webhooks").text, "yaml");
+  return { groupAddress: parse(label)["skep.http.auth"], webhooksFlag: parse(flag)[0] };
+}
+
+/** The reference's relay for a public path, with another target and route. */
+export function publicPathService(target: string, route: string): ComposeService {
+  const [, section = ""] = readFileSync("docs/reference/sites.md", "utf8").split("## A public path on one site");
+  const text = (blocksOf(section, "yaml")[0] ?? "").replace("wiki:80", target).replace("/hooks:8080", route);
+  return { ...parse(text).services.hooks, image: frontDoorImage.name, entrypoint: "socat" };
 }
 
 /** An nginx with this server block. */

@@ -10,8 +10,10 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../../scripts/free-ports.js";
 import { SiteChange } from "../../../../src/gen/skep/v1/sites.js";
+import { signInRecipes } from "../../../e2e/support/front-door.js";
 import { needs, programPath } from "../../../support/programs.js";
-import { route, rulesOf, site } from "../support.js";
+import { login as basicLogin, route, rulesOf, site, users } from "../support.js";
+import { startOauth2Proxy } from "./path-servers.js";
 import { listen, never, startProxy, startTask } from "./support.js";
 
 const signIn = "login.test/verify?group=staff";
@@ -272,6 +274,18 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     const faults = await serve(older, { rules: saved.map((each) => ({ ...each, signIn: undefined })) });
     expect(faults).toEqual({ "a.test": expect.stringContaining("upgrade that node") });
     expect([await status("a.test", "/", ann), reached]).toEqual([404, []]);
+  });
+
+  test(...needs(["oauth2-proxy"], "admits only the group of the guide's recipe"), async () => {
+    const { serve, wiki, status } = await start();
+    const port = await startOauth2Proxy(users.ann, ["--htpasswd-user-group=admins"]);
+    const sites = [wiki, site("login.example.com", [route(port, { serviceId: "login" })])];
+    for (const [group, expected] of Object.entries({ admins: 200, others: 403 })) {
+      await serve(sites, {
+        rules: [rulesOf("web", { signIn: signInRecipes().groupAddress.replace("admins", group) })],
+      });
+      expect(await status("a.test", "/", { headers: basicLogin("ann:sesame") })).toBe(expected);
+    }
   });
 
   test(...needs(["traefik"], "asks what Traefik's forwardAuth asks"), async () => {
