@@ -288,6 +288,18 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     }
   });
 
+  test(...needs(["oauth2-proxy"], "takes no exempt path from a header or a query"), async () => {
+    const { serve, wiki, status, reached } = await start();
+    const port = await startOauth2Proxy(users.ann, ["--skip-auth-route=^/hooks/|css$"]);
+    const sites = [wiki, site("login.test", [route(port, { serviceId: "login" })])];
+    await serve(sites, { rules: [rulesOf("web", { signIn: "login.test/" })] });
+    expect(await status("a.test", "/hooks/a")).toBe(200);
+    const names = ["x-forwarded-uri", "x_forwarded_uri", "x-original-url", "x-forwarded-prefix"];
+    for (const headers of names.map((name) => ({ [name]: "/hooks/a" })))
+      for (const path of ["/", "/?a.css", "/a?/hooks/"]) await status("a.test", path, { headers });
+    expect(reached.map(({ url }) => url)).toEqual(["/hooks/a"]);
+  });
+
   test(...needs(["traefik"], "asks what Traefik's forwardAuth asks"), async () => {
     const { proxy, sites, httpPort, root, service, login, web } = await start();
     await proxy.serve({ sites, certificates: [], rules }, never);
