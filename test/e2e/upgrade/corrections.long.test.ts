@@ -95,9 +95,9 @@ const onOneNode: readonly Correction[] = [
       cp -a ../../acme ../../globex
       skep compose up -d; skep compose exec -T web touch /data/acme; skep compose down
       cd ../../globex/$STACK
-      say $(code skep compose up -d) $(skep compose exec -T web ls /data || true)`,
+      say $(code skep compose up -d) $(skep compose exec -T web ls /data/acme || true)`,
     was: "1",
-    is: "0 acme",
+    is: "0 /data/acme",
   },
   {
     name: "a replaced container matches no filter for its project",
