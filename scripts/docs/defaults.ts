@@ -13,7 +13,9 @@ skep swarm update --defaults 0.10
 
 - A setting has the value that you gave it. Otherwise it has the default of the swarm's version, which is 0.9 until you choose one.
 - \`latest\` is the newest version that all managers support. The swarm stores that version, and \`skep info\` shows it. A script should name a version, because \`latest\` means more with each release.
-- The defaults of a released version never change. You can return to an older version.`;
+- The defaults of a released version never change. You can return to an older version.
+- \`swarm update --defaults\` lists what changes. It restarts no task, and refuses if it would cut traffic: that of two nodes without a tunnel, or of a small host with more clients than its new limit. Fix the cause, or give that setting its old value in the same command.
+- Nodes that run 0.9 or older still fall back to unencrypted traffic, and do not report their connections. Upgrade them first.`;
 
 export function defaultsPage(): string {
   const rows = Object.entries<DefaultRow>(defaultRows);

@@ -115,13 +115,14 @@ export const swarmSpec = table("swarm.Spec", {
   ACME: object("acme", acmeConfig, skepOnly),
   /** The version that gives absent settings their values, such as `0.10`. `latest` is stored as a version. */
   Defaults: omitEmptyText("defaults", skepOnly),
+  /** An update that repeats the default stores it only with the parameter `explicitDataPolicy=true`. */
   DataPolicy: omitEmptyText("dataPolicy", skepOnly),
   Rebalance: omitEmptyText("rebalance", skepOnly),
   /** The addresses and subnets whose forwarding headers the sites keep. An update without the field keeps the list. */
   TrustedProxies: custom("trustedProxies", "[]string", readSubnets, subnetsOf, skepOnly),
   /** The addresses and subnets that send the PROXY protocol. An update without the field keeps the list. */
   ProxyProtocol: custom("proxyProtocol", "[]string", readSubnets, subnetsOf, skepOnly),
-  /** Which traffic between nodes is encrypted: `auto`, `always` or `off`. */
+  /** Which traffic between nodes is encrypted: `auto`, `strict`, `always` or `off`. */
   TrafficEncryption: omitEmptyText("trafficEncryption", skepOnly),
   /** `80%` or `off`. */
   DiskLimit: omitEmptyText("diskLimit", skepOnly),
@@ -143,19 +144,23 @@ export function decodeSwarmSpec(from: Reader | undefined, present?: CurrentSwarm
 interface CurrentSwarm {
   readonly stored: ClusterSpec | undefined;
   readonly nodes: number;
+  /** The user has named the data policy, so it is stored even if it equals the default. */
+  readonly isPolicyExplicit?: boolean;
 }
 
 /**
  * Decodes an update of the swarm. Ansible and the Python SDK send only the settings that their user named. So a missing
  * number or duration keeps its stored value, and so do a missing CAConfig and missing TaskDefaults. Docker resets them.
  */
-function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpec {
+function decodeUpdate(from: Reader, { stored, nodes, isPolicyExplicit }: CurrentSwarm): ClusterSpec {
   const asked = decode(swarmSpec, from);
   const { orchestration, raft, dispatcher, ca, dataPolicy } = asked;
   const periodMs = heartbeatMsOf(stored, nodes);
   // Other clients send the period back as it was shown. The default must stay unset then, so that it grows with the swarm.
   const isKept = dispatcher.heartbeatPeriod === undefined || millis(dispatcher.heartbeatPeriod) === periodMs;
   const keptPeriod = stored?.dispatcher?.heartbeatPeriod && wallTime(periodMs);
+  // An upgraded swarm shows a policy without storing it, and clients send it back.
+  const isPolicyEchoed = !isPolicyExplicit && dataPolicy === settingOf("data-policy", { spec: stored });
   return {
     ...asked,
     orchestration: {
@@ -172,9 +177,7 @@ function decodeUpdate(from: Reader, { stored, nodes }: CurrentSwarm): ClusterSpe
     dispatcher: isKept ? { heartbeatPeriod: keptPeriod } : dispatcher,
     ca: from.has("CAConfig") ? { ...ca, nodeCertExpiry: ca.nodeCertExpiry ?? stored?.ca?.nodeCertExpiry } : stored?.ca,
     taskDefaults: from.has("TaskDefaults") ? asked.taskDefaults : stored?.taskDefaults,
-    // An upgraded swarm shows a policy without storing it, and clients send it back.
-    dataPolicy:
-      !dataPolicy || dataPolicy === settingOf("data-policy", { spec: stored }) ? stored?.dataPolicy : dataPolicy,
+    dataPolicy: dataPolicy && !isPolicyEchoed ? dataPolicy : stored?.dataPolicy,
     defaults: asked.defaults || stored?.defaults,
     rebalance: asked.rebalance || stored?.rebalance,
     proxyProtocol: from.has("ProxyProtocol") ? asked.proxyProtocol : stored?.proxyProtocol,

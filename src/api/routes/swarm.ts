@@ -62,7 +62,12 @@ async function update({ control, query, request, version: clientVersion }: Leade
     unlockKey: rotation(query, "rotateManagerUnlockKey"),
   };
   const stored = control.view.cluster?.spec;
-  const fromRequest = decodeSwarmSpec(readBody(request, "Spec"), { stored, nodes: control.view.table("node").size });
+  const present = {
+    stored,
+    nodes: control.view.table("node").size,
+    isPolicyExplicit: query.flag("explicitDataPolicy"),
+  };
+  const fromRequest = decodeSwarmSpec(readBody(request, "Spec"), present);
   const spec = stored === undefined ? fromRequest : preserveClusterFields(fromRequest, stored, clientVersion);
   await control.cluster.update(request.id, version, spec, rotate);
   return done();

@@ -1,5 +1,7 @@
 // Finds the addresses, ports and subnets to check. The caller's word counts first, then the swarm's, then the default.
+
 import { parseCidr, splitHostPort } from "../../base/index.js";
+import { settingOf as swarmSettingOf } from "../../model/index.js";
 import { addressFacing } from "./addresses.js";
 import { type Context, type Host, type HostFacts, isMember, skepOf } from "./facts.js";
 import type { Target } from "./gather.js";
@@ -54,13 +56,14 @@ export function settingOf(reached: readonly Reached[], options: SettingOptions):
   const subnets = networks.flatMap(({ Name, IPAM }) =>
     (IPAM?.Config ?? []).flatMap(({ Subnet = "" }) => (parseCidr(Subnet) ? [[Subnet, Name] as const] : [])),
   );
+  const { Defaults, TrafficEncryption } = cluster?.Spec ?? {};
   return {
     hosts,
     udpPort:
       options.udpPort ?? cluster?.DataPathPort ?? hosts.find(({ guard }) => guard)?.guard?.port ?? defaults.udpPort,
     pools: [options.pools, cluster?.DefaultAddrPool].find((pools) => pools?.length) ?? defaults.pools,
     overlays: [...new Map(subnets)].map(([subnet, name]) => ({ name, subnet })),
-    trafficEncryption: cluster?.Spec?.TrafficEncryption,
+    trafficEncryption: swarmSettingOf("traffic-encryption", { spec: { defaults: Defaults } }, TrafficEncryption),
     besideDockerSwarm: options.besideDockerSwarm ?? false,
     joinsSites: options.joinsSites ?? false,
   };

@@ -2,7 +2,15 @@
 
 import { type WallTime } from "../../base/index.js";
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { isOnNode, isTerminal, isWanted, networkUnsupportedReason, stateOf, usesMesh } from "../../model/index.js";
+import {
+  isOnNode,
+  isTerminal,
+  isWanted,
+  networkUnsupportedReason,
+  settingOf,
+  stateOf,
+  usesMesh,
+} from "../../model/index.js";
 import { ingressOf, isMeshUsed, specOf, type Transaction, taskSpecOf, type View } from "../../store/index.js";
 import { attachedNetworkIds, reconcileAttachment } from "./attach.js";
 import type { ReconcileContext } from "./context.js";
@@ -53,7 +61,7 @@ function reconcileNetwork({ tx, subnetErrors, ipam }: ReconcileContext, id: stri
   const allocated = allocationOf(network, {
     pools: tx.cluster?.defaultAddressPool ?? [],
     subnetSize: tx.cluster?.subnetSize ?? 0,
-    trafficEncryption: tx.cluster?.spec?.trafficEncryption,
+    trafficEncryption: settingOf("traffic-encryption", tx.cluster),
     networks: others,
     nodes: [...tx.table("node").all()],
   });

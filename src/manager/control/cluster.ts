@@ -3,17 +3,18 @@
 import { rpcError, SwarmError } from "../../base/index.js";
 import type { RootCa } from "../../gen/skep/v1/objects.js";
 import { CaConfig, type ClusterSpec } from "../../gen/skep/v1/specs.js";
-import { deepEqual, validateCluster } from "../../model/index.js";
+import { deepEqual, type ProxyFacts, validateCluster } from "../../model/index.js";
 import {
   checkAccountBinding,
   checkDnsToken,
   requireAllFieldsWritable,
+  requireLevel,
   requireWritable,
   type Transaction,
   type View,
 } from "../../store/index.js";
 import { checkWildcardsKept } from "./certificates/wildcards.js";
-import { withStorableDefaults } from "./defaults.js";
+import { checkTrafficKept, withStorableDefaults } from "./defaults.js";
 import { outOfSequence } from "./version.js";
 import { checkWebhookSecrets } from "./webhooks.js";
 import type { Writes } from "./write.js";
@@ -45,12 +46,21 @@ export interface CertificateAuthority {
   unlockKey(): string;
 }
 
+interface ClusterModules {
+  readonly store: View;
+  readonly writes: Writes;
+  readonly ca: CertificateAuthority;
+  readonly proxies?: () => ProxyFacts | undefined;
+}
+
 export class ClusterControl {
   readonly #store: View;
   readonly #writes: Writes;
   readonly #ca: CertificateAuthority;
+  readonly #proxies: ClusterModules["proxies"];
 
-  constructor(modules: { readonly store: View; readonly writes: Writes; readonly ca: CertificateAuthority }) {
+  constructor(modules: ClusterModules) {
+    this.#proxies = modules.proxies;
     this.#store = modules.store;
     this.#writes = modules.writes;
     this.#ca = modules.ca;
@@ -79,6 +89,8 @@ export class ClusterControl {
       checkAccountBinding(tx, spec);
       if (spec.acme?.dns) requireWritable(tx, "cluster.spec.acme.dns", "--acme-dns-domain");
       requireAllFieldsWritable(tx, "cluster", { ...cluster, spec });
+      if (spec.trafficEncryption === "strict") requireLevel(tx, 10, "--traffic-encryption strict");
+      checkTrafficKept(tx, spec, this.#proxies?.());
       checkDnsToken(tx, spec);
       checkWildcardsKept(tx, spec);
       const { rootCa = cluster.rootCa, config } = settings;

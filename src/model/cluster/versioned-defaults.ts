@@ -64,6 +64,13 @@ export const defaultRows = {
     page: "../guides/storage.md",
     stored: ({ spec }) => spec?.dataPolicy,
   },
+  "traffic-encryption": {
+    values: { "0.9": "auto", "0.10": "strict" },
+    effect: "Traffic to or from a public address never falls back to plain text. Private networks are not affected.",
+    override: "skep swarm update --traffic-encryption",
+    page: "../guides/multi-cloud.md#which-traffic-is-encrypted",
+    stored: ({ spec }) => spec?.trafficEncryption,
+  },
 } as const satisfies Readonly<Record<string, DefaultRow>>;
 
 export type SettingName = keyof typeof defaultRows;

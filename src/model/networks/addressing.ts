@@ -15,12 +15,12 @@ const privateRanges = [
 /** @limit Networks: host addresses at which peers try to reach a node */
 export const ownAddressesMax = 8;
 
-export const encryptionModes = ["auto", "always", "off"] as const;
+export const encryptionModes = ["auto", "strict", "always", "off"] as const;
 
 export function validateTrafficEncryption(mode: string | undefined): void {
   if (!mode || encryptionModes.some((each) => each === mode)) return;
   const asked = JSON.stringify(mode.slice(0, 64));
-  throw rpcError("InvalidArgument", `TrafficEncryption must be auto, always or off, not ${asked}`);
+  throw rpcError("InvalidArgument", `TrafficEncryption must be auto, strict, always or off, not ${asked}`);
 }
 
 /** The private range that has this address, such as `10.0.0.0/8`. */

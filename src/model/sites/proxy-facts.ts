@@ -1,6 +1,7 @@
 // What only the leader knows of the proxies, because nodes report it and nothing stores it.
 
 import type { Node } from "../../gen/skep/v1/objects.js";
+import type { ReachedLimit } from "../../gen/skep/v1/sites.js";
 
 export interface ProxyFacts {
   readonly requests: RequestFacts;
@@ -10,6 +11,8 @@ export interface ProxyFacts {
   absentNodes(): readonly AbsentProxy[];
   /** Why the node's proxy serves no site, or not the newest change. Empty: it has reported no fault. */
   faultOf(nodeId: string): string;
+  /** The limit of `--site-connections auto` that the node's clients have recently reached, enforced or not. */
+  reachedLimitOf(nodeId: string): ReachedLimit | undefined;
   /** The further ids under which the proxies know services. */
   aliases(): readonly string[];
   /** With a `path`, the states have the `reach` of that route. */

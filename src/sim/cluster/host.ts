@@ -410,6 +410,7 @@ export class SimHost {
           setLive: (state) => this.proxy.setLive(state),
           connect: () => this.proxy.connect(),
           takeRequests: () => program.call(() => this.proxy.takeRequests()),
+          takeReachedLimit: () => this.proxy.takeReachedLimit(),
           stop: () => program.call(() => this.proxy.stop()),
           watch: () => {},
         },

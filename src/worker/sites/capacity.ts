@@ -1,5 +1,7 @@
 // How much the proxy of a host takes on at once, so that slow clients cannot exhaust its memory.
 
+import type { ReachedLimit } from "../../gen/skep/v1/sites.js";
+
 const mebibyte = 1024 * 1024;
 /** @limit Sites: open connections of clients on one node; fewer on a small host with `--site-connections auto` */
 const connectionsMax = 50_000;
@@ -16,6 +18,8 @@ const connectionsPerStream = 4;
 const filesPerConnection = 6;
 /** Files that a process needs beside its connections. */
 const spareFiles = 200;
+/** When the process last refused a stream, in seconds since 1970. */
+const refusedAtVariable = "proc.stream_refused_at";
 
 export interface Capacity {
   /** Further clients wait in the kernel's backlog. */
@@ -50,6 +54,38 @@ export function admissionLines({ requestsMax }: Capacity): readonly string[] {
   return [
     "stick-table type integer size 1 store conn_cur",
     "http-request track-sc0 int(0) if { fc_http_major gt 1 }",
+    `http-request set-var(${refusedAtVariable}) date if { sc0_conn_cur gt ${requestsMax} }`,
     `http-request return status 503 hdr retry-after 5 if { sc0_conn_cur gt ${requestsMax} }`,
   ];
+}
+
+/** Finds out whether the clients of one HAProxy process reach a limit. */
+export class LimitWatch {
+  /** Earlier refusals were reported already, possibly by another daemon. */
+  #sinceSeconds: number;
+
+  constructor(nowMs: number) {
+    this.#sinceSeconds = Math.floor(nowMs / 1000);
+  }
+
+  /**
+   * The limit that was reached since the last call. A process that does not enforce the limits counts no streams. `ask`
+   * runs a command of its control socket.
+   */
+  async take(
+    { connectionsMax, requestsMax }: Capacity,
+    ask: (command: string) => Promise<string>,
+  ): Promise<ReachedLimit | undefined> {
+    if (requestsMax === undefined) return undefined;
+    const [head = [], row = []] = (await ask("show stat sites 1 -1")).split("\n").map((line) => line.split(","));
+    if (["scur", "smax"].some((name) => Number(row[head.indexOf(name)]) >= connectionsMax)) {
+      // This resets only the peaks.
+      await ask("clear counters");
+      return { count: connectionsMax, isStreams: false };
+    }
+    const refusedAt = Number(/value=<(\d+)>/.exec(await ask(`get var ${refusedAtVariable}`))?.[1] ?? 0);
+    if (refusedAt < this.#sinceSeconds) return undefined;
+    this.#sinceSeconds = refusedAt + 1;
+    return { count: requestsMax, isStreams: true };
+  }
 }

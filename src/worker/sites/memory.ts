@@ -1,6 +1,6 @@
 // The proxy of simulated hosts and embedded engines. It opens no port.
 
-import type { SiteRequests } from "../../gen/skep/v1/sites.js";
+import type { ReachedLimit, SiteRequests } from "../../gen/skep/v1/sites.js";
 import { AccessLog } from "./access-log.js";
 import { type ConnectOutcome, type LiveState, type Proxy, type SiteFaults, type SiteSet } from "./proxy.js";
 import { checkedSites } from "./site-checks.js";
@@ -14,6 +14,8 @@ export class MemoryProxy implements Proxy {
   fault: string | undefined;
   /** What becomes of connections to the tasks. */
   connections: ConnectOutcome = "connected";
+  /** While it is set, clients reach this limit. */
+  reachedLimit: ReachedLimit | undefined;
   readonly #requests: SiteRequests[] = [];
 
   /** Stands for requests that were answered. */
@@ -37,6 +39,10 @@ export class MemoryProxy implements Proxy {
 
   async takeRequests(): Promise<readonly SiteRequests[]> {
     return this.#requests.splice(0);
+  }
+
+  async takeReachedLimit(): Promise<ReachedLimit | undefined> {
+    return this.reachedLimit;
   }
 
   async connect(): Promise<ConnectOutcome> {

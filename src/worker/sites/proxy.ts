@@ -5,6 +5,7 @@ import {
   type ProxyRules,
   type ProxySettings,
   type ProxySite,
+  type ReachedLimit,
   type SiteRequests,
 } from "../../gen/skep/v1/sites.js";
 import { type AccessLog } from "./access-log.js";
@@ -50,6 +51,8 @@ export interface Proxy {
   serve(set: SiteSet, signal: AbortSignal): Promise<SiteFaults>;
   /** The requests since the last call. It also ends a process that hangs. Never rejects. */
   takeRequests(): Promise<readonly SiteRequests[]>;
+  /** The limit of a small host that clients have reached since the last call. Never rejects. */
+  takeReachedLimit(): Promise<ReachedLimit | undefined>;
   /** Opens a connection to a hidden port, and resets it. May overlap other calls. Never rejects. */
   connect(port: number): Promise<ConnectOutcome>;
   /** Ends the proxy, and forgets its sites and keys. */

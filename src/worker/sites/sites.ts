@@ -1,7 +1,7 @@
 // Keeps the proxy of this node running with the leader's sites, and reports its state and its requests.
 
 import { backoffMs, type Environment, messageOf, ProblemLog, sleep, Wake } from "../../base/index.js";
-import type { SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sites.js";
+import type { ReachedLimit, SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sites.js";
 import { deepEqual, unsealRules, unsealSite } from "../../model/index.js";
 import type { IngressState } from "../network/index.js";
 import type { SiteFirewall } from "./firewall.js";
@@ -19,6 +19,8 @@ const retry = { firstMs: 500, maxMs: 5_000 };
 /** An ingress network that is not set up after this time is a fault. */
 const ingressMs = 30_000;
 const ingressPollMs = 100;
+/** @limit Sites: time for which a node reports that its clients reached the limit of `--site-connections auto` */
+const reachedLimitMs = 10 * 60_000;
 /** A report must fit one message. */
 const siteFaultsMax = 100;
 const faultLengthMax = 400;
@@ -57,6 +59,7 @@ export class Sites {
   #retryAtMs = 0;
   #countedAtMs = 0;
   #pendingSinceMs: number | undefined;
+  #reached: { readonly limit: ReachedLimit; readonly untilMs: number } | undefined;
   #reported: object | undefined;
   #lastRound: Promise<unknown> = Promise.resolve();
 
@@ -159,6 +162,8 @@ export class Sites {
     this.#report(fault);
     if (!proxy || !this.#isStarted || clock.monotonic() - this.#countedAtMs < reportMs) return;
     const requests = summed(await proxy.takeRequests());
+    const limit = await proxy.takeReachedLimit();
+    if (limit) this.#reached = { limit, untilMs: clock.monotonic() + reachedLimitMs };
     const periodMs = Math.round(clock.monotonic() - this.#countedAtMs);
     this.#countedAtMs = clock.monotonic();
     this.#report(fault, { requests, periodMs });
@@ -210,11 +215,13 @@ export class Sites {
 
   #report(fault: string, counts?: { requests: readonly SiteRequests[]; periodMs: number }): void {
     const siteFaults = Object.entries(this.#siteFaults).slice(0, siteFaultsMax);
+    const { limit, untilMs = 0 } = this.#reached ?? {};
     const state = {
       applied: this.#session.applied,
       fault: fault.slice(0, faultLengthMax),
       siteFaults: Object.fromEntries(siteFaults.map(([name, text]) => [name, text.slice(0, faultLengthMax)])),
       ...this.#reach.report,
+      ...(this.#isStarted && this.#modules.clock.monotonic() < untilMs && { reachedLimit: limit }),
     };
     if (!counts && deepEqual(state, this.#reported)) return;
     this.#reported = state;

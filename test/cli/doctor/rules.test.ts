@@ -220,6 +220,15 @@ describe("several hosts", () => {
     }
   });
 
+  test("under `strict`, a pair on the internet fails without the tunnel's port, and a private pair needs none", () => {
+    const faultsBetween = (a: typeof h1, b: typeof h1) => {
+      const paths = [path(a, b, { tunnel: "lost" }), path(b, a, { tunnel: "lost" })];
+      return faultsOf([a, b], { paths, trafficEncryption: "strict" });
+    };
+    expect(faultsBetween(p1, p2)).toEqual(matching([/h1 failure udp-blocked.*4790\/udp/, /h2 failure udp-blocked/]));
+    expect(faultsBetween(h1, goodHost(2))).toEqual([]);
+  });
+
   test("a narrow path is no finding if the tunnel adapts to it", () => {
     const paths = [path(p1, p2, { tunnel: "open", largestBytes: 1400 })];
     expect(faultsOf([p1, p2], { paths })).toEqual([]);

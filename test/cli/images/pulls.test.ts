@@ -61,9 +61,9 @@ test("a pull with a rejected login is retried anonymously", async () => {
 describe("a pull that keeps failing", () => {
   const minuteMs = 60_000;
 
-  async function failing(message: string, backoff = "on") {
+  async function failing(message: string, updates: readonly string[] = ["--pull-backoff on"]) {
     const swarm = await start();
-    if (backoff) await swarm.skep(`swarm update --pull-backoff ${backoff}`);
+    for (const flags of updates) expect(await swarm.skep(`swarm update ${flags}`)).toMatchObject({ exit: 0 });
     swarm.pulls.mockRejectedValue(new SwarmError("Unknown", message));
     await swarm.stack("deploy -d", replicas);
     return swarm;
@@ -91,8 +91,14 @@ describe("a pull that keeps failing", () => {
     }
   });
 
-  test.each(["", "on"])("is spaced out beyond five minutes only with --pull-backoff on: %j", async (backoff) => {
-    const { cluster, pulls } = await failing("toomanyrequests: You have reached your pull rate limit", backoff);
+  test.each([
+    [[], "off"],
+    [["--pull-backoff on"], "on"],
+    [["--defaults 0.10"], "on"],
+    [["--pull-backoff off", "--defaults 0.10"], "off"],
+    [["--defaults 0.10", "--defaults 0.9"], "off"],
+  ])("is spaced out beyond five minutes after the updates %j: %s", async (updates, backoff) => {
+    const { cluster, pulls } = await failing("toomanyrequests: You have reached your pull rate limit", updates);
     await cluster.advance(12 * minuteMs);
     expect(remediesIn(cluster).includes("--pull-backoff on")).toBe(backoff !== "on");
     pulls.mockClear();

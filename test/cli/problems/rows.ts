@@ -391,6 +391,13 @@ export const rows = {
       scene.proxies.faultOf = (id) => (id === workerId ? "install haproxy" : "");
     },
   },
+  "proxy-at-limit": {
+    says: "The proxy on h2 has reached its limit of 568 connections",
+    cause({ tx, proxies }) {
+      tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, defaults: "0.10" } }));
+      proxies.reachedLimitOf = (id) => (id === workerId ? { count: 568, isStreams: false } : undefined);
+    },
+  },
   "backup-failed": {
     says: "The backup of volume data failed. It has never been backed up.",
     cause: (scene) => putBackup(scene, "data", { failure: { message: "no space", count: 1 } }),

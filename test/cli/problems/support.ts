@@ -45,6 +45,7 @@ export async function healthySwarm() {
     absentNodes: () => [],
     aliases: () => [],
     faultOf: () => "",
+    reachedLimitOf: () => undefined,
     statesOf: (_, nodes) => nodes.map((node) => ({ node, state: "serving", fault: "" })),
     requests: {
       totalOf: () => ({ stable: none, canary: none }),

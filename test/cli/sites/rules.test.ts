@@ -192,11 +192,14 @@ test("a proxy follows its host's memory only while --site-connections is auto", 
   await deploy({});
   expect(served()?.settings?.fitsMemory).toBeUndefined();
   for (const [flags, fitsMemory] of [
+    ["--defaults 0.10", true],
+    ["--defaults 0.9", undefined],
     ["--site-connections auto", true],
     ["--site-connections 500", true],
     ["--site-connections=", true],
     ["--task-history-limit 3", true],
     ["--site-connections max", undefined],
+    ["--defaults 0.10", undefined],
   ] as const) {
     const { exit, err } = await skep(`swarm update ${flags}`);
     expect([exit !== 0, /auto.*max/.test(err)], err).toEqual(Array(2).fill(/500|=/.test(flags)));

@@ -245,6 +245,70 @@ describe("under `always`, a pair", () => {
   });
 });
 
+describe("under `strict`, a pair", () => {
+  const strict = { encryption: "strict" };
+  const strict1 = node(1, "203.0.113.1", strict);
+  const strict2 = node(2, "203.0.113.2", strict);
+  const inRack = (facts = {}) => [1, 2].map((n) => node(n, `10.30.0.${n}`, { isExposed: false, ...facts }));
+
+  test("on the internet waits for its handshake, until the mode is `auto` again", async () => {
+    const { after, put, paths } = await start([strict1, strict2]);
+    for (const ms of [0, 20_000, 600_000]) expect([await after(ms), paths.readable]).toEqual(["240.0.0.2", []]);
+    put(public1, public2);
+    expect(await after(20_000)).toBe("203.0.113.2");
+  });
+
+  test.each([
+    ["the peer lacks WireGuard", [strict1, { ...strict2, wireguardKey: undefined }], false],
+    ["the peer's row has no addresses yet", [strict1, node(2, "203.0.113.2", "old")], false],
+    ["only the peer is public", [node(1, "10.30.0.1", strict), { ...strict2, wireguardKey: undefined }], false],
+    ["this node has no row yet", [{ ...strict1, taskId: "task" }, strict2], false],
+    ["the kernel refuses the tunnel", [strict1, strict2], true],
+  ])("neither sends nor accepts frames if %s", async (_, nodes, isRefused) => {
+    const { after, paths, fixture, rows } = await start(nodes);
+    fixture.isRefused = isRefused;
+    await after(20_000);
+    const { networks, firewall } = withTunnel(wantedTables([rows], paths.local), paths.plan);
+    expect([networks.get(4097)?.remote, firewall?.peers]).toEqual([new Map(), new Set()]);
+  });
+
+  test.each([
+    ["without NAT", { isExposed: false }],
+    ["behind NAT", { isExposed: true }],
+  ])("in a private network %s has the plan of `auto`", async (_, facts) => {
+    const planOf = async (encryption: string) => {
+      const { after, paths } = await start(inRack({ ...facts, encryption }));
+      expect(await after(60_000)).toBe("10.30.0.2");
+      return paths.plan;
+    };
+    expect(await planOf("strict")).toEqual(await planOf("auto"));
+  });
+
+  test("that was plain moves into the tunnel without a gap, or is cut off", async () => {
+    for (const answersAt of ["203.0.113.2:4790", ""]) {
+      const { after, put, fixture } = await start([1, 2].map((n) => node(n, `203.0.113.${n}`, { encryption: "off" })));
+      put(strict1, strict2);
+      expect(await after(5_000)).toBe("203.0.113.2");
+      fixture.answersAt = answersAt;
+      expect(await after(answersAt ? 1_000 : 13_000)).toBe("240.0.0.2");
+    }
+  });
+
+  test("that was plain in a private network sends no plain frame after it has moved to the internet", async () => {
+    const first = await start(inRack({ ...strict, isExposed: true }));
+    await first.after(60_000);
+    expect(first.disk.pairs["n2"]?.state).toBe("plain");
+    expect(await (await start([strict1, strict2], first.disk)).after(0)).toBe("240.0.0.2");
+  });
+
+  test("that was private gets its time to move into the tunnel when the mode becomes `always`", async () => {
+    const { after, put } = await start(inRack(strict));
+    await after(60_000);
+    put(...inRack({ encryption: "always" }));
+    expect([await after(5_000), await after(13_000)]).toEqual(["10.30.0.2", "240.0.0.2"]);
+  });
+});
+
 test("unencrypted frames from another cloud's private address are refused, until the peer proves to be there", async () => {
   const { after, paths, fixture } = await start([cloud1, cloud2]);
   fixture.answersAt = "203.0.113.2:4790";

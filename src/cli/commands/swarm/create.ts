@@ -4,9 +4,11 @@ import type { Client } from "../../client.js";
 import { CliError, hasCode } from "../../errors.js";
 import type { Io } from "../../io.js";
 import { withSlowNotice } from "../../slow-notice.js";
+import { requireDefaultsSupport } from "./defaults.js";
 
 /** Returns the ID of the first manager. */
 export async function createSwarm(client: Client, body: InitRequest, io: Io): Promise<string> {
+  if (body.Spec.Defaults) await requireDefaultsSupport(client);
   const request = client.post<string>("/swarm/init", { body }).catch(suggestAdvertiseAddr);
   const nodeId = await withSlowNotice("the first manager to start", request, io);
   io.stdout.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);

@@ -20,6 +20,7 @@ import { readyMs, settledMembership, waitUntilClear } from "../../machines/wait.
 import { type PortState, testWebPorts } from "../../machines/web-ports.js";
 import { readSavedHost, savedHostFile } from "../../saved-host.js";
 import { createSwarm } from "./create.js";
+import { suggestDefaults } from "./defaults.js";
 import { unlockText } from "./words.js";
 
 export async function initFirstHost(url: string, request: InitRequest, flags: ProvisionFlags, io: Io): Promise<void> {
@@ -32,7 +33,8 @@ export async function initFirstHost(url: string, request: InitRequest, flags: Pr
   await grantAccess(machine, io);
 
   const reached = machine.ssh && (await sshAddressOf(machine.ssh, io));
-  if (await isManager(machine, io)) {
+  const existed = await isManager(machine, io);
+  if (existed) {
     io.stdout.write(`${machine.name} is already a manager. The settings of its swarm were not changed.\n`);
   } else {
     await createSwarm(client, withAdvertised(request, reached), io);
@@ -45,6 +47,8 @@ export async function initFirstHost(url: string, request: InitRequest, flags: Pr
   const address = reached !== undefined && isPrivateAddress(NodeAddr) ? reached : NodeAddr;
   await reportWebPorts(machine, address, io);
   io.stdout.write(nextSteps(address, skep));
+  // A new swarm did not ask for defaults, or an existing one did not get them.
+  if (existed === Boolean(request.Spec.Defaults)) await suggestDefaults(client, io);
 }
 
 /** False for a host that is in no swarm. Throws for any other member. */

@@ -12,6 +12,8 @@ import type { Io } from "../../io.js";
 import { fileErrorText, readTextFile } from "../../text-file.js";
 import { acmeFlags, editedAcme } from "./acme.js";
 
+const versions: readonly string[] = [...defaultsVersions.map(({ version }) => version), "latest"];
+
 export const specFlags = {
   ...acmeFlags,
   "cert-expiry": duration("Validity period for node certificates (ns|us|ms|s|m|h)", { shown: "2160h0m0s" }),
@@ -21,7 +23,7 @@ export const specFlags = {
       '"pin" (wait for that node) or "prefer" (start elsewhere without the data)',
   ),
   defaults: oneOf(
-    [...defaultsVersions.map(({ version }) => version), "latest"],
+    versions,
     'Version of Skep whose defaults apply, such as "0.10", or "latest" for all current safeguards',
   ),
   rebalance: oneOf(
@@ -57,7 +59,9 @@ export const emptySpec: SwarmSpec = {
 /** `fallbackCert`: the root for an external CA that names none of its own. */
 export async function editedSpec(spec: SwarmSpec, flags: SpecValues, io: Io, fallbackCert = ""): Promise<SwarmSpec> {
   if (flags["data-policy"] === "") throw new CliError("--data-policy must be follow, pin or prefer");
-  if (flags.defaults === "") throw new CliError("--defaults must be a version such as 0.10, or latest");
+  // Checked here, because `swarm init ssh://` installs the host before a daemon sees the value.
+  if (flags.defaults !== undefined && !versions.includes(flags.defaults))
+    throw new CliError(`--defaults must be ${versions.slice(0, -1).join(", ")} or latest`);
   if (flags.rebalance === "") throw new CliError("--rebalance must be auto or manual");
   const { "snapshot-interval": interval, "max-snapshots": kept, "external-ca": cas } = flags;
   const { SnapshotInterval, KeepOldSnapshots, ...raft } = spec.Raft;

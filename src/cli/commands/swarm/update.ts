@@ -3,9 +3,11 @@ import { definedFields } from "../../../base/index.js";
 import type { Swarm } from "../../../docker/index.js";
 import { encryptionModes, pullBackoffModes, siteConnectionModes } from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
+import { readDefaults } from "../../defaults.js";
 import { CliError } from "../../errors.js";
 import { oneOf, text, toggle } from "../../flags/basic.js";
 import { acmeSecretFields, acmeSecretFlags } from "./acme.js";
+import { changesText } from "./defaults.js";
 import { rotateQuery } from "./rotate.js";
 import { editedSpec, specFlags } from "./spec.js";
 import { unlockText } from "./words.js";
@@ -25,7 +27,7 @@ export const operationFlags = {
   ),
   "traffic-encryption": oneOf(
     encryptionModes,
-    'Encryption of traffic between nodes: "auto" (over public networks), "always" or "off"',
+    'Encryption of traffic between nodes: "auto" (over public networks), "strict" (the same, with no fallback), "always" or "off"',
   ),
 };
 
@@ -43,8 +45,12 @@ export const update = verb({
     if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a percentage such as 80%, or off");
     if (flags["pull-backoff"] === "") throw new CliError("--pull-backoff must be on or off");
     if (flags["site-connections"] === "") throw new CliError("--site-connections must be auto or max");
-    if (flags["traffic-encryption"] === "") throw new CliError("--traffic-encryption must be auto, always or off");
+    if (flags["traffic-encryption"] === "")
+      throw new CliError("--traffic-encryption must be auto, strict, always or off");
     const swarm = await client.get<Swarm>("/swarm");
+    const before = flags.defaults ? await readDefaults(client) : undefined;
+    // @compat 0.9
+    if (flags.defaults && !before) throw new CliError("--defaults needs a newer Skep version on every manager");
     const own = definedFields({
       Defaults: flags.defaults,
       TrafficEncryption: flags["traffic-encryption"],
@@ -58,10 +64,13 @@ export const update = verb({
     const acme = acmeSecretFields(edited, flags);
     const hasAcme = Object.keys(acme).length > 0;
     const body = { ...edited, ...own, ...(hasAcme && { ACME: { ...edited.ACME, ...acme } }) };
-    await client.post("/swarm/update", { query: rotateQuery(swarm.Version.Index), body });
+    const query = { ...rotateQuery(swarm.Version.Index), explicitDataPolicy: flags["data-policy"] ? true : undefined };
+    await client.post("/swarm/update", { query, body });
     if (Object.keys(own).length > 0) requireStored(own, (await client.get<Swarm>("/swarm")).Spec);
     if (hasAcme) requireStored(acme, (await client.get<Swarm>("/swarm")).Spec.ACME ?? {});
     io.stdout.write("Swarm updated.\n");
+    const after = before && (await readDefaults(client));
+    if (before && after) io.stdout.write(changesText(before, after));
     const locksNow = body.EncryptionConfig.AutoLockManagers && !swarm.Spec.EncryptionConfig.AutoLockManagers;
     if (locksNow) io.stdout.write(await unlockText(client));
   },

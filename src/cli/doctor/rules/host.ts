@@ -99,7 +99,7 @@ export function programs(host: Host): readonly CheckResult[] {
   }
   // A host without Skep gets the program with the package.
   if (!host.programs.has("wg") && isPublic(host) && skepOf(host) !== undefined) {
-    const message = "The program wg is missing, so the traffic to other nodes is not encrypted";
+    const message = "The program wg is missing, so this node cannot encrypt its traffic to other nodes";
     problems.push(warning("program-missing", message, installText(host, "wireguard-tools")));
   }
   const hasRestic = host.resticVersions.some((version) => compareVersions(version, resticVersionMin) >= 0);

@@ -79,6 +79,7 @@ function tunnelBlocked(
     const tested = closed.filter((path) => isPublic(host) || !(isPublic(path.from) || isApart(path)));
     return blocked("udp", address, host, tested.map(asUdp));
   }
+  if (trafficEncryption === "strict") return blocked("udp", address, host, [...failed, ...readable].map(asUdp));
   return [
     ...blocked("udp", address, host, failed.map(asUdp)),
     ...blocked("udp", address, host, readable.map(asUdp)).map(({ Message, Remedy = "" }) =>

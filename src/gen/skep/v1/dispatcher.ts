@@ -936,7 +936,7 @@ export interface PeerFacts {
   /** False: the node uses a private address, and reaches the managers without NAT. */
   readonly isExposed: boolean;
   readonly mtu: number;
-  /** As in the cluster's spec. */
+  /** The swarm's setting traffic-encryption. A release before 0.10 takes strict for auto. */
   readonly encryption: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

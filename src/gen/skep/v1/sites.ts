@@ -212,12 +212,22 @@ export interface SiteReport {
   readonly unreachedPorts: readonly number[];
   /** The hidden ports through which it has not been able to connect for a while, or for which it knows no task. */
   readonly unreachablePorts: readonly number[];
+  /** Absent: the host is large, or its clients have recently fitted into its memory. */
+  readonly reachedLimit?: ReachedLimit | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
 export interface SiteReport_SiteFaultsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A limit of --site-connections auto that clients have reached. With max it is not enforced, and clients exceed it. */
+export interface ReachedLimit {
+  readonly count: number;
+  /** The count is of HTTP/2 streams, not of connections. */
+  readonly isStreams: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1460,6 +1470,7 @@ function createBaseSiteReport(): SiteReport {
     periodMs: 0,
     unreachedPorts: [],
     unreachablePorts: [],
+    reachedLimit: undefined,
   };
 }
 
@@ -1490,6 +1501,9 @@ export const SiteReport = {
       writer.uint32(v);
     }
     writer.ldelim();
+    if (message.reachedLimit !== undefined) {
+      ReachedLimit.encode(message.reachedLimit, writer.uint32(66).fork()).ldelim();
+    }
     writeUnknown(message, writer);
     return writer;
   },
@@ -1573,6 +1587,13 @@ export const SiteReport = {
           }
 
           break;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.reachedLimit = ReachedLimit.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1603,6 +1624,9 @@ export const SiteReport = {
     message.periodMs = object.periodMs ?? 0;
     message.unreachedPorts = object.unreachedPorts?.map((e) => e) || [];
     message.unreachablePorts = object.unreachablePorts?.map((e) => e) || [];
+    message.reachedLimit = (object.reachedLimit !== undefined && object.reachedLimit !== null)
+      ? ReachedLimit.fromPartial(object.reachedLimit)
+      : undefined;
     return message;
   },
 };
@@ -1661,6 +1685,64 @@ export const SiteReport_SiteFaultsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseReachedLimit(): ReachedLimit {
+  return { count: 0, isStreams: false };
+}
+
+export const ReachedLimit = {
+  encode(message: ReachedLimit, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.count !== 0) {
+      writer.uint32(8).uint32(message.count);
+    }
+    if (message.isStreams !== false) {
+      writer.uint32(16).bool(message.isStreams);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReachedLimit {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReachedLimit() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.count = reader.uint32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isStreams = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReachedLimit>): ReachedLimit {
+    return ReachedLimit.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReachedLimit>): ReachedLimit {
+    const message = createBaseReachedLimit() as any;
+    copyUnknown(object, message);
+    message.count = object.count ?? 0;
+    message.isStreams = object.isStreams ?? false;
     return message;
   },
 };

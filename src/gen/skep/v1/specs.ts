@@ -726,7 +726,7 @@ export interface ClusterSpec {
   readonly monitorSecret?:
     | string
     | undefined;
-  /** Which traffic between nodes goes through WireGuard: auto, always or off. Absent: auto. */
+  /** Which traffic between nodes goes through WireGuard: auto, strict, always or off. Absent: see defaults. */
   readonly trafficEncryption?:
     | string
     | undefined;

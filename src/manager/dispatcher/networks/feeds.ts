@@ -1,7 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.js";
-import { deepEqual, isWanted, portStateOf, roleOf, zoneOf } from "../../../model/index.js";
+import { deepEqual, isWanted, portStateOf, roleOf, settingOf, zoneOf } from "../../../model/index.js";
 import { networkOwnerOf, type RowChange, sidecarsNaming, specOf, type View } from "../../../store/index.js";
 import { NetworkFeed } from "./feed.js";
 import { endpointRow, ipOf, isPlaced, isServing, isUnready, serviceRow } from "./rows.js";
@@ -184,7 +184,8 @@ function formerService(change: RowChange): readonly string[] {
 }
 
 function encryptionChanged(change: RowChange): boolean {
-  return change.table === "cluster" && change.row?.spec?.trafficEncryption !== change.previous?.spec?.trafficEncryption;
+  if (change.table !== "cluster") return false;
+  return settingOf("traffic-encryption", change.row) !== settingOf("traffic-encryption", change.previous);
 }
 
 function ownerChanged(change: RowChange): boolean {

@@ -37,6 +37,7 @@ import {
   roleOf,
   routedPortsOf,
   servesUnhealthy,
+  settingOf,
   stateOf,
   strictPortsOf,
   zoneOf,
@@ -156,12 +157,12 @@ function tunnelFieldsOf(
   node: Node,
 ): Pick<NetworkEndpoint, "wireguardKey" | "peer"> {
   if (owner?.$case !== "nodeId") return {};
-  const peer = peerFactsOf(node, view.cluster?.spec?.trafficEncryption);
+  const peer = peerFactsOf(node, settingOf("traffic-encryption", view.cluster));
   if (!peer && !isEncrypted(view.table("network").get(networkId)?.spec)) return {};
   return { wireguardKey: node.description?.overlay?.wireguardKey, ...(peer && { peer }) };
 }
 
-function peerFactsOf(node: Node, encryption: string | undefined): PeerFacts | undefined {
+function peerFactsOf(node: Node, encryption: string): PeerFacts | undefined {
   const { own, mtu = 0 } = node.description?.overlay ?? {};
   if (!own || !node.addressing) return undefined;
   const advertised = own.addresses.filter((address) => address === node.status?.addr);
@@ -173,7 +174,7 @@ function peerFactsOf(node: Node, encryption: string | undefined): PeerFacts | un
     outsideAddrs: outsideAddressesOf(node),
     isExposed: isExposed(node),
     mtu,
-    encryption: encryption || "auto",
+    encryption,
   };
 }
 

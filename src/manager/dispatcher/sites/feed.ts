@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../../base/index.js";
 import { type Node, NodeState, type Service } from "../../../gen/skep/v1/objects.js";
-import type { ProxySite } from "../../../gen/skep/v1/sites.js";
+import type { ProxySite, ReachedLimit } from "../../../gen/skep/v1/sites.js";
 import {
   type AbsentProxy,
   deepEqual,
@@ -89,6 +89,10 @@ export class SiteFeed implements ProxyFacts {
 
   faultOf(nodeId: string): string {
     return this.#setOf(nodeId)?.report?.fault ?? "";
+  }
+
+  reachedLimitOf(nodeId: string): ReachedLimit | undefined {
+    return this.#setOf(nodeId)?.report?.reachedLimit;
   }
 
   statesOf(name: string, nodes = this.proxyNodes(), path?: string): readonly ProxyState[] {

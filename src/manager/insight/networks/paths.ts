@@ -7,12 +7,14 @@ import {
   defaultDataPathPort,
   encryptionMissing,
   isBehindNat,
+  isPrivateAddress,
   lostPeersOf,
   type NetworkFault,
   type NodeCaller,
   nodeName,
   outsideAddressesOf,
   overlayHostOf,
+  settingOf,
 } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
@@ -21,6 +23,8 @@ import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.j
 /** Timeout for a node to list its paths. */
 const withinMs = 3_000;
 const namesMax = 5;
+const allowFallback =
+  "'skep swarm update --traffic-encryption auto' lets nodes that never had a tunnel send their traffic unencrypted";
 const guide = "docs/guides/networks.md#workers-behind-nat";
 
 export async function listPaths(view: View, calls: NodeCaller, node: Node): Promise<readonly NodePath[]> {
@@ -73,12 +77,18 @@ export function isLostBehindNat(node: Node, { lostPeer, isProxyBlocked }: Networ
   );
 }
 
-/** The fixes for lost paths that `--traffic-encryption always` blocks, because one end cannot encrypt. */
+/** The fixes for lost paths on which the swarm's traffic encryption forbids a fallback. */
 export function encryptionRemedies(node: Node, swarm: SwarmFacts): readonly string[] {
-  if (swarm.view.cluster?.spec?.trafficEncryption !== "always") return [];
-  const peers = linksOf(swarm).lost.get(node);
-  const blockers = (peers ? [node, ...peers] : []).flatMap((each) => blockerOf(each) ?? []);
-  return blockers.slice(0, namesMax).map(({ remedy }) => `${remedy}: the swarm's traffic encryption is 'always'`);
+  const mode = settingOf("traffic-encryption", swarm.view.cluster);
+  const isPrivatePair = (peer: Node): boolean => [node, peer].map(overlayHostOf).every(isPrivateAddress);
+  const lost = [...(linksOf(swarm).lost.get(node) ?? [])];
+  const peers = lost.filter((peer) => mode === "always" || (mode === "strict" && !isPrivatePair(peer)));
+  if (peers.length === 0) return [];
+  const blockers = [node, ...peers].flatMap((each) => blockerOf(each) ?? []);
+  return [
+    ...blockers.slice(0, namesMax).map(({ remedy }) => `${remedy}: the swarm's traffic encryption is '${mode}'`),
+    ...(mode === "strict" ? [allowFallback] : []),
+  ];
 }
 
 function readableFinding(node: Node, peers: readonly Node[], view: View): ProblemReport {

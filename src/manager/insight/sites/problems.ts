@@ -3,7 +3,7 @@
 import { getOrInsert } from "../../../base/index.js";
 import type { SiteFault } from "../../../docker/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
-import { nodeName } from "../../../model/index.js";
+import { nodeName, settingOf } from "../../../model/index.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 import { dataStartOf } from "../slow-starts.js";
@@ -63,6 +63,24 @@ export const proxyKinds = {
         severity: "failure",
         message: `The proxy on ${nodeName(node)} is failing: ${fault}`,
         remedies: [`'skep doctor' on ${nodeName(node)}`, proxyOffRemedy(node)],
+      };
+    },
+  },
+  "proxy-at-limit": {
+    about: "In the last 10 minutes, the proxy of a small host had as many clients as `--site-connections auto` allows.",
+    find(node, { proxies, view }) {
+      const limit = proxies?.reachedLimitOf(node.id);
+      if (!limit || settingOf("site-connections", view.cluster) !== "auto") return undefined;
+      const effect = limit.isStreams
+        ? "HTTP/2 requests at once, and refused further ones with 503"
+        : "connections, so further clients had to wait";
+      return {
+        severity: "warning",
+        message: `The proxy on ${nodeName(node)} has reached its limit of ${limit.count} ${effect}.`,
+        remedies: [
+          `add memory to ${nodeName(node)}, because the limit depends on it`,
+          "'skep swarm update --site-connections max' if most connections are idle, such as WebSockets",
+        ],
       };
     },
   },

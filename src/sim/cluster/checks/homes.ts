@@ -4,7 +4,7 @@
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { HomeCopyState, MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
-import { isOnNode, keptMountsOf } from "../../../model/index.js";
+import { isOnNode, keptMountsOf, settingOf } from "../../../model/index.js";
 import { type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 
 const slotTemplate = "{{.Task.Slot}}";
@@ -76,8 +76,8 @@ function isOutOfReach({ home, copy }: Volume, view: View): boolean {
   return isLost || (view.table("node").get(home)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
 }
 
-export function policyOf(task: Task, view: View): string | undefined {
-  return currentSpec(task, view).annotations?.labels["skep.data"] ?? view.cluster?.spec?.dataPolicy;
+export function policyOf(task: Task, view: View): string {
+  return settingOf("data-policy", view.cluster, currentSpec(task, view).annotations?.labels["skep.data"]);
 }
 
 function placementProblem(task: Task, view: View): string | undefined {

@@ -5,7 +5,8 @@
 //    └► plain ──► encrypted    no handshake in time, or a peer of an earlier release; and later a handshake
 //         └─────► private      plain frames reach the peer's private address
 //
-// Under `always`, no pair becomes plain. One that was unencrypted before returns to `new` unless a handshake follows soon.
+// Under `always`, no pair becomes plain, and under `strict` no pair with a public address. One that was unencrypted
+// before returns to `new` unless a handshake follows soon.
 
 import { isInnerAddress, isPrivateAddress } from "../../../model/index.js";
 import type { Peer } from "./peers.js";
@@ -36,7 +37,7 @@ export interface PairEvidence {
   readonly plainPath: "answers" | "lost" | undefined;
   /** Whether the peer has been up for long enough to have a handshake at each of its addresses. */
   readonly isOverdue: boolean;
-  /** Whether `always` has just been set. Running traffic then gets time to move into the tunnel without loss. */
+  /** Whether `always` or `strict` has just been set. Running traffic then gets time to move into the tunnel without loss. */
   readonly isSwitching: boolean;
 }
 
@@ -60,8 +61,10 @@ export function nextPair(before: Pair | undefined, own: Peer, peer: Peer, eviden
     if (isNear && allowsPrivate) return { state: "private", addresses };
     return { state: "encrypted", addresses, ...(isNear && { isForced: true }) };
   }
-  if (isStrict(own) || isStrict(peer)) {
-    const maySwitch = evidence.isSwitching && own.key && peer.key && peer.isUp;
+  if (mustEncrypt(own, peer)) {
+    // A pair that has moved to other addresses has no running traffic there.
+    const isRunning = evidence.isSwitching && addresses === before?.addresses;
+    const maySwitch = isRunning && own.key && peer.key && peer.isUp;
     return { state: maySwitch ? state : "new", addresses };
   }
   const hasNoHope = evidence.isOverdue || !own.key || !peer.key;
@@ -75,7 +78,7 @@ export function ownHostOf({ addresses }: Pair): string | undefined {
 
 /** The state of a pair that needs no tunnel to decide. */
 export function fixedStateOf(own: Peer, peer: Peer): "plain" | "private" | undefined {
-  if (isStrict(own) || isStrict(peer)) return undefined;
+  if (mustEncrypt(own, peer)) return undefined;
   if (!own.facts || !peer.facts) return "plain";
   const { encryption } = own.facts;
   const isPublic = ({ host }: Peer): boolean => !isPrivateAddress(host) && !isInnerAddress(host);
@@ -94,13 +97,18 @@ export function isTunnelled({ state }: Pair): boolean {
   return state === "new" || state === "encrypted";
 }
 
-/** Whether the node's row has the mode `always`. */
-export function isStrict({ facts }: Peer): boolean {
-  return facts?.encryption === "always";
+/** The mode that forbids a fallback, if the row of one of these nodes has it. Rows change one at a time. */
+export function enforcedModeOf(nodes: readonly Peer[]): "always" | "strict" | undefined {
+  return (["always", "strict"] as const).find((mode) => nodes.some(({ facts }) => facts?.encryption === mode));
+}
+
+function mustEncrypt(own: Peer, peer: Peer): boolean {
+  const mode = enforcedModeOf([own, peer]);
+  return mode === "always" || (mode === "strict" && !mayShareNetwork(own, peer));
 }
 
 export function mayBePrivate(own: Peer, peer: Peer): boolean {
-  return mayShareNetwork(own, peer) && !isStrict(own) && !isStrict(peer);
+  return mayShareNetwork(own, peer) && !mustEncrypt(own, peer);
 }
 
 export function mayShareNetwork(own: Peer, peer: Peer): boolean {

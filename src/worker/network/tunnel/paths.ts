@@ -146,9 +146,10 @@ export class Paths {
 
   /** Takes a step with the current sessions, and retries the silent peers. True: a session has vanished. */
   async #poll(call: NonNullable<PathsModules["call"]>): Promise<boolean> {
-    const { plan, pausedUntilMs, strictSinceMs } = this.#state;
+    const { plan, pausedUntilMs, enforced, links } = this.#state;
+    const isSwitching = enforced !== undefined && links.some(({ pair }) => pair.state === "plain");
     // Nothing else depends on time.
-    if (!plan.tunnel && pausedUntilMs === undefined && strictSinceMs === undefined) return false;
+    if (!plan.tunnel && pausedUntilMs === undefined && !isSwitching) return false;
     const read = async () => sessionsIn((await call(listPeers)) ?? "");
     const { retries = [], isAltered = false } = this.#step(plan.tunnel && (await read())) ?? {};
     if (retries.length === 0) return isAltered;

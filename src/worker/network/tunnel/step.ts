@@ -1,10 +1,11 @@
 // The state machine of the paths to all peers. A step advances each session (watch.ts) and each pair (pair.ts), and
 // derives the plan for the kernel (plan.ts). Pure: paths.ts makes the observations and carries out the effects.
 
+import { isPrivateAddress } from "../../../model/index.js";
 import type { PathHealth } from "../path-probe.js";
 import { defaultUdpPort } from "../tables.js";
 import type { Retry, Session } from "./commands.js";
-import { fixedStateOf, isStrict, mayShareNetwork, nextPair, type SavedPair, type SavedPairs } from "./pair.js";
+import { enforcedModeOf, fixedStateOf, mayShareNetwork, nextPair, type SavedPair, type SavedPairs } from "./pair.js";
 import { candidatesOf, hostOfEndpoint, type Peer } from "./peers.js";
 import { isSamePlan, type Link, planOf } from "./plan.js";
 import { type PathPlan, plainPaths } from "./wanted.js";
@@ -14,8 +15,8 @@ import { handshakeMs, hasHadTime, isSilent, needsReset, newWatch, turned, type W
 const sealMs = 60_000;
 /** Time between two reads of the sessions: while a handshake is awaited, while a peer is silent, and otherwise. */
 const pollMs = { eager: 500, busy: 2_000, idle: 10_000 };
-/** An unused tunnel that cannot be set up is tried again after this time. Under `always`, traffic waits for it. */
-const pauseMs = { usual: 300_000, strict: 30_000 };
+/** An unused tunnel that cannot be set up is tried again after this time. Without a fallback, traffic waits for it. */
+const pauseMs = { usual: 300_000, enforced: 30_000 };
 /** Known-good addresses that a node remembers per peer. */
 const workedMax = 4;
 /** Absent peers that a node remembers as having had an encrypted path. */
@@ -32,8 +33,8 @@ export interface PathsState {
   readonly udpPort: number;
   /** Set while this node acts as if it could not encrypt. */
   readonly pausedUntilMs?: number | undefined;
-  /** When this process first saw the mode `always`. */
-  readonly strictSinceMs?: number | undefined;
+  /** The mode that forbids a fallback, and when this process first saw it. */
+  readonly enforced?: { readonly mode: string; readonly sinceMs: number } | undefined;
   /** The time until the next read of the sessions. */
   readonly pollMs: number;
 }
@@ -73,13 +74,14 @@ export function initialState(pairs: SavedPairs): PathsState {
 
 export function step(before: PathsState, seen: Observations): Step {
   const { nowMs, udpPort, sessions, nodes = [] } = seen;
-  const strictSinceMs = nodes.some(isStrict) ? (before.strictSinceMs ?? nowMs) : undefined;
+  const mode = enforcedModeOf(nodes);
+  const enforced = mode && (mode === before.enforced?.mode ? before.enforced : { mode, sinceMs: nowMs });
   const pausedUntilMs = nextPause(before, seen);
   const row = ownRowOf(seen) ?? (seen.nodes && before.own);
   const own = row && { ...row, key: pausedUntilMs === undefined ? seen.publicKey : undefined };
-  const isSwitching = strictSinceMs !== undefined && nowMs < strictSinceMs + handshakeMs;
+  const isSwitching = enforced !== undefined && nowMs < enforced.sinceMs + handshakeMs;
   const { links, retries } = own ? nextLinks(before, { ...seen, own, isSwitching }) : { links: [], retries: [] };
-  const plan = own ? planOf(own, links, nowMs) : planWithoutOwnRow(nodes);
+  const plan = own ? planOf(own, links, nowMs) : planWithoutOwnRow(nodes, seen.dataPathAddr);
   const saved = ({ peer }: Link): SavedPair | undefined => savedPairOf(before, peer);
   return {
     state: {
@@ -87,7 +89,7 @@ export function step(before: PathsState, seen: Observations): Step {
       links,
       udpPort,
       pausedUntilMs,
-      strictSinceMs,
+      enforced,
       pairs: own ? pairsToSave(before.pairs, links) : before.pairs,
       plan: isSamePlan(plan, before.plan) ? before.plan : plan,
       pollMs: pollMsOf(links, seen),
@@ -113,10 +115,10 @@ export function afterRetries(
   return { ...state, links };
 }
 
-function nextPause({ links, pausedUntilMs, strictSinceMs }: PathsState, seen: Observations): number | undefined {
+function nextPause({ links, pausedUntilMs, enforced }: PathsState, seen: Observations): number | undefined {
   const isInUse = ({ peer, pair }: Link): boolean => pair.state === "encrypted" || peer.hasEncryptedNetwork;
   if (seen.sessions && seen.isRefused && !links.some(isInUse))
-    return seen.nowMs + (strictSinceMs === undefined ? pauseMs.usual : pauseMs.strict);
+    return seen.nowMs + (enforced ? pauseMs.enforced : pauseMs.usual);
   return pausedUntilMs !== undefined && seen.nowMs < pausedUntilMs ? pausedUntilMs : undefined;
 }
 
@@ -127,9 +129,13 @@ function ownRowOf({ nodes = [], nodeId, dataPathAddr }: Observations): Peer | un
   );
 }
 
-function planWithoutOwnRow(nodes: readonly Peer[]): PathPlan {
-  if (!nodes.some(isStrict)) return plainPaths;
-  return { ...plainPaths, destinations: new Map(), blocked: new Set(nodes.map(({ host }) => host)) };
+function planWithoutOwnRow(nodes: readonly Peer[], ownHost: string): PathPlan {
+  const mode = enforcedModeOf(nodes);
+  const hosts = nodes.map(({ host }) => host);
+  const plain = mode === "strict" && isPrivateAddress(ownHost) ? hosts.filter(isPrivateAddress) : [];
+  if (mode === undefined || plain.length === hosts.length) return plainPaths;
+  const destinations = new Map(plain.map((host) => [host, host]));
+  return { ...plainPaths, destinations, blocked: new Set(hosts.filter((host) => !destinations.has(host))) };
 }
 
 interface Context extends Observations {

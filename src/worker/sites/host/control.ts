@@ -15,6 +15,7 @@ const answers: Readonly<Record<string, RegExp>> = {
   "show info": /^Pid: \d+$/m,
   "show stat": /^# pxname,/,
   "show backend": /^# name/,
+  "clear counters": /^\s*$/,
   "get var": /value=<|^Variable not found/,
   "prepare map": /created: \d+/,
   "add map": /^\s*$/,

@@ -8,7 +8,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { makeFolders } from "../../../base/host/index.js";
 import { type Log, messageOf, onAbort } from "../../../base/index.js";
-import { type ProxyCertificate, type SiteRequests } from "../../../gen/skep/v1/sites.js";
+import { type ProxyCertificate, type ReachedLimit, type SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
 import { AccessLog } from "../access-log.js";
 import { type Capacity, capacityOf } from "../capacity.js";
@@ -119,6 +119,11 @@ export class Haproxy implements Proxy {
 
   async takeRequests(): Promise<readonly SiteRequests[]> {
     return (await this.#processes?.takeRequests()) ?? [];
+  }
+
+  async takeReachedLimit(): Promise<ReachedLimit | undefined> {
+    const fitting = this.#options.capacity ?? (this.#tried && capacityOf(this.#tried, true));
+    return fitting && this.#processes?.takeReachedLimit(fitting);
   }
 
   connect(port: number): Promise<ConnectOutcome> {

@@ -8,8 +8,9 @@ import { totalmem } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../../base/index.js";
-import type { SiteRequests } from "../../../gen/skep/v1/sites.js";
+import type { ReachedLimit, SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { type AccessLog } from "../access-log.js";
+import { type Capacity, LimitWatch } from "../capacity.js";
 import { controlFile, hopFile, jailFolder } from "../config.js";
 import { liveFile } from "../live.js";
 import { RequestCounter } from "../requests.js";
@@ -31,6 +32,7 @@ interface Process {
   readonly pid: number;
   readonly folder: string;
   readonly counter: RequestCounter;
+  readonly limits: LimitWatch;
   /** Absent: it was old already when this daemon began. */
   control?: Control | undefined;
   ring?: Socket;
@@ -158,6 +160,12 @@ export class Processes {
     return this.#requests.splice(0);
   }
 
+  async takeReachedLimit(fitting: Capacity): Promise<ReachedLimit | undefined> {
+    const { control, limits } = this.#current ?? {};
+    if (!control?.isOpen) return undefined;
+    return limits?.take(fitting, (command) => control.ask(command)).catch(() => undefined);
+  }
+
   async stop(): Promise<void> {
     this.release();
     const all = [...(await processesOf(this.#root))].map(([pid, folder]) => newProcess(pid, folder));
@@ -254,7 +262,7 @@ export function numberOf(folder: string): number {
 }
 
 function newProcess(pid: number, folder: string): Process {
-  return { pid, folder, counter: new RequestCounter() };
+  return { pid, folder, counter: new RequestCounter(), limits: new LimitWatch(Date.now()) };
 }
 
 function infoOf(text: string, name: string): number {

@@ -4,9 +4,12 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:http2";
+import { connect as connectTcp } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
+import type { SiteRequests } from "../../../../src/gen/skep/v1/sites.js";
 import { headBytesMax, headersMax } from "../../../../src/worker/sites/limits.js";
+import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, site } from "../support.js";
 import { listen, startProxy, startTask } from "./support.js";
@@ -42,7 +45,7 @@ describe(...needs(["haproxy", "openssl", "curl"], "the proxy's limits"), () => {
   });
 
   test("a small host counts its HTTP/2 streams, and refuses further ones until they end", async () => {
-    const { serve, get, httpPort } = await startProxy({ capacity: { connectionsMax: 100, requestsMax: 3 } });
+    const { serve, get, httpPort, proxy } = await startProxy({ capacity: { connectionsMax: 100, requestsMax: 3 } });
     const held: ServerResponse[] = [];
     const task = await startTask("a", ({ url }, response) => (url === "/held" ? held.push(response) : response.end()));
     await serve([site("a.test", [route(task.port)])]);
@@ -54,11 +57,61 @@ describe(...needs(["haproxy", "openssl", "curl"], "the proxy's limits"), () => {
     };
     const admitted = Promise.all([statusOf("/held"), statusOf("/held"), statusOf("/held")]);
     await expect.poll(() => held.length).toBe(3);
+    expect(await proxy.takeReachedLimit()).toBeUndefined();
     expect(await statusOf("/")).toBe(503);
     expect(await statusOf("/.well-known/skep/health")).toBe(200);
     expect((await get("a.test")).status).toBe(200);
     for (const response of held) response.end();
     expect(await admitted).toEqual([200, 200, 200]);
     await expect.poll(() => statusOf("/")).toBe(200);
+    expect([await proxy.takeReachedLimit(), await proxy.takeReachedLimit()]).toEqual([
+      { count: 3, isStreams: true },
+      undefined,
+    ]);
+  });
+
+  test("a proxy that counts no streams reports no limit, and is not replaced for its answer", async () => {
+    const capacity: { connectionsMax: number; requestsMax?: number } = { connectionsMax: 100 };
+    const { serve, proxy, pids } = await startProxy({ capacity });
+    const sites = [site("a.test", [route((await startTask("a")).port)])];
+    await serve(sites);
+    const before = await pids();
+    capacity.requestsMax = 3;
+    expect(await proxy.takeReachedLimit()).toBeUndefined();
+    delete capacity.requestsMax;
+    await serve(sites);
+    expect(await pids()).toEqual(before);
+  });
+
+  test("a small host notes that its connections have reached the limit, even briefly, and keeps its counts", async () => {
+    const { serve, get, httpPort, proxy } = await startProxy({ capacity: { connectionsMax: 4, requestsMax: 100 } });
+    const held: ServerResponse[] = [];
+    const task = await startTask("a", ({ url }, response) => (url === "/held" ? held.push(response) : response.end()));
+    await serve([site("a.test", [route(task.port)])]);
+    const hold = () => {
+      const socket = connectTcp(httpPort, "127.0.0.1").resume();
+      socket.write("GET /held HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n\r\n");
+      return once(socket, "close");
+    };
+    const closed = [hold(), hold(), hold()];
+    await expect.poll(() => held.length).toBe(3);
+    expect(await proxy.takeReachedLimit()).toBeUndefined();
+    closed.push(hold());
+    await expect.poll(() => held.length).toBe(4);
+    const reached = { count: 4, isStreams: false };
+    expect([await proxy.takeReachedLimit(), await proxy.takeReachedLimit()]).toEqual([reached, reached]);
+    for (const response of held.splice(3)) response.end();
+    await closed.pop();
+    closed.push(hold());
+    await expect.poll(() => held.length).toBe(4);
+    for (const response of held) response.end();
+    await Promise.all(closed);
+    expect(await proxy.takeReachedLimit()).toEqual(reached);
+    await expect.poll(() => proxy.takeReachedLimit()).toBeUndefined();
+    expect((await get("a.test")).status).toBe(200);
+    const counts: SiteRequests[] = [];
+    await expect
+      .poll(async () => counts.push(...(await proxy.takeRequests())) && summed(counts))
+      .toMatchObject([{ requests: 6 }]);
   });
 });

@@ -10,6 +10,7 @@ import { nodeBlocker, nodeName } from "../../../machines/node-state.js";
 import { installPackage } from "../../../machines/send-package.js";
 import { waitUntilClear } from "../../../machines/wait.js";
 import { alignTable } from "../../../table.js";
+import { suggestDefaults } from "../defaults.js";
 import { comeBack } from "./come-back.js";
 import type { UpgradeFlags } from "./flags.js";
 import { inUpgradeOrder, losesQuorum } from "./order.js";
@@ -60,6 +61,7 @@ export async function upgradeSwarm(flags: UpgradeFlags, { client, io }: CommandC
     );
   }
   io.stdout.write(`Upgraded ${plural(due.length, "node")}.${skipped}\n`);
+  await suggestDefaults(client, io);
 }
 
 function idsOf(targets: readonly Target[]): ReadonlySet<string> {
