@@ -65,7 +65,6 @@ onRealHosts(
       await skep(old, "compose -f /srv/shop/compose.yaml up -d");
       expect(await get(old, "cgi-bin/add?7")).toBe("saved 7\n");
       await skep(old, `backup init ${target}`);
-      await skep(old, "backup update --checkouts on");
       expect(await skep(old, "backup run -q --check")).not.toContain("WARNING");
       expect(await skep(old, "backup ls")).not.toContain("NOT BACKED UP");
       const listing = "cd /srv/shop; find site a*.conf -printf '%p %y %m %U %n %l\\n' | sort";

@@ -41,7 +41,6 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
     await sh(`echo saved | tee ${files}`);
 
     await skep(`backup init ${url} --env-file ${envFile}`);
-    await skep("backup update --checkouts on");
     const listed = async () =>
       (await skep("backup ls --format {{.Name}},{{.Node}},{{.State}},{{.Pause}},{{.LastBackupAt}}")).match(
         /^\S+,h1,ok,\S+$/gm,

@@ -43,7 +43,9 @@ onRealHosts(...needs(["mmdebstrap", "tar"], "a new server with Debian 13"), () =
 
     test("gets it from install.sh, and a link where sudo looks", async () => {
       await h1.type("echo 'Defaults    secure_path = /sbin:/bin:/usr/sbin:/usr/bin' > /etc/sudoers; skep/install.sh");
-      await h1.type("PATH=/sbin:/bin skep swarm init --advertise-addr 10.30.0.1 --dispatcher-heartbeat 10s");
+      await h1.type(
+        "PATH=/sbin:/bin skep swarm init --defaults latest --advertise-addr 10.30.0.1 --dispatcher-heartbeat 10s",
+      );
       expect(await h1.type("skep doctor")).toMatch(/programs +ok/);
       await deploy();
     });

@@ -3,7 +3,7 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { has, programPath } from "../../support/programs.js";
-import { Daemon, hostEnv, skepProgram } from "./daemon.js";
+import { Daemon, defaultsFlags, hostEnv, skepProgram } from "./daemon.js";
 import { whichAll } from "./detect.js";
 import { Engine } from "./engine.js";
 import { eventually } from "./eventually.js";
@@ -90,9 +90,15 @@ export class Host {
     return this.#namespaces.start(command, logPath);
   }
 
-  /** Runs the `skep` command against this host's own daemon. */
+  /**
+   * Runs the `skep` command against this host's own daemon. `swarm init` also gets `defaultsFlags`, unless it names a
+   * version, or the daemon is an earlier release.
+   */
   skep(args: readonly string[], options: RunOptions = {}): Promise<Result> {
-    return this.exec([...skepProgram, ...args], {
+    const createsSwarm = args[0] === "swarm" && args[1] === "init" && !args.includes("--force-new-cluster");
+    const getsDefaults =
+      createsSwarm && !args.includes("--defaults") && this.daemon.program.at(-1) === skepProgram.at(-1);
+    return this.exec([...skepProgram, ...args, ...(getsDefaults ? defaultsFlags : [])], {
       ...options,
       env: { SKEP_HOST: `unix://${this.daemon.socketPath}`, ...options.env },
     });

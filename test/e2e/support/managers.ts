@@ -3,6 +3,7 @@
 
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { swarmDefaults } from "./daemon.js";
 import { Engine } from "./engine.js";
 import { eventually } from "./eventually.js";
 import type { DockerHttp } from "./http.js";
@@ -68,7 +69,8 @@ export class Managers implements AsyncDisposable {
   async form(count = this.all.length): Promise<void> {
     const [first, ...others] = this.all;
     if (first === undefined) throw new Error("a swarm needs a host");
-    const body = { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: first.address };
+    // Docker and earlier releases ignore the field `Defaults`.
+    const body = { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: first.address, Spec: { Defaults: swarmDefaults } };
     await first.http.ok("POST", "/swarm/init", { body });
     for (const [at, host] of others.entries()) await this.join(host, first, at + 1 < count ? "Manager" : "Worker");
     await this.untilHealthy(this.all.slice(0, count));
