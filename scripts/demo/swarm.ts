@@ -60,7 +60,8 @@ export class DemoSwarm {
   /** Runs `skep swarm init` and returns the command. */
   async init(): Promise<readonly string[]> {
     const { manager } = this;
-    const command = ["swarm", "init", "--advertise-addr", manager.address, "--listen-addr", manager.address];
+    const addresses = ["--advertise-addr", manager.address, "--listen-addr", manager.address];
+    const command = ["swarm", "init", "--defaults", "latest", ...addresses];
     await manager.skep(...command);
     const { ID } = (await ask(manager.socket, "GET", "/swarm")) as { readonly ID: string };
     this.#clusterId = ID;
