@@ -45,10 +45,21 @@ function mapFields(table: AnyTable, value: Model, change: (field: NamedField, ex
  * the service.
  */
 export function preserveServiceFields(asked: ServiceSpec, stored: ServiceSpec, version: ApiVersion): ServiceSpec {
-  const kept = withoutCleared(preserveNewerFields(serviceSpec, asked, stored, version));
+  const kept = withoutCleared(preserveNewerFields(serviceSpec, asked, withoutOutdatedReplace(stored, asked), version));
   // The mode never changes, and an older client cannot express a job.
   const isJob = stored.mode?.$case === "replicatedJob" || stored.mode?.$case === "globalJob";
   return isJob && isBelow(version, "1.41") ? { ...kept, mode: stored.mode } : kept;
+}
+
+/** `--replace-changed` was given for one version of the files, so a mount does not keep it for another. */
+function withoutOutdatedReplace(stored: ServiceSpec, asked: ServiceSpec): ServiceSpec {
+  const { task } = stored;
+  if (!task?.container?.mounts.some(({ replaceChanged }) => replaceChanged)) return stored;
+  const mounts = task.container.mounts.map((mount) => {
+    const { files = mount.files } = asked.task?.container?.mounts.find(({ target }) => target === mount.target) ?? {};
+    return files === mount.files ? mount : { ...mount, replaceChanged: undefined };
+  });
+  return { ...stored, task: { ...task, container: { ...task.container, mounts } } };
 }
 
 /** Removes Skep's own fields where they are empty. A cleared field then equals a field that was never set. */

@@ -75,3 +75,24 @@ export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigi
 
 /** @limit Stacks: days that a node keeps a file that `--replace-changed` has replaced */
 export const replacedKeptDays = 7;
+
+/** The content of a mount's `replaceChanged`. */
+export interface Replaced {
+  /** Relative to the mount's source, which is ".". */
+  readonly names: readonly string[];
+  /** Rises when a user gives the same names again, so that the spec changes. */
+  readonly round: number;
+}
+
+/** The round is a line that matches no file, so a node of 0.9 ignores it. */
+const roundLine = /^\.\.\/#(\d{1,9})$/;
+
+export function parseReplaced(text = ""): Replaced {
+  const lines = text.split("\n").filter(Boolean);
+  const rounds = lines.map((line) => Number(roundLine.exec(line)?.[1] ?? 0));
+  return { names: lines.filter((line) => !roundLine.test(line)), round: rounds.find(Boolean) ?? 0 };
+}
+
+export function formatReplaced({ names, round }: Replaced): string {
+  return [...names, ...(round > 0 ? [`../#${round}`] : [])].join("\n");
+}

@@ -28,6 +28,7 @@ export const additions = {
   "cluster.spec.pullBackoff": 9,
   "cluster.spec.siteConnections": 9,
   "cluster.spec.defaults": 10,
+  "project.consents": 10,
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,

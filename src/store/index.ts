@@ -132,6 +132,7 @@ export {
   rowsWithAnonymousPaths,
 } from "./volumes/anonymous.js";
 export { borrowedMountsOf, idleServiceOfRun, ownerTaskOf } from "./volumes/borrowed.js";
+export { consentsAfter, recordUsedConsents, withOpenConsents } from "./volumes/consents.js";
 export {
   boundVolumesOf,
   copiesRowOf,

@@ -4,6 +4,7 @@ import { type Clock, type Counter, type Metrics, wallTime } from "../../base/ind
 import { StatusReport } from "../../gen/skep/v1/dispatcher.js";
 import {
   recordUnnamedVolumes,
+  recordUsedConsents,
   rowsWithAnonymousPaths,
   type Transaction,
   type Writer,
@@ -96,6 +97,8 @@ export class StatusReports {
         if (answer.kind === "accepted" || answer.why === "same") rememberAnonymousPaths(tx, taskId);
         const task = answer.kind === "accepted" && status.container?.unnamed && tx.table("task").get(taskId);
         if (task) recordUnnamedVolumes(tx, task, now);
+        const reported = answer.kind === "accepted" && tx.table("task").get(taskId);
+        if (reported) recordUsedConsents(tx, reported);
         const result = answer.kind === "accepted" ? "accepted" : answer.why;
         results.set(result, (results.get(result) ?? 0) + 1);
       }

@@ -32,6 +32,7 @@ import {
   taskSpecOf,
   taskTakenOverBy,
   type View,
+  withOpenConsents,
   withPreviews,
 } from "../../store/index.js";
 import { ipOf } from "./networks/rows.js";
@@ -75,7 +76,7 @@ export function taskAssignment(view: View, task: Task): TaskAssignment {
   const networks = networkNames(view, task);
   // In the host's network, a container has the host's name.
   const hostname = networks.includes("host") ? undefined : task.identity?.hostname;
-  const resolved = withHostname(withResolvedMounts(view, task, spec), hostname);
+  const resolved = withHostname(withOpenConsents(view, task, withResolvedMounts(view, task, spec)), hostname);
   const taskSpec = isOfDeployer ? withTaggedImage(resolved) : resolved;
   const confinement = isOfDeployer ? confinementOf(view, task.serviceId, spec) : undefined;
   const keepsUnnamedFor = idleServiceOfRun(view, task)?.name;

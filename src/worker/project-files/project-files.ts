@@ -5,7 +5,7 @@ import type { CreateContainer, Engine, EngineMount } from "../../engine/index.js
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import type { Mount } from "../../gen/skep/v1/specs.js";
-import { isDataMount, mountsSentFiles, sentFilesOf } from "../../model/index.js";
+import { isDataMount, mountsSentFiles, parseReplaced, sentFilesOf } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
 import { Semaphore } from "../tasks/semaphore.js";
 import { type ClaimedVersion, Claims } from "./claims.js";
@@ -31,6 +31,8 @@ export interface TaskSync extends Pick<SyncRequest, "onlyIf"> {
   readonly owner: Owner;
   readonly signal: AbortSignal;
   readonly onProgress?: (imageId: string, text: string) => void;
+  /** Whether the task is about to start for the first time. Only then does `--replace-changed` apply. */
+  readonly isFirstStart?: boolean;
 }
 
 export class ProjectFiles {
@@ -120,7 +122,7 @@ export class ProjectFiles {
   async #syncPath(
     path: string,
     own: string,
-    { task, owner, onlyIf, signal }: TaskSync,
+    { task, owner, onlyIf, signal, isFirstStart }: TaskSync,
     turns: Semaphore,
   ): Promise<readonly string[]> {
     signal.throwIfAborted();
@@ -138,7 +140,7 @@ export class ProjectFiles {
       const source = await copies.provide(desired, undefined, signal, { turns });
       const user = this.#userAt(path, task, owner);
       const mount = mountsOf(task).find((each) => each.source === path && each.files === desired);
-      const replaced = mount?.replaceChanged?.split("\n").filter(Boolean);
+      const replaced = isFirstStart ? parseReplaced(mount?.replaceChanged).names : [];
       const request = { source, path, user, onlyIf, replaced, hasOlderTasks: older.length > 0, otherVersions };
       return (await syncedDirectories?.sync(request)) ?? [];
     } finally {

@@ -93,7 +93,7 @@ class SyncedFiles implements TaskStep {
   beforeStart(): Promise<void> {
     this.#addClaim();
     this.#isUnchecked = false;
-    return this.#task.status.state === TaskState.RUNNING ? this.#syncOrRetry() : this.#sync();
+    return this.#task.status.state === TaskState.RUNNING ? this.#syncOrRetry() : this.#sync({ isFirstStart: true });
   }
 
   follow(): undefined {
@@ -149,12 +149,12 @@ class SyncedFiles implements TaskStep {
     this.#task.wake.notify();
   }
 
-  async #sync(onlyIf?: TaskSync["onlyIf"]): Promise<void> {
+  async #sync(options: Pick<TaskSync, "onlyIf" | "isFirstStart">): Promise<void> {
     const task = this.#task;
     await this.#files.repairCopies(task.assignment, task.waits);
     const hasSynced = claimedVersionsOf(task.assignment, 0).size > 0;
     const request = hasSynced && (await requestOf(task, this.#files, { hasContainer: true }));
-    const conflicts = request ? await this.#files.sync({ ...request, onlyIf }) : [];
+    const conflicts = request ? await this.#files.sync({ ...request, ...options }) : [];
     const paths = conflicts.slice(0, conflictsShownMax).map((path) => truncate(path, 256));
     const keptFiles = conflicts.length === 0 ? undefined : { paths, count: conflicts.length };
     const { status } = task;
@@ -171,7 +171,7 @@ class SyncedFiles implements TaskStep {
   async #syncOrRetry(onlyIf?: TaskSync["onlyIf"]): Promise<void> {
     const task = this.#task;
     try {
-      await this.#sync(onlyIf);
+      await this.#sync({ onlyIf });
     } catch (error) {
       if (task.waits.aborted || !this.#isLive) return;
       this.#failures += 1;

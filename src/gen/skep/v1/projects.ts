@@ -38,6 +38,17 @@ export interface Project {
   readonly removedNetworks: readonly RemovedNetwork[];
   readonly files: readonly DeployedFiles[];
   readonly hostnames: readonly KeptHostname[];
+  readonly consents: readonly ReplaceConsent[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A `--replace-changed` that some node has yet to apply. The fields are those of the mount that it was given for. */
+export interface ReplaceConsent {
+  readonly source: string;
+  readonly files: string;
+  readonly replaceChanged: string;
+  /** The ids of the nodes that have applied it. */
+  readonly usedOn: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -179,6 +190,7 @@ function createBaseProject(): Project {
     removedNetworks: [],
     files: [],
     hostnames: [],
+    consents: [],
   };
 }
 
@@ -219,6 +231,9 @@ export const Project = {
     }
     for (const v of message.hostnames) {
       KeptHostname.encode(v!, writer.uint32(98).fork()).ldelim();
+    }
+    for (const v of message.consents) {
+      ReplaceConsent.encode(v!, writer.uint32(106).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -315,6 +330,13 @@ export const Project = {
 
           message.hostnames.push(KeptHostname.decode(reader, reader.uint32()));
           continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.consents.push(ReplaceConsent.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -344,6 +366,87 @@ export const Project = {
     message.removedNetworks = object.removedNetworks?.map((e) => RemovedNetwork.fromPartial(e)) || [];
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
     message.hostnames = object.hostnames?.map((e) => KeptHostname.fromPartial(e)) || [];
+    message.consents = object.consents?.map((e) => ReplaceConsent.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReplaceConsent(): ReplaceConsent {
+  return { source: "", files: "", replaceChanged: "", usedOn: [] };
+}
+
+export const ReplaceConsent = {
+  encode(message: ReplaceConsent, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.source !== "") {
+      writer.uint32(10).string(message.source);
+    }
+    if (message.files !== "") {
+      writer.uint32(18).string(message.files);
+    }
+    if (message.replaceChanged !== "") {
+      writer.uint32(26).string(message.replaceChanged);
+    }
+    for (const v of message.usedOn) {
+      writer.uint32(34).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReplaceConsent {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReplaceConsent() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.source = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.files = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.replaceChanged = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.usedOn.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReplaceConsent>): ReplaceConsent {
+    return ReplaceConsent.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplaceConsent>): ReplaceConsent {
+    const message = createBaseReplaceConsent() as any;
+    copyUnknown(object, message);
+    message.source = object.source ?? "";
+    message.files = object.files ?? "";
+    message.replaceChanged = object.replaceChanged ?? "";
+    message.usedOn = object.usedOn?.map((e) => e) || [];
     return message;
   },
 };

@@ -16,6 +16,7 @@ import {
   stackOf,
 } from "../../../model/index.js";
 import {
+  consentsAfter,
   projectConfigOf,
   releaseId,
   releasesOf,
@@ -43,10 +44,15 @@ interface SpecChange {
 export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): void {
   const { before, after } = change;
   const stack = stackOf(after);
-  if (!stack || after.task?.isOneOff) return;
+  if (!stack) return;
   const name = after.annotations?.name ?? "";
   const { lock, rollback, target } = operationOn(tx, stack);
   const isRollback = change.isRollback || rollback !== undefined;
+  updateProject(tx, stack, (project) => ({
+    ...project,
+    consents: consentsAfter(tx, project, { ...change, isRollback }),
+  }));
+  if (after.task?.isOneOff) return;
   updateProject(tx, stack, (stored) => {
     // The allocator has yet to give the new service its old addresses.
     const removedServices = stored.removedServices.flatMap((each) =>

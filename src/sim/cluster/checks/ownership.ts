@@ -176,10 +176,10 @@ const owners: Readonly<
     fields: { isOnlyRead: ["control"], isChanged: ["control"] },
   },
   replicaCopies: {
-    creates: ["scheduler"],
+    creates: ["scheduler", "control", "mover", "backups"],
     deletes: ["scheduler", "control"],
     fields: {
-      inUse: ["scheduler", "control"],
+      inUse: ["scheduler", "control", "mover", "backups"],
       departed: ["scheduler", "control"],
       dismissed: ["scheduler", "control"],
     },
@@ -224,6 +224,7 @@ const owners: Readonly<
       hostnames: ["control"],
       removedNetworks: ["control"],
       files: ["control"],
+      consents: ["control", "dispatcher"],
     },
   },
   // A failed deploy hands its lock over to a rollback.

@@ -13,7 +13,7 @@ import { changesDelivery, mountLine, type PlannedMount, plannedMount, withRole }
 import { withEarlierSources } from "./earlier-sources.js";
 import { filePathsOf, findLeftOver, isNodeDirectory, localContentOf, locatePaths } from "./path-presence.js";
 import { layoutOf, type Mounters, presentImageOf, projectPaths, withBinds } from "./project-paths.js";
-import { withReplaced } from "./replaced.js";
+import { servicesInConflict, withReplaced } from "./replaced.js";
 import { type MountPlan, needsPresence, type PathState, resolveMount } from "./resolve.js";
 import { dataInside, mountedPathOf, type SentPath, withoutLiveData } from "./untracked-paths.js";
 
@@ -81,11 +81,16 @@ export class ProjectFiles {
     this.#report();
     const required = this.#all.flatMap((each) => (this.#mustExist(each) ? each.plan.source : []));
     const paths = this.#all.map(({ state }) => state.path);
-    return withBinds(withReplaced(stack, this.#options.replaced, paths, this.#options), ({ BindOptions, ...mount }) => {
-      if (!required.includes(mount.Source ?? "")) return undefined;
-      const { CreateMountpoint: _, ...options } = BindOptions ?? {};
-      return [Object.keys(options).length === 0 ? mount : { ...mount, BindOptions: options }];
-    });
+    const { replaced } = this.#options;
+    const inConflict = replaced.length > 0 ? await servicesInConflict(this.#context.client) : [];
+    return withBinds(
+      withReplaced(stack, { given: replaced, inConflict }, paths, this.#options),
+      ({ BindOptions, ...mount }) => {
+        if (!required.includes(mount.Source ?? "")) return undefined;
+        const { CreateMountpoint: _, ...options } = BindOptions ?? {};
+        return [Object.keys(options).length === 0 ? mount : { ...mount, BindOptions: options }];
+      },
+    );
   }
 
   isSynced(source: string | undefined): boolean {

@@ -1,40 +1,69 @@
-// Applies `--replace-changed` to the synced mounts. Pure.
+// Applies `--replace-changed` to the synced mounts.
 
 import { relative } from "node:path";
 import type { Stack } from "../../../../compose/index.js";
-import { type Mount, mountsOf } from "../../../../docker/index.js";
-import { isWithin } from "../../../../model/index.js";
+import { type Mount, mountsOf, type ProblemList, type ServiceSpec } from "../../../../docker/index.js";
+import { formatReplaced, isWithin, parseReplaced } from "../../../../model/index.js";
+import type { Client } from "../../../client.js";
 import type { Mounters, ProjectPath } from "./project-paths.js";
 import { withBinds } from "./project-paths.js";
 import { mountedPathOf } from "./untracked-paths.js";
 
-/** A mount keeps its names while it keeps its files, so that the next deploy without the flag changes nothing. */
+interface Replacement {
+  /** The values of the flag. */
+  readonly given: readonly string[];
+  /** The names of the services that report a conflict now. */
+  readonly inConflict: readonly string[];
+}
+
+/**
+ * The leader takes each new value of `ReplaceChanged` as one consent. So a mount keeps its value while it keeps its
+ * files, and the next deploy changes nothing, unless the flag names more, or is repeated against a new conflict.
+ */
 export function withReplaced<S extends Stack>(
   stack: S,
-  given: readonly string[],
+  { given, inConflict }: Replacement,
   paths: readonly ProjectPath[],
   { read, members }: Mounters,
 ): S {
-  const present = members.flatMap(({ Spec }) => mountsOf(Spec).map((mount) => ({ ...mount, service: Spec.Name })));
+  // A new mode may create the service anew, which would make its old value a new consent.
+  const lasting = members.filter(({ Spec }) =>
+    stack.services.every(({ name, spec }) => name !== Spec.Name || modeOf(spec) === modeOf(Spec)),
+  );
+  const present = lasting.flatMap(({ Spec }) => mountsOf(Spec).map((mount) => ({ ...mount, service: Spec.Name })));
   // A problem names the path on the node, which may be in an earlier checkout.
   const named = given.map((each) => {
     const above = paths.find(({ source }) => isWithin(each, source));
     return above ? above.path + each.slice(above.source.length) : mountedPathOf(each, read, "--replace-changed");
   });
-  const namesOf = ({ Source, Target, Files }: Mount, service: string): readonly string[] => {
+  const textOf = ({ Source, Target, Files }: Mount, service: string): string | undefined => {
     const path = paths.find(({ source }) => source === Source)?.path ?? "";
     const before = present.find((each) => each.service === service && each.Target === Target && each.Files === Files);
     const added = named.flatMap((each) =>
       isWithin(each, path) ? relative(path, each) || "." : isWithin(path, each) ? "." : [],
     );
-    return [...new Set([...(before?.ReplaceChanged?.split("\n") ?? []), ...added])];
+    const sharing = present.filter((each) => each.Source === Source && each.Files === Files);
+    const isKnown = added.every((name) => parseReplaced(before?.ReplaceChanged).names.includes(name));
+    const isRepeated = added.length > 0 && sharing.some((each) => inConflict.includes(each.service ?? ""));
+    const hadValue = present.some((each) => each.service === service && each.Target === Target && each.ReplaceChanged);
+    // Only an empty value keeps a leader from carrying the old one over to new files. @compat 0.9
+    if (isKnown && !isRepeated) return before?.ReplaceChanged ?? (hadValue ? "" : undefined);
+    const rounds = sharing.flatMap(({ ReplaceChanged: text }) => (text ? parseReplaced(text).round + 1 : []));
+    return formatReplaced({ names: [...new Set(added)], round: Math.max(0, ...rounds) });
   };
   const services = stack.services.flatMap(
     (service) =>
       withBinds({ ...stack, services: [service] }, (mount) => {
-        const names = mount.Files ? namesOf(mount, service.name) : [];
-        return names.length > 0 ? [{ ...mount, ReplaceChanged: names.join("\n") }] : undefined;
+        const ReplaceChanged = mount.Files ? textOf(mount, service.name) : undefined;
+        return ReplaceChanged === undefined ? undefined : [{ ...mount, ReplaceChanged }];
       }).services,
   );
   return { ...stack, services };
+}
+
+const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {}).join();
+
+export async function servicesInConflict(client: Client): Promise<readonly string[]> {
+  const { Problems } = await client.get<ProblemList>("/skep/v1/problems", { query: { kind: "file-conflict" } });
+  return Problems.map(({ Object: { Name } }) => Name);
 }

@@ -1,0 +1,93 @@
+// Makes `--replace-changed` apply once. The flag stays in the spec, and so in every release that has the spec, but a node
+// sees it only while the project's record has a consent for it. Pure.
+//
+// - A deploy opens a consent by giving a mount a value that no service of the stack has. A rollback never does.
+// - Each node uses it once, when a task with that mount starts there.
+// - It ends when the nodes of all those tasks have used it, or when the path gets other files.
+
+import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import type { Project, ReplaceConsent } from "../../gen/skep/v1/projects.js";
+import type { Mount, ServiceSpec, TaskSpec } from "../../gen/skep/v1/specs.js";
+import { isWanted, preStartOfLabel, projectEntriesMax, stackOf, stateOf } from "../../model/index.js";
+import type { Transaction } from "../draft.js";
+import { mayWrite } from "../format.js";
+import { specOf, taskSpecOf } from "../joins.js";
+import type { View } from "../view.js";
+
+interface SpecChange {
+  readonly before?: ServiceSpec | undefined;
+  readonly after: ServiceSpec;
+  readonly isRollback?: boolean | undefined;
+}
+
+/** The project's consents after a service has got a spec. */
+export function consentsAfter(
+  view: View,
+  { id: stack, consents }: Project,
+  { before, after, isRollback }: SpecChange,
+): readonly ReplaceConsent[] {
+  const changed = mountsOf(after).filter((mount) => mount.files && !mountsOf(before).some((old) => isSame(old, mount)));
+  if (changed.length === 0 || !mayWrite(view, "project.consents")) return consents;
+  const isOvertaken = ({ source, files }: ReplaceConsent) =>
+    changed.some((mount) => mount.source === source && (isRollback || mount.files !== files));
+  const opened = changed.flatMap((mount) => {
+    const { source, files = "", replaceChanged = "" } = mount;
+    if (isRollback || replaceChanged === "") return [];
+    const isKnown = servicesWith(view, stack, mount).some(({ name }) => name !== after.annotations?.name);
+    return isKnown ? [] : { source, files, replaceChanged, usedOn: [] };
+  });
+  const kept = consents.filter((each) => !isOvertaken(each) && !opened.some(({ source }) => source === each.source));
+  return [...kept, ...opened].slice(-projectEntriesMax);
+}
+
+/** The spec that the task's node gets. Until every manager stores consents, it is the spec as it is. */
+export function withOpenConsents(view: View, task: Task, spec: TaskSpec | undefined): TaskSpec | undefined {
+  const container = spec?.container;
+  if (!container?.mounts.some(({ replaceChanged }) => replaceChanged) || !mayWrite(view, "project.consents"))
+    return spec;
+  const open = consentsOf(view, task).filter(({ usedOn }) => !usedOn.includes(task.nodeId));
+  const mounts = container.mounts.map((mount) =>
+    open.some((each) => isSame(each, mount)) ? mount : { ...mount, replaceChanged: undefined },
+  );
+  return spec && { ...spec, container: { ...container, mounts } };
+}
+
+/** Call it with each new status of a task. */
+export function recordUsedConsents(tx: Transaction, task: Task): void {
+  if (stateOf(task) < TaskState.RUNNING || !task.status?.container?.containerId) return;
+  const own = consentsOf(tx, task);
+  const spec = taskSpecOf(tx, task);
+  const project = own.length > 0 && tx.table("project").get(stackOf(spec) ?? "");
+  // The previous files return after a `pre_start` step, so its service needs the consent too.
+  const isStep = spec.annotations?.labels[preStartOfLabel] !== undefined;
+  if (!project || (isStep && stateOf(task) !== TaskState.FAILED)) return;
+  const used = own.filter(({ usedOn }) => !usedOn.includes(task.nodeId));
+  const consents = project.consents.flatMap((consent) => {
+    if (!used.includes(consent)) return consent;
+    const usedOn = [...consent.usedOn, task.nodeId];
+    const tasks = servicesWith(tx, project.id, consent).flatMap(({ id }) => [...tx.table("task").by("service", id)]);
+    const isAwaited = tasks.some((each) => isWanted(each) && each.nodeId !== "" && !usedOn.includes(each.nodeId));
+    return isAwaited ? { ...consent, usedOn } : [];
+  });
+  if (used.length > 0) tx.put("project", { ...project, consents });
+}
+
+function consentsOf(view: View, task: Task): readonly ReplaceConsent[] {
+  const spec = taskSpecOf(view, task);
+  const { consents = [] } = view.table("project").get(stackOf(spec) ?? "") ?? {};
+  return consents.filter((consent) => mountsOf(spec).some((mount) => isSame(mount, consent)));
+}
+
+function servicesWith(view: View, stack: string, mount: Consented) {
+  return [...view.table("service").all()].filter((service) => {
+    const spec = specOf(view, service);
+    return !service.oneOffOf && stackOf(spec) === stack && mountsOf(spec).some((each) => isSame(each, mount));
+  });
+}
+
+type Consented = Pick<Mount, "source" | "files" | "replaceChanged">;
+
+const isSame = (a: Consented, b: Consented): boolean =>
+  a.source === b.source && a.files === b.files && a.replaceChanged === b.replaceChanged;
+
+const mountsOf = (spec: ServiceSpec | undefined): readonly Mount[] => spec?.task?.container?.mounts ?? [];
