@@ -17,6 +17,7 @@ export const firstLevels = {
   mountedBuilds: 9,
   checkoutBackups: 9,
   emulation: 9,
+  snapshotPaths: 10,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -26,7 +26,7 @@ export async function saveCheckout(
       step: TransferStep.SAVE_PATHS,
       volume: checkoutTransferOf(stack),
       moveId: newId(random),
-      paths: { names: paths.map(({ path }) => path), apart: homedDirectories(store), required },
+      paths: { names: paths.map(({ path }) => path), apart: homedDirectories(store), required, excluded: [] },
       repository: nodeRepository(target.restic, target.repositoryOf(id), nodeKeyId),
       snapshot: { ...numbering, timeMs, hostname: jobs.nameOf(nodeId), writer: target.settings.claim },
     },

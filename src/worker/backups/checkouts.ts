@@ -8,6 +8,8 @@ import type { Bytes, CheckoutFiles, PathSurvey, Step, StepResult } from "../volu
 export const pathBytesMax = 2 * 1024 ** 3;
 /** @limit Backups: entries in a project's path without a home node */
 export const pathEntriesMax = 200_000;
+/** @limit Backups: file systems inside one project's path that `backup ls` names; it counts the others */
+const foreignShownMax = 10;
 /** An archive without members. restic refuses an empty stream. */
 const emptyArchive = new Uint8Array(1024);
 
@@ -31,6 +33,8 @@ export async function savePaths(
       donePaths.push(path);
       if (![...packed].some(([outer, each]) => covers(outer, each, path, survey))) packed.set(path, survey);
     } else if (required.includes(path)) emptied[path] = "";
+    if (typeof survey === "object" && survey.content !== "too much")
+      Object.assign(leftPaths, foreignReasons(path, survey, names));
   }
   if (Object.keys(emptied).length > 0) return { leftPaths: emptied };
   async function* archives(): Bytes {
@@ -40,20 +44,49 @@ export async function savePaths(
   return { saved: await save(archives()), donePaths, leftPaths };
 }
 
-/** Fills the paths that have no files. `leftPaths` names the others. */
+/** Why the archive of a path lacks the file systems inside it. One that is a mounted path has its own archive. */
+function foreignReasons(path: string, { foreign }: PathSurvey, names: readonly string[]): Record<string, string> {
+  const all = foreign.flatMap(({ name, isEmpty }) => (isEmpty ? [] : `${path}/${name}`));
+  const left = all.filter((each) => !names.includes(each)).sort();
+  const reasons = left.slice(0, foreignShownMax).map((each, at) => {
+    const more = at === foreignShownMax - 1 ? left.length - foreignShownMax : 0;
+    const subject =
+      more > 0 ? `it and ${more} more directories are on other file systems` : "it is on another file system";
+    return [each, `${subject} than ${path}: give it a bind mount of its own`];
+  });
+  return Object.fromEntries(reasons);
+}
+
+/**
+ * Fills the snapshot's paths that have no files. `leftPaths` names the others. Only the snapshot knows what it holds:
+ * the leader names the paths of today, which may lie inside those of the snapshot.
+ */
 export async function restorePaths(
   step: Step,
   files: CheckoutFiles | undefined,
   read: () => Bytes,
 ): Promise<StepResult> {
   if (files === undefined) throw new SwarmError("Unimplemented", "it cannot access the directories of its host");
-  const { names, apart } = pathsOf(step);
+  const { signal } = step;
+  const { names, apart, excluded } = pathsOf(step);
+  const roots = (await files.roots(read(), signal)).filter(isFolderPath);
+  const isWanted = (path: string) => !excluded.some((each) => isWithin(path, each));
+  const held = [...new Set([...roots, ...names.filter((path) => roots.some((root) => isWithin(path, root)))])];
   const donePaths: string[] = [];
   const leftPaths: Record<string, string> = {};
-  for (const path of names) {
-    if ((await files.survey(path, apart, step.signal)).content === "none") {
-      if (await files.unpack(path, read(), step)) donePaths.push(path);
-    } else if (!donePaths.some((outer) => isWithin(path, outer))) leftPaths[path] = "";
+  for (const path of outerFirst(held.filter(isWanted))) {
+    const { content, skipped } = await files.survey(path, apart, signal);
+    if (content !== "none") {
+      if (!donePaths.some((outer) => isWithin(path, outer))) leftPaths[path] = "";
+      continue;
+    }
+    // Old files must not join the live data of a directory that has got a home or a disk since the snapshot.
+    const spared = excluded.filter((each) => isWithin(each, path));
+    for (const inner of skipped.map((name) => `${path}/${name}`))
+      if ((await files.survey(inner, [], signal)).content !== "none") spared.push(inner);
+    const kept = await files.unpack(path, spared, read(), step);
+    if (kept) donePaths.push(path);
+    for (const each of kept?.filter(isWanted) ?? []) leftPaths[each] = "";
   }
   return { donePaths, leftPaths };
 }
@@ -65,9 +98,10 @@ function covers(outer: string, { realPath, skipped }: PathSurvey, path: string, 
   );
 }
 
-/** A parent comes before its children. */
 function pathsOf({ order: { paths } }: Step) {
   if (!paths?.names.every(isFolderPath))
     throw new SwarmError("InvalidArgument", "the request specifies no valid paths");
-  return { ...paths, names: paths.names.toSorted((a, b) => a.length - b.length) };
+  return { ...paths, names: outerFirst(paths.names) };
 }
+
+const outerFirst = (paths: readonly string[]): readonly string[] => paths.toSorted((a, b) => a.length - b.length);

@@ -66,23 +66,27 @@ export function transfersOn(real: (path: string) => string): Partial<VolumeFiles
           each !== path && isWithin(each, path) ? each.slice(path.length + 1) : [],
         );
         const hasFiles = Object.values(ownTreeOf(path, skipped)).some(({ text }) => text !== undefined);
-        return { content: hasFiles ? "files" : "none", realPath: path, skipped };
+        return { content: hasFiles ? "files" : "none", realPath: path, skipped, foreign: [] };
       },
       pack: (path, { skipped }) => singleChunk(Buffer.from(`${JSON.stringify([path, ownTreeOf(path, skipped)])}\n`)),
-      unpack: async (path, archives) => {
-        const lines = Buffer.from(await bytesOf(archives))
-          .toString()
-          .split("\n")
-          .slice(0, -1);
-        const entries = lines.flatMap((line) => {
-          const [root, tree] = JSON.parse(line) as [string, Tree];
-          return Object.entries(tree).flatMap(([name, entry]) =>
-            isWithin(root + name, path) ? [[(root + name).slice(path.length), entry] as const] : [],
-          );
-        });
-        addTree(real(path), Object.fromEntries(entries));
-        return entries.length > 0;
+      roots: async (archives) => (await treesIn(archives)).map(([root]) => root),
+      unpack: async (path, spared, archives) => {
+        const all = (await treesIn(archives)).flatMap(([root, tree]) =>
+          Object.entries(tree).flatMap(([name, entry]) =>
+            isWithin(root + name, path) ? { at: root + name, entry } : [],
+          ),
+        );
+        const added = all.filter(({ at }) => !spared.some((each) => isWithin(at, each)));
+        addTree(real(path), Object.fromEntries(added.map(({ at, entry }) => [at.slice(path.length), entry])));
+        return all.length > 0 ? spared.filter((each) => all.some(({ at }) => at.startsWith(`${each}/`))) : undefined;
       },
     },
   };
+}
+
+async function treesIn(archives: AsyncIterable<Uint8Array>): Promise<readonly (readonly [root: string, Tree])[]> {
+  const lines = Buffer.from(await bytesOf(archives))
+    .toString()
+    .split("\n");
+  return lines.slice(0, -1).map((line) => JSON.parse(line));
 }

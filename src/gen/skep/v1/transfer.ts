@@ -223,6 +223,8 @@ export interface ProjectPaths {
   readonly apart: readonly string[];
   /** SAVE_PATHS: nothing is saved if one of these has no files. */
   readonly required: readonly string[];
+  /** RESTORE_PATHS: the directories that another restore brings back. The node adds the snapshot's other paths to `names`. */
+  readonly excluded: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -977,7 +979,7 @@ export const TransferOrder_ParentsEntry = {
 };
 
 function createBaseProjectPaths(): ProjectPaths {
-  return { names: [], apart: [], required: [] };
+  return { names: [], apart: [], required: [], excluded: [] };
 }
 
 export const ProjectPaths = {
@@ -990,6 +992,9 @@ export const ProjectPaths = {
     }
     for (const v of message.required) {
       writer.uint32(26).string(v!);
+    }
+    for (const v of message.excluded) {
+      writer.uint32(34).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1023,6 +1028,13 @@ export const ProjectPaths = {
 
           message.required.push(reader.string());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.excluded.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1041,6 +1053,7 @@ export const ProjectPaths = {
     message.names = object.names?.map((e) => e) || [];
     message.apart = object.apart?.map((e) => e) || [];
     message.required = object.required?.map((e) => e) || [];
+    message.excluded = object.excluded?.map((e) => e) || [];
     return message;
   },
 };

@@ -2,7 +2,7 @@
 
 import { listSome, newId, type Random, SwarmError } from "../../../base/index.js";
 import { encodeSnapshot, encodeVolumeNode, type LostVolume, type RestorePlan } from "../../../docker/index.js";
-import type { Node } from "../../../gen/skep/v1/objects.js";
+import { type Node, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { type Repository, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import {
@@ -17,11 +17,13 @@ import {
   type SnapshotChoice,
   type SnapshotRestoreRequest,
   satisfiesAll,
+  stateOf,
 } from "../../../model/index.js";
 import {
   agentCan,
   type BackupPlan,
   backupPlansOf,
+  type CheckoutPath,
   dataUserForSpec,
   homedDirectories,
   homedVolumesOf,
@@ -88,7 +90,9 @@ export class CheckoutRecovery {
     for (const plan of await this.#lostPlans()) {
       if (!this.#homesOf(plan).some(({ id }) => volumes.includes(id))) continue;
       // The data comes first. The files stay lost, and their own restore reports the error.
-      const result = await this.restore({ volume: plan.id, nodeId }, reporter).catch(() => undefined);
+      const result = await this.restore({ volume: plan.id, nodeId, isOnlyIfLost: true }, reporter).catch(
+        () => undefined,
+      );
       this.#unreported.set(plan.id, result?.warnings ?? []);
     }
   }
@@ -103,7 +107,15 @@ export class CheckoutRecovery {
       return { nodeId: record.last?.paths?.nodeId ?? "", warnings };
     const node = this.#nodeFor(plan, request.nodeId);
     const snapshot = await this.#target.snapshotOf(id, request.choice ?? {}, signal);
-    const names = record.last?.paths?.saved ?? [];
+    const mounted = (checkout?.paths ?? []).map(({ path }) => path);
+    const apart = homedDirectories(store);
+    // The snapshot may have a directory from before it got a home, whose own backup is newer.
+    const excluded = request.isOnlyIfLost ? apart.filter((path) => store.table("backup").get(path)?.last) : [];
+    const isLatest = snapshot.id === record.last?.id;
+    const known = new Set([...(record.last?.paths?.saved ?? []), ...(isLatest ? [] : mounted)]);
+    const names = [...known].filter((path) => !excluded.some((each) => isWithin(path, each)));
+    const missing = await this.#missingOn(node, mounted);
+    const running = [...store.table("task").by("node", node.id)].filter((task) => stateOf(task) === TaskState.RUNNING);
     progress("downloading", 0, snapshot.bytes);
     const { donePaths, leftPaths } = await jobs.run(
       node.id,
@@ -111,7 +123,7 @@ export class CheckoutRecovery {
         step: TransferStep.RESTORE_PATHS,
         volume: checkoutTransferOf(checkout?.stack ?? ""),
         moveId: newId(random),
-        paths: { names, apart: homedDirectories(store), required: [] },
+        paths: { names, apart, required: [], excluded },
         repository: this.#target.repositoryOf(id),
         snapshotId: snapshot.id,
         labels: snapshot.labels,
@@ -133,15 +145,33 @@ export class CheckoutRecovery {
     );
     const keptText = `${nodeName(node)} already has files in ${listSome(kept, namesShownMax)}, which stay as they are. 'skep backup restore --stdout ${id} | tar -xi -C DIR' extracts the backup`;
     const tornText = `${listSome(torn, namesShownMax)} had no home node, so the backup was made while tasks could write there`;
+    const stillMissing = await this.#missingOn(node, missing);
+    const lacking = request.isOnlyIfLost ? [] : stillMissing;
+    const lackingText = `this snapshot has no files for ${listSome(lacking, namesShownMax)}: 'skep backup snapshots ${id}' lists the others`;
+    const returned = (checkout?.paths ?? []).filter(
+      ({ path }) => missing.includes(path) && !stillMissing.includes(path),
+    );
     return {
       nodeId: node.id,
-      warnings: [...(kept.length > 0 ? [keptText] : []), ...(torn.length > 0 ? [tornText] : [])],
+      warnings: [
+        ...(kept.length > 0 ? [keptText] : []),
+        ...(torn.length > 0 ? [tornText] : []),
+        ...(lacking.length > 0 ? [lackingText] : []),
+        // @compat 0.9
+        ...(isLatest || agentCan(node, "snapshotPaths") ? [] : [olderNodeText(node)]),
+        ...staleMountWarnings(running, returned),
+      ],
     };
+  }
+
+  async #missingOn({ id }: Node, names: readonly string[]): Promise<readonly string[]> {
+    const [answer] = names.length > 0 ? await this.#modules.volumes.list({ names, nodeIds: [id], isBrief: true }) : [];
+    return names.filter((path) => answer?.copies?.every(({ name }) => name !== path));
   }
 
   #planOf({ volume, as, overwrites }: SnapshotRestoreRequest): BackupPlan {
     const plan = backupPlansOf(this.#modules.store).find(({ id }) => id === volume);
-    if (plan?.record.last?.paths && as === undefined && !overwrites) return plan;
+    if (plan && as === undefined && !overwrites) return plan;
     const text = `${volume} can only fill the empty paths of its project: --stdout writes it as a tar archive`;
     throw new SwarmError("FailedPrecondition", text);
   }
@@ -206,4 +236,16 @@ export class CheckoutRecovery {
     if (node) return node;
     throw new SwarmError("FailedPrecondition", `no node with Skep 0.9 can take ${plan.id}: choose one with --node`);
   }
+}
+
+/** A container keeps a deleted directory or file mounted, and never sees the one that takes its path. */
+function staleMountWarnings(running: readonly Task[], returned: readonly CheckoutPath[]): readonly string[] {
+  const services = [...new Set(returned.flatMap(({ services }) => services))];
+  return services
+    .filter(({ id }) => running.some(({ serviceId }) => serviceId === id))
+    .map(({ name }) => `${name} sees the restored files only after 'skep service update --force ${name}'`);
+}
+
+function olderNodeText(node: Node): string {
+  return `${nodeName(node)} runs Skep 0.9, which skips the snapshot's paths that are neither mounted now nor in the latest backup`;
 }

@@ -138,6 +138,8 @@ export interface PathSurvey {
   readonly realPath: string;
   /** The names inside the path that its archive leaves out. */
   readonly skipped: readonly string[];
+  /** Those of them that are mount points or Btrfs subvolumes. The archive has them as empty directories. */
+  readonly foreign: readonly { readonly name: string; readonly isEmpty: boolean }[];
 }
 
 export interface CheckoutFiles {
@@ -145,6 +147,11 @@ export interface CheckoutFiles {
   survey(path: string, apart: readonly string[], signal: AbortSignal): Promise<PathSurvey>;
   /** The members are named after `path`, without its first slash. */
   pack(path: string, survey: PathSurvey, signal: AbortSignal): Bytes;
-  /** Adds the archives' files at and below `path`, and replaces none. False: the archives have none. */
-  unpack(path: string, archives: Bytes, step: Step): Promise<boolean>;
+  /** The outermost paths that the archives hold. */
+  roots(archives: Bytes, signal: AbortSignal): Promise<readonly string[]>;
+  /**
+   * Adds the archives' files at and below `path`, and replaces none. It adds nothing to the directories in `spared`, and
+   * resolves with those for which the archives have files. Undefined: the archives lack the path.
+   */
+  unpack(path: string, spared: readonly string[], archives: Bytes, step: Step): Promise<readonly string[] | undefined>;
 }

@@ -2,25 +2,29 @@
 
 import { chmod, lchown, lstat, mkdir, opendir, readdir, realpath, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
 import { SwarmError } from "../../../../base/index.js";
-import { copyName, isWithin, parseCopyName } from "../../../../model/index.js";
+import { copyName, isWithin, parseCopyName, withPlainSlashes } from "../../../../model/index.js";
 import { pathBytesMax, pathEntriesMax } from "../../../backups/checkouts.js";
 import type { Bytes, CheckoutFiles, PathSurvey, Step } from "../files.js";
+import { inside } from "./jail.js";
 import { exitError, requirePrograms, run, runOnPipe, start } from "./programs.js";
 import { changedCode, preserveFlags } from "./tar.js";
 
 const literalNames = ["--anchored", "--no-wildcards", "--no-unquote"];
 
-export const hostCheckouts: CheckoutFiles = { survey, pack, unpack };
+export const hostCheckouts: CheckoutFiles = { survey, pack, roots, unpack };
 
 async function survey(path: string, apart: readonly string[], signal: AbortSignal): Promise<PathSurvey> {
   if (process.geteuid?.() !== 0) throw new SwarmError("FailedPrecondition", "its daemon must run as root to read it");
   await requirePrograms();
   const realPath = await realpath(path).catch(absent);
-  if (realPath === undefined) return { content: "none", realPath: path, skipped: [] };
+  if (realPath === undefined) return { content: "none", realPath: path, skipped: [], foreign: [] };
   const root = await lstat(realPath);
   const skipped: string[] = [];
-  const found = (content: PathSurvey["content"]) => ({ content, realPath, skipped });
+  const foreign: PathSurvey["foreign"][number][] = [];
+  const found = (content: PathSurvey["content"]) => ({ content, realPath, skipped, foreign });
   if (!root.isDirectory()) return found(!root.isFile() ? "none" : root.size > pathBytesMax ? "too much" : "files");
   const homed = new Set(apart.filter((each) => isWithin(each, path)));
   const directories = [""];
@@ -31,9 +35,11 @@ async function survey(path: string, apart: readonly string[], signal: AbortSigna
     for await (const entry of (await opendir(join(realPath, directory)).catch(absent)) ?? []) {
       const name = join(directory, entry.name);
       const stats = await lstat(join(realPath, name)).catch(absent);
-      if (homed.has(join(path, name)) || parseCopyName(entry.name) || (stats?.isDirectory() && stats.dev !== root.dev))
+      if (homed.has(join(path, name)) || parseCopyName(entry.name)) skipped.push(name);
+      else if (stats?.isDirectory() && stats.dev !== root.dev) {
         skipped.push(name);
-      else if (stats?.isDirectory()) directories.push(name);
+        foreign.push({ name, isEmpty: await isEmptyFileSystem(join(realPath, name)) });
+      } else if (stats?.isDirectory()) directories.push(name);
       else {
         files += 1;
         bytes += stats?.size ?? 0;
@@ -44,18 +50,30 @@ async function survey(path: string, apart: readonly string[], signal: AbortSigna
   return found(files > 0 ? "files" : "none");
 }
 
-async function* pack(path: string, { realPath, skipped }: PathSurvey, signal: AbortSignal): Bytes {
+async function isEmptyFileSystem(path: string): Promise<boolean> {
+  try {
+    for await (const { name } of await opendir(path)) if (name !== "lost+found") return false;
+    return true;
+  } catch {
+    // A FUSE mount may refuse root.
+    return false;
+  }
+}
+
+async function* pack(path: string, { realPath, skipped, foreign }: PathSurvey, signal: AbortSignal): Bytes {
   const isFile = (await lstat(realPath)).isFile();
   const rename = `--transform=s|^${isFile ? ".*" : "\\."}|${path.slice(1).replace(/[|&\\;]/g, "\\$&")}|S`;
   const flags = [
     "--format=posix",
     "--pax-option=delete=atime,delete=ctime",
     "--sort=name",
+    "--one-file-system",
+    "--warning=no-xdev",
     "--warning=no-file-ignored",
   ];
   const names = [
     ...literalNames,
-    ...skipped.map((name) => `--exclude=./${name}`),
+    ...skipped.filter((name) => !foreign.some((each) => each.name === name)).map((name) => `--exclude=./${name}`),
     isFile ? `./${basename(realPath)}` : ".",
   ];
   const ended = new AbortController();
@@ -73,7 +91,36 @@ async function* pack(path: string, { realPath, skipped }: PathSurvey, signal: Ab
   }
 }
 
-async function unpack(path: string, archives: Bytes, { order, signal }: Step): Promise<boolean> {
+async function roots(archives: Bytes, signal: AbortSignal): Promise<readonly string[]> {
+  const found: string[] = [];
+  const read = async (listing: Bytes): Promise<void> => {
+    for await (const line of createInterface({ input: Readable.from(listing) })) {
+      const path = withPlainSlashes(`/${unescapeName(line)}`);
+      if (!found.some((root) => isWithin(path, root))) found.push(path);
+    }
+  };
+  let reading: Promise<void> | undefined;
+  const exit = await runOnPipe(
+    ["tar", "-t", "-f", "-", "--ignore-zeros", "--quoting-style=escape"],
+    { folders: {}, signal },
+    (listing) => {
+      reading = read(listing);
+      return archives;
+    },
+  );
+  await reading;
+  if (exit.code !== 0) throw exitError("tar", exit);
+  return found;
+}
+
+/** tar lists each byte outside ASCII in octal. A control character stays escaped, since no mounted path has one. */
+function unescapeName(line: string): string {
+  const byteOf = (_: string, code: string) => (code === "\\" ? code : String.fromCharCode(Number.parseInt(code, 8)));
+  return Buffer.from(line.replace(/\\([23][0-7]{2}|\\)/g, byteOf), "latin1").toString();
+}
+
+async function unpack(path: string, spared: readonly string[], archives: Bytes, step: Step) {
+  const { order, signal } = step;
   const target = (await realpath(path).catch(absent)) ?? path;
   const staging = copyName(target, "staging", order.moveId);
   await mkdir(dirname(target), { recursive: true });
@@ -92,27 +139,54 @@ async function unpack(path: string, archives: Bytes, { order, signal }: Step): P
       () => archives,
     );
     // tar also fails if the archives lack the path.
-    if (exit.code > 0 && (await readdir(staging)).length === 0) return false;
+    if (exit.code > 0 && (await readdir(staging)).length === 0) return undefined;
     if (exit.code !== 0) throw exitError("tar", exit);
     await run(["sync", "-f", staging], { signal });
-    await moveMissing(join(staging, path), target);
-    return true;
+    const kept: string[] = [];
+    const root = await realpath(staging);
+    for (const each of spared) {
+      const from = join(root, each);
+      // A saved symlink on the way could lead out of the staging copy.
+      if ((await realpath(from).catch(() => undefined)) !== from) continue;
+      if ((await readdir(from).catch(absent))?.length !== 0) kept.push(each);
+      await rm(from, { recursive: true });
+    }
+    await moveMissing(join(staging, path), target, step);
+    return kept;
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
 }
 
 /** An existing directory keeps its inode, because a task may mount it already. */
-async function moveMissing(from: string, to: string): Promise<void> {
+async function moveMissing(from: string, to: string, step: Step): Promise<void> {
   const saved = await lstat(from);
   const present = await lstat(to).catch(absent);
-  if (present === undefined) return rename(from, to);
+  if (present === undefined) return move(from, to, step);
   if (!present.isDirectory()) return;
   // The engine creates a directory in place of a missing file.
-  if (!saved.isDirectory()) return rmdir(to).then(() => rename(from, to));
-  for (const name of await readdir(from)) await moveMissing(join(from, name), join(to, name));
+  if (!saved.isDirectory()) return rmdir(to).then(() => move(from, to, step));
+  for (const name of await readdir(from)) await moveMissing(join(from, name), join(to, name), step);
   await lchown(to, saved.uid, saved.gid);
   await chmod(to, saved.mode & 0o7777);
+}
+
+/** The entry appears whole or not at all, also below a mount point, where it must be copied. */
+async function move(from: string, to: string, { order, signal }: Step): Promise<void> {
+  try {
+    return await rename(from, to);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
+  }
+  const copy = copyName(join(dirname(to), "restore"), "staging", order.moveId);
+  const folders = { volume: dirname(from), copy: dirname(to) };
+  try {
+    await run(["cp", "-aT", `./${basename(from)}`, join(inside.copy, basename(copy))], { folders, signal });
+    await run(["sync", "-f", dirname(to)], { signal });
+    await rename(copy, to);
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
 }
 
 function absent(error: unknown): undefined {
