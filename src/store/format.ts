@@ -29,6 +29,8 @@ export const additions = {
   "cluster.spec.siteConnections": 9,
   "cluster.spec.defaults": 10,
   "project.consents": 10,
+  "backup.last.image": 10,
+  "backup.loss.hasNewImage": 10,
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,

@@ -64,6 +64,8 @@ export interface BackupStatus {
   readonly CleanupError?: string;
   /** `unconfirmed`: how the data was suddenly lost. Absent: the volume was replaced, emptied or rolled back. */
   readonly Loss?: string;
+  /** With `Loss`: the files were replaced after a change of the service's image, as in some upgrades. */
+  readonly NewImage?: boolean;
   /** Why no run can start now. */
   readonly Obstacle?: string;
   /** The number of the last request whose run has ended. */
@@ -89,6 +91,8 @@ export interface UnsavedData {
 export interface UnsavedPath extends UnsavedData {
   /** It is in a checkout on a node, and only the setting `Checkouts` keeps it out of the backups. */
   readonly NeedsCheckouts?: boolean;
+  /** The backup, such as `@files:shop`, that has a parent of this path, but has left it out. */
+  readonly PartOf?: string;
 }
 
 export interface BackupSetup {

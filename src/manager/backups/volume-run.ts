@@ -27,7 +27,7 @@ import {
   type TreeSize,
 } from "../../gen/skep/v1/transfer.js";
 import { dataName, hasSpareRoom, mayStartEmpty, nodeRepository, withPipefail } from "../../model/index.js";
-import { type BackupPlan, backupPlansOf, backupRecordOf } from "../../store/index.js";
+import { type BackupPlan, backupPlansOf, backupRecordOf, specOf } from "../../store/index.js";
 import { StagingSnapshot, type StepOrder } from "../volumes/transfer/index.js";
 import { isIncidental, type Work } from "./due.js";
 import { dumpTaskOf } from "./dump-task.js";
@@ -313,15 +313,31 @@ export class VolumeRun {
     const found = { isEmpty: isEmpty && !isUsuallyEmptied(record, clock.now()), loss };
     const upload = await this.#upload(member, found, { draft, timeMs });
     const saved = { ...savedOf(upload), ...(draft?.saved && { bytes: draft.saved.bytes }) };
-    return { ...saved, isEmpty, pauseMs, isDump: false, contents: { ...contents, generation: upload.generation } };
+    const image = this.#imageOf(member.plan);
+    return {
+      ...saved,
+      isEmpty,
+      pauseMs,
+      isDump: false,
+      image,
+      contents: { ...contents, generation: upload.generation },
+    };
   }
 
-  async #compareFiles({ id, mayShrink }: BackupPlan, size: TreeSize | undefined) {
+  #imageOf({ service }: BackupPlan): string | undefined {
+    return service && specOf(this.#context.store, service).task?.container?.image;
+  }
+
+  async #compareFiles(plan: BackupPlan, size: TreeSize | undefined) {
+    const { id, mayShrink } = plan;
     const { store, clock } = this.#context;
     const record = backupRecordOf(store, id);
     const { ages } = await this.#step(id, { step: TransferStep.CHECK, agesAtMs: millis(record.last?.at) });
     const contents = contentsOf(size?.bytes ?? 0, ages);
-    return { contents, loss: mayShrink ? undefined : suddenLoss(record, contents, false, clock.now()) };
+    const loss = mayShrink ? undefined : suddenLoss(record, contents, false, clock.now());
+    const before = record.last?.image;
+    const image = this.#imageOf(plan);
+    return { contents, loss: loss && before && image && before !== image ? { ...loss, hasNewImage: true } : loss };
   }
 
   /** The first dump after a backup or restore of files has no dump to compare with, so the files are compared. */

@@ -80,18 +80,20 @@ export const run = verb({
     } finally {
       forget();
     }
-    if (args.length === 0) {
+    if (args.length === 0 || args.some(isCheckoutId)) {
       const list = await client.get<BackupList>("/skep/v1/backups");
-      warn(checkoutWarnings(list), io);
-      failures.push(...unsavedTexts(list));
+      warn(checkoutWarnings(list, args), io);
+      if (args.length === 0) failures.push(...unsavedTexts(list));
     }
     if (failures.length > 0) throw new CliError(failures.join("\n"));
   },
 });
 
-function checkoutWarnings({ UnsavedPaths = [] }: BackupList): readonly string[] {
-  return UnsavedPaths.flatMap(({ Name, Reason, NeedsCheckouts }) =>
-    NeedsCheckouts ? `${Name}: not saved, because ${Reason}` : [],
+function checkoutWarnings({ UnsavedPaths = [] }: BackupList, args: readonly string[]): readonly string[] {
+  return UnsavedPaths.flatMap(({ Name, Reason, NeedsCheckouts, PartOf }) =>
+    (args.length === 0 ? (NeedsCheckouts ?? PartOf) : args.includes(PartOf ?? ""))
+      ? `${Name}: not saved, because ${Reason}`
+      : [],
   );
 }
 
@@ -114,10 +116,11 @@ function whyUntested({ RestoreTestedAt, RestoreTestError, RestoreTestObstacle }:
   );
 }
 
-function faultsOf({ Name, State, Error: error, Loss, CheckError, RestoreTestError }: BackupStatus): readonly string[] {
+function faultsOf(status: BackupStatus): readonly string[] {
+  const { Name, State, Error: error, CheckError, RestoreTestError } = status;
   if (error) return [error];
   return [
-    ...(State === "unconfirmed" ? [unconfirmedText(Name, Loss)] : []),
+    ...(State === "unconfirmed" ? [unconfirmedText(Name, status)] : []),
     ...(RestoreTestError ? [`the restore test failed: ${RestoreTestError}`] : []),
     ...(CheckError ? [`the integrity check failed: ${CheckError}`] : []),
   ];

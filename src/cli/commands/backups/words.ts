@@ -8,37 +8,32 @@ export function pauseText({ Pause, Dump }: NonNullable<BackupStatus["Last"]>): s
   return Pause === 0 ? "none" : `${(Pause / 1e9).toFixed(2)}s`;
 }
 
-export function unconfirmedText(name: string, cause = "the volume was replaced, emptied or rolled back"): string {
+export function unconfirmedText(
+  name: string,
+  { Loss, NewImage }: Pick<BackupStatus, "Loss" | "NewImage"> = {},
+): string {
   if (name === stateId)
     return (
       "the manager's disk was cloned or rolled back, so a restore does not use its new backups. " +
       `Run 'skep backup off' on a clone, and 'skep backup run --accept ${stateId}' on the swarm that you keep`
     );
-  return (
-    `${cause}, so a restore still uses the backup from before that change. ` +
-    `Run 'skep backup restore ${shellQuote(name)}' to recover the earlier data, ` +
-    `or 'skep backup run --accept ${shellQuote(name)}' if the new data is correct`
-  );
+  const cause = Loss ?? "the volume was replaced, emptied or rolled back";
+  const restore = `'skep backup restore ${shellQuote(name)}' to recover the earlier data`;
+  const accept = `'skep backup run --accept ${shellQuote(name)}' if the new data is correct`;
+  const [first, second] = NewImage ? [accept, restore] : [restore, accept];
+  return `${cause}, so a restore still uses the backup from before that change. Run ${first}, or ${second}`;
 }
 
 export function skippedTestText(blocker: string): string {
   return `the restore test could not run: ${blocker}`;
 }
 
-export function errorsOf({
-  Name,
-  State,
-  Error: error,
-  Obstacle,
-  Loss,
-  CheckError,
-  RestoreTestError,
-  CleanupError,
-}: BackupStatus): readonly string[] {
+export function errorsOf(status: BackupStatus): readonly string[] {
+  const { Name, State, Error: error, Obstacle, CheckError, RestoreTestError, CleanupError } = status;
   return [
     State === "failed" ? error : undefined,
     State === "late" && Obstacle ? `the backup is overdue, because ${Obstacle}` : undefined,
-    State === "unconfirmed" ? unconfirmedText(Name, Loss) : undefined,
+    State === "unconfirmed" ? unconfirmedText(Name, status) : undefined,
     CheckError && `the integrity check failed: ${CheckError}`,
     RestoreTestError && `the restore test failed: ${RestoreTestError}`,
     CleanupError && `old backups were not removed: ${CleanupError}`,

@@ -117,7 +117,11 @@ export interface LastSnapshot {
     | boolean
     | undefined;
   /** Present for the files of a project. */
-  readonly paths?: SavedPaths | undefined;
+  readonly paths?:
+    | SavedPaths
+    | undefined;
+  /** For a volume's files: the image of its service at the time. */
+  readonly image?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -155,6 +159,8 @@ export interface SuddenLoss {
   readonly bytes: number;
   readonly isRewritten: boolean;
   readonly isDump: boolean;
+  /** The service's image differs from that of the backup before. */
+  readonly hasNewImage?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -774,6 +780,7 @@ function createBaseLastSnapshot(): LastSnapshot {
     contents: undefined,
     isSeparate: undefined,
     paths: undefined,
+    image: undefined,
   };
 }
 
@@ -805,6 +812,9 @@ export const LastSnapshot = {
     }
     if (message.paths !== undefined) {
       SavedPaths.encode(message.paths, writer.uint32(242).fork()).ldelim();
+    }
+    if (message.image !== undefined) {
+      writer.uint32(250).string(message.image);
     }
     writeUnknown(message, writer);
     return writer;
@@ -880,6 +890,13 @@ export const LastSnapshot = {
 
           message.paths = SavedPaths.decode(reader, reader.uint32());
           continue;
+        case 31:
+          if (tag !== 250) {
+            break;
+          }
+
+          message.image = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -908,6 +925,7 @@ export const LastSnapshot = {
     message.paths = (object.paths !== undefined && object.paths !== null)
       ? SavedPaths.fromPartial(object.paths)
       : undefined;
+    message.image = object.image ?? undefined;
     return message;
   },
 };
@@ -1139,7 +1157,7 @@ export const SnapshotContents = {
 };
 
 function createBaseSuddenLoss(): SuddenLoss {
-  return { beforeBytes: 0, bytes: 0, isRewritten: false, isDump: false };
+  return { beforeBytes: 0, bytes: 0, isRewritten: false, isDump: false, hasNewImage: undefined };
 }
 
 export const SuddenLoss = {
@@ -1155,6 +1173,9 @@ export const SuddenLoss = {
     }
     if (message.isDump !== false) {
       writer.uint32(32).bool(message.isDump);
+    }
+    if (message.hasNewImage !== undefined) {
+      writer.uint32(40).bool(message.hasNewImage);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1195,6 +1216,13 @@ export const SuddenLoss = {
 
           message.isDump = reader.bool();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.hasNewImage = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1214,6 +1242,7 @@ export const SuddenLoss = {
     message.bytes = object.bytes ?? 0;
     message.isRewritten = object.isRewritten ?? false;
     message.isDump = object.isDump ?? false;
+    message.hasNewImage = object.hasNewImage ?? undefined;
     return message;
   },
 };

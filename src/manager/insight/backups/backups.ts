@@ -104,14 +104,26 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
     ...(test?.failure && { RestoreTestError: test.failure }),
     ...(test?.obstacle && { RestoreTestObstacle: test.obstacle }),
     ...(cleanupFailure && { CleanupError: cleanupFailure }),
-    ...(record.loss && record.isUnconfirmed && { Loss: suddenLossText(record.loss) }),
+    ...(record.loss &&
+      record.isUnconfirmed && {
+        Loss: suddenLossText(record.loss),
+        ...(mayBeUpgrade(record.loss) && { NewImage: true }),
+      }),
     ...(blocker && { Obstacle: blocker.text }),
     Answered: record.answered,
   };
 }
 
 /** Describes a loss as a clause about the volume. */
-export function suddenLossText({ beforeBytes, bytes, isDump }: SuddenLoss): string {
+/** An image may replace its files in a volume when it is upgraded. Data that has shrunk is a loss with any image. */
+export function mayBeUpgrade({ beforeBytes, bytes, hasNewImage = false }: SuddenLoss): boolean {
+  return hasNewImage && 2 * bytes >= beforeBytes;
+}
+
+export function suddenLossText(loss: SuddenLoss): string {
+  const { beforeBytes, bytes, isDump } = loss;
+  if (mayBeUpgrade(loss))
+    return "its files were all replaced, and its service's image has changed since the last backup";
   if (2 * bytes >= beforeBytes) return "its files were all replaced, as when a database starts empty";
   return `its ${isDump ? "dump" : "data"} shrank by ${Math.floor(100 - (100 * bytes) / beforeBytes)} %`;
 }

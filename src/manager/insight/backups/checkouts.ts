@@ -1,8 +1,8 @@
-// Lists the bind mounts that no task writes, and that no backup holds. Pure.
+// Lists the bind mounts that no task writes, and that no backup holds, and the parts that a backup has left out. Pure.
 
 import type { UnsavedPath } from "../../../docker/index.js";
-import { backupSchedule, backupUnsaved, savesCheckouts } from "../../../model/index.js";
-import { type BackupPlan, type CheckoutPath, checkoutsOf, type View } from "../../../store/index.js";
+import { backupSchedule, backupUnsaved, isWithin, savesCheckouts, withPlainSlashes } from "../../../model/index.js";
+import { type BackupPlan, type CheckoutPath, checkoutsOf, declinesBackup, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
 export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly UnsavedPath[] {
@@ -14,18 +14,30 @@ export function unsavedPaths(view: View, plans: readonly BackupPlan[]): readonly
       return [each, record.last?.paths?.left[each.path] ?? why] as const;
     }),
   );
-  return [...others, ...left]
-    .flatMap(([{ path, writers, services, isInProject, isDeclined }, Reason]) =>
-      writers.length > 0 || !Reason
-        ? []
-        : {
-            Name: path,
-            Services: services.map(({ name }) => name).sort(compareNatural),
-            Reason,
-            ...(!isOn && isInProject && !isDeclined && { NeedsCheckouts: true }),
-          },
-    )
-    .sort((a, b) => compareNatural(a.Name, b.Name));
+  const whole = [...others, ...left].flatMap(([{ path, writers, services, isInProject, isDeclined }, Reason]) =>
+    writers.length > 0 || !Reason
+      ? []
+      : {
+          Name: path,
+          Services: services.map(({ name }) => name).sort(compareNatural),
+          Reason,
+          ...(!isOn && isInProject && !isDeclined && { NeedsCheckouts: true }),
+        },
+  );
+  return [...whole, ...plans.flatMap(unsavedParts)].sort((a, b) => compareNatural(a.Name, b.Name));
+}
+
+/** What the last backup has left out inside its paths, unless the labels of all services that see it accept that. */
+function unsavedParts({ id, checkout, record }: BackupPlan): readonly UnsavedPath[] {
+  const mounted = [...(checkout?.paths ?? []), ...(checkout?.others ?? [])];
+  return Object.entries(record.last?.paths?.left ?? {}).flatMap(([Name, Reason]) => {
+    if (mounted.some(({ path }) => path === Name)) return [];
+    const uses = (checkout?.paths ?? []).flatMap(({ path, uses }) => (isWithin(Name, path) ? uses : []));
+    const names = uses.flatMap(({ service, spec, mount: { source, target } }) =>
+      declinesBackup(spec, target + Name.slice(withPlainSlashes(source).length), false) ? [] : service.name,
+    );
+    return names.length > 0 ? { Name, Services: [...new Set(names)].sort(compareNatural), Reason, PartOf: id } : [];
+  });
 }
 
 function reasonOf({ role, isInProject, isDeclined }: CheckoutPath, isOn: boolean): string {

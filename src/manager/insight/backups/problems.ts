@@ -8,7 +8,7 @@ import { backupShrink, isCheckoutId, lateSinceMs, stateId } from "../../../model
 import { type BackupPlan, backupPlansOf, hasUnconfirmedData } from "../../../store/index.js";
 import { timeText } from "../names.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
-import { areBackupsOn, suddenLossText } from "./backups.js";
+import { areBackupsOn, mayBeUpgrade, suddenLossText } from "./backups.js";
 
 const seeError = "'skep backup ls' to see the error";
 
@@ -27,13 +27,14 @@ export const volumeBackupKinds = {
       const plan = plansOf(swarm).get(Name);
       const loss = plan?.pattern && hasUnconfirmedData(plan) && plan.record.loss;
       if (!loss) return undefined;
+      const restore = `'skep backup restore ${shellQuote(Name)}' to restore the earlier data`;
+      const accept = `'skep backup run --accept ${shellQuote(Name)}' if the current data is correct`;
       return {
         severity: "failure",
         message: `Volume ${Name} may have lost its data: ${suddenLossText(loss)}. The earlier backups are kept.`,
         remedies: [
           loss.isDump ? "check the database, and the command in skep.backup.dump" : "check the service's data",
-          `'skep backup restore ${shellQuote(Name)}' to restore the earlier data`,
-          `'skep backup run --accept ${shellQuote(Name)}' if the current data is correct`,
+          ...(mayBeUpgrade(loss) ? [accept, restore] : [restore, accept]),
           `the label ${backupShrink.name}=allow if it shrinks routinely, as when Redis rewrites its log`,
         ],
       };
