@@ -11,6 +11,8 @@ export const projectConfigName = (project: string): string => `${project}_skep-c
 export const projectEntriesMax = 200;
 /** @limit Stacks: named volumes that a project's record holds, and as many other external objects */
 export const projectVolumesMax = 2_000;
+/** @limit Stacks: mounted paths that a project's record holds; with more, a deploy warns that the order of starts can decide where they live */
+export const projectPathsMax = 1_000;
 
 export interface ProjectLabel {
   readonly images: readonly LabelledImage[];

@@ -3,15 +3,13 @@
 import type { Reader } from "../../docker/index.js";
 import type { DeclaredService, ImageBuild, ProjectDeclaration } from "../../gen/skep/v1/projects.js";
 import type { ProjectChange } from "../../manager/control/index.js";
-import { projectEntriesMax, projectVolumesMax, releasedServicesMax } from "../../model/index.js";
+import { projectEntriesMax, projectPathsMax, projectVolumesMax, releasedServicesMax } from "../../model/index.js";
 import { invalid } from "../texts.js";
 
 /** @limit Stacks: characters of a name or a path in a project's record */
 const textMax = 4_096;
 /** @limit Stacks: dependencies that a project's record holds */
 const dependenciesMax = 4_000;
-/** @limit Stacks: mounted paths that a project's record holds; with more, the order of starts can decide where they live */
-const pathsMax = 1_000;
 const platformsMax = 32;
 const repositoryIdsMax = 8;
 
@@ -54,10 +52,10 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
     services,
     volumes,
     externalObjects,
-    paths: textsOf(body, "Paths").slice(0, pathsMax),
-    writtenPaths: textsOf(body, "WrittenPaths").slice(0, pathsMax),
-    filePaths: textsOf(body, "FilePaths").slice(0, pathsMax),
-    linkedPaths: linked.flatMap(({ paths }) => paths).length > pathsMax ? [] : linked,
+    paths: textsOf(body, "Paths").slice(0, projectPathsMax),
+    writtenPaths: textsOf(body, "WrittenPaths").slice(0, projectPathsMax),
+    filePaths: textsOf(body, "FilePaths").slice(0, projectPathsMax),
+    linkedPaths: linked.flatMap(({ paths }) => paths).length > projectPathsMax ? [] : linked,
     source: source && {
       directory: textOf(source, "Directory"),
       directoryId: textOf(source, "DirectoryID"),

@@ -1,6 +1,7 @@
 // A deploy from start to end: read the swarm, prepare, decide and apply. `stack deploy`, `stack plan`, and `up`,
 // `create` and `run` of `skep compose` differ only in their request. Start here, and at remove.ts for removals.
 
+import { projectPathsMax } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError } from "../errors.js";
 import { warn } from "../io.js";
@@ -54,7 +55,7 @@ export async function makePlan(
 ): Promise<{ readonly plan: ProjectPlan; readonly builds: readonly PlannedBuild[] }> {
   const first = await readSnapshot(given, request, context);
   const linked = withResolvableLinks(given, first);
-  warn(linked.warnings, context.io);
+  warn([...linked.warnings, ...unrecordedPathWarnings(given)], context.io);
   const file = await withInterfaceNames(await withUsableHooks(linked.file, first, context), first, context);
   const selected = select(file, request, first.members);
   accept(preflight(selected, request, first), context);
@@ -80,4 +81,12 @@ export function requireCheckedImages(plan: ProjectPlan): void {
 function accept({ warnings, refusals: [refusal] }: Findings, { io }: CommandContext): void {
   warn(warnings, io);
   if (refusal !== undefined) throw new CliError(refusal);
+}
+
+function unrecordedPathWarnings({ projectPaths, writtenPaths, linkedPaths }: ReadStack): readonly string[] {
+  const count = Math.max(projectPaths.size, writtenPaths.size, linkedPaths.flat().length);
+  if (count <= projectPathsMax) return [];
+  return [
+    `the file mounts ${count} paths, and a project's record holds ${projectPathsMax}, so services that share a directory tree may start on different nodes. Mount their parent directories instead, or use placement constraints`,
+  ];
 }
