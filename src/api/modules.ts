@@ -232,6 +232,7 @@ export interface LeaderParts {
   };
   readonly nodePaths: { list(node: Node): Promise<readonly NodePath[]> };
   readonly mover: VolumeMoves;
+  readonly provisionalHomes: { update(): Promise<void> };
   readonly archives: VolumeArchives;
   readonly recovery: BackupRestores;
   readonly keptBackups: KeptBackups;

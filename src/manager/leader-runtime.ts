@@ -85,6 +85,7 @@ export class LeaderRuntime {
   readonly transfers: TransferJobs;
   readonly copier: Copier;
   readonly mover: Mover;
+  readonly provisionalHomes: ProvisionalHomes;
   readonly archives: Archives;
   readonly keptBackups: KeptBackups;
   readonly recovery: Recovery;
@@ -160,6 +161,7 @@ export class LeaderRuntime {
     this.keptBackups = new KeptBackups({ ...featureOf("backups"), runs: this.backups });
     const { imageFiles, imageReplica: replica } = modules;
     this.imageIntake = imageFiles && replica && new Intake({ ...modules, ...imageFiles, replica, signal });
+    this.provisionalHomes = new ProvisionalHomes(featureOf("control"));
     this.#parts = {
       orchestrator: new Orchestrator({}, featureOf("orchestrator")),
       allocator: new Allocator(featureOf("allocator")),
@@ -184,7 +186,7 @@ export class LeaderRuntime {
           ),
       }),
       sharedFolders: new SharedFolderWatcher(featureOf("control")),
-      provisionalHomes: new ProvisionalHomes(featureOf("control")),
+      provisionalHomes: this.provisionalHomes,
       versions: new VersionReaper(featureOf("versions")),
       logins: new LoginRefresher(featureOf("logins")),
       certificates: new CertificateIssuer(featureOf("certificates")),

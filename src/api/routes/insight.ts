@@ -160,6 +160,7 @@ async function planNode(call: LeaderCall, spec: NodeSpec): Promise<ApiResponse> 
   const { control, id, shared } = call;
   const { clock } = shared.modules;
   const insight = await shared.modules.insight();
+  if (spec.availability === NodeAvailability.DRAIN) await shared.modules.node.leading()?.provisionalHomes?.update();
   const plan = await insight.planNode(control, { node: id, spec }, clock.now(), shared.modules.node.leading()?.volumes);
   const LeftFiles = await leftFilesOf(call, plan);
   return jsonText(JSON.stringify({ ...plan, ...(LeftFiles.length > 0 && { LeftFiles }) }));

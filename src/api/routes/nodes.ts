@@ -46,6 +46,7 @@ async function update({ control, id, query, request, shared }: LeaderCall): Prom
   const version = query.version("node");
   const spec = decodeNodeSpec(readBody(request, "NodeSpec"));
   const { view } = control;
+  if (spec.availability === NodeAvailability.DRAIN) await shared.modules.node.leading()?.provisionalHomes?.update();
   const movesDirectories = spec.movesDirectories && spec.availability === NodeAvailability.DRAIN;
   const tasks = movesDirectories ? view.table("task").by("node", findNode(view, id).id) : [];
   const adopted = await findUnhomedDirectories(view, shared.modules.node.leading()?.volumes, tasks);

@@ -43,6 +43,12 @@ export const defaultRows = {
     stored: ({ backups }) =>
       backups?.savesCheckouts === undefined ? undefined : backups.savesCheckouts ? "on" : "off",
   },
+  "checkout-homes": {
+    values: { "0.9": "provisional", "0.10": "permanent" },
+    effect: "A directory that a task has written in a checkout keeps its home when another node gets a clone.",
+    override: "skep.data=prefer",
+    page: "storage.md#a-checkout-on-several-nodes",
+  },
   "pull-backoff": {
     values: { "0.9": "off", "0.10": "on" },
     effect: "A node waits up to 30 minutes between failing pulls that count against a registry's rate limit.",

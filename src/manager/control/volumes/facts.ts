@@ -23,7 +23,7 @@ import { formerFolderOf } from "./mounts.js";
 /** Timeout for a node to inspect the directories and volumes of a change. */
 const lookTimeoutMs = 8_000;
 /** @limit Volumes: timeout for a node to scan for changed files; a larger directory is assumed to be modified */
-const searchTimeoutMs = 14_000;
+export const searchTimeoutMs = 14_000;
 
 export class NodeFacts implements DataFacts {
   /** The services whose first task decides whether the change is refused, each with the folder in question. */
@@ -207,7 +207,7 @@ function copiesIn(answers: readonly NodeCopies[] | undefined, id: string): reado
 }
 
 /** The newest change that a task may have made, by the leader's clock. The node answered between the two times. */
-function lastChangeMs({ usage }: VolumeCopy, askedMs: number, answeredMs: number): number {
+export function lastChangeMs({ usage }: VolumeCopy, askedMs: number, answeredMs: number): number {
   if (usage?.isAsCreated || (usage?.files === 0 && !usage.isPartial)) return Number.NEGATIVE_INFINITY;
   if (!usage?.lastChange || usage.isPartial) return Number.POSITIVE_INFINITY;
   const nodeNowMs = usage.idleMs ? millis(usage.lastWrite) + usage.idleMs : askedMs;

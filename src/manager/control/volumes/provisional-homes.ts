@@ -1,15 +1,13 @@
 // Gives a home to the data in a checkout on a server, so that backups can save it. Such a directory had files before
 // Skep mounted it, and its task may run on any node that has it. The home therefore lasts only while no other node does.
+// checkout-writes.ts has the rules for a directory that a task has written.
 
 import { groupBy } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   asksForOneHome,
-  bringsSettings,
-  dataPolicyOf,
   firstRowOf,
-  hasOneSlot,
   isCopyLost,
   isOnNode,
   isWanted,
@@ -35,7 +33,16 @@ import {
   type Transaction,
   type View,
 } from "../../../store/index.js";
-import { holdersOf, isUserHome, lookTimeoutMs } from "./adoption.js";
+import { holdersOf, lookTimeoutMs } from "./adoption.js";
+import {
+  keepsHomes,
+  listWrittenCopies,
+  localHoldersOf,
+  searchWrites,
+  soleWritersOf,
+  unlistedNodesOf,
+  type Writes,
+} from "./checkout-writes.js";
 
 /** Interval between checks of which nodes have the data directories of a checkout. */
 const periodMs = 60_000;
@@ -49,57 +56,136 @@ export class ProvisionalHomes extends LeaderLoop<Modules> {
   readonly #jobs = this.newJobs(1);
 
   override onChanges(): void {
-    if (this.modules.store.cluster?.backups) this.wakeWithin(afterChangeMs);
+    const { store } = this.modules;
+    if (store.cluster?.backups || store.table("mountedFolder").size > 0) this.wakeWithin(afterChangeMs);
   }
 
   async work(): Promise<number | void> {
     if (this.isTimerSet || this.#jobs.has("update") || directoriesToCheck(this.modules.store).length === 0) return;
-    this.#jobs.start("update", () => updateProvisionalHomes(this.modules));
+    this.#jobs.start("update", () => this.update());
     return periodMs;
+  }
+
+  /** Resolves once the homes reflect every earlier write and clone, as a drain needs. */
+  update(): Promise<void> {
+    return updateProvisionalHomes(this.modules);
   }
 }
 
 /** A request that depends on these homes calls it first, instead of waiting for the loop. */
-export async function updateProvisionalHomes({ store, writer, volumes }: Modules): Promise<void> {
-  const names = directoriesToCheck(store);
-  if (names.length === 0) return;
+export async function updateProvisionalHomes(modules: Modules): Promise<void> {
+  const { store, writer, volumes } = modules;
+  const directories = directoriesToCheck(store).filter(
+    (each) => hasSeveralHosts(store) || savesCheckouts(store.cluster) || each.row,
+  );
+  if (directories.length === 0) return;
+  const names = directories.map(({ id }) => id);
   const responses = await volumes.list({ names, isBrief: true, withinMs: lookTimeoutMs });
+  const searches = new Map(directories.map((each) => [each.id, nodesToSearch(store, each, responses)]));
+  const found = await searchWrites(store, searches, modules);
   await writer.update((tx) => {
-    const paths = groupBy(mountedPathsOf(tx), ({ path }) => path);
-    for (const id of directoriesToCheck(tx).filter((each) => names.includes(each))) {
-      const row = tx.table("volume").get(id);
-      const mounted = paths.get(id) ?? [];
-      if (row) review(tx, row, mounted, responses);
-      else adopt(tx, id, mounted, responses);
+    for (const directory of directoriesToCheck(tx)) {
+      const { id, row, mounted } = directory;
+      const writes = found.get(id);
+      if (writes === undefined || row?.move || row?.arrival || row?.isUnverified) continue;
+      if (recordWrites(tx, directory, responses, writes)) continue;
+      if (row) review(tx, directory, row, responses, writes);
+      else if (savesCheckouts(tx.cluster)) adopt(tx, id, mounted, responses);
     }
   });
 }
 
-function directoriesToCheck(view: View): readonly string[] {
-  const { backups } = view.cluster ?? {};
+/** A data directory of a checkout that has no permanent home. */
+interface Directory {
+  readonly id: string;
+  /** Its provisional home. */
+  readonly row: Volume | undefined;
+  /** One for each stack that mounts it. */
+  readonly mounted: readonly MountedPath[];
+  readonly writers: readonly PathUse[];
+}
+
+function directoriesToCheck(view: View): readonly Directory[] {
   // A restored swarm needs these homes to restore their data.
-  if (backups?.isSuspended || !mayWrite(view, "volume.provisionalHome")) return [];
-  const homed = savesCheckouts(view.cluster) ? homedDirectories(view) : [];
-  const homeless = (savesCheckouts(view.cluster) ? mountedPathsOf(view) : []).flatMap((each) =>
-    ownerOf(view, each) && !view.table("volume").get(each.path) && !homed.some((home) => isWithin(each.path, home))
-      ? each.path
-      : [],
+  if (view.cluster?.backups?.isSuspended || !mayWrite(view, "volume.provisionalHome")) return [];
+  const paths = groupBy(mountedPathsOf(view), ({ path }) => path);
+  const homed = paths.size > 0 ? homedDirectories(view) : [];
+  const homeless = [...paths].flatMap(([id, mounted]) => {
+    const writers = mounted.flatMap((each) => soleWritersOf(view, each));
+    const hasRow = writers.length > 0 && (view.table("volume").get(id) || homed.some((home) => isWithin(id, home)));
+    return writers.length === 0 || hasRow ? [] : { id, row: undefined, mounted, writers };
+  });
+  const provisional = [...view.table("volume").all()].filter(hasProvisionalHome).map((row) => {
+    // The home outlasts a deploy from another checkout, whose project directory no longer contains the path.
+    const mounted = (paths.get(row.id) ?? []).map((each) => ({ ...each, isInProject: true }));
+    return { id: row.id, row, mounted, writers: mounted.flatMap((each) => soleWritersOf(view, each)) };
+  });
+  return [...homeless, ...provisional];
+}
+
+function hasSeveralHosts(view: View): boolean {
+  return [...view.table("node").all()].filter(({ description }) => description?.engine).length > 1;
+}
+
+/** Whether a task writes the directory, or did so until `down`. */
+const isInUse = ({ mounted, writers }: Directory): boolean => writers.length > 0 || mounted.length === 0;
+
+/** The node that becomes the permanent home if the directory is written there. */
+function lastingHomeOf(view: View, directory: Directory, responses: readonly NodeCopies[]): string | undefined {
+  const { id, row, mounted } = directory;
+  if (!keepsHomes(view) || !isInUse(directory)) return undefined;
+  if (row) return row.home;
+  const writers = mounted.flatMap(({ writers }) => writers);
+  const fitting = localHoldersOf(id, responses).filter((nodeId) =>
+    writers.every((each) => belongsOn(view, each, nodeId)),
   );
-  const provisional = [...view.table("volume").all()].filter(hasProvisionalHome).map(({ id }) => id);
-  return [...new Set([...homeless, ...provisional])];
+  return fitting.length === 1 ? fitting[0] : undefined;
+}
+
+/** A search reads the whole tree, so it waits until a task could leave the directory, or its home could end. */
+function nodesToSearch(view: View, directory: Directory, responses: readonly NodeCopies[]): readonly string[] {
+  const { id, row, writers } = directory;
+  const holders = localHoldersOf(id, responses);
+  const isAtRisk = hasSeveralHosts(view) || (row !== undefined && !isNeededByBackups(view, directory));
+  const home = isAtRisk ? lastingHomeOf(view, directory, responses) : undefined;
+  const used = holders.length > 1 && isInUse(directory) ? unlistedNodesOf(view, id, writers) : [];
+  return holders.filter((nodeId) => nodeId === home || used.includes(nodeId));
+}
+
+/** True: the directory has got a permanent home. */
+function recordWrites(
+  tx: Transaction,
+  directory: Directory,
+  responses: readonly NodeCopies[],
+  writes: Writes,
+): boolean {
+  const { id, row, writers } = directory;
+  const written = [...writes].flatMap(([nodeId, isWritten]) => (isWritten ? nodeId : []));
+  const home = written.find((nodeId) => nodeId === lastingHomeOf(tx, directory, responses));
+  listWrittenCopies(
+    tx,
+    id,
+    written.filter((nodeId) => nodeId !== home),
+  );
+  if (home === undefined) return false;
+  const user = { id, service: writers[0]?.service.name ?? "", slot: 1 };
+  tx.put("volume", row ? { ...row, provisionalHome: undefined } : firstRowOf(tx.table("node"), home, user));
+  return true;
 }
 
 /** The writer for whose sake the path needs a home: without one, `backup run` would fail. */
-function ownerOf(view: View, { path, role, isInProject, writers }: MountedPath): PathUse | undefined {
-  if (role !== "data" || !isInProject || isUserHome(path)) return undefined;
-  // A task that may start without its data would leave a home, but it waits for a directory without one.
-  if (writers.some(({ spec }) => !hasOneSlot(spec) || dataPolicyOf(spec, view.cluster) === "prefer")) return undefined;
+function ownerOf(view: View, mounted: MountedPath): PathUse | undefined {
   // Settings never fail a `backup run`, and the backup of the project's files has them.
   const isSettings = (target: string) =>
-    bringsSettings(target) || (mayBeSettings(target) && !view.table("mountedFolder").get(path)?.isChanged);
-  return writers.find(
-    ({ spec, mount: { source, target } }) => source === path && !declinesBackup(spec, target) && !isSettings(target),
+    mayBeSettings(target) && !view.table("mountedFolder").get(mounted.path)?.isChanged;
+  return soleWritersOf(view, mounted).find(
+    ({ spec, mount: { target } }) => !declinesBackup(spec, target) && !isSettings(target),
   );
+}
+
+/** The home outlasts `down`. */
+function isNeededByBackups(view: View, { mounted }: Directory): boolean {
+  return savesCheckouts(view.cluster) && (mounted.length === 0 || mounted.some((each) => ownerOf(view, each)));
 }
 
 function adopt(tx: Transaction, id: string, mounted: readonly MountedPath[], responses: readonly NodeCopies[]): void {
@@ -124,16 +210,22 @@ function belongsOn(view: View, { service, spec }: PathUse, nodeId: string): bool
   return nodeIds.every((each) => each === nodeId) && (tasks.some(isOnNode) || allowsNode(view, spec, nodeId));
 }
 
-function review(tx: Transaction, row: Volume, mounted: readonly MountedPath[], responses: readonly NodeCopies[]): void {
-  if (row.move || row.arrival || row.isUnverified) return;
-  const isPinned = mounted.some(({ writers }) => writers.some(({ spec }) => asksForOneHome(spec)));
+function review(
+  tx: Transaction,
+  directory: Directory,
+  row: Volume,
+  responses: readonly NodeCopies[],
+  writes: Writes,
+): void {
+  const isPinned = directory.mounted.some(({ writers }) => writers.some(({ spec }) => asksForOneHome(spec)));
   if (isPinned || row.stale.length + row.oldCopies.length > 0)
     return tx.put("volume", { ...row, provisionalHome: undefined });
-  const isLost = isCopyLost(row) || !responses.some(({ node, copies }) => node.id === row.home && copies);
+  const isSilent = !responses.some(({ node, copies }) => node.id === row.home && copies);
   // A fresh clone on another node must not take the place of data that a restore can bring back.
-  if (isLost && savesCheckouts(tx.cluster) && tx.table("backup").get(row.id)?.last) return;
-  // The home outlasts `down`, and a deploy from another checkout, whose project directory no longer contains the path.
-  const isOwned = mounted.some((each) => ownerOf(tx, { ...each, isInProject: true }));
-  const isNeeded = savesCheckouts(tx.cluster) && (mounted.length === 0 || isOwned);
-  if (!isNeeded || holdersOf(row.id, responses).some(({ node }) => node.id !== row.home)) tx.delete("volume", row.id);
+  if ((isCopyLost(row) || isSilent) && savesCheckouts(tx.cluster) && tx.table("backup").get(row.id)?.last) return;
+  // Only the home can tell that no task has written there.
+  const isUnsearched = writes.has(row.home) && writes.get(row.home) === undefined;
+  if (isUnsearched || (isSilent && keepsHomes(tx) && isInUse(directory))) return;
+  if (!isNeededByBackups(tx, directory) || holdersOf(row.id, responses).some(({ node }) => node.id !== row.home))
+    tx.delete("volume", row.id);
 }

@@ -4,7 +4,14 @@ import type { DataStep, PlannedData } from "../../../docker/index.js";
 import type { Service, Task } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { type Volume, VolumeMove } from "../../../gen/skep/v1/volume.js";
-import { copyTransitions, hasLocalMounts, isBindFolder, isGlobal, localDataOf } from "../../../model/index.js";
+import {
+  copyTransitions,
+  hasLocalMounts,
+  hasOneSlot,
+  isBindFolder,
+  isGlobal,
+  localDataOf,
+} from "../../../model/index.js";
 import type { PlannedPlacement } from "../../../scheduler/index.js";
 import {
   dataUserForSpec,
@@ -132,11 +139,27 @@ export class DataPlanner {
       if (!row?.home || row.copy?.isAbsent) {
         if (data.isOnlyCopy && !isBindFolder(data.id))
           this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
+        if (nodeId !== undefined && data.isWritten && hasOneSlot(task.spec))
+          this.#noteUnhomed(data.id, task.name, nodeId);
       } else if (isBoundToHome(view, user, data, row)) {
         const To = nodeId === undefined ? undefined : hostname(view, nodeId);
         this.#note(this.#effectOf(row, nodeId), row, task.name, To === undefined ? {} : { To });
       }
     }
+  }
+
+  /** A written directory of a checkout may have no home, and its task then starts on any clone. */
+  #noteUnhomed(id: string, Task: string, nodeId: string): void {
+    const view = this.#draft;
+    const { inUse = [] } = (isBindFolder(id) && view.table("replicaCopies").get(id)) || {};
+    for (const from of inUse.filter((each) => each !== nodeId && view.table("node").get(each)))
+      this.#steps.push({
+        Volume: id,
+        Task,
+        Effect: "left behind",
+        From: hostname(view, from),
+        To: hostname(view, nodeId),
+      });
   }
 
   #effectOf({ id, home }: Volume, nodeId: string | undefined): DataStep["Effect"] {

@@ -12,6 +12,7 @@ import {
   dataName,
   dataWriters,
   hasChosenPrefer,
+  hasOneSlot,
   isBindFolder,
   isJob,
   isLive,
@@ -118,7 +119,8 @@ export const serviceDataKinds = {
 
 export const splitVolumeKinds = {
   "volume-split": {
-    about: "Replicas have left copies on other nodes, with files that the tasks may not see.",
+    about:
+      "Replicas, or a task that moved to another checkout, have left copies on other nodes, with files that the tasks may not see.",
     find({ Name, Services, Split }, { view }: Rows) {
       const row = Split && copiesRowOf(view, Name);
       if (row === undefined) return undefined;
@@ -138,9 +140,16 @@ export const splitVolumeKinds = {
         isBindFolder(Name) && !view.table("volume").get(Name)
           ? `look for the files in ${Name} on ${copy.hostname}`
           : copyRemedy(Name, copy, "to get the files of a copy");
+      const [only] = services.filter(
+        (service) => isBindFolder(Name) && nodesWriting(view, service.id, Name).length > 0,
+      );
+      const message =
+        only && hasOneSlot(specOf(view, only))
+          ? `${only.name} runs without the files that tasks wrote to the ${dataName(Name)} on ${hostnames}.`
+          : `Replicas wrote their own copies of the ${dataName(Name)} on ${hostnames}. The tasks do not see those files.`;
       return {
         severity: "warning",
-        message: `Replicas wrote their own copies of the ${dataName(Name)} on ${hostnames}. The tasks do not see those files.`,
+        message,
         remedies: [
           remedyFor(first),
           ...others.filter(({ name }) => name !== Name).map(remedyFor),
