@@ -84,7 +84,7 @@ export const areas: Readonly<Record<string, Area>> = {
   previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },
   "project-files": {
     names: ["mounts", "project-files"],
-    tests: [projectFiles, "volumes/{matrix,validation,writers}"],
+    tests: [projectFiles, "backups/project-history", "volumes/{matrix,validation,writers}"],
   },
   releases: {
     names: ["canaries", "canary", "drain", "progress", "releases", "replacement", "rollouts", "traffic"],

@@ -7,6 +7,7 @@ import { drawSeeds, freshSeed } from "../support/seeds.js";
 
 /** Generators whose recordings or planted bugs need certain seeds, with the file that gives them fresh ones too. */
 const seededBy: Readonly<Record<string, string>> = {
+  "cli/paths-property/history.ts": "cli/paths-property/property.test.ts",
   "cli/paths-property/projects.ts": "cli/paths-property/property.test.ts",
   "cli/project-property/steps.ts": "cli/project-property/property.test.ts",
   "e2e/support/compose/story.ts": "e2e/clients/compose.long.test.ts",

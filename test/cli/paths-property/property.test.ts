@@ -1,8 +1,10 @@
 // Generated projects with nested and overlapping mounts, in every order of starts. No deploy changes data, the order
 // decides nothing, and after the loss of every host each task sees the same files, except those that `backup ls` listed.
+// Random commands then follow, under the rules in history.ts.
 // `SIM_SEEDS=50` adds random seeds, and `SIM_SEED=7` repeats one.
 import { expect, test } from "vitest";
 import { drawSeeds } from "../../support/seeds.js";
+import { projectOfHistory, relive } from "./history.js";
 import { composeFileOf, drawProject, type Project, permutationsOf } from "./projects.js";
 import { type Life, live, moveAtOnce, spread } from "./run.js";
 
@@ -60,6 +62,16 @@ test.each([["two directories with one reader", siblings] as const, ...drawn])(
   (_, project) => inEveryOrder(project, spread),
 );
 
+/** They found a flag that applied twice (1, 11), a restore that skipped a directory (2), and a silent drain (7, 10). */
+const knownHistories = [1, 2, 7, 10, 11];
+const histories = repeated ?? [...knownHistories, ...all.filter((seed) => seed >= first)];
+
+test.each(histories)("no write is lost in the history of SIM_SEED=%i", { timeout: 600_000 }, async (seed) => {
+  const project = projectOfHistory(seed);
+  const { failures, transcript } = await relive(project, seed);
+  if (failures.length > 0) fail(project, failures, transcript);
+});
+
 async function inEveryOrder(project: Project, run: typeof live): Promise<void> {
   const lives: (Life & { readonly order: string })[] = [];
   for (const order of permutationsOf(project.services))
@@ -71,9 +83,10 @@ async function inEveryOrder(project: Project, run: typeof live): Promise<void> {
   ];
   if (failures.length === 0) return;
   const { transcript } = lives.find((each) => each.failures.length > 0) ?? lives[0] ?? {};
-  expect.fail(
-    [...failures, "", JSON.stringify({ ...project, services: undefined }), composeFileOf(project), transcript].join(
-      "\n",
-    ),
-  );
+  fail(project, failures, transcript);
+}
+
+function fail(project: Project, failures: readonly string[], transcript = ""): never {
+  const facts = JSON.stringify({ ...project, services: undefined });
+  return expect.fail([...failures, "", facts, composeFileOf(project), transcript].join("\n"));
 }

@@ -18,13 +18,14 @@ export interface Life {
   readonly transcript: string;
 }
 
-const isInside = (name: string, directory: string): boolean =>
+export const isInside = (name: string, directory: string): boolean =>
   directory === "" || name === directory || name.startsWith(`${directory}/`);
 
-async function begin(project: Project, order: readonly Service[], hosts: readonly string[] = []) {
+export async function begin(project: Project, order: readonly Service[], hosts: readonly string[] = []) {
   const swarm = await startSwarm(project.from);
   for (const name of hosts) await swarm.join(name);
   const user = new User(project, swarm);
+  if (project.defaults) await user.must(`swarm update --defaults ${project.defaults}`);
   if (hosts.length > 0) {
     // The project keeps Swarm's defaults from here on, so no group holds all its services together.
     swarm.save({

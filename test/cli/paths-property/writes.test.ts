@@ -1,0 +1,291 @@
+// A task's writes are neither replaced nor left behind without consent, and a restore says what it could not return.
+import * as fs from "node:fs";
+import { describe, expect, test, vi } from "vitest";
+import { wallTime } from "../../../src/base/index.js";
+import { writeTree } from "../../support/project-files.js";
+import { service, start } from "./start.js";
+
+vi.setConfig({ testTimeout: 120_000 });
+
+const snapshotOf = (out: string) => / as (\w+)/.exec(out)?.[1];
+
+describe("--replace-changed", () => {
+  const flag = "--replace-changed $PWD/www";
+
+  /** The project has changed a file that the task has edited. */
+  async function startInConflict(more = {}, level?: number) {
+    const services = { web: service(["./www:/www"], more) };
+    const swarm = await start("laptop", { services }, { "www/settings": "1" }, {}, level);
+    const edit = (text: string) => writeTree(swarm.onHost, { "www/settings": text });
+    const after = async (line: string) => {
+      await swarm.must(line);
+      await swarm.cluster.advance(20_000);
+      return fs.readFileSync(`${swarm.onHost}/www/settings`, "utf8");
+    };
+    await swarm.must("compose up -d");
+    edit("task");
+    swarm.save({ "www/settings": "2" });
+    return { ...swarm, edit, after };
+  }
+
+  test.each([["stack rollback shop"], ["service rollback shop_web"], ["compose down", "stack rollback shop --to 2"]])(
+    "is not applied again by %s",
+    async (...lines) => {
+      const { after, edit, save, problems } = await startInConflict();
+      expect(await after(`compose up -d ${flag}`)).toBe("2");
+      save({ "www/settings": "3" });
+      expect(await after("compose up -d")).toBe("3");
+      edit("later");
+      for (const line of lines) expect(await after(line)).toBe("later");
+      expect(problems()).toContain("did not get the project's version of $PWD/www/settings");
+    },
+  );
+
+  test.each([10, 9])("is not applied to the files of a later deploy, at level %i", async (level) => {
+    const { after, edit, save } = await startInConflict({}, level);
+    expect(await after(`compose up -d ${flag}`)).toBe("2");
+    edit("later");
+    save({ "www/settings": "3" });
+    expect(await after("compose up -d")).toBe("later");
+    expect(await after(`compose up -d ${flag}`)).toBe("3");
+  });
+
+  test("is undone by a restore, and can then be given again for the same files", async () => {
+    const { must, after, join, textsAt } = await startInConflict();
+    await must("backup init /mnt/backups");
+    const restore = `backup restore $PWD/www --yes --snapshot ${snapshotOf(await must("backup run $PWD/www"))}`;
+    for (let round = 0; round < 3; round++) {
+      expect(await after(`compose up -d ${flag}`)).toBe("2");
+      expect(await must(`compose up -d ${flag}`)).not.toContain("Updating");
+      expect(await after(restore)).toBe("task");
+      expect(await after("compose up -d")).toBe("task");
+    }
+    await join("w2");
+    await must("volume move $PWD/www w2");
+    expect(textsAt("web /www")["/settings"]).toBe("task");
+  });
+
+  test("is not applied again by a running task, when another service's files are rolled back", async () => {
+    const { after, edit, must, save, cluster, onHost } = await startInConflict();
+    await after(`compose up -d ${flag}`);
+    save({ "www/settings": "3" });
+    const file = { name: "shop", services: { web: service(["./www:/www"]), other: service(["./www:/www"]) } };
+    save({ "compose.yaml": JSON.stringify(file) });
+    await must("compose up -d other");
+    edit("later");
+    await must("stack rollback shop");
+    await cluster.advance(20_000);
+    expect(fs.readFileSync(`${onHost}/www/settings`, "utf8")).toBe("later");
+  });
+
+  test.each([
+    [["compose stop", `compose create ${flag}`, "compose start"]],
+    [["compose down", `compose up -d ${flag}`]],
+    [[`stack deploy -c $PWD/compose.yaml ${flag} shop`]],
+  ])("applies at the first start of %j", async (lines) => {
+    const { after } = await startInConflict();
+    const texts = [];
+    for (const line of lines) texts.push(await after(line));
+    expect(texts).toEqual([...lines.slice(1).map(() => "task"), "2"]);
+  });
+
+  test("applies on every node of a global service", async () => {
+    const { must, join, realOn, checkout, cluster } = await startInConflict({ deploy: { mode: "global" } });
+    await join("w2");
+    const files = ["w1", "w2"].map((name) => `${realOn(name)(checkout)}/www/settings`);
+    await cluster.eventually("w2 has the file", () => files.every(fs.existsSync));
+    for (const file of files) fs.writeFileSync(file, "task");
+    await must(`compose up -d --wait ${flag}`);
+    expect(files.map((file) => fs.readFileSync(file, "utf8"))).toEqual(["2", "2"]);
+    expect(cluster.store.table("project").get("shop")?.consents).toEqual([]);
+  });
+});
+
+describe("a clone on a second node", () => {
+  const drain = "node update --availability drain w1";
+
+  async function startCloned({ setup = [] as readonly string[], labels = {}, isWritten = true, level = 0 } = {}) {
+    const services = { web: service(["./config:/config"], { deploy: { labels } }) };
+    const swarm = await start("server", { services }, { "config/app.yml": "1" }, {}, level || undefined);
+    const files = swarm.cluster.host("w1").files ?? expect.unreachable();
+    const measure = files.measure.bind(files);
+    if (!isWritten)
+      files.measure = async (...call) => {
+        const usage = await measure(...call);
+        return usage && { ...usage, lastChange: wallTime(1), lastWrite: wallTime(1) };
+      };
+    await swarm.must("compose up -d");
+    writeTree(swarm.onHost, { "config/app.db": "rows" });
+    for (const line of setup) await swarm.must(line);
+    await swarm.cluster.advance(70_000);
+    await swarm.join("w2");
+    writeTree(swarm.realOn("w2")(swarm.checkout), { "config/app.yml": "1" });
+    const seesData = async () => {
+      await swarm.cluster.advance(70_000);
+      return Object.keys(swarm.textsAt("web /config")).filter((name) => name.startsWith("/app."));
+    };
+    return { ...swarm, seesData };
+  }
+  const backups = ["backup init /mnt/backups", "backup update --checkouts on"];
+  const latest = "swarm update --defaults 0.10";
+
+  test.each([
+    ["no version", { setup: backups }],
+    ["no version and no backups", {}],
+    ["a version that was lowered", { setup: [...backups, latest, "swarm update --defaults 0.9"] }],
+    ["a manager of 0.9", { setup: backups, level: 9 }],
+  ])("takes the task under %s, and the plan, the drain and a problem say so", async (_, options) => {
+    const { must, seesData, problems } = await startCloned(options);
+    const warning = (verb: string) => `WARNING: The directory $PWD/config ${verb} be left behind on w1.`;
+    expect(await must(`${drain} --plan`)).toContain(warning("would"));
+    expect(await must(drain)).toContain(warning("will"));
+    expect(await seesData()).toEqual(["/app.yml"]);
+    expect(problems()).toContain("shop_web runs without the files that tasks wrote to the directory $PWD/config on w1");
+    await must("volume dismiss $PWD/config");
+    await seesData();
+    expect(problems()).not.toContain("runs without");
+  });
+
+  test.each([
+    ["backups", [...backups, latest]],
+    ["no backups", [latest]],
+    ["backups that were turned off", [...backups, latest, "backup off --yes"]],
+  ])("leaves the task with its data under 0.10 with %s, also once the version is lowered", async (_, setup) => {
+    const { must, seesData, homes } = await startCloned({ setup });
+    expect(await must(drain)).toContain("--move-directories");
+    expect(await seesData()).toEqual(["/app.db", "/app.yml"]);
+    await must("swarm update --defaults 0.9");
+    expect([await seesData(), homes()]).toEqual([["/app.db", "/app.yml"], ["/config"]]);
+  });
+
+  test("gets no task under 0.10 while the node with the writes is down", async () => {
+    const { cluster, seesData } = await startCloned({ setup: [latest] });
+    await seesData();
+    cluster.host("w1").powerOff();
+    await cluster.advance(120_000);
+    expect(cluster.host("w2").engine.containers).toEqual([]);
+  });
+
+  test.each([
+    ["skep.data=prefer overrides 0.10", { setup: [...backups, latest], labels: { "skep.data": "prefer" } }],
+    ["nothing is written under 0.10", { setup: [...backups, latest], isWritten: false }],
+    ["nothing is written under 0.9", { setup: backups, isWritten: false }],
+  ])("takes the task without a warning if %s", async (_, options) => {
+    const { must, seesData, problems } = await startCloned(options);
+    expect(await must(drain)).not.toContain("WARNING");
+    expect(await seesData()).toEqual(["/app.yml"]);
+    expect(problems()).not.toContain("runs without");
+  });
+});
+
+test("a directory that got its home after the last backup of the files returns from its own backup", async () => {
+  const swarm = await start("server", {}, { "up/logo": "1", "site/index": "1" });
+  const { must, cluster } = swarm;
+  const fileWith = (volumes: readonly string[]) =>
+    JSON.stringify({ name: "shop", services: { web: service(volumes) } });
+  swarm.save({ "compose.yaml": fileWith(["./up:/up:ro", "./site:/www:ro"]) });
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
+  await must("backup run");
+  swarm.save({ "compose.yaml": fileWith(["./up:/up", "./site:/www:ro"]) });
+  await must("compose up -d");
+  writeTree(swarm.onHost, { "up/logo": "2" });
+  await cluster.advance(10_000);
+  await must("backup run $PWD/up");
+  await swarm.loseHosts();
+  await swarm.join("w2");
+  await must("backup restore --all --yes");
+  await cluster.advance(30_000);
+  expect([swarm.textsAt("web /up")["/logo"], swarm.textsAt("web /www")["/index"]]).toEqual(["2", "1"]);
+});
+
+test("an older snapshot returns a path that no service mounts any more", async () => {
+  const fileWith = (volumes: readonly string[]) => ({ name: "shop", services: { web: service(volumes) } });
+  const { must, save, checkout } = await start("server", fileWith(["./a:/a:ro", "./b:/b:ro"]), {
+    "a/1": "1",
+    "b/1": "1",
+  });
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
+  const older = snapshotOf(await must("backup run @files:shop"));
+  save({ "compose.yaml": JSON.stringify(fileWith(["./b:/b:ro"])) });
+  await must("compose up -d");
+  fs.rmSync(`${checkout}/a`, { recursive: true });
+  await must("backup run @files:shop");
+  await must(`backup restore @files:shop --snapshot ${older}`);
+  expect(fs.readFileSync(`${checkout}/a/1`, "utf8")).toBe("1");
+});
+
+test.each([
+  [{}, ["WARNING: $PWD/www/media: not saved, because it is on another file system"]],
+  [{ "skep.backup.unsaved": "/www/media" }, []],
+])("a nested file system with the labels %j gets the warnings %j", async (labels, warnings) => {
+  const services = { web: service(["./www:/www:ro"], { deploy: { labels } }) };
+  const { must, cluster } = await start("server", { services }, { "www/index": "1" });
+  const checkouts = cluster.host("w1").volumeFiles?.checkouts ?? expect.unreachable();
+  const survey = checkouts.survey.bind(checkouts);
+  checkouts.survey = async (...call) => ({ ...(await survey(...call)), foreign: [{ name: "media", isEmpty: false }] });
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
+  expect((await must("backup run")).match(/WARNING.*file system/g) ?? []).toEqual(warnings);
+  expect((await must("backup ls")).includes("$PWD/www/media")).toBe(warnings.length > 0);
+});
+
+test.each([
+  ["app:2", "its service's image has changed since the last backup", ["run --accept", "restore"]],
+  ["app:1", "as when a database starts empty", ["restore", "run --accept"]],
+])("files that were all replaced under the image %s are reported with: %s", async (image, cause, order) => {
+  const fileWith = (more: object) => ({ name: "shop", services: { web: service(["./html:/html"], more) } });
+  const { must, skep, save, cluster } = await start("laptop", fileWith({}), {});
+  const ages = { all: 300, older: 300 };
+  const host = cluster.host("w1");
+  Object.assign(host.volumeFiles ?? {}, { ages: async () => ({ ...ages }) });
+  host.killDaemon();
+  host.startDaemon();
+  await cluster.advance(5_000);
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  await must("backup run");
+  save({ "compose.yaml": JSON.stringify(fileWith({ image })) });
+  await must("compose up -d");
+  ages.older = 0;
+  expect((await skep("backup run")).exit).toBe(1);
+  for (const line of ["backup run", "backup ls", "service explain shop_web"]) {
+    const { out } = await skep(line);
+    expect(out).toContain(`its files were all replaced, ${image === "app:2" ? "and " : ""}${cause}`);
+    expect(out.match(/(?<='skep backup )(run --accept|restore)/g)).toEqual(order);
+  }
+});
+
+test("a node of 0.9 gets the mounted paths of an older snapshot, and the restore names its limit", async () => {
+  const services = { web: service(["./conf.d:/nginx/conf.d", "./site:/www:ro"]) };
+  const { must, checkout, cluster } = await start("server", { services }, { "conf.d/a": "1", "site/index": "1" });
+  const host = Object.assign(cluster.host("w1"), { level: 9 });
+  host.killDaemon();
+  host.startDaemon();
+  await cluster.advance(5_000);
+  await must("compose up -d");
+  await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
+  const older = snapshotOf(await must("backup run @files:shop"));
+  fs.rmSync(`${checkout}/conf.d`, { recursive: true });
+  await must("backup run @files:shop");
+  const run = vi.spyOn(cluster.leading?.transfers ?? expect.unreachable(), "run");
+  expect(await must(`backup restore @files:shop --snapshot ${older}`)).toContain("w1 runs Skep 0.9, which skips");
+  expect(run.mock.lastCall?.[1]).toMatchObject({ paths: { names: expect.arrayContaining([`${checkout}/conf.d`]) } });
+});
+
+test.each([
+  [1_000, false],
+  [1_001, true],
+])("a plan for %i mounted paths warns that the record is full: %s", async (count, warns) => {
+  const volumes = Array.from({ length: count }, (_, at) => `/srv/${at}:/m${at}`);
+  const services = Object.fromEntries(
+    [0, 1, 2, 3, 4, 5].map((at) => [`s${at}`, service(volumes.slice(200 * at, 200 * at + 200))]),
+  );
+  const { skep } = await start("laptop", { services }, {});
+  expect((await skep("compose --dry-run up -d s5")).out.includes("a project's record holds 1000")).toBe(warns);
+});
