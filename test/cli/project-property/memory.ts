@@ -97,9 +97,11 @@ export class Memory {
     const subject = `the image of ${name}`;
     const kept = this.#images.get(name)?.filter((each) => each.startsWith(`${settings?.tag}@`));
     // `stack deploy` looks for a newer build under Swarm's defaults, and for a service that it creates.
-    const keepsBuild = verb !== "deploy" || (old !== undefined && after.services[name]?.rest.includes("compose"));
-    // A pull chooses the image for the next `up` or `run`, so `stack deploy` may keep the present one.
-    const allowed = verb === "deploy" && old && kept?.length ? [...kept, old] : kept;
+    // One that `run` has created exists, and keeps the build with which the command ran.
+    const present = old ?? before.placeholders[name];
+    const keepsBuild = verb !== "deploy" || (present !== undefined && after.services[name]?.rest.includes("compose"));
+    // A pull chooses the image only for the next `up` or `run`, so `stack deploy` keeps the present one.
+    const allowed = verb === "deploy" && present?.startsWith(`${settings?.tag}@`) ? [present] : kept;
     if (fate?.isDeployed && keepsBuild)
       yield* oneOf("a project keeps its images until a pull", subject, image, allowed);
     else if (fate?.isDeployed || (fate && verb === "service pin"))

@@ -36,6 +36,8 @@ export interface Seen {
   readonly services: Services;
   /** The job of the step of `api`, which is not among the services. */
   readonly step: { readonly settings: string; readonly fails: boolean } | undefined;
+  /** The image of each service that `run` has created without replicas, by full name. */
+  readonly placeholders: Readonly<Record<string, string>>;
   readonly volumes: readonly string[];
   readonly networks: readonly string[];
 }
@@ -98,7 +100,12 @@ export async function observe(swarm: Swarm): Promise<Seen> {
       },
     ];
   };
-  return { services: Object.fromEntries(services.map(see)), step, volumes: swarm.volumes(), networks };
+  const placeholders = Object.fromEntries(
+    all
+      .filter(({ Spec }) => Spec.Mode.Replicated?.Replicas === 0)
+      .map(({ Spec }) => [Spec.Name, Spec.TaskTemplate.ContainerSpec?.Image]),
+  );
+  return { services: Object.fromEntries(services.map(see)), step, placeholders, volumes: swarm.volumes(), networks };
 }
 
 export const valueIn = (env: readonly string[]) => env.find((line) => line.startsWith("V="))?.slice(2);

@@ -7,10 +7,11 @@ import { drawSteps, shapes } from "./steps.js";
 
 const commandsPerSeed = 14;
 /**
- * `files`: a restart beside newer files, `up --no-deps` of a sidecar, and a rollback after a run or a refusal.
+ * `files`: a restart beside newer files, `up --no-deps` of a sidecar, a rollback after a run or a refusal, and
+ * `stack deploy` after a run.
  * `derived`: a start after a failed step, a scale, and `up --no-deps` of one of two changed sidecars.
  */
-const fixedSeeds = { files: [120, 4, 2233], derived: [249, 65, 75] };
+const fixedSeeds = { files: [120, 4, 2233, 187397852], derived: [249, 65, 75] };
 
 /** The shape of each seed, so that a number alone repeats a run. */
 const shapeOf = (seed: number) => (fixedSeeds.files.includes(seed) || seed % 4 === 0 ? shapes.files : shapes.derived);
