@@ -2,10 +2,20 @@
 // project. 0.7 stored a part of the record in its label.
 
 import { isRecord, tryParseJson } from "../base/index.js";
+import { networkRowHash } from "./networks/rows.js";
 
 export const projectLabel = "skep.stack.record";
 export const projectConfigData = "Managed by skep compose\n";
-export const projectConfigName = (project: string): string => `${project}_skep-compose`;
+
+const configSuffix = "_skep-compose";
+const configNameMax = 64;
+
+/** A name that would be too long is cut. Its hash follows a dot, which the name of no other project has. */
+export function projectConfigName(project: string): string {
+  if (project.length + configSuffix.length <= configNameMax) return `${project}${configSuffix}`;
+  const end = `.${networkRowHash(new TextEncoder().encode(project)).toString(36)}${configSuffix}`;
+  return `${project.slice(0, configNameMax - end.length)}${end}`;
+}
 
 /** @limit Stacks: images, hostnames, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
 export const projectEntriesMax = 200;
