@@ -2,7 +2,7 @@
 
 import { isJob, type Service, withTemplate } from "../../../docker/index.js";
 import { stoppedLabel } from "../../../model/index.js";
-import { keyOf, ownerKeyOf } from "../../deploy/decide/keys.js";
+import { isStep, keyOf, ownerKeyOf } from "../../deploy/decide/keys.js";
 import { selectedKeys } from "../../deploy/decide/select.js";
 import { hasFinished, isRepeatable } from "../../deploy/decide/started.js";
 import type { ReadStack } from "../../deploy/read/files.js";
@@ -111,7 +111,7 @@ export class AttachedUp {
         const convergence = all.get(each.ID);
         if (running.has(each.ID)) return false;
         return (
-          !convergence?.Total || convergence.Reason === "stopped" || hasFinished(each, convergence) || isStep(each)
+          !convergence?.Total || convergence.Reason === "stopped" || hasFinished(each, convergence) || isStep(each.Spec)
         );
       };
       if (services.every(hasExited)) return;
@@ -149,7 +149,6 @@ export class AttachedUp {
 }
 
 /** A `pre_start` step has ended before its service starts. */
-const isStep = ({ Spec }: Service): boolean => keyOf(Spec) !== ownerKeyOf(Spec);
 
 /** The services whose logs are shown, whose exits end the command, and which an abort stops. */
 function chooseKeys({ stack }: ReadProject, { flags, args }: UpCall) {

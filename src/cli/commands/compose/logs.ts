@@ -34,7 +34,7 @@ export async function logs(call: LogsCall): Promise<number> {
         args.length === 0
           ? chooseMembers(project, members, [])
           : members.filter(
-              ({ Spec }) => args.includes(keyOf(Spec)) || args.includes(ownerKeyOf(Spec, project.services)),
+              ({ Spec }) => args.includes(keyOf(Spec)) || args.includes(ownerKeyOf(Spec, project.services, members)),
             );
       const added = present.filter(({ ID }) => !services.some((each) => each.ID === ID));
       services.push(...added);

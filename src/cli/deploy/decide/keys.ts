@@ -27,14 +27,24 @@ export function chooseMembers({ services }: Outline, members: readonly Service[]
   const unknown = keys.find((key) => !services?.has(key) && !members.some(({ Spec }) => keyOf(Spec) === key));
   if (unknown !== undefined) throw new CliError(`no such service: ${unknown}`);
   const isChosen = (key: string) => (keys.length > 0 ? keys.includes(key) : !services || services.get(key)?.isActive);
-  return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec, services)));
+  return members.filter(({ Spec }) => isChosen(keyOf(Spec)) || isChosen(ownerKeyOf(Spec, services, members)));
 }
 
 /** The key of the service or, for a `pre_start` step, of its owner. Only the file knows a key that the swarm's name alters. */
-export function ownerKeyOf(spec: ServiceSpec, services?: Outline["services"]): string {
+export function ownerKeyOf(
+  spec: ServiceSpec,
+  services?: Outline["services"],
+  members: readonly Service[] = [],
+): string {
   const owner = spec.Labels?.[preStartOfLabel] ?? spec.Name?.replace(stepSuffix, "");
   const [key] = [...(services ?? [])].find(([, { name }]) => name === spec.Name || name === owner) ?? [];
-  return key ?? keyOf(spec).replace(stepSuffix, "");
+  const { Spec = spec } = (key === undefined && isStep(spec) && members.find((each) => each.Spec.Name === owner)) || {};
+  return key ?? keyOf(Spec).replace(stepSuffix, "");
+}
+
+/** A name that was shortened has lost its suffix, so such a step has a label. */
+export function isStep(spec: ServiceSpec): boolean {
+  return spec.Labels?.[preStartOfLabel] !== undefined || stepSuffix.test(keyOf(spec));
 }
 
 const stepSuffix = /-pre-start-\d+$/;

@@ -3,7 +3,7 @@
 import { type Convergence, isJob, type Service } from "../../../docker/index.js";
 import { healthFaultIn, isExitError, manualStopError } from "../../../model/index.js";
 import { isDeployed } from "../../progress/status.js";
-import { keyOf, ownerKeyOf } from "./keys.js";
+import { isStep } from "./keys.js";
 
 /**
  * Whether `up -d` may return. As in Compose, a container that has started may be unhealthy, or have exited. A site is
@@ -38,5 +38,5 @@ export function hasFinished(service: Service, convergence: Convergence | undefin
 
 /** Cron jobs and `pre_start` steps have their own rules for when they run. */
 export function isRepeatable({ Spec }: Service): boolean {
-  return !isJob(Spec) || (Spec.Labels?.["skep.cron"] === undefined && keyOf(Spec) === ownerKeyOf(Spec));
+  return !isJob(Spec) || (Spec.Labels?.["skep.cron"] === undefined && !isStep(Spec));
 }

@@ -1,12 +1,12 @@
 // Checks and completes what a spec says about its data.
 
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { stackOf } from "../../../model/index.js";
+import { preStartOwnerOf, stackOf } from "../../../model/index.js";
 import { keyOf, type View } from "../../../store/index.js";
 
 /** The lines of a Compose file that mount the volume in place of the folder. */
 export function composeLinesFor(specs: readonly ServiceSpec[], folder: string, volume: string): readonly string[] {
-  const inFile = specs.filter((spec) => stackOf(spec) !== undefined && !/-pre-start-\d+$/.test(keyOf(spec)));
+  const inFile = specs.filter((spec) => stackOf(spec) !== undefined && preStartOwnerOf(spec) === undefined);
   const [first] = inFile;
   if (first === undefined) return [];
   const key = keyOf(first, volume);
