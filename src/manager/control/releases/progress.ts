@@ -4,6 +4,7 @@ import { listSome } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { Release, RollbackStep } from "../../../gen/skep/v1/releases.js";
 import { isStopped, type ReleaseResult } from "../../../model/index.js";
+import { ownersOf } from "../../../store/index.js";
 import { isMinor, type Stack } from "./stack.js";
 
 /** `running`: all tasks run, but not for long yet, or a site is not ready yet. */
@@ -23,11 +24,11 @@ export function conclusionOf(stack: Stack, release: Release, evaluate: ServiceEv
   const other = left.find((name) => !stack.services.get(name)?.rolledBack?.isAutomatic);
   if (other !== undefined) return { result: "superseded", error: `${other} was changed in the meantime` };
   // What `compose create` has sent is untested until it starts.
-  if (!release.rollbackTo && release.changed.some((name) => isStopped(stack.services.get(name)))) return undefined;
+  if (!release.rollbackTo && release.changed.some((name) => awaitsStart(stack, name))) return undefined;
   const evaluated = release.services
     .filter(({ name, isOrphan }) => !isOrphan || release.changed.includes(name))
     .flatMap(({ name }) => stack.services.get(name) ?? [])
-    .map((service) => ({ name: service.name, progress: evaluate(service) }));
+    .map((service) => ({ name: service.name, progress: progressIn(stack, service, evaluate) }));
   // A program may crash until its database is ready, so a failure counts only when the others have settled.
   if (evaluated.some(({ progress }) => progress === "running" || progress === "progressing")) return undefined;
   const failed = evaluated.flatMap(({ name, progress }) => (progress === "failed" || left.includes(name) ? name : []));
@@ -50,7 +51,7 @@ export function nextOfRollback(
   const progressOf = (name: string): ServiceProgress | "pending" => {
     if (early.some((step) => step.kind === "service" && step.name === name)) return "pending";
     const service = release.changed.includes(name) ? stack.services.get(name) : undefined;
-    return service ? evaluate(service) : "converged";
+    return service ? progressIn(stack, service, evaluate) : "converged";
   };
   const awaited = new Map([...new Set(early.flatMap(({ after }) => after))].map((name) => [name, progressOf(name)]));
   const runs = (name: string): boolean => awaited.get(name) === "converged" || awaited.get(name) === "running";
@@ -59,6 +60,20 @@ export function nextOfRollback(
   const failed = [...awaited.keys()].filter((name) => awaited.get(name) === "failed");
   // Without a failure, the steps wait for each other in a circle.
   return failed.length > 0 ? failure(failed) : early;
+}
+
+/** A sidecar cannot run while its owner is stopped, so it counts as a stopped service does. */
+function progressIn(stack: Stack, service: Service, evaluate: ServiceEvaluator): ServiceProgress {
+  return hasStoppedOwner(stack, service) ? "converged" : evaluate(service);
+}
+
+function awaitsStart(stack: Stack, name: string): boolean {
+  const service = stack.services.get(name);
+  return service !== undefined && (isStopped(service) || hasStoppedOwner(stack, service));
+}
+
+function hasStoppedOwner(stack: Stack, service: Service): boolean {
+  return ownersOf(stack.view, stack.specOf(service)).some(isStopped);
 }
 
 function failure(names: readonly string[]): Conclusion {
