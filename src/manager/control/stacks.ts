@@ -4,6 +4,7 @@ import { SwarmError } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isJob, isStaged, isStopped, oneOffLifetimeOf, stagedText, withoutStop, withStop } from "../../model/index.js";
 import { type Transaction } from "../../store/index.js";
+import { isPauseOver } from "./paused-updates.js";
 import { requireUnlocked } from "./releases/lock.js";
 import { resumeRelease, suspendRelease } from "./releases/record.js";
 import { Stack } from "./releases/stack.js";
@@ -48,8 +49,10 @@ export class Stacks {
   start(requestId: string, selection: StackSelection): Promise<void> {
     return this.#change(requestId, selection, (tx, stack, services, nowMs) => {
       resumeRelease(tx, stack);
-      for (const service of services.filter(isStopped)) {
-        requireNoSuccessor(stack, service, services);
+      for (const present of services) {
+        const service = isPauseOver(tx, present) ? { ...present, updateStatus: undefined } : present;
+        if (isStopped(service)) requireNoSuccessor(stack, present, services);
+        else if (service === present) continue;
         tx.put("service", { ...withoutStop(service, stack.specOf(service), nowMs), specVersion: tx.version + 1 });
       }
     });

@@ -28,6 +28,7 @@ import {
   stateOf,
   stateText,
   statusAtMs,
+  stopReason,
   wasCutShort,
 } from "../../model/index.js";
 import { specOf, taskSpecOf, type View } from "../../store/index.js";
@@ -46,7 +47,7 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
       ? roleOf(task) !== "canary" || (isWanted(task) && stateOf(task) < TaskState.RUNNING)
       : isUpToDate(view, task) && roleOf(task) !== "canary";
   const all = [...view.table("task").by("service", service.id)];
-  const own = all
+  const own = (iteration === undefined && !isStopped(service) ? sinceLastStop(all) : all)
     .filter((task) => (iteration === undefined || task.jobIteration === iteration) && isRelevant(task))
     .sort((a, b) => createdAtMs(b) - createdAtMs(a));
   const tasks = own.map((task) => taskFacts(view, task, nowMs)).reverse();
@@ -74,6 +75,16 @@ export function convergenceOf(view: View, service: Service, nowMs: number): Conv
   );
   if (isStopped(service)) return asStopped(evaluated);
   return service.schedule && !isStaged(service) ? { ...evaluated, State: "converged", Reason: "scheduled" } : evaluated;
+}
+
+/** A start is judged by its own tasks. Those before the stop may have failed for a cause that was repaired since. */
+function sinceLastStop(tasks: readonly Task[]): readonly Task[] {
+  const slotOf = (task: Task) => task.slot || task.nodeId;
+  const stopsMs = new Map<number | string, number>();
+  for (const task of tasks)
+    if (task.stopReason === stopReason)
+      stopsMs.set(slotOf(task), Math.max(createdAtMs(task), stopsMs.get(slotOf(task)) ?? 0));
+  return tasks.filter((task) => isWanted(task) || createdAtMs(task) > (stopsMs.get(slotOf(task)) ?? -1));
 }
 
 function asStopped({ ID, Mode, Running, IdleMs, Outcome }: Convergence): Convergence {

@@ -58,7 +58,12 @@ async function sendOperation(
   context: CommandContext,
 ): Promise<string> {
   const { client, io } = context;
-  if (action === "keep" && !present.Stopped) return present.ID;
+  if (action === "keep" && !present.Stopped) {
+    // The leader ends the pause if the tasks have recovered by themselves.
+    if (verb === "start" && present.UpdateStatus?.State?.endsWith("paused"))
+      await changeStack(verb, stack, [name], context);
+    return present.ID;
+  }
   const line = `${verb === "start" ? "Starting" : "Restarting"} service ${name}\n`;
   if (command === "stack" && verb === "restart") {
     await changeStack(verb, stack, [name], context);
