@@ -12,10 +12,7 @@ export function missingNetworks({ networks }: Stack, all: readonly Network[]): r
 /** Refuses a missing external network, and names the options that an existing network does not have. */
 export function networkFindings(stack: Stack, request: DeployRequest, all: readonly Network[]): Findings {
   const refusals = missingNetworks(stack, all).flatMap(({ name, origin, request }) =>
-    request
-      ? []
-      : `${origin}: network "${name}" is declared as external, but could not be found in the swarm. ` +
-        `Create it with 'skep network create --driver overlay ${name}'.`,
+    request ? [] : `${origin}: network "${name}" is declared as external, but ${missingNetworkText(name, all)}`,
   );
   const [first, ...others] = stack.networks.flatMap(({ name, origin, request, isAttachableByDefault }) => {
     const present = swarmNetwork(name, all);
@@ -34,6 +31,19 @@ export function networkFindings(stack: Stack, request: DeployRequest, all: reado
     `${first.origin}: the network ${first.name} already exists, so the changed options (${first.options}) are ignored. ` +
     `${fix}${listed && ` The same applies to: ${listed}`}`;
   return { warnings: [warning], refusals };
+}
+
+/** `all` includes the local networks of the manager that responds, whose names it refuses for a swarm network. */
+function missingNetworkText(name: string, all: readonly Network[]): string {
+  const create = `'skep network create --driver overlay --attachable ${name}'`;
+  const local = all.find(({ Name }) => Name === name);
+  if (local === undefined)
+    return `could not be found in the swarm. Create it with 'skep network create --driver overlay ${name}'.`;
+  return (
+    `could not be found in the swarm: it is a ${local.Driver} network of one host, which services cannot join. ` +
+    `On that host, run 'docker network rm ${name}', and then ${create}. ` +
+    `If containers use it, run 'docker network disconnect ${name} CONTAINER' first, and connect them again afterwards.`
+  );
 }
 
 const swarmNetwork = (name: string, all: readonly Network[]): Network | undefined =>
