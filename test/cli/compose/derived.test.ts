@@ -177,10 +177,14 @@ test("a crash loop in a kept container names --force-recreate", async () => {
   expect(problem?.remedies.join()).toContain(command);
 });
 
-test("events accepts a service that the file does not have yet", async () => {
+test("events accepts a service that the file does not have yet, and warns of it", async () => {
   const { ok, skep } = await start("web: {image: web}");
   await ok("up -d");
-  expect(await skep("compose events --until 1s worker")).toMatchObject({ exit: 0, out: "" });
+  expect(await skep("compose events --until 1s worker")).toMatchObject({
+    exit: 0,
+    out: "",
+    err: "WARNING: the Compose file has no service worker\n",
+  });
 });
 
 test("run -e warns of a name without a value, which unsets the variable", async () => {

@@ -3,6 +3,7 @@
 import { stackImageLabel, type Task } from "../../../docker/index.js";
 import { healthPrefixes } from "../../../model/index.js";
 import { untilInterrupted } from "../../interrupt.js";
+import { warn } from "../../io.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { logQuery } from "../service/logs.js";
 import { type Container, listContainers } from "./containers.js";
@@ -16,6 +17,12 @@ type Snapshot = ReadonlyMap<string, Container>;
 export async function events(call: ComposeCall<typeof eventsFlags>): Promise<void> {
   const { flags, args, client, io } = call;
   const project = await findProject(call);
+  // The file may get the service later, so this is no error.
+  const unknown = args.filter((key) => project.services?.has(key) === false);
+  warn(
+    unknown.map((key) => `the Compose file has no service ${key}`),
+    io,
+  );
   const period = logQuery(flags, io.now());
   const sinceMs = flags.since ? Number(period["since"]) * 1000 : 0;
   const untilMs = flags.until ? Number(period["until"]) * 1000 : Number.POSITIVE_INFINITY;
