@@ -1,4 +1,4 @@
-// What the commands that start a project do about a migration that has not completed.
+// What the commands that start a project do about migrations, earlier crashes, and services that they cannot bring up.
 import { describe, expect, test } from "vitest";
 import { startProjectOn } from "./support.js";
 
@@ -88,6 +88,126 @@ describe("after a failed step", () => {
     }
     expect((await skep("compose start migrate web")).out).toContain("Starting service shop_migrate");
   });
+});
+
+describe("a job", () => {
+  const release = (version: number, command = "true", key = "web") => [
+    `migrate: {image: "web:${version}", command: "${command}", restart: "no"}`,
+    `${key}: {image: "web:${version}", depends_on: {migrate: {condition: service_completed_successfully}}}`,
+  ];
+  const skipped = "WARNING: shop_migrate is skipped, because it belongs to a release that is not in effect\n";
+
+  /** How many tasks of the job each command adds, and what it warns of. */
+  async function runsOf({ run, skep, allTasks }: Awaited<ReturnType<typeof start>>, ...lines: readonly string[]) {
+    const found = [];
+    for (const line of lines) {
+      const before = allTasks("migrate");
+      const { exit, err } = await skep(line);
+      await run("stack ls");
+      found.push([exit, allTasks("migrate").filter((id) => !before.includes(id)).length, err]);
+    }
+    return found;
+  }
+
+  test.each([
+    ["has failed beside the old release", release(2, "false"), []],
+    ["has completed in a release that is rolled back", release(2), ["stack rollback shop"]],
+    ["has completed before a service that is rolled back", release(2), ["service rollback shop_web"]],
+  ])("that %s runs at no start", async (_, lines, commands) => {
+    const project = await start(...release(1));
+    await project.run("compose up -d");
+    project.edit(...lines);
+    await project.run("compose up -d", ...commands);
+    const whole = ["compose start", "compose -p shop start --wait", "compose restart", "compose start web"];
+    expect(await runsOf(project, ...whole)).toEqual(whole.map(() => [0, 0, skipped]));
+    await project.run("compose stop");
+    expect([await runsOf(project, "compose start"), project.versions()]).toEqual([[[0, 0, skipped]], ["web:1"]]);
+  });
+
+  // https://github.com/docker/compose/issues/9260
+  test("runs once at each start again when a deploy has brought its release into effect", async () => {
+    const project = await start("db: {image: db}", ...release(1));
+    await project.run("compose up -d");
+    project.edit("db: {image: db:2}", release(2)[0] ?? "", release(1)[1] ?? "");
+    await project.run("compose up -d", "stack rollback shop");
+    expect(await runsOf(project, "compose start", "compose up -d", "compose start")).toEqual([
+      [0, 0, skipped],
+      [0, 1, ""],
+      [0, 1, ""],
+    ]);
+  });
+
+  test("that nothing waits for runs at no start after its release is rolled back", async () => {
+    const lines = (n: number) => [
+      `web: {image: "web:${n}"}`,
+      `migrate: {image: "web:${n}", command: "true", restart: "no"}`,
+    ];
+    const project = await start(...lines(1));
+    await project.run("compose up --wait");
+    project.edit(...lines(2));
+    await project.run("compose up --wait", "stack rollback shop");
+    expect(await runsOf(project, "compose start")).toEqual([[0, 0, skipped]]);
+  });
+
+  // https://github.com/docker/compose/issues/12098
+  test("that has failed leaves a service absent, which a start names", async () => {
+    const absent = (key: string) =>
+      `WARNING: shop_${key} does not exist, because shop_migrate did not complete in its deploy: 'skep compose up -d' creates it\n`;
+    const first = await start(...release(1, "false"));
+    await first.run("compose up -d");
+    expect(await runsOf(first, "compose start")).toEqual([[0, 1, absent("web")]]);
+    const later = await start("db: {image: db}");
+    await later.run("compose up -d");
+    later.edit("db: {image: db:2}", ...release(2, "false", "api"));
+    await later.run("compose up -d");
+    expect(await runsOf(later, "compose start")).toEqual([[0, 0, skipped + absent("api")]]);
+  });
+});
+
+test("a start of a project that was deployed in part warns of nothing", async () => {
+  const { run, skep } = await start(db, "web: {image: web}");
+  await run("compose up -d db", "compose stop");
+  expect(await skep("compose start")).toMatchObject({ exit: 0, err: "" });
+});
+
+test("a start keeps the pause of an update that has not reached every replica", async () => {
+  const lines = (n: number, sim: string) =>
+    `web: {image: "web:${n}", labels: {skep.sim: "${sim}"}, scale: 2, deploy: {update_config: {delay: 20s}}}`;
+  const { run, edit, skep, versions } = await start(lines(1, ""));
+  await run("compose up --wait");
+  edit(lines(2, "exit=1@1s"));
+  await run("compose up --wait", "compose stop", "compose start");
+  expect((await skep("service inspect -f {{.UpdateStatus.State}} shop_web")).out).toBe("paused\n");
+  expect(versions()).toContain("web:1");
+});
+
+test("a start still reports a task of its own that crashes", async () => {
+  const { run, skep } = await start('web: {image: web, labels: {skep.sim: "exit=3@1s"}}');
+  await run("compose up -d", "compose restart", "compose stop");
+  expect(await skep("compose start --wait")).toMatchObject({ exit: 1, err: expect.stringContaining("exit (3)") });
+});
+
+test("a rollback does not wait for the sidecar of a stopped owner, which a later start brings up", async () => {
+  const lines = (n: number) => ["vpn: {image: vpn}", `web: {image: "web:${n}", network_mode: "service:vpn"}`];
+  const { run, edit, skep, versions, cluster } = await start(...lines(1));
+  await run("compose up -d");
+  edit(...lines(2));
+  await run("compose up -d", "compose stop vpn");
+  expect(await skep("stack rollback shop")).toMatchObject({ exit: 0, out: expect.stringContaining("stays stopped") });
+  expect(await skep("compose restart web")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("sidecar of shop_vpn"),
+  });
+  await cluster.advance(15 * 60_000);
+  expect([(await skep("compose start --wait")).exit, versions()]).toEqual([0, ["web:1"]]);
+});
+
+// https://github.com/docker-archive/compose-cli/issues/993, https://github.com/docker/compose/issues/6637
+test("down removes paused and stopped services, and a stopped orphan", async () => {
+  const { run, edit, skep, services } = await start(db, "web: {image: web}", "old: {image: old}");
+  await run("compose up -d", "compose stop old db", "compose pause web");
+  edit(db, "web: {image: web}");
+  expect([(await skep("compose down --remove-orphans")).exit, services()]).toEqual([0, []]);
 });
 
 describe("after create", () => {

@@ -6,9 +6,11 @@ import { manualStopError, writtenDataOf } from "../../../model/index.js";
 import { objectName } from "../read/members.js";
 import type { StartRequest } from "../request.js";
 import type { ProjectState } from "./facts.js";
+import { isUnfinished } from "./job-releases.js";
 import { chooseMembers, closureOf, keyOf, type Outline } from "./keys.js";
 import type { DeployedChange, Findings } from "./operations.js";
 import { precededBy } from "./preceded.js";
+import { missingServices, missingText, pausedWarnings, sidecarsWithoutOwner } from "./start-obstacles.js";
 import { hasFinished, isRepeatable } from "./started.js";
 import { type JobVerdicts, judgeJobs } from "./unfinished-jobs.js";
 import { startWaves } from "./waves.js";
@@ -32,13 +34,17 @@ export type StartOperation = DeployedChange & { readonly present: Service };
 export function planStart(project: Outline, request: StartRequest, state: ProjectState): StartPlan {
   const isCompose = request.command === "compose";
   const asked = isCompose ? chooseOfProject(project, request, state) : chooseOfStack(state);
+  const missing = missingServices(project, request, state);
   const jobs = judgeJobs(asked, request, state);
+  const ownerless = sidecarsWithoutOwner(asked, state);
+  // Ending the stop of a completed job runs nothing.
+  const isSpent = (each: Service) => isJob(each.Spec) && !isUnfinished(each, state);
+  const isLeft = (each: Service) =>
+    (jobs.skipped.has(objectName(each)) && !isSpent(each)) || ownerless.has(objectName(each));
   const stuck = closureOf([...jobs.blocked.keys()], (name) =>
     state.history.Services.flatMap(({ Name, After }) => (After?.includes(name) ? Name : [])),
   );
-  const chosen = asked.filter(
-    (each) => !jobs.skipped.has(objectName(each)) && !(each.Stopped && stuck.includes(objectName(each))),
-  );
+  const chosen = asked.filter((each) => !isLeft(each) && !(each.Stopped && stuck.includes(objectName(each))));
   const orphans = isCompose && request.targets.length === 0 ? orphansWithData(chosen, state) : [];
   const others = chosen.filter((each) => !orphans.includes(each));
   const operationsOf = (services: readonly Service[]) =>
@@ -53,8 +59,13 @@ export function planStart(project: Outline, request: StartRequest, state: Projec
     gated: asked.flatMap((each) =>
       jobs.due.has(objectName(each)) ? [objectName(each), precededBy(each.Spec) ?? ""] : [],
     ),
-    failures: [...jobs.blocked.values()],
-    warnings: [...jobs.skipped.values()].flatMap((text) => text ?? []),
+    failures: [...jobs.blocked.values(), ...ownerless.values()],
+    warnings: [
+      // The commands of a stack repeat no completed job anyway.
+      ...asked.flatMap((each) => (isCompose || !isSpent(each) ? (jobs.skipped.get(objectName(each)) ?? []) : [])),
+      ...missing.filter(({ name }) => !jobs.blocked.has(name)).map(missingText),
+      ...(request.verb === "start" ? pausedWarnings(chosen, project.name, state) : []),
+    ],
     refusals: refusalsOf(project, request, asked, state),
   };
 }
@@ -107,7 +118,7 @@ function byDependencies(
   chosen: readonly Service[],
   { verb }: StartRequest,
   { history, declared, convergences }: ProjectState,
-  { due }: JobVerdicts,
+  { due, skipped }: JobVerdicts,
 ): readonly StartOperation[] {
   return chosen.map((present) => {
     const { After = [] } = history.Services.find(({ ID }) => ID === present.ID) ?? {};
@@ -119,7 +130,7 @@ function byDependencies(
       due.get(objectName(present)) === "again" ||
       hasFinished(present, convergences.get(present.ID)) ||
       (verb === "restart" && isRepeatable(present) && !present.Stopped);
-    return operationOf(present, reruns, dependencies);
+    return operationOf(present, reruns && !skipped.has(objectName(present)), dependencies);
   });
 }
 

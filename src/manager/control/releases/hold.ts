@@ -3,7 +3,7 @@
 import { humanDuration, listSome, millis } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { Release, ReleaseOrigin } from "../../../gen/skep/v1/releases.js";
-import { isJob, isStopped, payloadKinds, referencesOf } from "../../../model/index.js";
+import { isStopped, payloadKinds, referencesOf } from "../../../model/index.js";
 import { previewOf } from "../../../store/index.js";
 import { isMinor, memberOf, type Stack } from "./stack.js";
 
@@ -136,8 +136,7 @@ function stopHold(stack: Stack): Hold | undefined {
 /** A start leaves the migration of a failed or undone release stopped, and the next deploy must be able to fix it. */
 function isSkippedMigration(service: Service, stack: Stack): boolean {
   const { releases } = stack;
-  if (!isJob(stack.specOf(service)) || !releases[0]?.services.some(({ after }) => after.includes(service.name)))
-    return false;
+  if (!stack.runsOnce(service)) return false;
   const own = releases.find(({ changed }) => changed.includes(service.name));
   if (own?.result !== "converged") return true;
   return releases.some(({ number, rollbackTo }) => rollbackTo > 0 && rollbackTo < own.number && own.number < number);
