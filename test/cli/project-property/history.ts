@@ -48,9 +48,12 @@ export class History {
     const hasChanged = !isSameRelease(services, this.#own(before));
     const isDeploy = verb === "up" || verb === "deploy" || verb === "create" || verb === "scale";
     if (isDryRun) return;
-    // A release also has the step and the replicas, which this model leaves out.
+    // A release also has the migrations and the replicas, which this model leaves out.
     const replicas = [before, after].map((seen) => seen.services["shop_api"]?.replicas ?? 1);
-    const hasOtherChange = before.step?.settings !== after.step?.settings || replicas[0] !== replicas[1];
+    const hasOtherChange =
+      before.step?.settings !== after.step?.settings ||
+      !isDeepStrictEqual(before.job, after.job) ||
+      replicas[0] !== replicas[1];
     if (this.#project === "shop" && (hasOtherChange || intent.mayFailLate)) return this.#forget();
     if (exit !== 0) return isDeploy ? this.#noteDrift("a refusal", services) : undefined;
     if (verb === "create" || verb === "service rollback" || deletesVolumes) return this.#forget();
@@ -68,9 +71,9 @@ export class History {
     // A service that the other command creates again gets that command's labels, which is a release of its own.
     const isRelabelled = this.#isDown && (verb === "deploy") !== (this.#verb === "deploy");
     if (!isRepeat || this.#isDown) this.#verb = verb;
-    if (verb === "rollback" || this.#hasDrifted || isRelabelled || (isRepeat && this.#target === this.#released))
+    if (verb === "rollback" || this.#hasDrifted || (isRepeat && this.#target === this.#released))
       this.#target = undefined;
-    else if (!isRepeat) this.#target = this.#released;
+    else if (!isRepeat || isRelabelled) this.#target = this.#released;
     this.#cause = this.#isDown ? "down and up" : "a deploy";
     [this.#released, this.#hasDrifted, this.#isDown] = [services, false, false];
     // A release converges only once all its services run.

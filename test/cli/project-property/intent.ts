@@ -20,6 +20,7 @@ export interface Fate {
   readonly settings?: Partial<Settings>;
   readonly replicas?: number;
   readonly isStopped?: boolean | "either";
+  readonly isPaused?: boolean;
   readonly getsNewContainer?: boolean;
   readonly restarts?: boolean;
 }
@@ -39,18 +40,32 @@ export const replicasOf = ({ verb, n }: Command): number => (verb === "scale" ? 
 /** Undefined: the command would wait until its timeout, or has nothing to act on, so the sequence leaves it out. */
 export function intentOf(situation: Situation): Intent | undefined {
   const { verb } = situation.command;
+  if (verb === "pause" || verb === "unpause") return pauseIntent(situation);
+  if (waitsForUnpause(situation)) return undefined;
   if (["up", "deploy", "create", "run", "scale"].includes(verb)) return deployIntent(situation);
   if (verb === "down" || verb === "rm") return removalIntent(situation);
   if (/^(stack )?(stop|kill|start|restart)$/.test(verb)) return stateIntent(situation);
   if (verb === "pull") return { verdict: "succeeds", fates: {} };
-  return verb === "rollback" ? rollbackIntent(situation) : serviceIntent(situation);
+  // history.ts has the rules of a rollback.
+  return verb === "rollback" ? { verdict: "either", fates: {} } : serviceIntent(situation);
 }
 
-/** history.ts has the rules of a rollback. It starts nothing, so it would wait in vain for a sidecar of a stopped owner. */
-function rollbackIntent(situation: Situation): Intent | undefined {
-  const { find, members } = helpersOf(situation);
-  const waits = find("vpn")?.isStopped && members.some((key) => isSidecar(key) && !find(key)?.isStopped);
-  return waits ? undefined : { verdict: "either", fates: {} };
+export const isStartVerb = (verb: Command["verb"]): boolean => /^(stack )?(re)?start$/.test(verb);
+
+/** A paused container is unhealthy, and whoever has paused it may resume it at any time. */
+function waitsForUnpause({ command: { verb, waits }, before }: Situation): boolean {
+  const needsHealth = waits || !["start", "restart", "stop", "stack stop", "kill", "down", "rm", "pull"].includes(verb);
+  return needsHealth && Object.values(before.services).some(({ isPaused }) => isPaused);
+}
+
+function pauseIntent(situation: Situation): Intent {
+  const { verb, names } = situation.command;
+  const { find, fatesOf } = helpersOf(situation);
+  const keys = chosenMembers(situation, names).filter((key) => isRunning(find(key)));
+  return {
+    verdict: verb === "pause" && keys.some((key) => find(key)?.isPaused) ? "is refused" : "succeeds",
+    fates: fatesOf(keys, () => ({ isPaused: verb === "pause" })),
+  };
 }
 
 function deployIntent(situation: Situation): Intent | undefined {
@@ -63,7 +78,8 @@ function deployIntent(situation: Situation): Intent | undefined {
   const lacksOwner = keys.some(isSidecar) && !keys.includes("vpn");
   if (lacksOwner && !isRunning(find("vpn"))) return undefined;
   const isBroken = mistake !== undefined && read.includes("web");
-  const failsStep = mistake === "step" && keys.includes("api") && verb !== "create" && !command.isDryRun;
+  const breaksApi = mistake === "step" || (mistake === "job" && !noDeps);
+  const failsStep = breaksApi && keys.includes("api") && verb !== "create" && !command.isDryRun;
   // The deploy is refused only if it would stop running tasks, or if another service publishes the port.
   if (isBroken && mistake === "reservation" && !(verb !== "run" && isRunning(find("web")))) return undefined;
   if (isBroken && mistake === "port" && !(verb !== "run" && before.services["blog_web"])) return undefined;
@@ -150,21 +166,29 @@ function stateIntent(situation: Situation): Intent | undefined {
     ? members
     : chosenMembers(situation, verb === "start" ? withDependencies(project, names) : names);
   const hasOwner = keys.includes("vpn") || isRunning(find("vpn"));
-  if (verb !== "stop" && keys.some(isSidecar) && !hasOwner) return undefined;
+  const lacksOwner = verb !== "stop" && keys.some(isSidecar) && !hasOwner;
+  // Only a rollback or a deploy can bring back an owner that was removed.
+  if (lacksOwner && !find("vpn")) return undefined;
   const followsOwner = verb === "restart" && names.includes("vpn") && !command.noDeps;
   const hasTwoDatabases = verb !== "stop" && find("db") !== undefined && find("postgres") !== undefined;
   const hasNoContainer = chosenMembers(situation, names).length === 0;
   const startsApi = verb !== "stop" && before.step !== undefined && (names.length === 0 || names.includes("api"));
   const fails = startsApi && (find("api") ? migration.debt === "failing step" : !migration.isComplete);
-  const mayFail = startsApi && migration.debt === "unknown";
+  // A command that waits reports the failed job of a first release.
+  const awaitsJob = verb === "start" && (isWhole || command.waits) && before.job?.fails === true && !find("api");
+  const mayFail = (startsApi && migration.debt === "unknown") || awaitsJob;
   const isOpen = hasNoContainer || namesUnknown(situation) || hasTwoDatabases || mayFail;
   return {
-    verdict: fails ? "is refused" : isOpen ? "either" : "succeeds",
-    mayFailLate: fails || mayFail,
+    verdict: fails || lacksOwner ? "is refused" : isOpen ? "either" : "succeeds",
+    mayFailLate: fails || mayFail || lacksOwner,
     fates: {
       // As in Compose, `network_mode: service:vpn` is a dependency with `restart: true`.
       ...(followsOwner && fatesOf(members.filter(isSidecar), () => ({ isStopped: isByName ? "either" : false }))),
-      ...fatesOf(keys, () => ({ isStopped: verb === "stop", restarts: verb === "restart" })),
+      ...fatesOf(keys, () => ({
+        isStopped: verb === "stop",
+        restarts: verb === "restart",
+        ...(verb !== "start" && { isPaused: false }),
+      })),
     },
   };
 }

@@ -1,6 +1,6 @@
 // The rules for the `pre_start` step of `api`: it runs once for each change, and only for the release that `api` has.
 import type { Container } from "../support/project-swarm.js";
-import { type Debt, isRunning } from "./intent.js";
+import { type Debt, isRunning, isStartVerb } from "./intent.js";
 import { valueIn } from "./observe.js";
 import { differences, type Transition, type Violation } from "./outcome.js";
 
@@ -17,9 +17,10 @@ export class Migration {
   *check(transition: Transition, runs: readonly Container[]): Iterable<Violation> {
     const { command, intent, exit, before, after } = transition;
     const { verb, isDryRun, recreates } = command;
+    if (!transition.project.services["api"]?.step) return;
     const api = after.services["shop_api"];
     const isDeployed = intent.fates["shop_api"]?.isDeployed === true && !isDryRun;
-    const isStart = /(^| )(re)?start$/.test(verb) && !verb.startsWith("service");
+    const isStart = isStartVerb(verb);
     const isChanged = after.step?.settings !== this.#done || recreates === true;
     const mayRun = isDeployed ? isChanged && verb !== "create" : isStart && this.debt !== "none";
     if (runs.length > Number(mayRun))

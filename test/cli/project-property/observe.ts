@@ -20,6 +20,7 @@ export interface SeenService {
   readonly mounted: string | undefined;
   readonly replicas: number;
   readonly isStopped: boolean;
+  readonly isPaused: boolean;
   readonly containers: readonly Container[];
   /** The version of the project files that its container sees. */
   readonly files: string | undefined;
@@ -36,6 +37,8 @@ export interface Seen {
   readonly services: Services;
   /** The job of the step of `api`, which is not among the services. */
   readonly step: { readonly settings: string; readonly fails: boolean } | undefined;
+  /** The job that `api` waits for, which is not among them either. */
+  readonly job: { readonly image: string; readonly env: readonly string[]; readonly fails: boolean } | undefined;
   /** The image of each service that `run` has created without replicas, by full name. */
   readonly placeholders: Readonly<Record<string, string>>;
   readonly volumes: readonly string[];
@@ -43,20 +46,29 @@ export interface Seen {
 }
 
 export const stepName = "shop_api-pre-start-1";
+export const jobName = "shop_migrate";
 
-export async function observe(swarm: Swarm): Promise<Seen> {
+export async function observe(swarm: Pick<Swarm, "get" | "running" | "volumes" | "root">): Promise<Seen> {
   const list = async <T>(path: string) => (await swarm.get(path)) as readonly T[];
   const allNetworks = await list<Network>("/networks");
   const networks = allNetworks.map(({ Name, Id }) => `${Name}=${Id}`).sort();
   const proxy = allNetworks.find(({ Name }) => Name === "proxy")?.Id;
   const all = await list<Service>("/services");
   // `run` may leave a service without replicas.
-  const services = all.filter(({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0 && Spec.Name !== stepName);
+  const services = all.filter(
+    ({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0 && Spec.Name !== stepName && Spec.Name !== jobName,
+  );
   const job = all.find(({ Spec }) => Spec.Name === stepName)?.Spec.TaskTemplate.ContainerSpec ?? undefined;
   const defaults = all.find(({ Spec }) => Spec.Name === stepName)?.Spec.Labels?.["skep.stack.defaults"];
   const step = job && {
     settings: JSON.stringify([job.Image, job.Env, job.Args, job.Mounts, job.Healthcheck, job.Labels, defaults]),
     fails: job.Args?.[0] === "false",
+  };
+  const migrate = all.find(({ Spec }) => Spec.Name === jobName)?.Spec.TaskTemplate.ContainerSpec ?? undefined;
+  const awaited = migrate && {
+    image: migrate.Image ?? "",
+    env: migrate.Env ?? [],
+    fails: migrate.Args?.[0] === "false",
   };
   const configs: Payload[] = [];
   for (const id of services.flatMap((each) => configIdOf(each) ?? []))
@@ -93,6 +105,7 @@ export async function observe(swarm: Swarm): Promise<Seen> {
         mounted: Mounts?.find(({ Target }) => Target === "/assets")?.Source,
         replicas: Spec.Mode.Replicated?.Replicas ?? 1,
         isStopped: Stopped === true,
+        isPaused: containers.some(({ isPaused }) => isPaused),
         containers,
         files: containers[0] && filesIn(containers[0]),
         address: Endpoint.VirtualIPs?.find(({ NetworkID }) => NetworkID === proxy)?.Addr,
@@ -105,7 +118,14 @@ export async function observe(swarm: Swarm): Promise<Seen> {
       .filter(({ Spec }) => Spec.Mode.Replicated?.Replicas === 0)
       .map(({ Spec }) => [Spec.Name, Spec.TaskTemplate.ContainerSpec?.Image]),
   );
-  return { services: Object.fromEntries(services.map(see)), step, placeholders, volumes: swarm.volumes(), networks };
+  return {
+    services: Object.fromEntries(services.map(see)),
+    step,
+    job: awaited,
+    placeholders,
+    volumes: swarm.volumes(),
+    networks,
+  };
 }
 
 export const valueIn = (env: readonly string[]) => env.find((line) => line.startsWith("V="))?.slice(2);

@@ -62,6 +62,7 @@ function* fateViolations(name: string, fate: Fate | undefined, { before, after }
     yield* differences(rule, `${name}.isStopped`, now.isStopped, fate?.isStopped ?? old?.isStopped);
   if (fate?.replicas || !fate?.isDeployed)
     yield* differences(rule, `${name}.replicas`, now.replicas, fate?.replicas ?? old?.replicas);
+  if (fate?.isPaused !== undefined) yield* differences(rule, `${name}.isPaused`, now.isPaused, fate.isPaused);
   if (!old || !isRunning(old) || !isRunning(now)) return;
   const isReplaced = !now.containers.some(({ name }) => old.containers.some((each) => each.name === name));
   const hasNewOwner = isSidecar(name) && taskOf(before.services[owner]) !== taskOf(after.services[owner]);

@@ -19,7 +19,11 @@ interface ServiceFile {
   /** Whether it has an env file, and joins the external network `proxy`. */
   readonly isFront?: true;
   /** The version of its `pre_start` step. Such a service also mounts the image `assets:1`. */
-  readonly step?: number;
+  readonly step?: number | undefined;
+  /** Whether it waits for the job `migrate`, which has its image and its variable. */
+  readonly hasJob?: boolean;
+  /** Whether an update waits for its task to stay up, so that a crash pauses the update. */
+  readonly isMonitored?: true;
 }
 
 export interface Project {
@@ -53,6 +57,24 @@ export const derivedShop: Project = {
     relay: { image: "relay:1", value: 1, owner: "vpn", port: "8090" },
   },
 };
+
+/** The same project with one or both kinds of migration. */
+export const migratingShop = (kinds: readonly ("step" | "job")[]): Project => ({
+  ...shop,
+  services: {
+    db: { image: "pg:1", value: 1, volume: "pg1" },
+    api: {
+      image: "api:1",
+      value: 1,
+      needs: "db",
+      step: kinds.includes("step") ? 1 : undefined,
+      hasJob: kinds.includes("job"),
+    },
+    worker: { image: "worker:1", value: 1, isMonitored: true },
+    vpn: { image: "vpn:1", value: 1 },
+    client: { image: "client:1", value: 1, owner: "vpn" },
+  },
+});
 
 export const blog: Project = {
   name: "blog",
@@ -95,8 +117,8 @@ export const edits = {
 
 /** Each makes `web` impossible to deploy. */
 export const mistakes = ["reservation", "image", "env file", "secret", "port"] as const;
-/** `step` makes the step of `api` fail. */
-export type Mistake = (typeof mistakes)[number] | "step";
+/** `step` and `job` make that migration of `api` fail. */
+export type Mistake = (typeof mistakes)[number] | "step" | "job";
 
 /** The files of a checkout, by name. */
 export function filesOf(project: Project, mistake?: Mistake): Readonly<Record<string, string | undefined>> {
@@ -111,6 +133,7 @@ export function filesOf(project: Project, mistake?: Mistake): Readonly<Record<st
     ...Object.entries(services).map(
       ([key, each]) => `  ${key}: ${flow(keysOf(each, each.isFront || each.step ? mistake : undefined))}`,
     ),
+    ...(services["api"]?.hasJob ? [`  migrate: ${flow(jobOf(services["api"], mistake))}`] : []),
     `volumes: ${flow(Object.fromEntries(volumes))}`,
     "networks: {proxy: {external: true}}",
     ...(config ? [`configs: {settings: {content: "${config}"}}`] : []),
@@ -124,26 +147,35 @@ export function filesOf(project: Project, mistake?: Mistake): Readonly<Record<st
   };
 }
 
+function jobOf({ image, value, needs }: ServiceFile, mistake: Mistake | undefined): object {
+  const command = [mistake === "job" ? "false" : "true", "migrate"];
+  return { image, environment: [`V=${value}`], command, depends_on: [needs], restart: "no" };
+}
+
 function keysOf(service: ServiceFile, mistake: Mistake | undefined): object {
   const { image, value, needs, owner, hasProfile, port, allow, volume, directory, config, isFront, step } = service;
+  const { hasJob, isMonitored } = service;
   const mounts = [
     // The simulator's checks take a service's first mount for a named volume.
     ...(volume ? [`${volume}:/data`] : [{ type: "tmpfs", target: "/t" }]),
     ...(directory ? [directory === "app" ? "./app:/app" : "./conf:/conf:ro"] : []),
-    ...(step ? [{ type: "image", source: "assets:1", target: "/assets" }] : []),
+    ...(step || hasJob ? [{ type: "image", source: "assets:1", target: "/assets" }] : []),
   ];
   return {
     image,
     environment: [`V=${value}`],
-    ...((volume || directory || step) && { volumes: mounts }),
+    ...((volume || directory || step || hasJob) && { volumes: mounts }),
     ...(step && { pre_start: [{ command: [mistake === "step" ? "false" : "true", String(step)] }] }),
     ...(needs && { depends_on: [needs] }),
+    ...(hasJob && {
+      depends_on: { db: { condition: "service_started" }, migrate: { condition: "service_completed_successfully" } },
+    }),
     ...(owner && { network_mode: `service:${owner}` }),
     ...(hasProfile && { profiles: ["tools"] }),
     ...(port && { ports: [`${port}:80`] }),
     deploy: {
       // Waiting for a task to stay up takes most of a simulated deploy's processor time.
-      update_config: { monitor: "1ms" },
+      update_config: { monitor: isMonitored ? "2s" : "1ms" },
       ...(allow && { labels: ["skep.http=http://shop.test:81", `skep.http.allow=${allow}`] }),
       ...(mistake === "reservation" && { resources: { reservations: { memory: "9000G" } } }),
     },

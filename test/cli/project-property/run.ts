@@ -4,12 +4,14 @@ import { messageOf } from "../../../src/base/index.js";
 import { shrinker } from "../../../src/sim/shrink.js";
 import { digestOf, type Swarm, startSwarm } from "../support/project-swarm.js";
 import { History } from "./history.js";
-import { intentOf, replicasOf, type Situation, settingsOf } from "./intent.js";
+import { intentOf, isRunning, replicasOf, type Situation, settingsOf } from "./intent.js";
 import { Memory } from "./memory.js";
 import { Migration } from "./migration.js";
-import { observe, stepName, valueIn } from "./observe.js";
+import { Names } from "./names.js";
+import { observe, type Seen, stepName, valueIn } from "./observe.js";
 import { differences, outcomeViolations, type Transition, type Violation } from "./outcome.js";
 import { blog, databaseOf, edits, filesOf, type Project } from "./projects.js";
+import { Starts } from "./starts.js";
 import type { Checkout, Command, Step } from "./steps.js";
 
 interface Failure extends Violation {
@@ -28,21 +30,32 @@ interface Result {
 /** Long enough for the nodes to follow a command. */
 const settleMs = 4_000;
 
+export interface Setting {
+  readonly project: Project;
+  /** The project's name in the swarm. */
+  readonly name: string;
+}
+
 /** Stops at the first violation. */
-export async function runSteps(steps: readonly Step[], shop: Project): Promise<Result> {
+export async function runSteps(steps: readonly Step[], { project: shop, name }: Setting): Promise<Result> {
   const swarm = await startSwarm();
   const checkouts: Record<Checkout, Project> = { a: shop, b: shop, blog };
   const modelOf = (name: string) => ({ history: new History(name), memory: new Memory() });
   const models = { shop: modelOf("shop"), blog: modelOf("blog") };
-  const script = new Script(swarm);
+  const names = new Names(name);
+  const view = names.view(swarm);
+  const script = new Script(swarm, names);
+  const starts = new Starts();
   const migration = new Migration();
   let commands = 0;
   await script.run("network create --driver overlay proxy");
-  let before = await observe(swarm);
+  let before = await observe(view);
   for (const [at, step] of steps.entries()) {
     if (step.kind === "edit") checkouts[step.checkout] = edited(checkouts[step.checkout], step);
     else if (step.kind === "git pull") checkouts[step.checkout] = checkouts[step.checkout === "a" ? "b" : "a"];
     else if (step.kind === "publish") script.comment(`The registry gets build ${++swarm.registry.build} of every tag.`);
+    else if (step.kind === "crash" && isCalm(before))
+      before = await crash(step, script, swarm).then(() => observe(view));
     if (step.kind !== "command") continue;
     const project = checkouts[step.checkout];
     const command = { ...step, names: step.names.map((key) => keyIn(project, key)) };
@@ -56,13 +69,22 @@ export async function runSteps(steps: readonly Step[], shop: Project): Promise<R
         failure: { rule: "the simulator's checks hold", detail: performed, script: script.text(), at },
         commands,
       };
-    const { exit, violations, stepRuns } = performed;
-    const transition: Transition = { ...situation, intent, exit, after: await observe(swarm) };
+    const { exit, violations } = performed;
+    const transition: Transition = { ...situation, intent, exit, after: await observe(view) };
+    // Only now are the names of new services known.
+    const started = performed.started.map(names.container);
+    const ending = {
+      started,
+      output: names.shown(performed.output),
+      running: performed.running.map((each) => names.shown(each)),
+    };
+    const stepRuns = started.filter(({ service }) => service === stepName);
     const [violation] = [
       ...outcomeViolations(transition),
       ...history.violations(transition),
       ...memory.check(transition, history.target, swarm.registry.build),
       ...migration.check(transition, stepRuns),
+      ...(step.checkout === "blog" ? [] : starts.check(transition, ending)),
       ...violations,
     ];
     if (violation) return { failure: { ...violation, script: script.text(), at }, commands };
@@ -81,19 +103,38 @@ export const shrink = shrinker<{ readonly steps: readonly Step[] }, Failure>({
   simplifications: [],
 });
 
+const isCalm = ({ services }: Seen): boolean =>
+  isRunning(services["shop_worker"]) && !Object.values(services).some(({ isPaused }) => isPaused);
+
+async function crash({ isRestart, stops }: Extract<Step, { kind: "crash" }>, script: Script, swarm: Swarm) {
+  script.comment("The data of worker breaks, so that it crashes.");
+  swarm.crashing.add("worker");
+  if (isRestart) await script.run("compose -p shop restart worker");
+  else
+    for (const { id, image } of swarm.running())
+      if (image.startsWith("worker:")) await swarm.cluster.do(swarm.crash(id));
+  await swarm.cluster.advance(2 * settleMs);
+  if (stops) await script.run("compose -p shop stop worker");
+  script.comment("The user repairs the data.");
+  swarm.crashing.clear();
+  await swarm.cluster.advance(stops ? settleMs : 6 * settleMs);
+  swarm.starts.length = 0;
+}
+
 /** Runs the command, and checks what is visible only while it runs. */
 async function perform({ command, project, before }: Situation, script: Script, swarm: Swarm) {
   const { verb, checkout, names, isByName, isDryRun, mistake } = command;
   const rollbackTarget = async () =>
-    /release \d+/.exec((await swarm.skep(`stack rollback --plan ${project.name}`)).out)?.[0];
+    /release \d+/.exec((await script.read(`stack rollback --plan ${project.name}`)).out)?.[0];
   const keepsTarget = verb === "run" || isDryRun;
   const target = keepsTarget && (await rollbackTarget());
   if (!isByName && !/^(rollback|service|stack)/.test(verb)) script.save(checkout, filesOf(project, mistake));
   const tag = before.services[`${project.name}_${names[0]}`]?.settings.tag;
   const exit = await script.run(lineOf(command, project.name, `${tag}@${digestOf(1)}`));
+  const running = swarm.running().map(({ service }) => service);
   await swarm.cluster.advance(settleMs);
   // `up -d` leaves the result to the leader, and a release that the next one supersedes is no target for a rollback.
-  const newestResult = async () => (await swarm.skep(`stack history --format {{.Result}} ${project.name}`)).out;
+  const newestResult = async () => (await script.read(`stack history --format {{.Result}} ${project.name}`)).out;
   if ((verb === "up" || verb === "scale") && (await newestResult()).startsWith("deploying"))
     await swarm.cluster.advance(3 * settleMs);
   const violations: Violation[] = [];
@@ -110,7 +151,7 @@ async function perform({ command, project, before }: Situation, script: Script, 
   const runs = swarm.runs.splice(0).map((each) => ({ image: each.image.split("@")[0], value: valueIn(each.env) }));
   const hasRun = verb === "run" && exit === 0 && !isDryRun;
   violations.push(...differences("a run uses the current file", "runs", runs, hasRun ? [{ image, value }] : []));
-  const stepRuns = swarm.starts.flatMap(({ started }) => (started.service === stepName ? started : []));
+  const started = swarm.starts.map((each) => each.started);
   for (const { started, beside } of swarm.starts.splice(0)) {
     const rival = beside.find(({ volumes }) => started.image.startsWith("pg:") && volumes[0] === started.volumes[0]);
     if (rival)
@@ -119,7 +160,7 @@ async function perform({ command, project, before }: Situation, script: Script, 
         detail: `${started.service} started beside ${rival.service}`,
       });
   }
-  return { exit, violations, stepRuns };
+  return { exit, violations, started, running, output: script.output };
 }
 
 function lineOf(command: Command, project: string, firstBuild: string): string {
@@ -150,6 +191,7 @@ function lineOf(command: Command, project: string, firstBuild: string): string {
     command.isDryRun && "--dry-run",
     verb,
     verb === "up" && (command.waits ? "--wait" : "-d"),
+    verb === "start" && command.waits && "--wait",
     verb === "run" && "--interactive=false",
     verb === "rm" && "--stop --force",
     command.noDeps && "--no-deps",
@@ -170,14 +212,18 @@ class Script {
   readonly #swarm: Swarm;
   readonly #lines: string[] = [];
   readonly #files = new Map<string, string | undefined>();
-  #output = "";
+  readonly #names: Names;
+  /** That of the last command. */
+  output = "";
 
-  constructor(swarm: Swarm) {
+  constructor(swarm: Swarm, names: Names) {
+    this.#names = names;
     this.#swarm = swarm;
   }
 
   save(checkout: string, files: Readonly<Record<string, string | undefined>>): void {
-    for (const [name, text] of Object.entries(files)) {
+    for (const [name, shown] of Object.entries(files)) {
+      const text = shown && this.#names.real(shown);
       const path = `${checkout}/${name}`;
       if (![...this.#files.keys()].some((each) => each.startsWith(`${checkout}/`)))
         this.#lines.push(`git init -q ${checkout}; mkdir ${checkout}/app ${checkout}/conf   # and commit each edit`);
@@ -189,11 +235,16 @@ class Script {
     }
   }
 
+  /** Runs a command that the script leaves out. */
+  read(line: string) {
+    return this.#swarm.skep(this.#names.real(line));
+  }
+
   async run(line: string): Promise<number> {
-    this.#lines.push(`skep ${line}`);
-    const { exit, out, err } = await this.#swarm.skep(line);
+    this.#lines.push(`skep ${this.#names.real(line)}`);
+    const { exit, out, err } = await this.read(line);
     if (exit !== 0) this.comment(`It exits with ${exit}.`);
-    this.#output = out + err;
+    this.output = out + err;
     return exit;
   }
 
@@ -204,7 +255,7 @@ class Script {
   text(): string {
     return [
       ...this.#lines,
-      ...this.#output
+      ...this.output
         .trimEnd()
         .split("\n")
         .map((line) => `#> ${line}`),

@@ -1,6 +1,6 @@
 // Draws the steps of a sequence. A step makes sense after any other, so the shrinker can drop each one.
 import { SeededRandom } from "../../../src/sim/index.js";
-import { derivedShop, type edits, type Mistake, mistakes, type Project, shop } from "./projects.js";
+import { derivedShop, type edits, type Mistake, migratingShop, mistakes, type Project, shop } from "./projects.js";
 
 /** `a` and `b` are two checkouts of the project `shop`. */
 export type Checkout = "a" | "b" | "blog";
@@ -8,7 +8,7 @@ export type Checkout = "a" | "b" | "blog";
 const composeVerbs = ["up", "create", "run", "rm", "down", "restart", "stop", "start", "pull"] as const;
 type ServiceVerb = "service update" | "service pin" | "service restart" | "service rollback" | "service rm";
 type StackVerb = "deploy" | "rollback" | "stack stop" | "stack start" | "stack restart";
-type Verb = (typeof composeVerbs)[number] | "scale" | "kill" | StackVerb | ServiceVerb;
+type Verb = (typeof composeVerbs)[number] | "scale" | "kill" | "pause" | "unpause" | StackVerb | ServiceVerb;
 
 export interface Command {
   readonly kind: "command";
@@ -42,6 +42,8 @@ export type Step =
     }
   /** Gives a checkout the files of the other. */
   | { readonly kind: "git pull"; readonly checkout: "a" | "b" }
+  /** `worker` keeps crashing from a restart on, or by itself. The user repairs its data, perhaps after a stop. */
+  | { readonly kind: "crash"; readonly isRestart: boolean; readonly stops: boolean }
   /** The registry gets a new build under every tag. */
   | { readonly kind: "publish" };
 
@@ -85,10 +87,13 @@ export interface Shape {
   readonly verbs: Weights<Verb>;
   readonly keys: Weights<string>;
   readonly edits: Weights<keyof typeof edits>;
+  readonly mistakes: readonly Mistake[];
+  /** Whether most commands stop and start services, and a service may crash. */
+  readonly isAboutStarts?: true;
 }
 
 export const shapes = {
-  files: { project: shop, verbs, keys, edits: editKinds },
+  files: { project: shop, verbs, keys, edits: editKinds, mistakes },
   derived: {
     project: derivedShop,
     verbs: {
@@ -108,8 +113,34 @@ export const shapes = {
     },
     keys: { api: 4, client: 2, relay: 2, vpn: 1, db: 1 },
     edits: { image: 3, variable: 2, step: 2, allowlist: 1, port: 3, "relay port": 3 },
+    mistakes: ["step"],
   },
 } as const satisfies Record<string, Shape>;
+
+export const startsShape = (kinds: readonly ("step" | "job")[]): Shape => ({
+  project: migratingShop(kinds),
+  verbs: {
+    up: 9,
+    deploy: 1,
+    rollback: 5,
+    stop: 6,
+    start: 6,
+    restart: 4,
+    pause: 2,
+    unpause: 1,
+    kill: 1,
+    down: 2,
+    pull: 1,
+    "stack stop": 1,
+    "stack start": 2,
+    "stack restart": 1,
+    "service rollback": 1,
+  },
+  keys: { api: 4, client: 3, vpn: 3, db: 1, worker: 1 },
+  edits: { image: 3, variable: 2 },
+  mistakes: kinds,
+  isAboutStarts: true,
+});
 
 const concernedBy: Partial<Record<keyof typeof edits, string>> = {
   app: "web",
@@ -128,6 +159,7 @@ export function drawSteps(seed: number, commands: number, shape: Shape): readonl
   const random = new SeededRandom(seed);
   const first = { kind: "command", checkout: "a", names: [], n: 0 } as const;
   const steps: Step[] = [];
+  if (shape.isAboutStarts) return drawStarts(random, commands, shape);
   const hasStep = shape.project.services["api"] !== undefined;
   if (!hasStep && random.chance(0.5)) steps.push({ ...first, verb: "up", checkout: "blog" });
   if (random.chance(0.8)) steps.push({ ...first, verb: random.chance(0.8) ? "up" : "deploy" });
@@ -143,6 +175,43 @@ export function drawSteps(seed: number, commands: number, shape: Shape): readonl
     const next = checkout === "blog" && command.verb !== "down" ? undefined : followerOf(command);
     if (next && random.chance(0.6)) steps.push(next === "restart" ? draw(next) : { ...first, verb: next, checkout });
     if (next === "stop" && steps.at(-1) !== command) steps.push(draw(random.pick(["start", "stack start", "restart"])));
+  }
+  return steps;
+}
+
+/** Each state that a deploy, a rollback or a crash leaves meets the next commands with or without a stop between. */
+function drawStarts(random: SeededRandom, commands: number, shape: Shape): readonly Step[] {
+  const steps: Step[] = [];
+  const draw = (verb?: Verb) => drawCommand(random, shape, "a", steps.length + 2, verb);
+  const plain = (verb: Verb, ...names: string[]): Command => ({ kind: "command", verb, checkout: "a", names, n: 0 });
+  const edit = (key: string): Step => ({
+    kind: "edit",
+    checkout: "a",
+    edit: pick(random, shape.edits),
+    key,
+    n: steps.length + 2,
+  });
+  const up = (): Command => ({ ...plain("up"), mistake: random.chance(0.3) ? random.pick(shape.mistakes) : undefined });
+  const start = () => draw(pick<Verb>(random, { start: 4, restart: 2, "stack start": 1 }));
+  steps.push(up());
+  while (steps.filter(({ kind }) => kind === "command").length < commands * 1.5) {
+    const story = pick(random, { release: 4, crash: 1, any: 7 });
+    if (story === "release") {
+      for (const key of random.pick([["api"], ["api"], ["client"], ["api", "client"]]) ?? []) steps.push(edit(key));
+      steps.push(up());
+      if (random.chance(0.4)) steps.push(plain("stop", ...(random.pick([[], ["api"], ["vpn"], ["vpn"]]) ?? [])));
+      if (random.chance(0.4)) steps.push(plain("rollback"));
+      steps.push(start());
+    } else if (story === "crash") {
+      steps.push({ kind: "crash", isRestart: random.chance(0.6), stops: random.chance(0.7) });
+      steps.push({ ...plain("start", "worker"), waits: random.chance(0.5) });
+    } else {
+      if (random.chance(0.15)) steps.push(drawEdit(random, shape, "a", steps.length + 2));
+      const command = draw();
+      steps.push(command);
+      if (command.verb === "down") steps.push(up());
+      if (command.verb === "pause") steps.push(draw(random.pick(["start", "restart", "stop"])), plain("unpause"));
+    }
   }
   return steps;
 }
@@ -173,12 +242,12 @@ function drawCommand(random: SeededRandom, shape: Shape, checkout: Checkout, n: 
     noDeps: names.length > 0 && may(0.5, "up", "run"),
     hasProfile: !isByName && may(0.12, "deploy", ...composeVerbs),
     prunes: may(0.4, "up", "deploy", "down", "create"),
-    waits: may(0.3, "up"),
+    waits: may(0.3, "up") || (shape.isAboutStarts && may(0.3, "start")),
     recreates: may(0.06, "up"),
     deletesVolumes: names.length === 0 && may(0.35, "down"),
     isDryRun: may(0.1, "up", "deploy", "create", "run", "down", "rm"),
     isByName,
-    mistake: hasMistake ? random.pick<Mistake>(shape.project === shop ? mistakes : ["step"]) : undefined,
+    mistake: hasMistake ? random.pick(shape.mistakes) : undefined,
   };
   const set = Object.fromEntries(Object.entries(flags).filter(([, value]) => value));
   return { kind: "command", verb, checkout, names, n, ...set };

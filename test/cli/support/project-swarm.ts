@@ -23,6 +23,7 @@ export interface Container {
   readonly image: string;
   readonly env: readonly string[];
   readonly isHealthy: boolean;
+  readonly isPaused: boolean;
   readonly volumes: readonly string[];
   /** The host's paths that it mounts. */
   readonly paths: readonly string[];
@@ -57,6 +58,7 @@ export async function startSwarm() {
       image: config.Image,
       env: config.Env ?? [],
       isHealthy: phase.kind === "running" && phase.health?.status === "healthy",
+      isPaused: phase.kind === "running" && phase.isPaused === true,
       paths: binds.map(({ Source = "" }) => Source),
       volumes: mounts.flatMap(({ Type, Source = "" }) => (Type === "volume" ? Source : [])),
       files: Object.fromEntries(binds.map(({ Source = "", Target }) => [Target, sent.versionIn(Source)])),
@@ -70,10 +72,14 @@ export async function startSwarm() {
   const runs: Container[] = [];
   /** Each container that has started, with those that ran at that moment. */
   const starts: { readonly started: Container; readonly beside: readonly Container[] }[] = [];
+  /** The repositories whose containers crash half a second after their start, as if their data were broken. */
+  const crashing = new Set<string>();
+  const crash = (id: string) => host.engine.kill(id, "KILL", new AbortController().signal).catch(() => undefined);
   const start = host.engine.start.bind(host.engine);
   host.engine.start = async (id, signal) => {
     await start(id, signal);
     starts.push({ started: byId(id), beside: running().filter((each) => each.id !== id) });
+    if (crashing.has(byId(id).image.replace(/:.*/, ""))) cluster.clock.after(500, () => void crash(id));
   };
   await allowRuns(cluster, (id) => runs.push(byId(id)));
 
@@ -91,6 +97,9 @@ export async function startSwarm() {
     root,
     runs,
     starts,
+    crashing,
+    /** Ends a container as if its program had failed. */
+    crash,
     running,
     skep,
     /** Reads a route of the API, which is cheaper than a command. */
