@@ -1,5 +1,6 @@
 // Runs a sequence through the CLI, checks each command against the model, and writes down the script.
 
+import { expect } from "vitest";
 import { messageOf } from "../../../src/base/index.js";
 import { shrinker } from "../../../src/sim/shrink.js";
 import { digestOf, type Swarm, startSwarm } from "../support/project-swarm.js";
@@ -30,14 +31,16 @@ interface Result {
 /** Long enough for the nodes to follow a command. */
 const settleMs = 4_000;
 
-export interface Setting {
+interface Setting {
   readonly project: Project;
   /** The project's name in the swarm. */
   readonly name: string;
+  /** The swarm's defaults version. */
+  readonly defaults: "0.9" | "0.10";
 }
 
 /** Stops at the first violation. */
-export async function runSteps(steps: readonly Step[], { project: shop, name }: Setting): Promise<Result> {
+export async function runSteps(steps: readonly Step[], { project: shop, name, defaults }: Setting): Promise<Result> {
   const swarm = await startSwarm();
   const checkouts: Record<Checkout, Project> = { a: shop, b: shop, blog };
   const modelOf = (name: string) => ({ history: new History(name), memory: new Memory() });
@@ -48,6 +51,7 @@ export async function runSteps(steps: readonly Step[], { project: shop, name }: 
   const starts = new Starts();
   const migration = new Migration();
   let commands = 0;
+  if (defaults !== "0.9") expect(await script.run(`swarm update --defaults ${defaults}`)).toBe(0);
   await script.run("network create --driver overlay proxy");
   let before = await observe(view);
   for (const [at, step] of steps.entries()) {
