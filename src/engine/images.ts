@@ -17,6 +17,8 @@ export interface ImageStore {
   ): Promise<(StoredImage & { readonly labels: Readonly<Record<string, string>> }) | undefined>;
   /** The ids of the images of all containers, also of stopped ones. */
   usedIds(signal: AbortSignal): Promise<readonly string[]>;
+  /** Gives the image a name, which another image then loses. */
+  tag(id: string, name: string, signal: AbortSignal): Promise<void>;
   /** Removes a name or an id, never by force. A missing image is no error. FailedPrecondition: something needs it. */
   remove(nameOrId: string, signal: AbortSignal): Promise<void>;
 }

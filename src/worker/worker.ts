@@ -243,6 +243,7 @@ export class Worker {
         {
           ...modules,
           anonymous,
+          imageTags: this.#imageCollector?.tags,
           running: () => this.#tasks.running,
           paths: () => this.#networks.paths,
           findTask: (taskId) => this.#tasks.find(taskId),

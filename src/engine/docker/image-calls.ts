@@ -28,6 +28,10 @@ export function imageStoreOf(api: EngineApi): ImageStore {
       const labels = Object.entries(object(object(json["Config"])["Labels"]));
       return { ...parseImage(json), labels: Object.fromEntries(labels.map(([key, value]) => [key, text(value)])) };
     },
+    tag: async (id, name, signal) => {
+      const { fromImage: repo, tag } = pullParts(name);
+      await api.send("POST", path`/images/${id}/tag`, { what: `tag image ${name}`, signal, query: { repo, tag } });
+    },
     remove: async (image, signal) => {
       // A parent image may belong to the user.
       const request = { what: `remove image ${image}`, signal, query: { noprune: "1" }, boundMs: bounds.workMs };

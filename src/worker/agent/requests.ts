@@ -9,7 +9,7 @@ import {
   type RequestKind,
   type RequestOf,
 } from "../../model/index.js";
-import { hasTaggedImage } from "../images/tagged.js";
+import { findImage } from "../images/find.js";
 import { AccessLog } from "../sites/access-log.js";
 import { type SitesModules } from "../sites/sites.js";
 import { listLayers, signalTasks, type TaskRequestModules } from "../tasks/requests.js";
@@ -33,6 +33,7 @@ export type RequestHandlers = { readonly [K in RequestKind]: Handler<RequestOf<K
 
 type Modules = Parameters<typeof listCopies>[1] &
   Parameters<typeof pruneVolumes>[1] &
+  Parameters<typeof findImage>[1] &
   CountModules &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
@@ -55,12 +56,7 @@ export function requestHandlers(
     };
   return {
     countTraffic: once(countTraffic),
-    findImage: once(async ({ number, image, isTagged }, { engine }, signal) => ({
-      number,
-      hasImage: await (isTagged ? hasTaggedImage(engine, image, signal) : engine.hasImage(image, signal)).catch(
-        () => undefined,
-      ),
-    })),
+    findImage: once(findImage),
     listCopies: once(listCopies),
     listLayers: once(listLayers),
     listPaths: ({ number }, { answer }) => answer({ number, paths: modules.paths?.().slice(0, pathsMax) ?? [] }),

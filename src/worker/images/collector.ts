@@ -6,6 +6,7 @@ import type { ImageStore, StoredImage } from "../../engine/index.js";
 import type { ImageQuestion, NeededImages } from "../../gen/skep/v1/dispatcher.js";
 import { askedImageKeysMax, type DiskBounds, diskBounds, imageKey, imageMatcher } from "../../model/index.js";
 import { ImageLedger, type LedgerFiles } from "./ledger.js";
+import { ImageTags } from "./tags.js";
 
 const checkEveryMs = 2_000;
 /** Backoff after an image cleanup that left the disk above its limit, unless a pull follows. */
@@ -26,6 +27,7 @@ export interface ImageCollectorModules extends Omit<Environment, "random"> {
 }
 
 export class ImageCollector {
+  readonly tags: ImageTags;
   readonly #modules: ImageCollectorModules;
   readonly #ledger: ImageLedger;
   readonly #loaded: Promise<void>;
@@ -40,6 +42,7 @@ export class ImageCollector {
     this.#modules = modules;
     this.#ledger = new ImageLedger(modules.files);
     this.#loaded = this.#ledger.load();
+    this.tags = new ImageTags(this.#ledger, this.#loaded, modules);
     this.#removed = modules.metrics.counter("skep_worker_images_removed_total", "Old images that this node removed.");
   }
 
@@ -62,6 +65,7 @@ export class ImageCollector {
     await this.#loaded;
     const before = await this.#ledger.reconcile(() => images.list(signal)).catch(() => undefined);
     await pull();
+    await this.tags.handOver(name);
     const id = before && (await images.idOf(name, signal).catch(() => undefined));
     if (!before || !id) return;
     this.#ledger.noteUse(this.#isWanted(), clock.now());

@@ -1,4 +1,5 @@
-// The images that Skep has pulled onto this host. A lost or damaged file only means that those images stay.
+// The images that Skep has pulled onto this host, and the tags that it has given them. After a lost or damaged file,
+// both count as the user's, so those images stay.
 
 import { type Disk, engineNameOf, familiarImage, isRecord, parseImage, tryParseJson } from "../../base/index.js";
 import type { StoredImage } from "../../engine/index.js";
@@ -15,6 +16,8 @@ interface Entry {
   readonly id: string;
   /** The references by which Skep pulled the image. */
   readonly names: readonly string[];
+  /** The tags that Skep has set, as `imageKey` writes them. */
+  readonly tags?: readonly string[];
   /** Wall time. It only orders the images. */
   usedMs: number;
 }
@@ -23,7 +26,7 @@ export class ImageLedger {
   readonly #files: LedgerFiles;
   readonly #entries = new Map<string, Entry>();
   #isSaved = true;
-  #saving: Promise<void> = Promise.resolve();
+  #saving = Promise.resolve(true);
 
   constructor(files: LedgerFiles) {
     this.#files = files;
@@ -35,14 +38,18 @@ export class ImageLedger {
     if (Array.isArray(list)) for (const entry of list.filter(isEntry)) this.#entries.set(entry.id, entry);
   }
 
-  /** Never rejects. After a failure, as on a full disk, the next call writes again. */
-  save(): Promise<void> {
+  /** Resolves with whether the file is up to date. After a failure, as on a full disk, the next call writes again. */
+  save(): Promise<boolean> {
     this.#saving = this.#saving.then(async () => {
-      if (this.#isSaved) return;
+      if (this.#isSaved) return true;
       this.#isSaved = true;
-      await this.#files.replaceFile(fileName, Buffer.from(JSON.stringify([...this.#entries.values()]))).catch(() => {
+      try {
+        await this.#files.replaceFile(fileName, Buffer.from(JSON.stringify([...this.#entries.values()])));
+        return true;
+      } catch {
         this.#isSaved = false;
-      });
+        return false;
+      }
     });
     return this.#saving;
   }
@@ -53,7 +60,41 @@ export class ImageLedger {
     if (before && (!known || before.names.some((each) => imageKey(each) === imageKey(name)))) return;
     if (!known && this.#entries.size >= entriesMax) return;
     const names = [...new Set([...(known?.names ?? []), name])].slice(0, namesMax);
-    this.#entries.set(id, { id, names, usedMs: nowMs });
+    this.#entries.set(id, { ...known, id, names, usedMs: nowMs });
+    this.#isSaved = false;
+  }
+
+  /** The images that Skep has given this tag. There are two only while it moves. */
+  idsTagged(tag: string): readonly string[] {
+    return [...this.#entries.values()].flatMap(({ id, tags }) => (tags?.includes(tag) ? id : []));
+  }
+
+  /** False: Skep has not pulled the image, so it must not tag it. */
+  noteTag(id: string, tag: string): boolean {
+    const entry = this.#entries.get(id);
+    const tags = [...new Set([...(entry?.tags ?? []), tag])];
+    if (entry === undefined || tags.length > namesMax) return false;
+    this.#replace({ ...entry, tags });
+    return true;
+  }
+
+  /** The tag has moved to the image `except`. */
+  forgetTag(tag: string, except: string): void {
+    for (const entry of [...this.#entries.values()])
+      if (entry.id !== except && entry.tags?.includes(tag))
+        this.#replace({ ...entry, tags: entry.tags.filter((each) => each !== tag) });
+  }
+
+  /** Treats a tag that Skep has set like one that it has pulled. Returns whether there was such a tag. */
+  handOver(tag: string): boolean {
+    const tagged = [...this.#entries.values()].filter(({ tags }) => tags?.includes(tag));
+    for (const { tags = [], names, ...entry } of tagged)
+      this.#replace({ ...entry, names: [...names, tag].slice(0, namesMax), tags: tags.filter((each) => each !== tag) });
+    return tagged.length > 0;
+  }
+
+  #replace(entry: Entry): void {
+    this.#entries.set(entry.id, entry);
     this.#isSaved = false;
   }
 
@@ -82,10 +123,10 @@ export class ImageLedger {
   }
 }
 
-/** Whether Skep pulled all of its names. A pull by tag also gives the image a digest in the same repository. */
+/** Whether Skep pulled or set all of its names. A pull by tag also gives the image a digest in the same repository. */
 function isOwn({ names }: StoredImage, entry: Entry | undefined): boolean {
   if (entry === undefined) return false;
-  const keys = entry.names.map(imageKey);
+  const keys = [...entry.names.map(imageKey), ...(entry.tags ?? [])];
   const repositories = entry.names.map(repositoryOf);
   return names.every((name) =>
     name.includes("@") ? repositories.includes(repositoryOf(name)) : keys.includes(imageKey(name)),
@@ -99,5 +140,6 @@ function repositoryOf(name: string): string {
 
 function isEntry(value: unknown): value is Entry {
   if (!isRecord(value) || typeof value["id"] !== "string" || typeof value["usedMs"] !== "number") return false;
-  return Array.isArray(value["names"]) && value["names"].every((name) => typeof name === "string");
+  const isTexts = (list: unknown) => Array.isArray(list) && list.every((name) => typeof name === "string");
+  return isTexts(value["names"]) && isTexts(value["tags"] ?? []);
 }

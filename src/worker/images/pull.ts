@@ -72,7 +72,7 @@ export interface ImageUser {
 
 interface ImagesModules extends EngineModules {
   /** Absent: this node removes no images. */
-  readonly imageCollector?: Pick<ImageCollector, "removal" | "recording"> | undefined;
+  readonly imageCollector?: Pick<ImageCollector, "removal" | "recording" | "tags"> | undefined;
 }
 
 export class Images {
@@ -102,7 +102,7 @@ export class Images {
       if (await orAborted(this.#hasImage(image), user.signal)) return create();
       throw new SwarmError("NotFound", `No such image: ${image}: the service has pull_policy: never`);
     }
-    if (this.#isUnresponsive(image) || isPulledOnce(user.wanted)) {
+    if (this.#isUnresponsive(image) || (await this.#mayUseLocal(user.wanted, user.signal))) {
       await this.#pullIfMissing(image, user);
       return platform ? this.#createOrPull(user, create) : create();
     }
@@ -138,10 +138,20 @@ export class Images {
     if (removal) await orAborted(removal, signal);
     if (isImageId(image) || this.#isUnresponsive(image) || wanted.policy === "never") return;
     if (this.#backoffError(wanted)) return;
-    if (isPulledOnce(wanted) && (await orAborted(this.#hasImage(image), signal))) return;
+    if ((await this.#mayUseLocal(wanted, signal)) && (await orAborted(this.#hasImage(image), signal))) return;
     const pull = this.#getOrStartPull(wanted, Number.POSITIVE_INFINITY, reuseMs);
     pull.isAhead ||= pull.waiterCount === 0;
     await this.#withWaiter(pull, image, { onProgress: () => {} }, () => orAborted(pull.ended, signal));
+  }
+
+  /** Call it once the task's container exists. Never rejects. */
+  async noteContainer(task: TaskAssignment, signal: AbortSignal): Promise<void> {
+    await this.#modules.imageCollector?.tags.noteContainer(task, signal);
+  }
+
+  /** A tag that Skep has set for another service does not spare this one its pull. */
+  async #mayUseLocal(wanted: PrePull, signal: AbortSignal): Promise<boolean> {
+    return isPulledOnce(wanted) && !(await this.#modules.imageCollector?.tags.isOwn(wanted.image, signal));
   }
 
   #isUnresponsive(image: string): boolean {

@@ -169,6 +169,7 @@ export class TaskActions {
         throw error;
       }),
     );
+    await images.noteContainer(task.assignment, task.calls);
   }
 
   async #create(plain: CreateContainer): Promise<void> {

@@ -161,6 +161,39 @@ onRealHosts("images from a registry", () => {
     expect([ran.code, ran.stderr]).toEqual([0, expect.stringContaining("Using your Docker login")]);
   });
 
+  // https://github.com/moby/moby/issues/31252
+  test("compose tags a pulled image, unless the tag is the user's, and the tag chooses no image", async () => {
+    const image = `${registry}/tagged:2`;
+    const service = { image, deploy: { placement: { constraints: ["node.hostname==h2"] } } };
+    const onNode = async (line: string) =>
+      (await hosts.host(2).docker(line.split(" "), { to: "engine", mayFail: true })).stdout.trim();
+    const tagged = () => onNode(`image inspect -f {{.Id}} ${image}`);
+    const publish = async (build: string) => {
+      await docker(["import", "-c", 'CMD ["/bin/serve"]', "-c", `ENV BUILD=${build}`, await tarOf(web("1")), image]);
+      await docker(["push", image]);
+      await docker(["rmi", image]);
+    };
+    const up = async () => {
+      const { code, stderr } = await compose("up -d", service);
+      expect(code, stderr).toBe(0);
+      return onNode(`inspect -f {{.Image}} ${await onNode("ps -q")}`);
+    };
+    await publish("1");
+    const first = await up();
+    expect([first, await tagged()]).toEqual([expect.stringMatching(/^sha256:/), first]);
+    await compose("down -v", service);
+    await onNode("image prune -f");
+    expect(await tagged()).toBe(first);
+    await publish("2");
+    const second = await up();
+    expect([second === first, await tagged()]).toEqual([false, second]);
+    await onNode(`tag web:1 ${image}`);
+    await publish("3");
+    await compose("pull", service);
+    expect([first, second]).not.toContain(await up());
+    expect(await tagged()).toBe(await onNode("image inspect -f {{.Id}} web:1"));
+  });
+
   test("compose refuses another processor's image, runs it with the key platform, and names the emulator", async () => {
     const image = await pushForeignImage();
     expect((await compose("up -d", { image })).stderr).toMatch(/no matching manifest.*'platform: linux\/s390x'/);

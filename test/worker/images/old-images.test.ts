@@ -1,10 +1,13 @@
-// Which images a node removes, against an engine in memory on which each image takes a tenth of the disk.
+// Which images a node tags and removes, against an engine in memory on which each image takes a tenth of the disk.
 
 import { expect, onTestFinished, test } from "vitest";
 import { deferred, SwarmError, silentLog, silentMetrics } from "../../../src/base/index.js";
+import type { Engine } from "../../../src/engine/index.js";
+import { TaskAssignment } from "../../../src/gen/skep/v1/dispatcher.js";
 import { imageKey, imageMatcher } from "../../../src/model/index.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { ImageCollector } from "../../../src/worker/images/collector.js";
+import { findImage } from "../../../src/worker/images/find.js";
 
 function node() {
   const clock = new VirtualClock();
@@ -26,6 +29,10 @@ function node() {
         list: async () => [...images].map(([id, names]) => ({ id, names: [...names] })),
         idOf: async (name) => idOf(name),
         usedIds: async () => state.used,
+        async tag(id, name) {
+          for (const [each, names] of images)
+            images.set(each, [...names.filter((other) => other !== name), ...(each === id ? [name] : [])]);
+        },
         async remove(name) {
           await hooks.beforeRemoval();
           const id = idOf(name) ?? "";
@@ -71,7 +78,29 @@ function node() {
     await clock.advance(60_000);
     return [...images.keys()].join(" ");
   }
-  return { images, files, state, hooks, collector, start, pull, leftAt };
+  /** Starts a task of a Compose project, whose deploy has pinned the tag to a build unless that is empty. */
+  async function run(build: string, { file = "app:2", defaults = "compose", isConfined = false, on = collector } = {}) {
+    const image = build ? `app:2@sha256:${build.repeat(64)}` : "app:2";
+    if (build) await on.recording(image, async () => void images.set(build, images.get(build) ?? [image]), over.signal);
+    const serviceLabels = { "skep.stack.defaults": defaults, "com.docker.stack.image": file };
+    const task = {
+      spec: { container: { image } },
+      serviceLabels,
+      ...(isConfined && { deployerStacks: { names: [] } }),
+    };
+    await on.tags.noteContainer(TaskAssignment.fromPartial(task), over.signal);
+  }
+  /** Which image has the tag, and whether a deploy takes it for the user's. */
+  async function tagged(on = collector) {
+    const engine = { hasImage: async (name: string) => idOf(name) !== undefined } as unknown as Engine;
+    const { hasImage } = await findImage(
+      { number: 1, image: "app:2", isTagged: false },
+      { engine, imageTags: on.tags },
+      over.signal,
+    );
+    return [idOf("app:2"), hasImage];
+  }
+  return { run, tagged, images, files, state, hooks, collector, start, pull, leftAt };
 }
 
 test("above 80% the longest unused images go, down to 70%", async () => {
@@ -153,4 +182,36 @@ test("all spellings of a reference name the same image", () => {
   for (const reference of [hex, `sha256:${hex}`, `app:1@sha256:${hex}`, "ab12ab12ab12", "sha256:ab12ab12"])
     expect(imageMatcher(new Set([imageKey(reference)]))(`sha256:${hex}`), reference).toBe(true);
   expect(imageMatcher(new Set(["nginx:latest"]))(`sha256:${hex}`)).toBe(false);
+});
+
+test("a project's image gets the file's tag, which no deploy takes for the user's, even after a restart", async () => {
+  const { run, tagged, start, leftAt } = node();
+  for (const build of ["a", "b", "a"]) {
+    await run(build);
+    expect(await tagged()).toEqual([build, undefined]);
+  }
+  expect(await tagged(start())).toEqual(["a", undefined]);
+  expect(await leftAt(100)).toBe("");
+});
+
+test("a tag stays with the user's image, and with one that a task has run without a digest", async () => {
+  const own = node();
+  await own.run("a");
+  own.images.set("a", own.images.get("a")?.slice(0, 1) ?? []).set("mine", ["app:2"]);
+  await own.run("b");
+  expect(await own.tagged()).toEqual(["mine", true]);
+  const used = node();
+  for (const build of ["a", "", "b"]) await used.run(build);
+  expect(await used.tagged()).toEqual(["a", true]);
+  expect(await used.leftAt(100)).toBe("");
+});
+
+test("a stack, a digest in the file, a limited deployer and a full disk set no tag", async () => {
+  const { run, tagged, state } = node();
+  await run("a", { defaults: "" });
+  await run("a", { file: `app:2@sha256:${"a".repeat(64)}` });
+  await run("a", { isConfined: true });
+  state.isDiskFull = true;
+  await run("a");
+  expect(await tagged()).toEqual([undefined, false]);
 });

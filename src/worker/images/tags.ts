@@ -1,0 +1,86 @@
+// Gives the images of Compose projects the tags of their files, as a pull by Docker Compose would. A node pulls by
+// digest, which sets no tag, so `docker save` would not find the image, and `docker image prune` would delete it.
+//
+// 1. Skep sets a tag only if the engine lacks it, or if Skep has set it before. It never moves a user's tag.
+// 2. A user's tag makes a new project run that image without asking the registry. Skep's tag must not, so the ledger
+//    records it, on disk, before the engine has it.
+// 3. Once a task has run the tag without a digest, the tag counts as the user's. Moving it would change that service.
+
+import { familiarImage, isStoredImage, type Log, parseImage } from "../../base/index.js";
+import type { ImageStore } from "../../engine/index.js";
+import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
+import { defaultsLabel, imageKey } from "../../model/index.js";
+import type { ImageLedger } from "./ledger.js";
+
+type TaggedTask = Pick<TaskAssignment, "spec" | "serviceLabels" | "deployerStacks">;
+
+interface TagModules {
+  readonly images: Pick<ImageStore, "idOf" | "tag">;
+  readonly log: Log;
+}
+
+export class ImageTags {
+  readonly #ledger: ImageLedger;
+  readonly #loaded: Promise<void>;
+  readonly #modules: TagModules;
+  /** One change at a time, because each reads the tag before it moves it. */
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(ledger: ImageLedger, loaded: Promise<void>, modules: TagModules) {
+    this.#ledger = ledger;
+    this.#loaded = loaded;
+    this.#modules = modules;
+  }
+
+  /** Whether the engine knows this name only because Skep has set the tag. */
+  async isOwn(image: string, signal: AbortSignal): Promise<boolean> {
+    await this.#loaded;
+    const ids = this.#ledger.idsTagged(imageKey(image));
+    return ids.length > 0 && ids.includes((await this.#modules.images.idOf(image, signal)) ?? "");
+  }
+
+  /** Call it once the task's container exists. Never rejects, because the task needs no tag. */
+  noteContainer(task: TaggedTask, signal: AbortSignal): Promise<void> {
+    const image = task.spec?.container?.image ?? "";
+    const tag = tagFor(task);
+    if (tag === undefined) return this.handOver(image);
+    this.#queue = this.#queue
+      .then(() => this.#set(tag, image, signal))
+      .catch((error: unknown) => {
+        // @log The task runs anyway. `docker images` shows its image without a tag.
+        if (!signal.aborted) this.#modules.log.warn("image not tagged", { image: tag, error });
+      });
+    return this.#queue;
+  }
+
+  /** Makes the tag the user's, if the name is one that Skep has set. */
+  async handOver(image: string): Promise<void> {
+    await this.#loaded;
+    if (this.#ledger.handOver(imageKey(image))) await this.#ledger.save();
+  }
+
+  async #set(tag: string, image: string, signal: AbortSignal): Promise<void> {
+    const { images } = this.#modules;
+    await this.#loaded;
+    const [id, tagged] = await Promise.all([images.idOf(image, signal), images.idOf(tag, signal)]);
+    if (id === undefined || id === tagged) return;
+    if (tagged !== undefined && !this.#ledger.idsTagged(tag).includes(tagged)) return;
+    if (!this.#ledger.noteTag(id, tag) || !(await this.#ledger.save())) return;
+    await images.tag(id, tag, signal);
+    this.#ledger.forgetTag(tag, id);
+    await this.#ledger.save();
+  }
+}
+
+/**
+ * The file's name of an image that a deploy has pinned. As under Compose, a digest in the file sets no tag. Neither does
+ * a deployer that is limited to some stacks, because all users of the engine share its tags.
+ */
+function tagFor({ spec, serviceLabels, deployerStacks }: TaggedTask): string | undefined {
+  const name = spec?.container?.image ?? "";
+  const image = parseImage(name);
+  if (serviceLabels[defaultsLabel] !== "compose" || deployerStacks || isStoredImage(name)) return undefined;
+  if (image?.digest === undefined || image.tag === undefined) return undefined;
+  const tag = familiarImage({ ...image, digest: undefined });
+  return imageKey(serviceLabels["com.docker.stack.image"] ?? "") === tag ? tag : undefined;
+}
