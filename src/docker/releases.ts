@@ -11,6 +11,8 @@ export interface StackHistory extends StackState {
   readonly Services: readonly ServiceRelease[];
   /** What was changed without a deploy since the last release. */
   readonly Differences: readonly { readonly Name: string; readonly Changes: readonly string[] }[];
+  /** If the last deploy has failed: the services that it did not get to create, each with its dependencies. */
+  readonly Uncreated?: readonly { readonly Name: string; readonly After: readonly string[] }[];
   /** Where a rollback goes by default. Absent: no earlier release has converged. */
   readonly RollbackTo?: number;
   /** The deploy or rollback that holds the stack's lock, for people. */

@@ -25,12 +25,14 @@ export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHis
   const current = currentRelease(stack);
   const target = stack.rollbackTarget;
   const lock = stack.view.table("stackLock").get(stack.name);
+  const uncreated = stack.releases[0]?.unsent?.uncreated.filter(({ name }) => !stack.services.has(name)) ?? [];
   return {
     Releases: stack.releases.map((each) =>
       encodeRelease(showsErrors ? each : { ...each, error: "" }, each === current),
     ),
     Services: [...stack.allServices.values()].map((service) => encodeService(stack, service)),
     Differences: stack.differences().map(({ name, changes }) => ({ Name: name, Changes: changes })),
+    ...(uncreated.length > 0 && { Uncreated: uncreated.map(({ name, after }) => ({ Name: name, After: after })) }),
     ...(target && { RollbackTo: target.number }),
     ...(lock && { LockedBy: holderText(lock) }),
     ...encodeStackState(stackStateOf(stack.view, stack.name)),

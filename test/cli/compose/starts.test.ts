@@ -155,7 +155,10 @@ describe("a job", () => {
       `WARNING: shop_${key} does not exist, because shop_migrate did not complete in its deploy: 'skep compose up -d' creates it\n`;
     const first = await start(...release(1, "false"));
     await first.run("compose up -d");
-    expect(await runsOf(first, "compose start")).toEqual([[0, 1, absent("web")]]);
+    expect(await runsOf(first, "compose start", "compose -p shop start")).toEqual([
+      [0, 1, absent("web")],
+      [0, 1, absent("web")],
+    ]);
     const later = await start("db: {image: db}");
     await later.run("compose up -d");
     later.edit("db: {image: db:2}", ...release(2, "false", "api"));

@@ -13,9 +13,14 @@ export interface Ending {
   readonly started: readonly Container[];
 }
 
+/** The model learns a shortened name only from a service that exists. */
+const absentApi = /(shop_api|shop\S+-[\da-f]{8}) (does not exist|has no container)/;
+
 export class Starts {
   /** `ahead`: the job is from a release that `api` never got, or no longer has. */
   #job: "in effect" | "ahead" | "unknown" = "unknown";
+  /** Whether the last release or removal was a deploy of `api` that failed. Otherwise only the file knows of `api`. */
+  #hasJustFailed = false;
 
   *check(transition: Transition, ending: Ending): Iterable<Violation> {
     if (isStartVerb(transition.command.verb)) {
@@ -37,12 +42,13 @@ export class Starts {
     if (this.#job === "in effect" && exit === 0 && runs !== Number(repeats))
       yield { rule: "only compose start and restart repeat the job of the release in effect", detail };
     const lacksApi = before.job?.fails && !before.services["shop_api"] && names.length === 0;
-    if (lacksApi && !isByName && !verb.startsWith("stack") && !/shop_api(?!-)/.test(output))
+    if (lacksApi && (this.#hasJustFailed || (!isByName && !verb.startsWith("stack"))) && !absentApi.test(output))
       yield { rule: "a start names a service that does not exist", detail: "it does not name shop_api" };
   }
 
   #note({ command: { verb, noDeps }, intent, exit, before, after }: Transition): void {
     const isDeployed = intent.fates["shop_api"]?.isDeployed === true;
+    if (/^(up|deploy|rollback|down|rm)$/.test(verb)) this.#hasJustFailed = isDeployed && exit !== 0;
     if (!after.job || !after.services["shop_api"] || (isDeployed && noDeps)) this.#job = "unknown";
     else if (isDeployed && exit === 0) this.#job = "in effect";
     else if (isDeployed) this.#job = differs(after) ? "ahead" : "unknown";

@@ -8,36 +8,37 @@ import type { ProjectState } from "./facts.js";
 import { isUnfinished } from "./job-releases.js";
 import { closureOf, keyOf, type Outline } from "./keys.js";
 
-export interface MissingService {
-  readonly name: string;
-  /** The name of the job that it waits for, directly or through other services, if that has not completed. */
-  readonly job: string | undefined;
-}
-
 /**
- * The services of the file that the command would start if they existed. A user may deploy only a part of a project, so
- * a service counts only if it is named, waits for an unfinished job, or the last deploy has failed.
+ * Names the services that the command would start if they existed, by their names in the swarm. A user may deploy only a
+ * part of a project, so a service counts only if it is named, waits for an unfinished job, or a failed deploy has left
+ * it out.
  */
 export function missingServices(
-  { services = new Map() }: Outline,
-  { targets }: StartRequest,
+  { services }: Outline,
+  { command, targets }: StartRequest,
   state: ProjectState,
-): readonly MissingService[] {
-  const memberOf = (key: string) =>
-    state.members.find((each) => objectName(each) === services.get(key)?.name && !each.Placeholder);
-  const hasFailed = state.history.Releases[0]?.Result === "failed";
-  return [...services].flatMap(([key, { name, isActive }]) => {
-    if (memberOf(key) || !(targets.length > 0 ? targets.includes(key) : isActive)) return [];
-    const job = closureOf([key], (each) => services.get(each)?.dependencies)
-      .flatMap((each) => memberOf(each) ?? [])
-      .find((each) => isUnfinished(each, state));
-    return job || hasFailed || targets.length > 0 ? { name, job: job && objectName(job) } : [];
-  });
-}
-
-export function missingText({ name, job }: MissingService): string {
-  const cause = job === undefined ? "" : `, because ${job} did not complete in its deploy`;
-  return `${name} does not exist${cause}: 'skep compose up -d' creates it`;
+): ReadonlyMap<string, string> {
+  const { Uncreated = [], Services } = state.history;
+  const memberOf = (name: string) => state.members.find((each) => objectName(each) === name && !each.Placeholder);
+  const namesOf = (keys: readonly string[]) => keys.flatMap((key) => services?.get(key)?.name ?? []);
+  const declared = [...(services?.values() ?? [])].map((each) => ({ ...each, after: namesOf(each.dependencies) }));
+  const dependenciesOf = (name: string) =>
+    declared.find((each) => each.name === name)?.after ??
+    [...Uncreated, ...Services].find(({ Name }) => Name === name)?.After;
+  const leftOut = Uncreated.map(({ Name }) => Name);
+  const whole = services ? declared.flatMap(({ name, isActive }) => (isActive ? name : [])) : leftOut;
+  const fix = command === "compose" ? "'skep compose up -d' creates it" : "deploy again to create it";
+  return new Map(
+    (targets.length > 0 ? namesOf(targets) : whole).flatMap((name) => {
+      if (memberOf(name)) return [];
+      const job = closureOf([name], dependenciesOf)
+        .flatMap((each) => memberOf(each) ?? [])
+        .find((each) => isUnfinished(each, state));
+      if (job === undefined && targets.length === 0 && !leftOut.includes(name)) return [];
+      const cause = job ? `, because ${objectName(job)} did not complete in its deploy` : "";
+      return [[name, `${name} does not exist${cause}: ${fix}`]];
+    }),
+  );
 }
 
 export function pausedWarnings(chosen: readonly Service[], stack: string, { tasks }: ProjectState): readonly string[] {

@@ -10,7 +10,7 @@ import { isUnfinished } from "./job-releases.js";
 import { chooseMembers, closureOf, keyOf, type Outline } from "./keys.js";
 import type { DeployedChange, Findings } from "./operations.js";
 import { precededBy } from "./preceded.js";
-import { missingServices, missingText, pausedWarnings, sidecarsWithoutOwner } from "./start-obstacles.js";
+import { missingServices, pausedWarnings, sidecarsWithoutOwner } from "./start-obstacles.js";
 import { hasFinished, isRepeatable } from "./started.js";
 import { type JobVerdicts, judgeJobs } from "./unfinished-jobs.js";
 import { startWaves } from "./waves.js";
@@ -34,7 +34,6 @@ export type StartOperation = DeployedChange & { readonly present: Service };
 export function planStart(project: Outline, request: StartRequest, state: ProjectState): StartPlan {
   const isCompose = request.command === "compose";
   const asked = isCompose ? chooseOfProject(project, request, state) : chooseOfStack(state);
-  const missing = missingServices(project, request, state);
   const jobs = judgeJobs(asked, request, state);
   const ownerless = sidecarsWithoutOwner(asked, state);
   // Ending the stop of a completed job runs nothing.
@@ -63,7 +62,7 @@ export function planStart(project: Outline, request: StartRequest, state: Projec
     warnings: [
       // The commands of a stack repeat no completed job anyway.
       ...asked.flatMap((each) => (isCompose || !isSpent(each) ? (jobs.skipped.get(objectName(each)) ?? []) : [])),
-      ...missing.filter(({ name }) => !jobs.blocked.has(name)).map(missingText),
+      ...[...missingServices(project, request, state)].flatMap(([name, text]) => (jobs.blocked.has(name) ? [] : text)),
       ...(request.verb === "start" ? pausedWarnings(chosen, project.name, state) : []),
     ],
     refusals: refusalsOf(project, request, asked, state),

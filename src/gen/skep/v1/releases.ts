@@ -61,7 +61,11 @@ export interface UnsentServices {
   /** The store's version when the deploy failed. */
   readonly version: number;
   readonly author: string;
-  readonly failedAt: Timestamp | undefined;
+  readonly failedAt:
+    | Timestamp
+    | undefined;
+  /** The services of its file that the stack lacked at that time. */
+  readonly uncreated: readonly DeployedService[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -495,7 +499,7 @@ export const Release = {
 };
 
 function createBaseUnsentServices(): UnsentServices {
-  return { names: [], version: 0, author: "", failedAt: undefined };
+  return { names: [], version: 0, author: "", failedAt: undefined, uncreated: [] };
 }
 
 export const UnsentServices = {
@@ -511,6 +515,9 @@ export const UnsentServices = {
     }
     if (message.failedAt !== undefined) {
       Timestamp.encode(message.failedAt, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.uncreated) {
+      DeployedService.encode(v!, writer.uint32(10162).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -551,6 +558,13 @@ export const UnsentServices = {
 
           message.failedAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 1270:
+          if (tag !== 10162) {
+            break;
+          }
+
+          message.uncreated.push(DeployedService.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -572,6 +586,7 @@ export const UnsentServices = {
     message.failedAt = (object.failedAt !== undefined && object.failedAt !== null)
       ? Timestamp.fromPartial(object.failedAt)
       : undefined;
+    message.uncreated = object.uncreated?.map((e) => DeployedService.fromPartial(e)) || [];
     return message;
   },
 };

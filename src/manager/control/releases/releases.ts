@@ -114,7 +114,7 @@ export class Releases {
     await this.#modules.writes.once(requestId, (tx) => {
       const lock = heldLock(tx, stack, token);
       (isAborted ? abortLock : endLock)(tx, lock, result);
-      const deploy = { author: lock.origin?.author ?? "", release: lock.release };
+      const deploy = { author: lock.origin?.author ?? "", release: lock.release, services: lock.deploy?.services };
       const hasFailed = isAborted || result === "failed";
       if (!hasFailed) recordSuccess(tx, lock, files, this.#modules.clock.now());
       else if (!lock.isRun) recordUnsent(tx, stack, deploy, this.#modules.clock.now());

@@ -3,6 +3,7 @@
 
 import { millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { DeployedService } from "../../../gen/skep/v1/releases.js";
 import { isJob, stackOf } from "../../../model/index.js";
 import { lastGoodRevisionOf, releasesOf, specOf, type Transaction, type View } from "../../../store/index.js";
 
@@ -13,16 +14,28 @@ interface FailedDeploy {
   readonly author: string;
   /** 0 if the deploy made no release. */
   readonly release: number;
+  /** The services of its file. */
+  readonly services?: readonly DeployedService[] | undefined;
 }
 
-/** Notes on the newest release which services a failed deploy left unchanged. */
-export function recordUnsent(tx: Transaction, name: string, { author, release }: FailedDeploy, nowMs: number): void {
+/** Notes on the newest release which services a failed deploy left unchanged, and which it did not create. */
+export function recordUnsent(
+  tx: Transaction,
+  name: string,
+  { author, release, services = [] }: FailedDeploy,
+  nowMs: number,
+): void {
   const releases = releasesOf(tx, name);
   const [newest] = releases;
   if (newest === undefined) return;
   const changed = new Set(releases.find(({ number }) => number === release)?.changed);
-  const names = newest.services.map((each) => each.name).filter((each) => !changed.has(each));
-  tx.put("release", { ...newest, unsent: { names, version: tx.version, author, failedAt: wallTime(nowMs) } });
+  const members = new Set(newest.services.map((each) => each.name));
+  const names = [...members].filter((each) => !changed.has(each));
+  const uncreated = services.filter((each) => each.isPending && !members.has(each.name));
+  tx.put("release", {
+    ...newest,
+    unsent: { names, uncreated, version: tx.version, author, failedAt: wallTime(nowMs) },
+  });
 }
 
 export function forgetUnsent(tx: Transaction, name: string): void {
