@@ -119,6 +119,8 @@ export const task = table("swarm.Task", {
   Volumes: computed("[]any", (): readonly unknown[] | null => null),
   /** Only Skep has this field: why the task waits. It is missing if the task does not. Docker's clients ignore it. */
   Wait: computed("any", ({ waits }: TaskDetails) => waits),
+  /** Only Skep has this field: the container has a health check that comes from its image. */
+  HasImageHealthcheck: computed("bool", ({ status }: TaskRow) => status?.container?.hasImageCheck),
 });
 export type Task = JsonOf<typeof task>;
 /** The JSON before and after the task's spec. */

@@ -47,6 +47,7 @@ function withoutNews(status: TaskStatus): TaskStatus {
     container: status.container && {
       ...status.container,
       closedPorts: undefined,
+      hasImageCheck: undefined,
       prePulled: undefined,
       unnamed: undefined,
       successorPull: undefined,

@@ -20,6 +20,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
   return {
     follow() {
       if (servesUnhealthy(spec)) reportProcess(task);
+      if (!spec?.healthcheck?.test.length && !hasProbe) reportImageCheck(task);
       const { status, isWanted, probed } = task;
       if (!isWanted || !status.container || status.state < TaskState.STARTING || status.state > TaskState.RUNNING)
         return;
@@ -48,6 +49,18 @@ function reportProcess(task: LocalTask): void {
       { state: status.state, message: status.message },
       { ...status, container: { ...status.container, pid: state.pid } },
     );
+}
+
+/** Only the engine knows whether the image has a health check, and `compose ps` shows the result of one. */
+function reportImageCheck(task: LocalTask): void {
+  const { status } = task;
+  const { observed } = task.container;
+  if (!status.container || status.container.hasImageCheck || status.state > TaskState.RUNNING) return;
+  if ("kind" in observed || observed.state.kind !== "running" || observed.state.health === "none") return;
+  task.report(
+    { state: status.state, message: status.message },
+    { ...status, container: { ...status.container, hasImageCheck: true } },
+  );
 }
 
 /** The fault of health. An unhealthy task stays so until a check passes, also while it is paused or starts again. */

@@ -81,6 +81,7 @@ function containerStatus(
     anonymousVolumes,
     keptFiles: previous?.keptFiles,
     unnamed: previous?.unnamed,
+    hasImageCheck: previous?.hasImageCheck,
   };
 }
 

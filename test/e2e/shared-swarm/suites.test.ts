@@ -2,6 +2,7 @@
 
 import { afterAll } from "vitest";
 import "./anonymous-volume.js";
+import "./compose-starts.js";
 import "./compose-tools.js";
 import "./deployer.js";
 import "./directory-owner.js";

@@ -83,6 +83,10 @@ export function isRunning({ Status: { State, ContainerStatus } }: Task): boolean
   return State === "running" || (State === "starting" && Boolean(ContainerStatus?.ContainerID));
 }
 
+export function hasHealthCheck({ Spec, HasImageHealthcheck = false }: Task): boolean {
+  return HasImageHealthcheck || (Spec.ContainerSpec?.Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
+}
+
 /** `SERVICE.SLOT`, for the routes of `service exec`. */
 export function targetOf({ service, task }: Container): string {
   return `${service.ID}.${task.Slot ?? (service.Spec.Mode.ReplicatedJob ? 0 : task.NodeID)}`;

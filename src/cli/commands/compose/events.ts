@@ -6,7 +6,7 @@ import { untilInterrupted } from "../../interrupt.js";
 import { warn } from "../../io.js";
 import { pollMs, retryDuringOutage } from "../../progress/wait.js";
 import { logQuery } from "../service/logs.js";
-import { type Container, listContainers } from "./containers.js";
+import { type Container, hasHealthCheck, listContainers } from "./containers.js";
 import { exitCodeOf, hasEnded } from "./exits.js";
 import type { ComposeCall, eventsFlags } from "./flags.js";
 import { findProject } from "./project.js";
@@ -85,8 +85,7 @@ function actionsOf(task: Task): readonly string[] {
   const { State, Err } = task.Status;
   if (hasEnded(task)) return State === "shutdown" ? ["start", "stop", "die"] : ["start", "die"];
   if (Err?.startsWith(healthPrefixes.unhealthy)) return ["start", "health_status: unhealthy"];
-  const isChecked = (task.Spec.ContainerSpec?.Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
-  if (State === "running" && isChecked) return ["start", "health_status: healthy"];
+  if (State === "running" && hasHealthCheck(task)) return ["start", "health_status: healthy"];
   return State === "running" || State === "starting" ? ["start"] : [];
 }
 

@@ -28,7 +28,15 @@ import { type Listing, renderListing } from "../../format.js";
 import { warn } from "../../io.js";
 import { compareNatural, humanDuration } from "../../words.js";
 import { portRanges } from "../ports.js";
-import { type Container, exposedPortsOf, findContainers, isRunning, listContainers, portsOf } from "./containers.js";
+import {
+  type Container,
+  exposedPortsOf,
+  findContainers,
+  hasHealthCheck,
+  isRunning,
+  listContainers,
+  portsOf,
+} from "./containers.js";
 import type { ComposeCall, lsFlags, portFlags, psFlags, volumesFlags } from "./flags.js";
 import { findProject } from "./project.js";
 
@@ -110,7 +118,7 @@ function containerRow(container: Container, nodes: readonly Node[], nowMs: numbe
   const { name, key, task, service } = container;
   const { Spec } = service;
   const [previous] = container.earlier;
-  const { Image = "", Command, Args, Healthcheck } = task.Spec.ContainerSpec ?? {};
+  const { Image = "", Command, Args } = task.Spec.ContainerSpec ?? {};
   const { State: state, Timestamp, ContainerStatus, Err } = task.Status;
   const node = nodes.find(({ ID }) => ID === task.NodeID);
   const age = (time: string) => humanDuration(nowMs - Date.parse(time));
@@ -118,7 +126,7 @@ function containerRow(container: Container, nodes: readonly Node[], nowMs: numbe
   const started = Err === pausedError ? "paused" : Err === manualStopError ? "exited" : "running";
   const live = isUp ? started : previous?.Status.State === "failed" ? "restarting" : "created";
   const State = stateProgress(state) > 1 ? "exited" : node?.Status.State === "down" ? "unknown" : live;
-  const isChecked = State === "running" && (Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
+  const isChecked = State === "running" && hasHealthCheck(task);
   const Health =
     State === "running" && Err?.startsWith(healthPrefixes.unhealthy)
       ? "unhealthy"

@@ -816,7 +816,11 @@ export interface ContainerStatus {
     | UnnamedVolumes
     | undefined;
   /** The last pull on this node, for a replacement that needs this task's room. */
-  readonly successorPull?: SuccessorPull | undefined;
+  readonly successorPull?:
+    | SuccessorPull
+    | undefined;
+  /** Set if the container has a health check that its spec does not define, which is that of its image. */
+  readonly hasImageCheck?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -5633,6 +5637,7 @@ function createBaseContainerStatus(): ContainerStatus {
     keptFiles: undefined,
     unnamed: undefined,
     successorPull: undefined,
+    hasImageCheck: undefined,
   };
 }
 
@@ -5667,6 +5672,9 @@ export const ContainerStatus = {
     }
     if (message.successorPull !== undefined) {
       SuccessorPull.encode(message.successorPull, writer.uint32(5442).fork()).ldelim();
+    }
+    if (message.hasImageCheck !== undefined) {
+      writer.uint32(10160).bool(message.hasImageCheck);
     }
     writeUnknown(message, writer);
     return writer;
@@ -5749,6 +5757,13 @@ export const ContainerStatus = {
 
           message.successorPull = SuccessorPull.decode(reader, reader.uint32());
           continue;
+        case 1270:
+          if (tag !== 10160) {
+            break;
+          }
+
+          message.hasImageCheck = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5784,6 +5799,7 @@ export const ContainerStatus = {
     message.successorPull = (object.successorPull !== undefined && object.successorPull !== null)
       ? SuccessorPull.fromPartial(object.successorPull)
       : undefined;
+    message.hasImageCheck = object.hasImageCheck ?? undefined;
     return message;
   },
 };
