@@ -84,7 +84,7 @@ export type { ServiceRequest, StackRequest } from "./services.js";
 export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/protection.js";
 export { fillProtection } from "./sites/protection-filler.js";
 export { overlapWarnings } from "./sites/sites.js";
-export { lostProtectionWarning } from "./sites/traefik.js";
+export { checkProtectionKept, lostProtectionWarning } from "./sites/traefik.js";
 export { specChanges } from "./spec-changes.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
 export type { StopOptions } from "./stop-options.js";

@@ -248,7 +248,7 @@ export function createService(
   const name = asked.annotations?.name ?? "";
   checkServiceLimits(asked);
   deployerOf(tx)?.requireAsked(asked);
-  checkPreviewSpec(tx, asked);
+  checkPreviewSpec(tx, asked, isRollback ? asked : undefined);
   if (isTaken(tx, name)) {
     throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
   }

@@ -97,7 +97,7 @@ export function updateService(
   const asked = withPairing(tx, scaled, current, isDeploy);
   checkServiceLimits(asked, current);
   deployerOf(tx)?.requireAsked(asked, current);
-  checkPreviewSpec(tx, asked);
+  checkPreviewSpec(tx, asked, current);
   checkTaskCapacity(tx, asked, current);
   checkPayloadsExist(tx, asked, current);
   acceptFindings(validateMountedData(tx, asked, current));

@@ -77,6 +77,42 @@ export const defaultRows = {
     page: "../guides/multi-cloud.md#which-traffic-is-encrypted",
     stored: ({ spec }) => spec?.trafficEncryption,
   },
+  "fail-on-rollback": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "`service update`, `promote` and `resume` exit with code 1 after an automatic rollback.",
+    override: "--fail-on-rollback=false",
+    page: "../guides/updates.md#when-an-update-fails",
+  },
+  "traefik-protection": {
+    values: { "0.9": "warn", "0.10": "refuse" },
+    effect: "A service gets no first route while it would lose a restriction that Traefik applied.",
+    override: "skep.http.auth=none",
+    page: "sites.md#protection-after-traefik",
+  },
+  "project-identity": {
+    values: { "0.9": "guess", "0.10": "refuse" },
+    effect: "A project gets the data of a namesake in another directory only if Git shows that they are one project.",
+    override: "skep compose -p NAME",
+    page: "storage.md#another-checkout",
+  },
+  "orphan-writers": {
+    values: { "0.9": "warn", "0.10": "refuse" },
+    effect: "A service gets no data that a running orphan writes, even if their images or commands differ.",
+    override: "skep.data.writers=many",
+    page: "storage.md#writers",
+  },
+  "silent-volumes": {
+    values: { "0.9": "warn", "0.10": "refuse" },
+    effect: "`stack deploy` does not create an external volume while a node that may have it is not responding.",
+    override: "docker volume create NAME",
+    page: "known-limits.md#limits-that-can-lose-data",
+  },
+  "preview-host-network": {
+    values: { "0.9": "warn", "0.10": "refuse" },
+    effect: "A preview cannot use the host's network, where it could take a port of production.",
+    override: "skep.preview.host-network",
+    page: "deploys.md#previews-on-a-shared-network",
+  },
 } as const satisfies Readonly<Record<string, DefaultRow>>;
 
 export type SettingName = keyof typeof defaultRows;

@@ -13,6 +13,7 @@ import { cronLabels } from "./cron.js";
 import { placementGroup, sidecarLabel, volumesFrom } from "./groups.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
+import { previewHostNetwork } from "./previews.js";
 import { siteRuleLabels } from "./site-rules.js";
 import { httpLabels } from "./sites.js";
 import { backupUnsaved } from "./unsaved.js";
@@ -22,6 +23,7 @@ export * from "./backups.js";
 export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 export * from "./groups.js";
 export * from "./placement.js";
+export { previewHostNetwork } from "./previews.js";
 export * from "./site-rules.js";
 export * from "./sites.js";
 export { backupUnsaved } from "./unsaved.js";
@@ -50,6 +52,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   sidecarLabel,
   volumesFrom,
   ...autoscaleLabels,
+  previewHostNetwork,
 ];
 
 /** Labels of a spec that Skep's own programs set. They get no warning, and need no grant. */

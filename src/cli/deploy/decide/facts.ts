@@ -10,6 +10,7 @@ import type {
   SwarmVolumeList,
   Task,
 } from "../../../docker/index.js";
+import type { Settings } from "../../defaults.js";
 import type { ChosenImage } from "../prepare/image-choice.js";
 import type { ProjectRecord } from "../record.js";
 import type { Deferred } from "./deferred.js";
@@ -33,6 +34,8 @@ export interface Snapshot {
   readonly choosesMountedImages: boolean;
   /** Only with `--no-recreate`, which starts services as `start` does, and only for a stack with jobs. */
   readonly state: ProjectState | undefined;
+  /** Only if a node is not responding, or the project was last deployed from another directory. */
+  readonly settings?: Settings | undefined;
 }
 
 /** What a start is based on. */

@@ -12,7 +12,7 @@ import { type Snapshot } from "./facts.js";
 /** `inherited`: the directories of an earlier checkout that the deploy would mount in place of its own. */
 export function identityRefusal(
   file: ReadStack,
-  { record, members }: Snapshot,
+  { record, members, settings }: Snapshot,
   inherited: readonly KeptDirectory[],
 ): string | undefined {
   const { name, source, isNamedAfterDirectory } = file;
@@ -20,7 +20,10 @@ export function identityRefusal(
   const isRunning = members.length > 0;
   const paths = inherited.map(({ From }) => From);
   const continues = () => isRunning || hasRecordedParts(file, record);
-  if (paths.length > 0 && record.source && !isSameProject(record.source, source, continues))
+  const isSame = (earlier: StackSource): boolean =>
+    isKnownProject(earlier, source) ||
+    (settings?.("project-identity") !== "refuse" && seemsSameProject(earlier, source, continues));
+  if (paths.length > 0 && record.source && !isSame(record.source))
     return refusal(
       `the project ${name} was deployed from ${record.source.Directory}, and has its data in ${listSome(paths, 3)}. This directory may hold another project with the same name.`,
       `To deploy it as a separate project, choose a name with -p NAME. If it is the same project, pass -p ${name}.`,
@@ -33,14 +36,17 @@ export function identityRefusal(
   );
 }
 
-/**
- * Without Git, a project is the same if the deploy `continues` its services, or if both directories look like its
- * releases. Either way, the deploy warns about the data that it keeps.
- */
-function isSameProject(earlier: StackSource, source: StackSource, continues: () => boolean): boolean {
+function isKnownProject(earlier: StackSource, source: StackSource): boolean {
   if (earlier.Directory === source.Directory) return true;
   if (earlier.DirectoryID !== "" && earlier.DirectoryID === source.DirectoryID) return true;
-  if (earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id))) return true;
+  return earlier.RepositoryIDs.some((id) => source.RepositoryIDs.includes(id));
+}
+
+/**
+ * Without Git, a project seems the same if the deploy `continues` its services, or if both directories look like its
+ * releases. Either way, the deploy warns about the data that it keeps.
+ */
+function seemsSameProject(earlier: StackSource, source: StackSource, continues: () => boolean): boolean {
   // It takes both the origin and the first commit to tell repositories apart: a shallow clone may come from a mirror.
   const known = Math.min(earlier.RepositoryIDs.length, source.RepositoryIDs.length);
   if (known >= 2) return false;

@@ -10,7 +10,13 @@ import { omittedFileRefusals } from "./omitted-files.js";
 import type { Findings } from "./operations.js";
 import { previewNetworkRefusal } from "./preview-names.js";
 import type { Selection } from "./select.js";
-import { changedVolumeWarnings, externalVolumeRefusal, externalVolumeWarnings } from "./volumes.js";
+import {
+  changedVolumeWarnings,
+  externalVolumeRefusal,
+  silentVolumeRefusal,
+  silentVolumes,
+  silentVolumeWarning,
+} from "./volumes.js";
 
 export function preflight({ stack }: Selection, request: DeployRequest, snapshot: Snapshot): Findings {
   const { flags } = request;
@@ -18,6 +24,8 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
   const { "resolve-image": resolve = "always" } = flags;
   const handover = handoverFindings(stack.name, snapshot.composeContainers);
   const networks = networkFindings(stack, request, snapshot.networks);
+  const silent = isCompose(request) ? [] : silentVolumes(stack, members, volumes);
+  const refusesSilent = silent.length > 0 && snapshot.settings?.("silent-volumes") === "refuse";
   const refusals = [
     !resolveImageModes.includes(resolve) &&
       `Invalid option ${resolve} for flag --resolve-image: use always, changed or never`,
@@ -28,6 +36,7 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
     ...omittedFileRefusals(stack, snapshot),
     takenNameRefusal(stack, members, snapshot.composeServices),
     isCompose(request) && externalVolumeRefusal(stack, members, volumes),
+    refusesSilent && silentVolumeRefusal(silent, volumes),
     // The file was converted before the deploy had the stack's lock.
     stack.defaults === "swarm" &&
       defaultsOf(members, record) === "compose" &&
@@ -41,7 +50,7 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
       ...handover.warnings,
       ...networks.warnings,
       ...changedVolumeWarnings(stack, request, volumes.Volumes),
-      ...(isCompose(request) ? [] : externalVolumeWarnings(stack, members, volumes)),
+      ...(refusesSilent ? [] : silent.map((name) => silentVolumeWarning(name, volumes))),
       ...(flags.compatibility ? [names] : []),
     ],
     refusals: refusals.flatMap((text) => text || []),

@@ -26,33 +26,43 @@ export function externalVolumeRefusal(
     return isAway ? `external volume "${Name}" is on ${home.Node.Hostname}, which is not responding` : [];
   });
   if (missing.length + away.length === 0) return undefined;
-  const create = `To start with an empty volume, run 'docker volume create ${missing[0]}' on a node or with DOCKER_HOST set to the swarm, or remove "external" from the Compose file.`;
   const isCertain = Warnings.length + away.length === 0;
   return [
     ...missing.map((name) => `external volume "${name}" not found${isCertain ? "" : " on the nodes that respond"}`),
     ...away,
     ...Warnings,
-    isCertain
-      ? "Nothing was changed. Check the name with 'skep volume ls'."
-      : "Nothing was changed. Try again once that node is back.",
-    ...(missing.length > 0 ? [create] : []),
+    isCertain ? "Nothing was changed. Check the name with 'skep volume ls'." : retryAdvice,
+    ...(missing.length > 0 ? [creationAdvice(missing)] : []),
   ].join("\n");
 }
 
-/** For `stack deploy`, which creates a missing external volume, as Docker's does. */
-export function externalVolumeWarnings(
+/** The missing external volumes that a silent node may have. `stack deploy` creates a missing one, as Docker's does. */
+export function silentVolumes(
   stack: Stack,
   members: readonly Service[],
   { Volumes, Warnings }: SwarmVolumeList,
 ): string[] {
   if (Warnings.length === 0) return [];
-  return addedExternalVolumes(stack, members)
-    .filter((name) => !Volumes.some(({ Name }) => Name === name))
-    .map(
-      (name) =>
-        `external volume "${name}" not found on the nodes that respond, so its service may start with an empty one: ${Warnings.join("; ")}`,
-    );
+  return addedExternalVolumes(stack, members).filter((name) => !Volumes.some(({ Name }) => Name === name));
 }
+
+export function silentVolumeWarning(name: string, { Warnings }: SwarmVolumeList): string {
+  return `external volume "${name}" not found on the nodes that respond, so its service may start with an empty one: ${Warnings.join("; ")}`;
+}
+
+export function silentVolumeRefusal(missing: readonly string[], { Warnings }: SwarmVolumeList): string {
+  return [
+    ...missing.map((name) => `external volume "${name}" not found on the nodes that respond`),
+    ...Warnings,
+    retryAdvice,
+    creationAdvice(missing),
+  ].join("\n");
+}
+
+const retryAdvice = "Nothing was changed. Try again once that node is back.";
+
+const creationAdvice = ([name]: readonly string[]): string =>
+  `To start with an empty volume, run 'docker volume create ${name}' on a node or with DOCKER_HOST set to the swarm, or remove "external" from the Compose file.`;
 
 /** Whether a service gets a volume that it does not mount with the same driver and options already. */
 export function mayDifferFromVolumes(stack: Stack, members: readonly Service[]): boolean {

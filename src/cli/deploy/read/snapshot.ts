@@ -16,6 +16,7 @@ import {
 import { defaultsLabel } from "../../../model/index.js";
 import { type Client, filtersParam, segment, unlessNotFound } from "../../client.js";
 import type { CommandContext } from "../../command.js";
+import { readSettings } from "../../defaults.js";
 import { ignoreCliError } from "../../errors.js";
 import { allInOrder, requestsAtOnce } from "../../parallel.js";
 import { type ComposeContainer, type Snapshot } from "../decide/facts.js";
@@ -68,7 +69,9 @@ export async function readSnapshot(
       ? readState(outlineByName(name), { command: "stack", verb: "start" }, context)
       : undefined,
   ]);
-  const found = { members, networks, payloads, volumes, composeContainers, composeServices };
+  const hasMoved = stackRecord?.source !== undefined && stackRecord.source.Directory !== file.source?.Directory;
+  const settings = hasMoved || volumes.Warnings.length > 0 ? await readSettings(client) : undefined;
+  const found = { settings, members, networks, payloads, volumes, composeContainers, composeServices };
   return { ...found, record: stackRecord, choosesMountedImages, state };
 }
 
@@ -96,10 +99,18 @@ async function readVolumes(
       mayDifferFromVolumes(selection.stack, members) ||
       needsDataNodes(selection, request, members);
     const list = listed ?? (isUseful ? await listVolumes(client).catch(ignoreCliError) : undefined);
-    return list ?? { Volumes: [], Warnings: [] };
+    if (!list?.Warnings.length) return list ?? { Volumes: [], Warnings: [] };
+    return (await withUnlisted(list, external, client).catch(ignoreCliError)) ?? list;
   }
-  const { Volumes, Warnings } = listed ?? (await listVolumes(client));
-  // The list omits anonymous volumes.
+  return withUnlisted(listed ?? (await listVolumes(client)), external, client);
+}
+
+/** The list omits anonymous volumes. */
+async function withUnlisted(
+  { Volumes, Warnings }: SwarmVolumeList,
+  external: readonly string[],
+  client: Client,
+): Promise<SwarmVolumeList> {
   const unlisted = external.filter((name) => !Volumes.some(({ Name }) => Name === name));
   const found = await mapAtMost(unlisted, requestsAtOnce, (name) =>
     unlessNotFound(client.get<SwarmVolume>(`/skep/v1/volumes/${segment(name)}`)),

@@ -3,7 +3,7 @@
 import { listSome } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { isWanted, probeOf, replicasOf, stackOf } from "../../../model/index.js";
+import { isWanted, previewHostNetwork, probeOf, replicasOf, settingOf, stackOf } from "../../../model/index.js";
 import { allowsNode, previewOf, specOf, type View } from "../../../store/index.js";
 
 /**
@@ -29,10 +29,22 @@ export function takenPortErrors(view: View, spec: ServiceSpec): readonly string[
   });
 }
 
+/** Refuses the host's network itself, unless the service has it already. The text follows "the preview cannot". */
+export function hostNetworkErrors(view: View, spec: ServiceSpec, before: ServiceSpec | undefined): readonly string[] {
+  if (!isOnHost(view, spec) || (before && isOnHost(view, before))) return [];
+  const label = previewHostNetwork.of(spec);
+  if (settingOf("preview-host-network", view.cluster, label && (label === "true" ? "allow" : "refuse")) !== "refuse")
+    return [];
+  return [
+    `use the host's network, where it could take a port of production: give ${spec.annotations?.name} another network, or set the label ${previewHostNetwork.name}=true`,
+  ];
+}
+
 /** Only warns, because a spec does not list all the ports that a program listens on. */
 export function previewHostWarnings(view: View, service: Service): readonly string[] {
   const isPreview = (each: Service): boolean => previewOf(view, stackOf(specOf(view, each))) !== undefined;
   if (!isPreview(service) || !isOnHost(view, specOf(view, service))) return [];
+  if (previewHostNetwork.of(specOf(view, service)) === "true") return [];
   const names = [...view.table("service").all()].flatMap((each) =>
     isOnHost(view, specOf(view, each)) && !isPreview(each) ? each.name : [],
   );

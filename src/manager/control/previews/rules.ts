@@ -16,7 +16,7 @@ import {
 } from "../../../model/index.js";
 import { previewOf, specOf, type View } from "../../../store/index.js";
 import { withAskedSites } from "../sites/sites.js";
-import { takenPortErrors } from "./host-network.js";
+import { hostNetworkErrors, takenPortErrors } from "./host-network.js";
 import { takenRouteErrors } from "./routes.js";
 
 /** For each service, network, secret and config that is written. */
@@ -30,7 +30,8 @@ export function checkPreviewObject(view: View, kind: string, name: string, stack
     );
 }
 
-export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
+/** `before`: a spec that the service has had already. */
+export function checkPreviewSpec(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   const stack = stackOf(spec);
   if (stack === undefined || !previewOf(view, stack)) return;
   checkPreviewObject(view, "service", spec.annotations?.name ?? "", stack);
@@ -48,6 +49,7 @@ export function checkPreviewSpec(view: View, spec: ServiceSpec): void {
     }),
     ...takenRouteErrors(view, routed, stack),
     ...takenPortErrors(view, spec),
+    ...hostNetworkErrors(view, spec, before),
   ];
   if (fault) throw rpcError("InvalidArgument", `the preview ${stack} cannot ${fault}`);
 }

@@ -53,6 +53,7 @@ import {
 import { checkWildcards } from "../certificates/wildcards.js";
 import { checkPorts } from "../ingress.js";
 import { versionsOf } from "../payloads/versions.js";
+import { checkProtectionKept } from "./traefik.js";
 
 /**
  * The spec with the field that gives its labels effect, after the checks of its ports and sites. A label from an earlier
@@ -78,6 +79,7 @@ export function withCheckedEndpoint(
       const isFirst = stored?.sites === undefined && asked.sites === undefined;
       const fault = isFirst && traefikProtectionFault(spec.annotations?.labels, spec.task?.container?.labels);
       if (fault) throw rpcError("FailedPrecondition", fault);
+      if (isFirst) checkProtectionKept([view], spec, stored);
       if (spec.sites.certificate !== stored?.sites?.certificate) checkCertificate(view, spec, nowMs);
       return spec;
     } catch (error) {

@@ -5,7 +5,7 @@
 // - After that, the warning lasts as long as the service's own labels name a restriction.
 // - A guard's label ends it, also with the value that opens the site.
 
-import { listSome } from "../../../base/index.js";
+import { listSome, rpcError } from "../../../base/index.js";
 import type { Revision } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
@@ -14,6 +14,7 @@ import {
   lostProtectionPhrase,
   routeKey,
   type SiteGuard,
+  settingOf,
   siteGuards,
   traefikRestrictions,
 } from "../../../model/index.js";
@@ -27,6 +28,17 @@ export function lostProtectionWarning(
 ): string | undefined {
   const text = lostProtectionText(views, spec, before);
   return text && `${lostProtectionPhrase} ${text}`;
+}
+
+/** Refuses a first route in place of the warning, if the swarm's defaults ask for that. */
+export function checkProtectionKept(
+  views: readonly [View, ...View[]],
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+): void {
+  if (before?.sites !== undefined || settingOf("traefik-protection", views[0].cluster) !== "refuse") return;
+  const text = lostProtectionText(views, spec, before);
+  if (text) throw rpcError("FailedPrecondition", text);
 }
 
 function lostProtectionText(

@@ -14,6 +14,7 @@ import {
   isLive,
   isStopped,
   replicasOf,
+  settingOf,
   singleWriterUsesOf,
   writtenDataOf,
 } from "../../../model/index.js";
@@ -22,17 +23,20 @@ import type { NodeFacts } from "./facts.js";
 
 export function secondWriters(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
   const { before, after, staying, orphans } = change;
-  if (orphans === undefined) return [];
-  const writers = staying.filter((spec) => orphans.names.includes(nameOf(spec)) && !isJob(spec) && runs(view, spec));
+  // With COMPOSE_IGNORE_ORPHANS, the deploy names no orphans, and gets only warnings.
+  const writers = staying
+    .filter((spec) => orphans?.names.includes(nameOf(spec)) ?? before.includes(spec))
+    .filter((spec) => !isJob(spec) && runs(view, spec));
   if (writers.length === 0) return [];
+  const isStrict = settingOf("orphan-writers", view.cluster) === "refuse";
   return after
-    .filter((spec) => !isJob(spec) && replicasOf(spec) !== 0 && nameOf(spec) !== orphans.oneOff)
+    .filter((spec) => !isJob(spec) && replicasOf(spec) !== 0 && nameOf(spec) !== orphans?.oneOff)
     .flatMap((spec) => {
       const earlier = before.find((old) => nameOf(old) === nameOf(spec) && runs(view, old));
       const known = earlier ? writtenDataOf(earlier).map(({ id }) => id) : [];
       const added = writtenDataOf(spec).filter(({ id, writers }) => !known.includes(id) && writers !== "many");
       return writers.flatMap((orphan) => {
-        const found = added.flatMap((use) => conflictOf(orphan, spec, use, orphans.pruneFlag, facts) ?? []);
+        const found = added.flatMap((use) => conflictOf(orphan, spec, use, change, facts, isStrict) ?? []);
         return found.find(({ remedies }) => remedies) ?? found.slice(0, 1);
       });
     });
@@ -42,21 +46,22 @@ function conflictOf(
   orphan: ServiceSpec,
   spec: ServiceSpec,
   { id, mount }: DataUse,
-  flag: string,
+  { orphans }: DataChange,
   facts: NodeFacts,
+  isStrict: boolean,
 ): ChangeFinding | undefined {
   const theirs = singleWriterUsesOf(orphan).find((use) => use.id === id);
   if (theirs === undefined || facts.isOnlyRead(id, nameOf(orphan))) return undefined;
   const service = nameOf(spec);
   const text = `${nameOf(orphan)} is no longer in the Compose file, but keeps writing to the ${dataName(id)} alongside ${service}, which can corrupt a database`;
-  if (takesOver(orphan, spec, mount.target)) {
+  const flag = orphans?.pruneFlag ?? "--prune";
+  // A template stands for unknown data.
+  const isWritten = (): boolean => id !== mount.source || facts.isWritten(id);
+  if (orphans && (takesOver(orphan, spec, mount.target) || (isStrict && isWritten()))) {
     const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
     return { service, text, remedies: [`remove ${nameOf(orphan)} with ${flag}`, share] };
   }
-  // A template stands for unknown data.
-  return id !== mount.source || facts.isWritten(id)
-    ? { service, text: `${text}. Use ${flag} to remove it` }
-    : undefined;
+  return isWritten() ? { service, text: `${text}. Use ${flag} to remove it` } : undefined;
 }
 
 /** Another program, such as a queue worker or a backup tool, shares the data on purpose, unless both labels rule that out. */

@@ -4,7 +4,7 @@
 import type { Planned } from "../../../docker/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { findingText, isJob, isWanted, jobRestartWarning, specWarnings } from "../../../model/index.js";
+import { findingText, httpRoutes, isJob, isWanted, jobRestartWarning, specWarnings } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.js";
 import {
   addressConflictWarnings,
@@ -16,6 +16,7 @@ import {
 } from "../../../store/index.js";
 import {
   type Control,
+  checkProtectionKept,
   lostProtectionWarning,
   overlapWarnings,
   plannedRouteWarnings,
@@ -107,6 +108,10 @@ export function* planChange(
   const { annotations } = to;
   const final =
     annotations && request.finalLabels ? { ...to, annotations: { ...annotations, labels: request.finalLabels } } : to;
+  // Control has not seen the final labels, and a later change of the same deploy may have a router for this service.
+  const getsSites =
+    spec.sites !== undefined || final.annotations?.labels[httpRoutes.name] !== annotations?.labels[httpRoutes.name];
+  if (getsSites && !request.options.rollback) checkProtectionKept([before, draft], final, from);
   const unprotected = lostProtectionWarning([before, draft], final, from);
   return {
     before: from,

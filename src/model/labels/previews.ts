@@ -1,0 +1,14 @@
+// The label that decides whether a preview may use the host's network.
+
+import { defineLabel } from "./label.js";
+import { oneOfWords } from "./values.js";
+
+export const previewHostNetwork = defineLabel({
+  name: "skep.preview.host-network",
+  ...oneOfWords(["true", "false"] as const),
+  level: 10,
+  // The network itself needs the grant `host-network`.
+  grant: "none",
+  default: "refused with the defaults of 0.10, and otherwise allowed",
+  help: "Allow the service to use the host's network in a preview, where it can take a port of production",
+});

@@ -1,0 +1,156 @@
+// The defaults of 0.10 that fail a command where 0.9 only warns or guesses: whole clusters on virtual time. Each runs
+// without a version, with 0.10, with its override, and after the version is lowered again.
+
+import { describe, expect, test } from "vitest";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+import { commandLineOf } from "./support/cluster.js";
+import { startSwarm } from "./support/project-swarm.js";
+
+/** The versions that the swarm is given in turn, and whether the command fails then. */
+const histories: readonly (readonly [name: string, versions: readonly string[], isStrict: boolean])[] = [
+  ["no version", [], false],
+  ["0.10", ["0.10"], true],
+  ["0.9 after 0.10", ["0.10", "0.9"], false],
+];
+
+describe.each(histories)("with %s", (_, versions, isStrict) => {
+  const failsIfStrict = (refusal: string, warning: string) => ({
+    exit: Number(isStrict),
+    err: expect.stringContaining(isStrict ? refusal : warning),
+  });
+
+  async function start(hosts = 0) {
+    const cluster = await SimCluster.start({ hosts, areManagersHosts: true, isSilent: true });
+    const skep = commandLineOf(cluster);
+    for (const version of versions) expect((await skep(`swarm update --defaults ${version}`)).exit).toBe(0);
+    const deploy = (services: object, line = "shop", rest = {}) =>
+      skep(`stack deploy -d --resolve-image=never ${line}`, {
+        files: { "compose.yaml": JSON.stringify({ services, ...rest }) },
+      });
+    const names = () => [...cluster.store.table("service").all()].map(({ name }) => name).sort();
+    return { cluster, skep, deploy, names };
+  }
+
+  async function startWithFiles() {
+    const swarm = await startSwarm();
+    for (const version of versions) await swarm.ok(`swarm update --defaults ${version}`);
+    return swarm;
+  }
+
+  test("service update after an automatic rollback", async () => {
+    const { skep } = await start();
+    await skep("service create --no-resolve-image --name web --update-failure-action rollback --update-monitor 2s a");
+    const exitOf = async (flags: string) =>
+      (await skep(`service update --container-label-add skep.sim=exit=1@1s ${flags}web`)).exit;
+    expect(await exitOf("")).toBe(Number(isStrict));
+    expect([
+      await exitOf("--fail-on-rollback=false "),
+      await exitOf("--fail-on-rollback "),
+      await exitOf("-d "),
+    ]).toEqual([0, 1, 0]);
+  });
+
+  describe("a site that loses Traefik's middleware", () => {
+    const labels = { "traefik.http.routers.wiki.middlewares": "authelia@docker" };
+    const site = { "skep.http": "http://wiki.test:80" };
+    const wiki = (own: object) => ({ image: "a", labels, deploy: { labels: own } });
+    const outcome = failsIfStrict("not needed with skep.http.auth=none", "PROTECTION LOST");
+
+    test("in a deploy, before it removes Traefik", async () => {
+      const { deploy, names } = await start();
+      await deploy({ traefik: { image: "traefik", ports: ["80:80"] }, wiki: wiki({}) });
+      expect(await deploy({ wiki: wiki(site) }, "--prune shop")).toMatchObject(outcome);
+      expect(names().includes("shop_traefik")).toBe(isStrict);
+      expect(await deploy({ wiki: wiki({ ...site, "skep.http.auth": "none" }) }, "--prune shop")).toMatchObject({
+        exit: 0,
+        err: "",
+      });
+    });
+
+    test("in a single request, but not once it has its route", async () => {
+      const { skep } = await start();
+      const create = `service create -d --no-resolve-image --name wiki -l ${Object.entries(labels)[0]?.join("=")} --http http://wiki.test:80 a`;
+      expect(await skep(create)).toMatchObject(outcome);
+      if (isStrict) return;
+      await skep("swarm update --defaults 0.10");
+      for (const line of ["service update -d --force wiki", "service rollback -d wiki"])
+        expect(await skep(line)).toMatchObject({ exit: 0, err: expect.stringContaining("PROTECTION LOST") });
+    });
+  });
+
+  test.each([
+    ["the same file", "globex/site", "db"],
+    ["a release's path", "acme-2/site", "other"],
+  ])("a project in another directory, with %s", async (_, directory, image) => {
+    const { save, ok, skep, write, root, cluster, running } = await startWithFiles();
+    const file = (name: string) => `services: {db: {image: ${name}, volumes: ['./data:/data']}}`;
+    save({ "acme-1/site/compose.yaml": file("db"), [`${directory}/compose.yaml`]: file(image) });
+    await ok("compose -f acme-1/site/compose.yaml up --wait");
+    await write(`${root}/acme-1/site/data/rows`);
+    await cluster.advance(30_000);
+    await ok("compose -f acme-1/site/compose.yaml down");
+    expect(await skep(`compose -f ${directory}/compose.yaml up -d`)).toMatchObject(
+      failsIfStrict("pass -p site", "WARNING"),
+    );
+    expect(running()).toHaveLength(Number(!isStrict));
+    await ok(`compose -f ${directory}/compose.yaml -p site up --wait`);
+    expect(running().flatMap(({ paths }) => paths)).toEqual([`${root}/acme-1/site/data`]);
+  });
+
+  test("an orphan with another image that writes a new service's data", async () => {
+    const { save, ok, skep, write, root, cluster, running } = await startWithFiles();
+    const up = (service: string, flags = "") => {
+      save({ "shop/compose.yaml": `services: {${service}, volumes: ['./data:/data']}}` });
+      return skep(`compose -f shop/compose.yaml up --wait${flags}`);
+    };
+    await up("db: {image: mysql");
+    await write(`${root}/shop/data/rows`);
+    await cluster.advance(30_000);
+    expect(await up("maria: {image: mariadb")).toMatchObject(
+      failsIfStrict("remove shop_db with --remove-orphans", "keeps writing"),
+    );
+    expect(running()).toHaveLength(isStrict ? 1 : 2);
+    if (!isStrict) await ok("service rm shop_maria");
+    expect((await up("tool: {image: tool, deploy: {labels: {skep.data.writers: many}}")).exit).toBe(0);
+    expect((await up("maria: {image: mariadb", " --remove-orphans")).exit).toBe(0);
+  });
+
+  test("an external volume that a silent node may have", async () => {
+    const { cluster, deploy, names } = await start(1);
+    const mounting = (name: string) =>
+      deploy({ db: { image: "a", volumes: [`${name}:/d`] } }, name, { volumes: { [name]: { external: true } } });
+    expect((await mounting("typo")).exit).toBe(0);
+    cluster.host("w1").killDaemon();
+    await cluster.advance(30_000);
+    expect(await mounting("rows")).toMatchObject(
+      failsIfStrict("run 'docker volume create rows'", "may start with an empty one"),
+    );
+    expect(names().includes("rows_db")).toBe(!isStrict);
+    await cluster.do(cluster.host("m1").engine.createVolume("made", {}, new AbortController().signal));
+    expect(await mounting("made")).toMatchObject({ exit: 0, err: expect.not.stringContaining("external volume") });
+  });
+
+  test("a preview on the host's network", async () => {
+    const { deploy, names, skep } = await start();
+    const web = (allowed?: string) => ({
+      web: {
+        image: "a",
+        network_mode: "host",
+        deploy: { labels: allowed ? { "skep.preview.host-network": allowed } : {} },
+      },
+    });
+    expect((await deploy(web())).exit).toBe(0);
+    expect(await deploy(web(), "--expires 1h pr-1")).toMatchObject(
+      failsIfStrict("skep.preview.host-network=true", "shares the host's network"),
+    );
+    expect(await deploy(web("true"), "--expires 1h pr-2")).toMatchObject({
+      exit: 0,
+      err: expect.not.stringContaining("shares"),
+    });
+    expect((await deploy(web("false"), "--expires 1h pr-3")).exit).toBe(1);
+    expect(names()).toEqual([...(isStrict ? [] : ["pr-1_web"]), "pr-2_web", "shop_web"]);
+    if (isStrict) return;
+    await skep("swarm update --defaults 0.10");
+    expect((await skep("service update -d --force pr-1_web")).exit).toBe(0);
+  });
+});
