@@ -121,4 +121,14 @@ onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"
     const { stdout } = await hosts.host(1).exec([...curl, "http://127.0.0.1:80/admin/"]);
     expect(stdout).toBe("wiki.example.com ann 203.0.113.7");
   });
+
+  test("an update says that a middleware protects nothing, and who gets a wildcard's path", async () => {
+    const labels = ["traefik.http.routers.front.middlewares=sso@file", "skep.http=*.example.com/index.html:80"];
+    const update = ["service", "update", ...labels.flatMap((label) => ["--label-add", label]), "door_front"];
+    const { stderr } = await hosts.host(1).skep(update);
+    expect(stderr).toContain("anyone can reach *.example.com/index.html");
+    expect(stderr).toContain("Requests for nas.example.com/index.html go to door_nas");
+    expect(await visit("https://any.example.com/index.html")).toBe("static 200");
+    expect(await visit("https://nas.example.com/index.html")).toBe("nas 200");
+  });
 });
