@@ -2,11 +2,13 @@
 // its next check (moby#46203). Traefik would drop its route, and a tool such as autoheal would restart it.
 //
 // - A container that was healthy before the pause is reported as healthy, until a check has started since.
+// - An inspection waits for the end of the pause. Traefik drops a paused container, and does not look again when it resumes.
 // - A pause by anybody else shows what the engine says.
 // - A daemon does not know who paused a container before its own start. If that container runs again, it counts as ours.
 
-import { mapAtMost, tryParseJson } from "../base/index.js";
+import { mapAtMost, sleep, tryParseJson } from "../base/index.js";
 import { type Json, JsonObject, parseJson, printJson } from "../docker/index.js";
+import { pauseMsMax } from "../model/index.js";
 import { fetchText, readEngineJson } from "./collect.js";
 import type { ApiModules } from "./modules.js";
 
@@ -31,9 +33,11 @@ const retriesDefault = 3;
 /** A list must not hang with one container. */
 const inspectMs = 2_000;
 const concurrentInspectsMax = 8;
+const pollMs = 50;
 
 /** Corrects the engine's JSON for one container, or for a list of them. Any other text stays as it is. */
-export async function withResumedHealth(text: string, modules: Modules): Promise<string> {
+export async function withResumedHealth(given: string, modules: Modules): Promise<string> {
+  const text = given.includes('"Paused":true') ? await afterPause(given, modules) : given;
   if (!text.includes("unhealthy")) return text;
   const found = tryParseJson(text);
   if (!Array.isArray(found))
@@ -61,12 +65,29 @@ export async function healthsOf(
 ): Promise<ReadonlyMap<string, string>> {
   const healths = new Map<string, string>();
   await mapAtMost(rows, concurrentInspectsMax, async ({ Id }) => {
-    const found = await readEngineJson<Inspected>(modules, inspectMs, `/containers/${Id}/json`, (request) =>
-      fetchText(modules.engine, request),
-    ).catch(() => undefined);
+    const found = await inspect(Id, modules);
     if (found) healths.set(Id, isOnlyResumed(found, modules) ? "healthy" : found.State?.Health?.Status || "none");
   });
   return healths;
+}
+
+function inspect(id: string, modules: Modules): Promise<Inspected | undefined> {
+  const path = `/containers/${id}/json`;
+  return readEngineJson<Inspected>(modules, inspectMs, path, (request) => fetchText(modules.engine, request)).catch(
+    () => undefined,
+  );
+}
+
+/** Waits for the end of a backup's pause of the inspected container, and then shows it as running if it is. */
+async function afterPause(text: string, modules: Modules): Promise<string> {
+  const { node, clock } = modules;
+  const { Id = "" } = (tryParseJson(text) ?? {}) as Inspected;
+  const endMs = clock.monotonic() + pauseMsMax + inspectMs;
+  while (node.lastPause?.(Id)?.isOver === false && clock.monotonic() < endMs) await sleep(clock, pollMs);
+  // The pause may also have ended since the engine's response.
+  const { State } = (node.lastPause?.(Id) && Id !== "" && (await inspect(Id, modules))) || {};
+  if (!State?.Running || State.Paused) return text;
+  return text.replace('"Paused":true', '"Paused":false').replace('"Status":"paused"', '"Status":"running"');
 }
 
 /** Whether nothing but a pause of Skep's makes the engine call the container unhealthy. */

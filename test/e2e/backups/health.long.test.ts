@@ -3,6 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
 import { StorageServer } from "../support/bucket.js";
@@ -76,12 +77,23 @@ onRealHosts(...needs(["restic", "rclone", "rsync", "traefik"], "a backup's pause
     const healthy = { inspected: "healthy", listed: "healthy", isHealthy: true, isUnhealthy: false };
 
     await skep(`backup init ${url} --env-file ${envFile}`);
-    expect(await skep("backup run -q")).toContain("paused for");
+    const states = new Set<string>();
+    let output: string | undefined;
+    const running = skep("backup run -q").then(
+      (text) => (output = text),
+      (error: unknown) => (output = String(error)),
+    );
+    while (output === undefined) {
+      const { json } = await host.daemon.http.ok("GET", `/containers/${web}/json`);
+      states.add((json as { State: { Status: string } }).State.Status);
+      await setTimeout(10);
+    }
+    expect([await running, [...states]]).toEqual([expect.stringContaining("paused for"), ["running"]]);
     await until("the database is checked again", async () => (await engineHealth(db)) === "healthy");
     const statuses: string[] = [];
     for (let count = 0; count < 20; count++) {
       statuses.push(await status());
-      await host.exec(["sleep", "0.3"]);
+      await setTimeout(300);
     }
     expect([await engineHealth(web), statuses.filter((each) => each !== "200")]).toEqual(["unhealthy", []]);
     expect(await reported()).toEqual(healthy);
