@@ -184,6 +184,14 @@ test("a start keeps the pause of an update that has not reached every replica", 
   expect(versions()).toContain("web:1");
 });
 
+test("a start names a paused service, and does not wait for it after a rollback", async () => {
+  const { run, edit, skep } = await start("web: {image: web:1}");
+  await run("compose up -d");
+  edit("web: {image: web:2}");
+  await run("compose up -d", "stack rollback shop", "compose pause");
+  expect(await skep("compose start")).toMatchObject({ exit: 0, err: expect.stringContaining("unpause web") });
+});
+
 test("a start still reports a task of its own that crashes", async () => {
   const { run, skep } = await start('web: {image: web, labels: {skep.sim: "exit=3@1s"}}');
   await run("compose up -d", "compose restart", "compose stop");

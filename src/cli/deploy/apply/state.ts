@@ -1,6 +1,6 @@
 // Applies the plans of `start`, `restart` and `stop`.
 
-import { isJob, type Task } from "../../../docker/index.js";
+import { type Convergence, isJob, type Task } from "../../../docker/index.js";
 import type { CommandContext } from "../../command.js";
 import { CliError, DaemonError, needsNewerManagers } from "../../errors.js";
 import { warn } from "../../io.js";
@@ -26,7 +26,15 @@ export async function applyStart(plan: StartPlan, request: StartRequest, context
   const { verb, until, timeoutMs, isQuiet } = request;
   const run = (changes: readonly StartOperation[]) => {
     const send = (operation: StartOperation) => sendOperation(stack, operation, request, context);
-    const suffices = until === "started" ? hasStarted : undefined;
+    // A rollback that had completed before the command says nothing about the tasks that it starts.
+    const isEarlier = ({ ID }: Convergence) =>
+      changes.some(
+        ({ action, present }) =>
+          action === "keep" && present.ID === ID && present.UpdateStatus?.State === "rollback_completed",
+      );
+    const isStarted = ({ Update, ...rest }: Convergence) =>
+      hasStarted(Update && !isEarlier(rest) ? { ...rest, Update } : rest);
+    const suffices = until === "started" ? isStarted : undefined;
     const waiting = { suffices, timeoutMs, isQuiet, detaches: false, isIncomplete: plan.failures.length > 0 };
     return new Deployment({ ...waiting, stack, changes, verb, send }, context).run();
   };
