@@ -82,6 +82,8 @@ function deployIntent(situation: Situation): Intent | undefined {
   const failsStep = breaksApi && keys.includes("api") && verb !== "create" && !command.isDryRun;
   // The deploy is refused only if it would stop running tasks, or if another service publishes the port.
   if (isBroken && mistake === "reservation" && !(verb !== "run" && isRunning(find("web")))) return undefined;
+  // A group that has no node yet waits for one that fits all services of the file.
+  if (mistake === "reservation" && !isBroken && !members.some((key) => isRunning(find(key)))) return undefined;
   if (isBroken && mistake === "port" && !(verb !== "run" && before.services["blog_web"])) return undefined;
   if (isBroken && mistake === "image" && verb === "run") return undefined;
 

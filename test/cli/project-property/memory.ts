@@ -100,8 +100,9 @@ export class Memory {
     // One that `run` has created exists, and keeps the build with which the command ran.
     const present = old ?? before.placeholders[name];
     const keepsBuild = verb !== "deploy" || (present !== undefined && after.services[name]?.rest.includes("compose"));
-    // A pull chooses the image only for the next `up` or `run`, so `stack deploy` keeps the present one.
-    const allowed = verb === "deploy" && present?.startsWith(`${settings?.tag}@`) ? [present] : kept;
+    // A pull chooses the image only for the next `up` or `run`, so `stack deploy` keeps the present one, or looks a new tag up.
+    const ofDeploy = present?.startsWith(`${settings?.tag}@`) ? present : `${settings?.tag}@${digestOf(build)}`;
+    const allowed = verb === "deploy" ? [ofDeploy] : kept;
     if (fate?.isDeployed && keepsBuild)
       yield* oneOf("a project keeps its images until a pull", subject, image, allowed);
     else if (fate?.isDeployed || (fate && verb === "service pin"))
