@@ -140,7 +140,7 @@ onRealHosts(
       const project = `clone${version.slice(2)}`;
       const path = `/srv/${project}/config`;
       const cloneOn = (host: Host) => clone(host, project, "./config:/config", "mkdir config; echo 1 > config/app.yml");
-      if (version === "0.10") await skep("swarm update --defaults 0.10");
+      await skep(`swarm update --defaults ${version}`);
       await cloneOn(swarm.h(1));
       await upOnFirst(project);
       await inTask(project, "echo rows > /config/app.db");
