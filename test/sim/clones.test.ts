@@ -11,7 +11,7 @@ import { addressOf } from "../../src/sim/cluster/network.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { newestLevel } from "../../src/store/index.js";
 import { Tasks } from "../../src/worker/tasks/tasks.js";
-import { freshSeed } from "../support/seeds.js";
+import { defaultsOfSeed, freshSeed } from "../support/seeds.js";
 
 const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => at + 1);
 const lostWrites = "no task starts on fewer writes than were confirmed";
@@ -21,6 +21,7 @@ afterEach(() => void vi.restoreAllMocks());
 async function withDatabase(home = "w1", managers = 1, seed = 1): Promise<SimCluster> {
   const cluster = await SimCluster.start({
     seed,
+    defaults: defaultsOfSeed(seed),
     managers,
     hosts: 1,
     areManagersHosts: true,

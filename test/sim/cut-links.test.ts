@@ -6,7 +6,7 @@ import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { EndpointIndex } from "../../src/worker/network/endpoint-index.js";
 import { NetworkRows } from "../../src/worker/network/rows.js";
-import { freshSeed } from "../support/seeds.js";
+import { defaultsOfSeed, freshSeed } from "../support/seeds.js";
 
 interface Cut {
   readonly from: string;
@@ -25,6 +25,7 @@ afterEach(() => void vi.restoreAllMocks());
 async function shop(managers = 1, seed = 1): Promise<SimCluster> {
   const cluster = await SimCluster.start({
     seed,
+    defaults: defaultsOfSeed(seed),
     managers,
     hosts: managers === 1 ? 3 : 2,
     areManagersHosts: true,

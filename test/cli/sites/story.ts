@@ -8,6 +8,7 @@ import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/ind
 import { SeededRandom } from "../../../src/sim/index.js";
 import { heldSpecOf, specOf } from "../../../src/store/index.js";
 import { noSites, type SiteSet } from "../../../src/worker/sites/proxy.js";
+import { defaultsOfSeed } from "../../support/seeds.js";
 import { clientsOf, noPassword, password, type StackFile, type StackService, visit } from "./support.js";
 
 const routes = ["a.test", "a.test/api", "a.test/api/v2", "a.test/admin", "*.b.test", "*.b.test/admin", "x.b.test"];
@@ -24,7 +25,8 @@ export interface StoryOptions extends Pick<SimClusterOptions, "plant"> {
 
 /** Returns the lines of the story, and how often a protected address was tried. @throws when one was open */
 export async function tellStory({ seed, steps, look, ...options }: StoryOptions) {
-  const cluster = await SimCluster.start({ seed, managers: 3, hosts: 0, isSilent: true, ...options });
+  const defaults = defaultsOfSeed(seed);
+  const cluster = await SimCluster.start({ seed, defaults, managers: 3, hosts: 0, isSilent: true, ...options });
   const story = new Story(cluster, new SeededRandom(seed));
   for (let step = 0; step < steps; step++) {
     await story.step().catch((error: unknown) => {

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { wallTime } from "../../../src/base/index.js";
 import { scan } from "../../../src/manager/insight/problems/scan.js";
 import { directoryMark, isWithin } from "../../../src/model/index.js";
-import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/index.js";
 import type { HostFiles } from "../../../src/worker/volumes/copies.js";
 import { type CommandOptions, commandLineOf } from "../support/cluster.js";
 import { SentFiles } from "./sent-files.js";
@@ -17,6 +17,7 @@ export interface ServerOptions {
   readonly syncsOnlyAtStart?: boolean;
   /** Makes the host the manager, so that every node responds to questions about volumes. */
   readonly isManager?: boolean;
+  readonly defaults?: SimClusterOptions["defaults"];
 }
 
 export async function startServer({
@@ -24,12 +25,13 @@ export async function startServer({
   overlooksWrites = false,
   syncsOnlyAtStart = false,
   isManager = false,
+  defaults,
 }: ServerOptions = {}) {
   /** The time of each file's last change, by its path. */
   const files = new Map<string, number>();
   const sent = Object.assign(new SentFiles(files), { syncsOnlyAtStart });
   const nodes = isManager ? { hosts: 0, areManagersHosts: true, isSilent: true } : { hosts: 1 };
-  const cluster = await SimCluster.start({ ...nodes, imageFiles: sent.imageFiles });
+  const cluster = await SimCluster.start({ ...nodes, defaults, imageFiles: sent.imageFiles });
   const [host] = cluster.hosts;
   if (host === undefined) throw new Error("the cluster has a host");
   const marks = new Map<string, string>();

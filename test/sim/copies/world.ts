@@ -7,6 +7,7 @@ import type { SimHost } from "../../../src/sim/cluster/host.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { newerCopiesOn } from "../../../src/store/index.js";
 import { type CommandOptions, commandLineOf } from "../../cli/support/cluster.js";
+import { defaultsOfSeed } from "../../support/seeds.js";
 import { Directories } from "./directories.js";
 import { Ledger, type Write } from "./ledger.js";
 
@@ -65,7 +66,7 @@ export class World {
   }
 
   static async start({ seed = 1, managers = 1, id = volume, level }: WorldOptions = {}): Promise<World> {
-    const format = level === undefined ? {} : { level, areManagersHosts: true };
+    const format = level === undefined ? { defaults: defaultsOfSeed(seed) } : { level, areManagersHosts: true };
     const cluster = await SimCluster.start({ seed, managers, hosts: 3, hasData: true, isSilent: true, ...format });
     // The simulator's own checks have their own seeds, and know no host that joins again.
     Object.assign(cluster.checks, { add() {}, check() {}, written() {}, committed() {} });
