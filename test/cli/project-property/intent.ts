@@ -30,6 +30,7 @@ export interface Situation {
   readonly project: Project;
   readonly before: Seen;
   readonly migration: { readonly debt: Debt; readonly isComplete: boolean };
+  readonly isJobBypassed: boolean;
 }
 
 /** What `api` must run before it may start, after `create` has left it stopped. */
@@ -178,7 +179,8 @@ function stateIntent(situation: Situation): Intent | undefined {
   const fails = startsApi && (find("api") ? migration.debt === "failing step" : !migration.isComplete);
   // A command that waits reports the failed job of a first release.
   const awaitsJob = verb === "start" && (isWhole || command.waits) && before.job?.fails === true && !find("api");
-  const mayFail = (startsApi && migration.debt === "unknown") || awaitsJob;
+  const retriesJob = verb !== "stop" && situation.isJobBypassed && before.job?.fails === true;
+  const mayFail = (startsApi && migration.debt === "unknown") || awaitsJob || retriesJob;
   const isOpen = hasNoContainer || namesUnknown(situation) || hasTwoDatabases || mayFail;
   return {
     verdict: fails || lacksOwner ? "is refused" : isOpen ? "either" : "succeeds",

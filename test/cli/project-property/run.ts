@@ -63,7 +63,7 @@ export async function runSteps(steps: readonly Step[], { project: shop, name, de
     if (step.kind !== "command") continue;
     const project = checkouts[step.checkout];
     const command = { ...step, names: step.names.map((key) => keyIn(project, key)) };
-    const situation = { command, project, before, migration };
+    const situation = { command, project, before, migration, isJobBypassed: starts.isJobBypassed };
     const intent = intentOf(situation);
     if (intent === undefined) continue;
     const { history, memory } = models[step.checkout === "blog" ? "blog" : "shop"];

@@ -22,6 +22,9 @@ export class Starts {
   /** Whether the last release or removal was a deploy of `api` that failed. Otherwise only the file knows of `api`. */
   #hasJustFailed = false;
 
+  /** Whether `up --no-deps api` has deployed `api` past its job, which so belongs to the release in effect. */
+  isJobBypassed = false;
+
   *check(transition: Transition, ending: Ending): Iterable<Violation> {
     if (isStartVerb(transition.command.verb)) {
       yield* this.#checkJob(transition, ending);
@@ -48,6 +51,7 @@ export class Starts {
 
   #note({ command: { verb, noDeps }, intent, exit, before, after }: Transition): void {
     const isDeployed = intent.fates["shop_api"]?.isDeployed === true;
+    if (isDeployed && exit === 0) this.isJobBypassed = noDeps === true;
     if (/^(up|deploy|rollback|down|rm)$/.test(verb)) this.#hasJustFailed = isDeployed && exit !== 0;
     if (!after.job || !after.services["shop_api"] || (isDeployed && noDeps)) this.#job = "unknown";
     else if (isDeployed && exit === 0) this.#job = "in effect";
@@ -64,14 +68,14 @@ function differs({ job, services }: Seen): boolean {
 }
 
 function* checkReport(
-  { command, intent, before, after }: Transition,
+  { command, intent, before, after, isJobBypassed }: Transition,
   { output, running, started: containers }: Ending,
 ): Iterable<Violation> {
   const started = Object.keys(intent.fates).filter((name) => after.services[name]?.isStopped === false);
   const paused = started.filter((name) => after.services[name]?.isPaused);
   if (paused.length > 0 && command.verb === "start" && !output.includes("unpause"))
     yield { rule: "a start says how to resume a paused service", detail: `${paused[0]} is paused` };
-  const hasFailingJob = before.job?.fails && !before.services["shop_api"];
+  const hasFailingJob = before.job?.fails && (isJobBypassed || !before.services["shop_api"]);
   // `create` sends a changed step without stopping its service, and the next start runs it.
   const hasFailingStep = before.step?.fails && containers.some(({ service }) => service === stepName);
   if (paused.length === 0 && !hasFailingJob && !hasFailingStep && /failing services|: failed/.test(output))
