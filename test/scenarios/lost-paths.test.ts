@@ -7,15 +7,15 @@ import { LostPaths } from "../../src/scheduler/decide/lost-paths.js";
 import { NodeInfo } from "../../src/scheduler/decide/node-info.js";
 import { SimCluster } from "../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { freshSeed } from "../support/seeds.js";
+import { defaultsOfSeed, freshSeed } from "../support/seeds.js";
 
 type Pair = readonly [string, string];
 
 afterEach(() => void vi.restoreAllMocks());
 
 /** A published port puts every node into the network `ingress`. */
-async function cutCluster(hosts: number, pairs: readonly Pair[], replicas = 1): Promise<SimCluster> {
-  const cluster = await SimCluster.start({ hosts });
+async function cutCluster(hosts: number, pairs: readonly Pair[], replicas = 1, seed = 1): Promise<SimCluster> {
+  const cluster = await SimCluster.start({ hosts, defaults: defaultsOfSeed(seed) });
   await cluster.do(cluster.user.create({ name: "web", replicas, ports: [8080], stopGraceMs: 100 }));
   await cluster.eventually("web runs", () => cluster.running("web").length === replicas);
   for (const [a, b] of pairs)
@@ -34,7 +34,7 @@ async function lostVisitor(seed: number): Promise<string | undefined> {
   const names = ["w1", "w2", "w3", "w4"].slice(0, 2 + random.int(3));
   const all = names.flatMap((a, at) => names.slice(at + 1).map((b): Pair => [a, b]));
   const pairs = all.filter(() => random.next() < 0.6);
-  const cluster = await cutCluster(names.length, pairs, 1 + random.int(2));
+  const cluster = await cutCluster(names.length, pairs, 1 + random.int(2), seed);
   const isCut = (a: string, b: string) => pairs.some((pair) => a !== b && pair.includes(a) && pair.includes(b));
   const served = () => names.filter((name) => cluster.running("web").some(({ host }) => !isCut(name, host)));
   for (let update = 0; update < 2; update++) {

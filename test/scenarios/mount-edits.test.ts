@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { isWithin } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { startBlog } from "../cli/volumes/blog.js";
-import { freshSeed } from "../support/seeds.js";
+import { defaultsOfSeed, freshSeed } from "../support/seeds.js";
 
 const targets = ["/www", "/www", "/www/up", "/www/up/img", "/www/unused", "/data"];
 const directories = ["/www", "/www/up", "/www/up/img", "/data"];
@@ -30,7 +30,7 @@ const warnedPaths = (output: string) => pathsIn(output, /files that it wrote at 
 async function firstViolation(seed: number): Promise<string | undefined> {
   const random = new SeededRandom(freshSeed(seed));
   const pick = <T>(items: readonly T[]): T => random.pick(items) ?? expect.unreachable();
-  const { cluster, deploy, containersOf } = await startBlog();
+  const { cluster, deploy, containersOf } = await startBlog(undefined, defaultsOfSeed(seed));
   const image = pick(["blog:2", "plain:1"]);
   const mounts = new Map<string, string | object | undefined>(image === "plain:1" ? [["/www", "/www"]] : []);
   const app = () => ({ image, volumes: [...mounts.values()].filter((mount) => mount !== undefined) });

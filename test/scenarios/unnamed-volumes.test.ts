@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { SeededRandom } from "../../src/sim/index.js";
 import { type App, startBlog } from "../cli/volumes/blog.js";
 import type { PlantedBugs } from "../cli/volumes/image-volumes.js";
-import { freshSeed } from "../support/seeds.js";
+import { defaultsOfSeed, freshSeed } from "../support/seeds.js";
 
 /** Returns what broke the promise, with the steps that led there. With every fourth seed, no task writes. */
 async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | undefined> {
   const random = new SeededRandom(freshSeed(seed));
   const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
-  const { cluster, deploy, write, seen, skep } = await startBlog(bugs);
+  const { cluster, deploy, write, seen, skep } = await startBlog(bugs, defaultsOfSeed(seed));
   const current = (): string => [...cluster.store.table("service").all()][0]?.name ?? "";
   const steps: string[] = [];
   let app: App = { image: pick("blog:1", "blog:1", "filled:1") };

@@ -2,6 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { latestDefaults } from "../../src/model/index.js";
 import { startWithDirectories } from "./directories.js";
 
 const paths = { db: "/var/data", same: "/var/data", child: "/var/data/logs", parent: "/var", top: "" };
@@ -11,13 +12,14 @@ const steps = fc.record({
   command: fc.constantFrom("down", "up -d --wait", ...names.map((name) => `up -d --wait ${name}`)),
 });
 const scripts = fc.record({
+  defaults: fc.constantFrom(undefined, latestDefaults()),
   writers: fc.subarray(names.slice(1), { maxLength: 1 }),
   steps: fc.array(steps, { minLength: 3, maxLength: 4 }),
 });
 
 test("every container sees the project's data", async () => {
   const property = fc.asyncProperty(scripts, async (script) => {
-    const { compose, disk } = await startWithDirectories();
+    const { compose, disk } = await startWithDirectories({ defaults: script.defaults });
     const modeOf = (name: (typeof names)[number]) => (name === "db" || script.writers.includes(name) ? "rw" : "ro");
     const services = Object.fromEntries(
       names.map((name) => [name, `volumes: ['.${paths[name]}:/${name}:${modeOf(name)}']`]),

@@ -1,5 +1,5 @@
 // A stack whose image has a VOLUME, on a cluster in memory with two hosts.
-import { SimCluster } from "../../../src/sim/cluster/index.js";
+import { SimCluster, type SimClusterOptions } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../support/cluster.js";
 import { addImageVolumes, type Images, type PlantedBugs } from "./image-volumes.js";
 
@@ -25,8 +25,8 @@ export interface App {
   readonly command?: string;
 }
 
-export async function startBlog(bugs?: PlantedBugs) {
-  const cluster = await SimCluster.start({ hosts: 2 });
+export async function startBlog(bugs?: PlantedBugs, defaults?: SimClusterOptions["defaults"]) {
+  const cluster = await SimCluster.start({ hosts: 2, defaults });
   const foldersAt = await addImageVolumes(cluster, images, bugs);
   const run = commandLineOf(cluster);
   const skep = (line: string, files = {}) => run(line, { files, isMerged: true });
