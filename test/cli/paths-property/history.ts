@@ -150,8 +150,10 @@ class History {
     if (directories.size === 0) return;
     const [path, id] = this.#pick([...directories]);
     const { exit, out } = await this.#swarm.skep(`backup restore ${typed(path)} --snapshot ${id} --yes`);
-    const isRefused =
-      out.includes("would also replace") && this.#written.some((each) => each !== path && isInside(each, path));
+    // Skep refuses to replace a file or a directory inside it that another running service writes.
+    const isRefused = this.#project.services
+      .flatMap(({ mounts }) => mounts.filter((each) => each.isWritable && each.path !== path))
+      .some((each) => isInside(each.path, path) && out.includes(`would also replace ${typed(each.path)}, `));
     if (exit !== 0) return isRefused ? undefined : this.#fail(`a restore succeeds: ${out}`);
     await this.#swarm.cluster.advance(20_000);
     // A node brings the project's own files up to date.
