@@ -70,8 +70,10 @@ export function signInService(flags: readonly string[] = []): ComposeService {
 
 /** The guide's address for one group, and its flag for webhooks. */
 export function signInRecipes(): { readonly groupAddress: string; readonly webhooksFlag: string } {
-  const [label = "", flag = ""] = blocksOf(exampleOf("sign-in#groups-and-webhooks").text, "yaml");
-  return { groupAddress: parse(label)["skep.http.auth"], webhooksFlag: parse(flag)[0] };
+  const { text } = exampleOf("sign-in#groups-and-webhooks");
+  const [, groupAddress, webhooksFlag] = /`skep\.http\.auth: (.+?)`.+?`(--.+?)`/s.exec(text) ?? [];
+  if (!groupAddress || !webhooksFlag) throw new Error("the guide has no recipes for groups and webhooks");
+  return { groupAddress, webhooksFlag };
 }
 
 /** The reference's relay for a public path, with another target and route. */
