@@ -10,7 +10,7 @@ import { testFiles } from "./test-run/files.js";
 import { fileJobs } from "./test-run/jobs.js";
 import { prepareRun, reportError, resultsRoot, runAndSummarize } from "./test-run/session.js";
 
-/** Stands in for a commit, because the checkout may have changes. Each run starts anew. */
+/** Names the results' directory instead of a commit, because the checkout may be dirty. Each run replaces it. */
 const runName = "areas";
 
 await main().catch(reportError);

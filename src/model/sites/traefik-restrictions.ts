@@ -13,7 +13,7 @@ import { namesOverlap, pathCovers, type Route } from "./routes.js";
 export interface Restriction {
   /** Such as `middleware "auth@file"`. It has no value of a label that could be secret. */
   readonly name: string;
-  /** The guard that does the same. Absent: any guard may take its place. */
+  /** The equivalent access rule. If undefined, any access rule can replace it. */
   readonly guard?: SiteGuard["key"] | undefined;
   /** False: only Traefik knows whether it restricted access. */
   readonly isCertain: boolean;

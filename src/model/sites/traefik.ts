@@ -22,7 +22,7 @@ const drainRemedy = "the container label skep.drain=20s and a stop grace period 
 /** The CLI takes this warning from the plan if a later service of the same deploy brings Traefik. */
 export const traefikLossPhrase = "Traefik loses requests";
 
-/** Undefined if no Traefik routes to the service's tasks, or the service has a remedy. `specs`: those of all services. */
+/** Warns if Traefik would send requests to the service's replaced tasks. `specs` returns the specs of all services. */
 export function traefikWarning(spec: ServiceSpec, specs: () => readonly ServiceSpec[]): string | undefined {
   const labels = labelsOf(spec);
   if (isJob(spec) || !isRouted(labels) || drainMsOf(spec.task?.container) > pollMs) return undefined;

@@ -17,7 +17,7 @@ type Snapshot = ReadonlyMap<string, Container>;
 export async function events(call: ComposeCall<typeof eventsFlags>): Promise<void> {
   const { flags, args, client, io } = call;
   const project = await findProject(call);
-  // The file may get the service later, so this is no error.
+  // This is only a warning, because the service may be added to the file later.
   const unknown = args.filter((key) => project.services?.has(key) === false);
   warn(
     unknown.map((key) => `the Compose file has no service ${key}`),

@@ -4,7 +4,7 @@
 // readings that is, so a request passes only if all of them would:
 //
 // 1. A path whose readings cannot be listed is refused.
-// 2. Skep decides by route. If a reading is below a guarded path, the request must spell that path as its route does.
+// 2. Skep decides by route. If a reading is below a protected path, the request must spell that path as its route does.
 //    Otherwise `//Admin` would go to the open route above `/admin`, which may run the same application.
 // 3. A sign-in service has rules that Skep does not know, so sign-in-script.ts asks it about each reading.
 // 4. Headers that replace the path on some servers are removed.
@@ -17,9 +17,9 @@ import { decodedPath, fullReadings, isAmbiguous, unreadablePattern } from "./rea
 
 export const refuseSpelling = refuse(400, "This spelling of the path is not allowed.");
 
-/** Stands in place of a service's id for a closed path. */
+/** Replaces the service's ID for a closed path. */
 const closedMark = "@";
-/** Stands for a path without a guard. */
+/** Marks a path without an access rule. */
 const openMark = "*";
 /** gunicorn removes SCRIPT_NAME from the path, and some PHP frameworks prefer the other names to the request line. */
 const pathHeaders = `${anyPunctuation("^x-(original|rewrite)-url$")}|^(script_name|path_info)$`;
@@ -64,7 +64,7 @@ function guardedPaths({ routes, closed }: ProxySite, { rules }: RuledSites): rea
 
 const markOf = ({ guard, path }: GuardedPath): string => `${guard}:${path}`;
 
-/** Maps each route to the nearest guarded path at or above it, and each closed path to `closedMark` alone. */
+/** Maps each route to the nearest protected path at or above it, and each closed path to `closedMark` alone. */
 function spelledLines({ name, routes, closed }: ProxySite, guarded: readonly GuardedPath[]): readonly string[] {
   const nearest = (path: string): string => {
     const found = guarded.find((each) => pathCovers(each.path, path));
@@ -81,7 +81,7 @@ function spelledLines({ name, routes, closed }: ProxySite, guarded: readonly Gua
 const isChecked = has("spelled");
 const refuseClosed = refuse(404, "No service has this path.");
 
-/** Sets `txn.evaded` to a guarded path that this reading is below, although the request has not spelled it. */
+/** Sets `txn.evaded` to a protected path that this reading is below, although the request has not spelled it. */
 function readingRules(reading: string, at: number): readonly string[] {
   const isDue = at === 0 ? isChecked : has("is_ambiguous");
   const isOther = (expression: string): string => `!{ ${expression} eq 0 }`;

@@ -1,5 +1,5 @@
-// What the proxy does with a response of the sign-in service. `judge` in sign-in-script.ts is the same rule in Lua, and
-// test/worker/sites/host/sign-in.test.ts compares the two.
+// Detects a misconfigured sign-in address from its responses. `judge` in sign-in-script.ts implements the same rule in
+// Lua, and test/worker/sites/host/sign-in.test.ts compares the two.
 
 export interface SignInAnswer {
   readonly status: number;

@@ -26,7 +26,7 @@ export function withReplaced<S extends Stack>(
   paths: readonly ProjectPath[],
   { read, members }: Mounters,
 ): S {
-  // A new mode may create the service anew, which would make its old value a new consent.
+  // Changing the mode may recreate the service, and its old value would then count as a new consent.
   const lasting = members.filter(({ Spec }) =>
     stack.services.every(({ name, spec }) => name !== Spec.Name || modeOf(spec) === modeOf(Spec)),
   );
