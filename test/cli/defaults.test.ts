@@ -98,10 +98,10 @@ describe("swarm update --defaults", () => {
     const { out, err } = await skep("swarm update --defaults 0.10");
     expect(out).toMatch(/^Swarm updated.\nDefaults: 0.9 -> 0.10\n/);
     expect(out).toContain(
-      `  checkouts: off -> on (skep backup update --checkouts)\n    ${defaultRows.checkouts.effect}\n`,
+      `  checkouts: off -> on (override: skep backup update --checkouts)\n    ${defaultRows.checkouts.effect}\n`,
     );
     expect(out).toContain(
-      "  pull-backoff: off, as you have set it, instead of on (skep swarm update --pull-backoff)\n",
+      "  pull-backoff: off, as you have set it, instead of on (override: skep swarm update --pull-backoff)\n",
     );
     expect([/site-connections|data-policy/.test(out), err]).toEqual([false, ""]);
     expect((await skep("swarm update --defaults latest")).out).toContain("already has the defaults of 0.10");

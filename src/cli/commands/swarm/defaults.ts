@@ -17,10 +17,11 @@ export function changesText(before: SwarmDefaults, after: SwarmDefaults): string
   const lines = after.Settings.flatMap(({ Name, Value, Explicit, Effect, Override }) => {
     const old = before.Settings.find((each) => each.Name === Name)?.Value;
     if (!Explicit && old === Value) return [];
-    if (!Explicit) return [`  ${Name}: ${old} -> ${Value} (${Override})`, ...(isRaised ? [`    ${Effect}`] : [])];
+    if (!Explicit)
+      return [`  ${Name}: ${old} -> ${Value} (override: ${Override})`, ...(isRaised ? [`    ${Effect}`] : [])];
     const usual = Object.hasOwn(defaultRows, Name) ? settingOf(Name as SettingName, { spec: { defaults: to } }) : Value;
     return isRaised && usual !== Value
-      ? [`  ${Name}: ${Value}, as you have set it, instead of ${usual} (${Override})`]
+      ? [`  ${Name}: ${Value}, as you have set it, instead of ${usual} (override: ${Override})`]
       : [];
   });
   return [`Defaults: ${from} -> ${to}`, ...lines].map((line) => `${escapeControls(line)}\n`).join("");
