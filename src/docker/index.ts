@@ -35,6 +35,7 @@ export type * from "./host-access.js";
 export type * from "./images.js";
 export type * from "./insight.js";
 export * from "./jobs.js";
+export type * from "./journal.js";
 export { decodeLooseBase64, encodeUrlBase64 } from "./json/base64.js";
 export { objectAt, printJson, withFields } from "./json/edit.js";
 export { type Json, JsonNumber, JsonObject, parseJson } from "./json/parse.js";
