@@ -130,6 +130,8 @@ export const swarmSpec = table("swarm.Spec", {
   PullBackoff: omitEmptyText("pullBackoff", skepOnly),
   /** How many clients the proxy of a small host accepts: `auto`, which follows its memory, or `max`. */
   SiteConnections: omitEmptyText("siteConnections", skepOnly),
+  /** How long nodes keep the logs of stopped containers, and failed and slow requests: `12h`, `7d` or `off`. */
+  LogRetention: omitEmptyText("logRetention", skepOnly),
   /** The names of secrets. An update without the field keeps the name, and an empty name turns the webhook off. */
   NotifySecret: omitEmptyText("notifySecret", skepOnly),
   MonitorSecret: omitEmptyText("monitorSecret", skepOnly),
@@ -186,6 +188,7 @@ function decodeUpdate(from: Reader, { stored, nodes, isPolicyExplicit }: Current
     diskLimit: asked.diskLimit || stored?.diskLimit,
     pullBackoff: asked.pullBackoff || stored?.pullBackoff,
     siteConnections: asked.siteConnections || stored?.siteConnections,
+    logRetention: asked.logRetention || stored?.logRetention,
     notifySecret: from.has("NotifySecret") ? (asked.notifySecret ?? "") : stored?.notifySecret,
     monitorSecret: from.has("MonitorSecret") ? (asked.monitorSecret ?? "") : stored?.monitorSecret,
   };

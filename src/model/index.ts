@@ -29,6 +29,7 @@ export * from "./certificates.js";
 export * from "./cluster/defaults.js";
 export type * from "./cluster/forwarded.js";
 export { type LentLogin, loanMs } from "./cluster/lent-login.js";
+export * from "./cluster/log-retention.js";
 export { loginAuthFor, loginId, loginServer } from "./cluster/login.js";
 export type { Quorum, QuorumManager } from "./cluster/quorum.js";
 export { type RegistryFault, registryFaultOf } from "./cluster/registry-errors.js";

@@ -28,6 +28,7 @@ export const additions = {
   "cluster.spec.pullBackoff": 9,
   "cluster.spec.siteConnections": 9,
   "cluster.spec.defaults": 10,
+  "cluster.spec.logRetention": 10,
   "project.consents": 10,
   "backup.last.image": 10,
   "backup.loss.hasNewImage": 10,

@@ -7,13 +7,14 @@ import { commandLineOf } from "./support/cluster.js";
 describe.each([
   { flag: "--pull-backoff", value: "on", choices: /on.*off/, line: "Pull Backoff: on" },
   { flag: "--site-connections", value: "auto", choices: /auto.*max/, line: "Site Connections: auto" },
+  { flag: "--log-retention", value: "36h", choices: /off.*1h to 30d/, line: "Log Retention: 36h" },
 ])("$flag", ({ flag, value, choices, line }) => {
   test("survives wrong values, other updates, a restart and a forced new cluster", async () => {
     const cluster = await SimCluster.start({ hosts: 1 });
     const skep = commandLineOf(cluster);
     expect((await skep("info")).out).not.toContain(line);
     expect(await skep(`swarm update ${flag} ${value}`)).toMatchObject({ exit: 0 });
-    for (const wrong of ["", "true", "500"]) {
+    for (const wrong of ["", "true", "500", "0d", "31d"]) {
       const { exit, err } = await skep(`swarm update ${flag}=${wrong}`);
       expect([exit !== 0, err]).toEqual([true, expect.stringMatching(choices)]);
     }

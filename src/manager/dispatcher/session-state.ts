@@ -4,7 +4,15 @@
 import { joinAddress, splitHostPort, type WallTime, wallTime } from "../../base/index.js";
 import type { ManagerPeer, SessionState } from "../../gen/skep/v1/dispatcher.js";
 import { stateForNodes } from "../../migration/model/index.js";
-import { deepEqual, heartbeatMsOf, outsideAddressesOf, reconnectSpreadMsOf, trustedRoots } from "../../model/index.js";
+import {
+  deepEqual,
+  heartbeatMsOf,
+  logRetentionMs,
+  outsideAddressesOf,
+  reconnectSpreadMsOf,
+  settingOf,
+  trustedRoots,
+} from "../../model/index.js";
 import { newerCopiesOn, newestLevel, onlyCopiesOn, type View } from "../../store/index.js";
 
 /** The mean time between two renewals after a new root. So the leader has time for heartbeats in a large swarm. */
@@ -83,6 +91,7 @@ function sharedState(view: View, managers: readonly ManagerPeer[]): Shared {
     heartbeatPeriod,
     ...(spreadMs > 0 && { reconnectSpreadMs: spreadMs }),
     ...(cluster?.spec?.diskLimit && { diskLimit: cluster.spec.diskLimit }),
+    logRetentionMs: logRetentionMs(settingOf("log-retention", cluster)),
     moveIn: cluster?.moveIn && stateForNodes(view.table("service").all()),
     level: cluster?.level || newestLevel,
   };

@@ -45,6 +45,7 @@ export function initialClusterSpec(asked: ClusterSpec = ClusterSpec.fromPartial(
     ...(asked.diskLimit && { diskLimit: asked.diskLimit }),
     ...(asked.pullBackoff && { pullBackoff: asked.pullBackoff }),
     ...(asked.siteConnections && { siteConnections: asked.siteConnections }),
+    ...(asked.logRetention && { logRetention: asked.logRetention }),
     ...(asked.defaults && { defaults: asked.defaults === "latest" ? latestDefaults() : asked.defaults }),
   };
 }

@@ -63,6 +63,13 @@ export const defaultRows = {
     page: "sites.md#the-proxy-on-each-node",
     stored: ({ spec }) => spec?.siteConnections,
   },
+  "log-retention": {
+    values: { "0.9": "off", "0.10": "7d" },
+    effect: "Nodes keep the logs of removed containers, and the sites' failed and slow requests, on disk for 7 days.",
+    override: "skep swarm update --log-retention",
+    page: "logs.md",
+    stored: ({ spec }) => spec?.logRetention,
+  },
   "data-policy": {
     values: { "0.9": "prefer", "0.10": "follow" },
     effect: "A task never starts without its volume. Swarms created by 0.3 or later already have this policy.",

@@ -2,6 +2,7 @@
 
 import { isAddress, millis, parseCidr, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { validateLogRetention } from "../cluster/log-retention.js";
 import { defaultsVersions } from "../cluster/versioned-defaults.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
 import { rebalanceMode } from "../labels/placement.js";
@@ -52,6 +53,7 @@ export function validateCluster(spec: ClusterSpec): void {
   validateChoice("Defaults", spec.defaults, [...defaultsVersions.map(({ version }) => version), "latest"]);
   validateDataPolicy("DataPolicy", spec.dataPolicy);
   validateDiskLimit(spec.diskLimit);
+  validateLogRetention(spec.logRetention);
   validateTrafficEncryption(spec.trafficEncryption);
   validateChoice("PullBackoff", spec.pullBackoff, pullBackoffModes);
   validateChoice("SiteConnections", spec.siteConnections, siteConnectionModes);

@@ -1,7 +1,7 @@
 // `skep swarm update`
 import { definedFields } from "../../../base/index.js";
 import type { Swarm } from "../../../docker/index.js";
-import { encryptionModes, pullBackoffModes, siteConnectionModes } from "../../../model/index.js";
+import { encryptionModes, logRetentionValues, pullBackoffModes, siteConnectionModes } from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
 import { readDefaults } from "../../defaults.js";
 import { CliError } from "../../errors.js";
@@ -15,6 +15,7 @@ import { unlockText } from "./words.js";
 export const operationFlags = {
   ...acmeSecretFlags,
   "disk-limit": text('Disk usage above which nodes remove old images (a percentage such as "80%", or "off")'),
+  "log-retention": text('Time for which nodes keep the logs of removed containers (such as "12h" or "7d", or "off")'),
   "monitor-secret": text('Secret with the URL of an uptime monitor that Skep pings every minute ("" for none)'),
   "notify-secret": text('Secret with the URL of a webhook that receives alerts ("" for none)'),
   "pull-backoff": oneOf(
@@ -43,6 +44,7 @@ export const update = verb({
       return;
     }
     if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a percentage such as 80%, or off");
+    if (flags["log-retention"] === "") throw new CliError(`--log-retention must be ${logRetentionValues}`);
     if (flags["pull-backoff"] === "") throw new CliError("--pull-backoff must be on or off");
     if (flags["site-connections"] === "") throw new CliError("--site-connections must be auto or max");
     if (flags["traffic-encryption"] === "")
@@ -57,6 +59,7 @@ export const update = verb({
       DiskLimit: flags["disk-limit"],
       PullBackoff: flags["pull-backoff"],
       SiteConnections: flags["site-connections"],
+      LogRetention: flags["log-retention"],
       NotifySecret: flags["notify-secret"],
       MonitorSecret: flags["monitor-secret"],
     });

@@ -86,6 +86,7 @@ function clusterLines(swarm: SwarmInfo, { ID, Spec, DataPathPort, RootRotationIn
     ...(Spec.DiskLimit ? [`   Disk Limit: ${Spec.DiskLimit}`] : []),
     ...(Spec.PullBackoff ? [`   Pull Backoff: ${Spec.PullBackoff}`] : []),
     ...(Spec.SiteConnections ? [`   Site Connections: ${Spec.SiteConnections}`] : []),
+    ...(Spec.LogRetention ? [`   Log Retention: ${Spec.LogRetention}`] : []),
     ...(Spec.NotifySecret ? [`   Notify Secret: ${Spec.NotifySecret}`] : []),
     ...(Spec.MonitorSecret ? [`   Monitor Secret: ${Spec.MonitorSecret}`] : []),
     "  Raft:",

@@ -480,6 +480,8 @@ export interface SessionState {
     | undefined;
   /** The volumes of which this node may have an old copy with writes that the home lacks. */
   readonly newerCopies: readonly string[];
+  /** The swarm's --log-retention; 0: off. A leader below level 10 sends none. */
+  readonly logRetentionMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -4038,6 +4040,7 @@ function createBaseSessionState(): SessionState {
     diskLimit: undefined,
     reconnectSpreadMs: undefined,
     newerCopies: [],
+    logRetentionMs: undefined,
   };
 }
 
@@ -4078,6 +4081,9 @@ export const SessionState = {
     }
     for (const v of message.newerCopies) {
       writer.uint32(7682).string(v!);
+    }
+    if (message.logRetentionMs !== undefined) {
+      writer.uint32(9680).uint64(message.logRetentionMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -4174,6 +4180,13 @@ export const SessionState = {
 
           message.newerCopies.push(reader.string());
           continue;
+        case 1210:
+          if (tag !== 9680) {
+            break;
+          }
+
+          message.logRetentionMs = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4205,6 +4218,7 @@ export const SessionState = {
     message.diskLimit = object.diskLimit ?? undefined;
     message.reconnectSpreadMs = object.reconnectSpreadMs ?? undefined;
     message.newerCopies = object.newerCopies?.map((e) => e) || [];
+    message.logRetentionMs = object.logRetentionMs ?? undefined;
     return message;
   },
 };

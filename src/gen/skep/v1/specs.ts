@@ -739,7 +739,11 @@ export interface ClusterSpec {
     | string
     | undefined;
   /** The version of Skep that gives each absent setting its value, such as 0.10. Never latest. Absent: 0.9. */
-  readonly defaults?: string | undefined;
+  readonly defaults?:
+    | string
+    | undefined;
+  /** How long nodes keep the logs of stopped containers, such as 7d, or off. Absent: see defaults. */
+  readonly logRetention?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6118,6 +6122,7 @@ function createBaseClusterSpec(): ClusterSpec {
     pullBackoff: undefined,
     siteConnections: undefined,
     defaults: undefined,
+    logRetention: undefined,
   };
 }
 
@@ -6179,6 +6184,9 @@ export const ClusterSpec = {
     }
     if (message.defaults !== undefined) {
       writer.uint32(9602).string(message.defaults);
+    }
+    if (message.logRetention !== undefined) {
+      writer.uint32(9682).string(message.logRetention);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6324,6 +6332,13 @@ export const ClusterSpec = {
 
           message.defaults = reader.string();
           continue;
+        case 1210:
+          if (tag !== 9682) {
+            break;
+          }
+
+          message.logRetention = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6376,6 +6391,7 @@ export const ClusterSpec = {
     message.pullBackoff = object.pullBackoff ?? undefined;
     message.siteConnections = object.siteConnections ?? undefined;
     message.defaults = object.defaults ?? undefined;
+    message.logRetention = object.logRetention ?? undefined;
     return message;
   },
 };
