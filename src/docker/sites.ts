@@ -1,5 +1,7 @@
 // GET /skep/v1/sites. Docker has no such call.
 
+import type { PastRequests } from "./usage.js";
+
 /** One route of a site, or one name that redirects. */
 export interface SiteRoute {
   readonly Name: string;
@@ -81,6 +83,9 @@ export interface SiteHistory {
   /** The changes of the service in the last hour, oldest first. */
   readonly Changes: readonly SiteChangeMark[];
 }
+
+/** The answer with `since`. `Changes` has those of the periods, as far as the service's revisions are kept. */
+export type PastSiteHistory = PastRequests & Pick<SiteHistory, "Changes">;
 
 export interface SiteChangeMark {
   /** Seconds since 1970. */

@@ -48,3 +48,37 @@ export interface UsageHistory extends Readonly<Record<keyof UsageSample, readonl
   /** Seconds since 1970. */
   readonly Times: readonly number[];
 }
+
+/** One value for each period. Null marks a period that was not measured. */
+export type PastColumn = readonly (number | null)[];
+
+/** The answer of a history route with `since`: consecutive periods of equal length, oldest first. */
+export interface PastPeriods {
+  /** The start of each period, in seconds since 1970. */
+  readonly Times: readonly number[];
+  /** The length of a period. A leader before 0.10 ignores `since`, and sends none. */
+  readonly StepSeconds: number;
+}
+
+/** The mean of each figure in each period. */
+export type PastFigures<Figure extends string> = Readonly<Record<Figure, PastColumn>> & {
+  /** The highest sample of each period. A sample covers 10 seconds. */
+  readonly Peaks: Readonly<Record<Figure, PastColumn>>;
+  /** How much of each period the figures cover. */
+  readonly MeasuredSeconds: readonly number[];
+};
+
+/** The sums of the tasks of a service or a node. */
+export type PastUsage = PastPeriods & PastFigures<keyof UsageSample>;
+
+export type PastDisk = Pick<DiskUsage, "Use" | "Path"> & PastFigures<"UsedBytes" | "TotalBytes">;
+
+export type PastNodeUsage = PastUsage & {
+  /** The host as a whole. */
+  readonly Host: PastFigures<keyof HostShares>;
+  /** Every disk that was measured in these periods. */
+  readonly Disks: readonly PastDisk[];
+};
+
+/** The requests to all routes of a service. A rate times `MeasuredSeconds` is a count. */
+export type PastRequests = PastPeriods & PastFigures<"RequestsPerSecond" | "ErrorsPerSecond" | "ResponseMs">;

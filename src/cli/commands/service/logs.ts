@@ -144,9 +144,11 @@ export function sinceStamp(since: string, nowMs: number, flag = "since"): string
   return (at / 1000).toFixed(9);
 }
 
+/** Go's durations have no days, so these come first: `7d`, `1d12h`. */
 function durationBefore(text: string, nowMs: number): number | undefined {
+  const [, days = "0", rest = text] = /^(\d{1,4}(?:\.\d+)?)d(|\d.*)$/.exec(text) ?? [];
   try {
-    return nowMs - parseDuration(text) / 1e6;
+    return nowMs - Number(days) * 86_400_000 - (rest === "" && text !== "" ? 0 : parseDuration(rest) / 1e6);
   } catch {
     return undefined;
   }
