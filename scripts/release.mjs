@@ -1,4 +1,4 @@
-// Packs dist/, Node and restic into a tarball and a .deb for each architecture, with checksums. See docs/guides/install.md.
+// Packs dist/, Node and restic into a tarball and a .deb for each architecture, with checksums. See docs/reference/installation.md.
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -200,12 +200,12 @@ function tableErrors(rows: readonly string[], cited: readonly string[]): readonl
   return [...cited.filter((row) => !ofContainers.includes(row)), ...(ofContainers.length > 10 ? ["too long"] : [])];
 }
 
-const guide = readFileSync("docs/guides/from-compose.md", "utf8");
-const [, table = ""] = /## Differences from Docker Compose\n(.*?)(?:\n## |$)/s.exec(guide) ?? [];
+const rules = readFileSync("docs/reference/compose-commands.md", "utf8");
+const [, table = ""] = /## Differences from Docker Compose\n(.*?)(?:\n## |$)/s.exec(rules) ?? [];
 /** A line without a subject continues the row above it. */
 const rows = [...table.matchAll(/^\| ([^|]+?) \|/gm)].slice(1).map(([, first = ""]) => first);
 
-test("each allowed difference names one of the guide's ten rows about containers", () => {
+test("each allowed difference names one of the manual's ten rows about containers", () => {
   expect(
     tableErrors(
       rows,

@@ -1,4 +1,4 @@
-// The differences between Docker Compose and Skep that `docs/guides/from-compose.md` states. Every other one is a fault.
+// The differences between Docker Compose and Skep that `docs/reference/compose-commands.md` states. Every other one is a fault.
 
 import { isDeepStrictEqual } from "node:util";
 import { bare, type Payload, type Project, payloadsOf, type Service, unnamedVolumes } from "./project.js";
