@@ -19,6 +19,8 @@ export interface ImageStore {
   usedIds(signal: AbortSignal): Promise<readonly string[]>;
   /** Gives the image a name, which another image then loses. */
   tag(id: string, name: string, signal: AbortSignal): Promise<void>;
+  /** The reference of each pull from now on, also of one that found the image up to date. Ends only with an error. */
+  pulls?(signal: AbortSignal): AsyncIterable<string>;
   /** Removes a name or an id, never by force. A missing image is no error. FailedPrecondition: something needs it. */
   remove(nameOrId: string, signal: AbortSignal): Promise<void>;
 }

@@ -372,6 +372,7 @@ export class Worker {
       this.#engineWatch.firstCheck.then(() => this.#diskWatch.run(signal)),
       this.#dockerGuard.run(signal),
       this.#imageCollector?.run(signal),
+      this.#imageCollector?.tags.followPulls(signal),
       this.#networks.run(signal),
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),

@@ -5,12 +5,13 @@ import { bounds } from "../bounds.js";
 import type { Engine, PullProgress } from "../engine.js";
 import type { ImageStore } from "../images.js";
 import { type EngineApi, ignoreNotFound } from "./api.js";
-import { pullFailure, withoutCredentials } from "./errors.js";
+import { pullFailure, unreachable, withoutCredentials } from "./errors.js";
 import { path } from "./http.js";
 import type { ImageInspector } from "./image-inspector.js";
 import { ImageUsers } from "./image-user.js";
 import { parseImage } from "./images.js";
 import { object, text } from "./json.js";
+import { jsonValues } from "./json-stream.js";
 import { followPull } from "./pull.js";
 import { lookupName, pullParts } from "./reference.js";
 
@@ -31,6 +32,12 @@ export function imageStoreOf(api: EngineApi): ImageStore {
     tag: async (id, name, signal) => {
       const { fromImage: repo, tag } = pullParts(name);
       await api.send("POST", path`/images/${id}/tag`, { what: `tag image ${name}`, signal, query: { repo, tag } });
+    },
+    pulls: async function* (signal) {
+      const query = { filters: JSON.stringify({ type: ["image"], event: ["pull"] }) };
+      for await (const event of jsonValues(api.stream("GET", "/events", { what: "events of images", signal, query })))
+        yield text(object(object(event)["Actor"])["ID"]);
+      throw unreachable(api.address, new Error("it closed the event stream"));
     },
     remove: async (image, signal) => {
       // A parent image may belong to the user.

@@ -9,10 +9,7 @@ interface FindModules {
   readonly imageTags?: Pick<ImageTags, "isOwn"> | undefined;
 }
 
-/**
- * A tag that Skep has set gets no clear answer. With yes, a deploy would not ask the registry. With no, it would refuse
- * an image that a user has pulled since, which leaves no trace if the engine had it.
- */
+/** A tag that only Skep has set does not count. Otherwise a deploy would take it for the user's image. */
 export async function findImage(
   { number, image, isTagged }: FindImage,
   { engine, imageTags }: FindModules,
@@ -20,7 +17,7 @@ export async function findImage(
 ) {
   const find = async () => {
     if (isTagged) return hasTaggedImage(engine, image, signal);
-    return (await imageTags?.isOwn(image, signal)) ? undefined : engine.hasImage(image, signal);
+    return !(await imageTags?.isOwn(image, signal)) && engine.hasImage(image, signal);
   };
   return { number, hasImage: await find().catch(() => undefined) };
 }

@@ -99,7 +99,8 @@ export class Images {
     if (removal) await orAborted(removal, user.signal);
     if (isImageId(image)) return create();
     if (policy === "never") {
-      if (await orAborted(this.#hasImage(image), user.signal)) return create();
+      const isSkepsTag = await this.#modules.imageCollector?.tags.isOwn(image, user.signal);
+      if (!isSkepsTag && (await orAborted(this.#hasImage(image), user.signal))) return create();
       throw new SwarmError("NotFound", `No such image: ${image}: the service has pull_policy: never`);
     }
     if (this.#isUnresponsive(image) || (await this.#mayUseLocal(user.wanted, user.signal))) {

@@ -5,17 +5,21 @@
 // 2. A user's tag makes a new project run that image without asking the registry. Skep's tag must not, so the ledger
 //    records it, on disk, before the engine has it.
 // 3. Once a task has run the tag without a digest, the tag counts as the user's. Moving it would change that service.
+// 4. So it does once the user has pulled it. If the image was up to date, only the engine's event shows that.
 
-import { familiarImage, isStoredImage, type Log, parseImage } from "../../base/index.js";
+import { type Clock, familiarImage, isStoredImage, type Log, messageOf, parseImage, sleep } from "../../base/index.js";
 import type { ImageStore } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { defaultsLabel, imageKey } from "../../model/index.js";
 import type { ImageLedger } from "./ledger.js";
 
+const resubscribeMs = 1_000;
+
 type TaggedTask = Pick<TaskAssignment, "spec" | "serviceLabels" | "deployerStacks">;
 
 interface TagModules {
-  readonly images: Pick<ImageStore, "idOf" | "tag">;
+  readonly images: Pick<ImageStore, "idOf" | "tag" | "pulls">;
+  readonly clock: Clock;
   readonly log: Log;
 }
 
@@ -51,6 +55,19 @@ export class ImageTags {
         if (!signal.aborted) this.#modules.log.warn("image not tagged", { image: tag, error });
       });
     return this.#queue;
+  }
+
+  /** Hands over each tag that is pulled, until the signal aborts. */
+  async followPulls(signal: AbortSignal): Promise<void> {
+    const { images, clock, log } = this.#modules;
+    while (images.pulls) {
+      try {
+        for await (const name of images.pulls(signal)) await this.handOver(name);
+      } catch (error) {
+        log.debug("events of images ended", { error: messageOf(error) });
+      }
+      await sleep(clock, resubscribeMs, signal);
+    }
   }
 
   /** Makes the tag the user's, if the name is one that Skep has set. */

@@ -187,6 +187,11 @@ onRealHosts("images from a registry", () => {
     await publish("2");
     const second = await up();
     expect([second === first, await tagged()]).toEqual([false, second]);
+    await compose("down -v", service);
+    const local = { ...service, pull_policy: "never" };
+    expect((await compose("up -d", local)).stderr).toContain("pull_policy: never forbids a pull");
+    await onNode(`pull ${image}`);
+    expect((await compose("up -d", local)).code).toBe(0);
     await onNode(`tag web:1 ${image}`);
     await publish("3");
     await compose("pull", service);

@@ -188,9 +188,9 @@ test("a project's image gets the file's tag, which no deploy takes for the user'
   const { run, tagged, start, leftAt } = node();
   for (const build of ["a", "b", "a"]) {
     await run(build);
-    expect(await tagged()).toEqual([build, undefined]);
+    expect(await tagged()).toEqual([build, false]);
   }
-  expect(await tagged(start())).toEqual(["a", undefined]);
+  expect(await tagged(start())).toEqual(["a", false]);
   expect(await leftAt(100)).toBe("");
 });
 
