@@ -10,6 +10,7 @@ import { SeededRandom } from "../../../src/sim/random.js";
 import { writeTree } from "../../support/project-files.js";
 import { drawProject, isDirectory, type Project } from "./projects.js";
 import { begin, isInside, type Life } from "./run.js";
+import type { Swarm } from "./swarm.js";
 import { addTree, readTree } from "./trees.js";
 
 /** The text of each file, by its name in the project. */
@@ -44,20 +45,23 @@ export async function relive(project: Project, seed: number): Promise<Life> {
 
 class History {
   readonly #project: Project;
-  readonly #swarm: Awaited<ReturnType<typeof begin>>["swarm"];
+  readonly #swarm: Swarm;
   readonly #user: Awaited<ReturnType<typeof begin>>["user"];
   readonly #random: SeededRandom;
+  readonly #restarts: SeededRandom;
   readonly #backups: Backup[] = [];
   /** The mounts of the services that `up` starts. */
   readonly #mounted: readonly string[];
   readonly #written: readonly string[];
   #count = 0;
+  #hasLeftCheckout = false;
 
   constructor(project: Project, { swarm, user }: Awaited<ReturnType<typeof begin>>, random: SeededRandom) {
     this.#project = project;
     this.#swarm = swarm;
     this.#user = user;
     this.#random = random;
+    this.#restarts = random.fork("restarts");
     const mounts = project.services.flatMap(({ mounts, isTool }) => (isTool ? [] : mounts));
     this.#mounted = [...new Set(mounts.map(({ path }) => path))];
     this.#written = [...new Set(mounts.flatMap((each) => (each.isWritable && isDirectory(each) ? each.path : [])))];
@@ -87,9 +91,9 @@ class History {
       restore: () => this.#restore(),
       remove: () => this.#remove(),
     };
-    for (let step = 0; step < stepCount && this.#user.failures.length === 0; step++)
-      await actions[this.#pick(steps)]?.();
-    if (from === "server" && this.#user.failures.length === 0) await this.#drain(isClonedFirst);
+    const goesOn = () => this.#user.failures.length === 0 && !this.#hasLeftCheckout;
+    for (let step = 0; step < stepCount && goesOn(); step++) await actions[this.#pick(steps)]?.();
+    if (from === "server" && goesOn()) await this.#drain(isClonedFirst);
     return { failures: this.#user.failures, transcript: this.#swarm.transcript.join("") };
   }
 
@@ -174,9 +178,20 @@ class History {
     this.#note(`${path} is deleted`);
     if (this.#random.int(3) > 0) await this.#swarm.skep("backup run --accept @files:shop");
     if (this.#random.int(2) > 0) await this.#backUp();
+    if (this.#restarts.int(2) === 0) await this.#restartWithoutPath();
+    if (this.#hasLeftCheckout) return;
     await this.#restoreFiles();
     // No task can start without the path, so the user gets it from Git if the snapshot lacks it.
     if (!fs.existsSync(this.#onHost(path))) addTree(this.#onHost(path), tree);
+  }
+
+  /** A task may now follow the path to a clone. The model knows only the first checkout, so the history ends there. */
+  async #restartWithoutPath(): Promise<void> {
+    const { cluster, seen } = this.#swarm;
+    const before = seen();
+    await this.#keepingWrites("compose restart");
+    this.#hasLeftCheckout = cluster.hosts.some(({ name, engine }) => name === "w2" && engine.containers.length > 0);
+    if (this.#hasLeftCheckout) await this.#requireWritesKept(before, []);
   }
 
   async #restoreFiles(): Promise<void> {
@@ -204,7 +219,7 @@ class History {
   }
 
   async #drain(isCloned: boolean): Promise<void> {
-    const { skep, cluster, problems } = this.#swarm;
+    const { skep, cluster } = this.#swarm;
     const isWrittenFirst = this.#random.int(2) === 0;
     if (isWrittenFirst) this.#write();
     if (!isCloned) await this.#clone();
@@ -213,14 +228,19 @@ class History {
     const before = this.#swarm.seen();
     const line = "node update --availability drain w1";
     const plan = this.#random.int(2) === 0 ? [(await skep(`${line} --plan`)).out] : [];
-    const drain = await this.#user.must(line);
-    await cluster.advance(70_000);
+    await this.#requireWritesKept(before, [...plan, await this.#user.must(line)]);
+  }
+
+  /** `outputs`: those of the commands that have moved tasks since `before`, and so must name what stays behind. */
+  async #requireWritesKept(before: ReturnType<Swarm["seen"]>, outputs: readonly string[]): Promise<void> {
+    await this.#swarm.cluster.advance(70_000);
     const after = this.#swarm.seen();
-    const reports = [...plan, drain, problems().replace(/^No backup covers.*/gm, "")];
+    const reports = [...outputs, this.#swarm.problems().replace(/^No backup covers.*/gm, "")];
     for (const [key, { path = "", tree }] of Object.entries(before)) {
       const text = tree["/rows"]?.text;
       // A task that does not run has lost nothing.
-      if (!this.#written.includes(path) || !after[key] || after[key].tree["/rows"]?.text === text) continue;
+      if (!this.#written.includes(path) || text === undefined || !after[key] || after[key].tree["/rows"]?.text === text)
+        continue;
       const names = this.#written.filter((each) => isInside(path, each)).map((each) => `${typed(each)} `);
       if (this.#project.defaults) this.#fail(`a task stays with its writes: ${key}`);
       else if (!reports.every((report) => names.some((name) => report.includes(name))))

@@ -53,6 +53,8 @@ export async function startSwarm(from: "laptop" | "server", level?: number) {
     isWithin(path, `${root}/${name}`) || (from === "server" && name === "w1" && isWithin(path, checkout))
       ? path
       : `${root}/${name}/disk${path}`;
+  cluster.checks.lacksDirectory = (nodeId, path) =>
+    cluster.hosts.some((host) => host.nodeId === nodeId && !fs.existsSync(realOn(host.name)(path)));
   const source = {
     otherVersions: async () => [],
     open: async (id: string) => {

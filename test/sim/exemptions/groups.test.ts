@@ -118,6 +118,15 @@ edges("a group stays together", {
       return placesApart(w);
     },
   ],
+  "a member may leave data whose node lacks its directory, but not because it lacks another": [
+    apart,
+    async (w, bug) => {
+      await groupWithData(w);
+      await w.task("web1", { nodeId: "", ...state("PENDING") });
+      const changes = await w.task("web1", { nodeId: "n2", filledFolders: ["/conf"], ...state("ASSIGNED") });
+      return splitPlacements(changes, w.store, (nodeId, path) => nodeId === "n1" && path === (bug ? "/www" : "/conf"));
+    },
+  ],
   "a member that only has volumes_from may leave another's data, but not in a user's own group": [
     apart,
     (w, bug) => placesUserApart(w, bug ? "g" : "s_db"),

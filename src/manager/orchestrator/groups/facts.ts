@@ -121,10 +121,11 @@ export class GroupFacts {
     if (this.#mayTakeRoomOfOthers(task)) return false;
     const there = this.#tasksOn(node.id, task.slot);
     if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;
-    if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
-    // The scheduler has placed it after the others, so it lacks a directory on their node.
+    // The scheduler has placed it after the others, so it lacks a directory on their node. That holds even while the
+    // task that it replaces runs there: each further replacement would be placed here again.
     if (task.filledFolders.length > 0 && there.every((each) => (each.groupEpoch ?? 0) < (task.groupEpoch ?? 0)))
       return false;
+    if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
     const request = placementRequest(view, task.serviceId, this.#spec, task.networkIds);
     const from = view.table("node").get(task.nodeId);
     return firstFilterFailure(replacingOn(request, from ? [from] : []), nodeInfoOf(view, node)) === undefined;

@@ -12,7 +12,7 @@ import { ConsensusCheck } from "./consensus.js";
 import { ContainersCheck } from "./containers.js";
 import { DetachCheck } from "./detach.js";
 import { backwardTransitions } from "./forward.js";
-import { splitPlacements, straySidecars } from "./groups.js";
+import { type LacksDirectory, splitPlacements, straySidecars } from "./groups.js";
 import { HealthyCheck } from "./healthy.js";
 import { homeViolations } from "./homes.js";
 import { stopsForFailedRevision } from "./last-good.js";
@@ -41,6 +41,8 @@ export interface Leadership {
 
 export class Checks {
   readonly violations: string[] = [];
+  /** Set by a test whose hosts have real directories. */
+  lacksDirectory: LacksDirectory | undefined;
   readonly #atMs: () => number;
   readonly #containers = new ContainersCheck();
   readonly #slots = new SlotsCheck();
@@ -66,7 +68,7 @@ export class Checks {
       for (const what of foreignWrites(part, change)) this.add("one writer per field", `${what} (${change.id})`);
     }
     for (const what of misplacements(changes, view)) this.add("placement fits", what);
-    for (const what of splitPlacements(changes, view)) this.add("a group stays together", what);
+    for (const what of splitPlacements(changes, view, this.lacksDirectory)) this.add("a group stays together", what);
     for (const what of brokenAffinities(changes, view)) this.add("hard affinity holds at placement", what);
     for (const what of homeViolations(part, changes, view)) this.add("no task starts away from its home unasked", what);
     for (const what of prematureStops(changes, view)) this.add("a short outage restarts nothing", what);

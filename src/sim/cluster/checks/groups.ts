@@ -7,8 +7,14 @@ import { isLive, isOnNode, localDataOf } from "../../../model/index.js";
 import { type RowChange, specOf, taskSpecOf, type View } from "../../../store/index.js";
 import type { SimContainer } from "../containers.js";
 
+export type LacksDirectory = (nodeId: string, path: string) => boolean;
+
 /** The placements among `changes` that split a group; `view` includes them. */
-export function splitPlacements(changes: readonly RowChange[], view: View): readonly string[] {
+export function splitPlacements(
+  changes: readonly RowChange[],
+  view: View,
+  lacks: LacksDirectory = () => false,
+): readonly string[] {
   return changes.flatMap(({ table, row, previous }) => {
     if (table !== "task" || row?.status?.state !== TaskState.ASSIGNED || previous?.status?.state !== TaskState.PENDING)
       return [];
@@ -19,7 +25,9 @@ export function splitPlacements(changes: readonly RowChange[], view: View): read
       .filter((volume) => !mayLeave(row, volume, view))
       .map(({ home }) => view.table("node").get(home))
       .flatMap((node) => (node?.status?.state === NodeState.READY ? node.id : []));
-    return homes.length === 0 || homes.includes(row.nodeId)
+    // A task follows a directory of its own that the group's node lacks, and a problem reports the split.
+    const isUnfit = (nodeId: string): boolean => row.filledFolders.some((path) => lacks(nodeId, path));
+    return homes.every(isUnfit) || homes.includes(row.nodeId)
       ? []
       : `task ${row.id} was given a node without the data of its group`;
   });
