@@ -24,7 +24,7 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
-import { updateProvisionalHomes, Writes } from "../control/index.js";
+import { searchNewSettings, updateProvisionalHomes, Writes } from "../control/index.js";
 import { decide, type Work } from "./due.js";
 import { runJob } from "./job.js";
 import { exposeBackups } from "./metrics.js";
@@ -107,6 +107,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
   }
 
   async request(requestId: string, request: RunRequest): Promise<ReadonlyMap<string, number>> {
+    await searchNewSettings(this.modules);
     await updateProvisionalHomes(this.modules);
     await this.#writes.once(requestId, (tx) => {
       requireActive(tx.cluster?.backups);

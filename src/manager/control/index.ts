@@ -111,7 +111,7 @@ export {
   validateDataRemoval,
   validateRunData,
 } from "./volumes/validation.js";
-export { SharedFolderWatcher } from "./volumes/watcher.js";
+export { SharedFolderWatcher, searchNewSettings } from "./volumes/watcher.js";
 export type { CallWebhook, Webhooks } from "./webhooks.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./write.js";
 export { zoneNote, zoneScalingWarnings } from "./zone-notices.js";

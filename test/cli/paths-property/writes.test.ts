@@ -101,28 +101,45 @@ describe("--replace-changed", () => {
   });
 });
 
+/** A checkout on the server, whose task has its database in ./config. */
+async function startWithConfig({ target = "/config", labels = {}, isWritten = true, level = 0 } = {}) {
+  const services = { web: service([`./config:${target}`], { deploy: { labels } }) };
+  const swarm = await start("server", { services }, { "config/app.yml": "1" }, {}, level || undefined);
+  const files = swarm.cluster.host("w1").files ?? expect.unreachable();
+  const measure = files.measure.bind(files);
+  if (!isWritten)
+    files.measure = async (...call) => {
+      const usage = await measure(...call);
+      return usage && { ...usage, lastChange: wallTime(1), lastWrite: wallTime(1) };
+    };
+  await swarm.must("compose up -d");
+  writeTree(swarm.onHost, { "config/app.db": "rows" });
+  return { ...swarm, target };
+}
+
+test.each([
+  [true, ["/config"]],
+  [false, []],
+])("the first backup straight after 'backup init' knows whether ./config is written: %s", async (isWritten, homed) => {
+  const { must, homes } = await startWithConfig({ isWritten });
+  await must("backup init /mnt/backups");
+  await must("backup update --checkouts on");
+  await must("backup run");
+  expect(homes()).toEqual(homed);
+});
+
 describe("a clone on a second node", () => {
   const drain = "node update --availability drain w1";
 
-  async function startCloned({ setup = [] as readonly string[], labels = {}, isWritten = true, level = 0 } = {}) {
-    const services = { web: service(["./config:/config"], { deploy: { labels } }) };
-    const swarm = await start("server", { services }, { "config/app.yml": "1" }, {}, level || undefined);
-    const files = swarm.cluster.host("w1").files ?? expect.unreachable();
-    const measure = files.measure.bind(files);
-    if (!isWritten)
-      files.measure = async (...call) => {
-        const usage = await measure(...call);
-        return usage && { ...usage, lastChange: wallTime(1), lastWrite: wallTime(1) };
-      };
-    await swarm.must("compose up -d");
-    writeTree(swarm.onHost, { "config/app.db": "rows" });
+  async function startCloned({ setup = [] as readonly string[], ...options } = {}) {
+    const swarm = await startWithConfig(options);
     for (const line of setup) await swarm.must(line);
     await swarm.cluster.advance(70_000);
     await swarm.join("w2");
     writeTree(swarm.realOn("w2")(swarm.checkout), { "config/app.yml": "1" });
     const seesData = async () => {
       await swarm.cluster.advance(70_000);
-      return Object.keys(swarm.textsAt("web /config")).filter((name) => name.startsWith("/app."));
+      return Object.keys(swarm.textsAt(`web ${swarm.target}`)).filter((name) => name.startsWith("/app."));
     };
     return { ...swarm, seesData };
   }
@@ -134,6 +151,7 @@ describe("a clone on a second node", () => {
     ["no version and no backups", {}],
     ["a version that was lowered", { setup: [...backups, latest, "swarm update --defaults 0.9"] }],
     ["a manager of 0.9", { setup: backups, level: 9 }],
+    ["no version, at a path for settings", { setup: backups, target: "/etc/nginx/conf.d" }],
   ])("takes the task under %s, and the plan, the drain and a problem say so", async (_, options) => {
     const { must, seesData, problems } = await startCloned(options);
     const warning = (verb: string) => `WARNING: The directory $PWD/config ${verb} be left behind on w1.`;
@@ -147,11 +165,12 @@ describe("a clone on a second node", () => {
   });
 
   test.each([
-    ["backups", [...backups, latest]],
-    ["no backups", [latest]],
-    ["backups that were turned off", [...backups, latest, "backup off --yes"]],
-  ])("leaves the task with its data under 0.10 with %s, also once the version is lowered", async (_, setup) => {
-    const { must, seesData, homes } = await startCloned({ setup });
+    ["backups", { setup: [...backups, latest] }],
+    ["no backups", { setup: [latest] }],
+    ["backups that were turned off", { setup: [...backups, latest, "backup off --yes"] }],
+    ["a path for settings", { setup: [...backups, latest], target: "/etc/nginx/conf.d" }],
+  ])("leaves the task with its data under 0.10 with %s, also once the version is lowered", async (_, options) => {
+    const { must, seesData, homes } = await startCloned(options);
     expect(await must(drain)).toContain("--move-directories");
     expect(await seesData()).toEqual(["/app.db", "/app.yml"]);
     await must("swarm update --defaults 0.9");
@@ -176,6 +195,26 @@ describe("a clone on a second node", () => {
     expect(await seesData()).toEqual(["/app.yml"]);
     expect(problems()).not.toContain("runs without");
   });
+});
+
+test("a restart moves a service once to the clone that has its deleted directory, while the one with data waits", async () => {
+  const services = { web: service(["./up:/up", "./conf:/conf:ro"]), db: service(["./conf:/conf:ro"]) };
+  const { must, skep, join, realOn, checkout, cluster, problems } = await start(
+    "server",
+    { services },
+    { "conf/a": "1" },
+  );
+  await must("compose up -d");
+  await join("w2");
+  writeTree(realOn("w2")(checkout), { "conf/a": "1" });
+  fs.rmSync(`${checkout}/conf`, { recursive: true });
+  // The scheduler asks the nodes again only after a while.
+  await cluster.advance(70_000);
+  await skep("compose restart");
+  await cluster.advance(70_000);
+  expect(cluster.host("w2").engine.containers).toHaveLength(1);
+  expect(cluster.store.table("task").size).toBe(4);
+  expect(problems()).toContain("directory $PWD/conf had content on w1");
 });
 
 test("a directory that got its home after the last backup of the files returns from its own backup", async () => {

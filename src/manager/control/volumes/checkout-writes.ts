@@ -9,7 +9,6 @@ import type { Clock } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { ReplicaCopies } from "../../../gen/skep/v1/volume.js";
 import {
-  bringsSettings,
   dataPolicyOf,
   hasOneSlot,
   type NodeCopies,
@@ -31,8 +30,7 @@ export function soleWritersOf(view: View, { path, role, isInProject, writers }: 
   if (role !== "data" || !isInProject || isUserHome(path)) return [];
   // A task that may start without its data would leave a home, but it waits for a directory without one.
   if (writers.some(({ spec }) => !hasOneSlot(spec) || mayLeaveData(view, spec))) return [];
-  // The backup of the project's files has such settings, and users edit them far more often than tasks do.
-  return writers.filter(({ mount: { source, target } }) => source === path && !bringsSettings(target));
+  return writers.filter(({ mount }) => mount.source === path);
 }
 
 export function keepsHomes(view: View): boolean {

@@ -7,6 +7,7 @@ import { NodeState } from "../../../gen/skep/v1/objects.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   asksForOneHome,
+  bringsSettings,
   firstRowOf,
   isCopyLost,
   isOnNode,
@@ -177,7 +178,7 @@ function recordWrites(
 function ownerOf(view: View, mounted: MountedPath): PathUse | undefined {
   // Settings never fail a `backup run`, and the backup of the project's files has them.
   const isSettings = (target: string) =>
-    mayBeSettings(target) && !view.table("mountedFolder").get(mounted.path)?.isChanged;
+    bringsSettings(target) || (mayBeSettings(target) && !view.table("mountedFolder").get(mounted.path)?.isChanged);
   return soleWritersOf(view, mounted).find(
     ({ spec, mount: { target } }) => !declinesBackup(spec, target) && !isSettings(target),
   );

@@ -3,7 +3,7 @@
 
 import type { MountedFolder } from "../../../gen/skep/v1/volume.js";
 import { bringsSettings, isFolderPath, mayBeSettings, type NodeVolumes, writtenDataOf } from "../../../model/index.js";
-import { LeaderLoop, type LoopModules, specOf, writeConflictsOf } from "../../../store/index.js";
+import { LeaderLoop, type LoopModules, specOf, type View, writeConflictsOf } from "../../../store/index.js";
 import { NodeFacts } from "./facts.js";
 import { recordFolders, recordLastChange } from "./mounted-folders.js";
 
@@ -12,38 +12,24 @@ import { recordFolders, recordLastChange } from "./mounted-folders.js";
  */
 const periodMs = 60_000;
 
-export class SharedFolderWatcher extends LeaderLoop<LoopModules & { readonly volumes: NodeVolumes }> {
+type Modules = LoopModules & { readonly volumes: Pick<NodeVolumes, "list"> };
+
+export class SharedFolderWatcher extends LeaderLoop<Modules> {
   readonly tables = ["mountedFolder", "cluster"] as const;
   readonly #jobs = this.newJobs(1);
   /** The rows of the folders that this leader has found written. Another search would only cost the node time. */
   readonly #written = new WeakSet<MountedFolder>();
 
   async work(): Promise<number | void> {
-    const { store, writer, volumes, clock } = this.modules;
+    const { store } = this.modules;
     if (this.isTimerSet) return;
     const shared = [...store.table("service").all()]
       .flatMap((service) => writeConflictsOf(store, specOf(store, service)))
       .flatMap(({ ids, hasHome, isSameService }) => (isSameService && !hasHome ? ids : []));
     const rows = store.table("mountedFolder");
-    const isOpen = (row?: MountedFolder) => row && !this.#written.has(row) && !store.table("volume").get(row.id)?.home;
-    const settings = (store.cluster?.backups ? [...store.table("service").all()] : [])
-      .flatMap((service) => writtenDataOf(specOf(store, service)))
-      .flatMap(({ id, mount: { target } }) => {
-        // A folder that an earlier release mounted gets its row from the search.
-        if (bringsSettings(target)) return isFolderPath(id) && !store.table("volume").get(id)?.home ? id : [];
-        return mayBeSettings(target) && isOpen(rows.get(id)) ? id : [];
-      });
-    const watched = [...shared, ...settings];
+    const watched = [...shared, ...unsavedSettingsOf(store, (row) => !this.#written.has(row))];
     const search = async (signal: AbortSignal): Promise<void> => {
-      const facts = new NodeFacts(store);
-      await facts.settle(volumes, clock, () => watched.map((id) => facts.isOnlyRead(id)));
-      if (signal.aborted) return;
-      const searched = facts.searchedFolders;
-      await writer.update((tx) => {
-        recordFolders(tx, { searched }, 0);
-        for (const id of searched.keys()) recordLastChange(tx, id, facts.lastSeenChangeMs(id));
-      });
-      for (const [id, isOnlyRead] of searched) {
+      for (const [id, isOnlyRead] of await searchDirectories(this.modules, watched, signal)) {
         const row = rows.get(id);
         if (row && !isOnlyRead) this.#written.add(row);
       }
@@ -51,4 +37,41 @@ export class SharedFolderWatcher extends LeaderLoop<LoopModules & { readonly vol
     if (watched.length > 0 && !this.#jobs.has("search")) this.#jobs.start("search", search);
     if (watched.length + rows.size > 0) return periodMs;
   }
+}
+
+/** Finds out at once whether tasks write what may be settings, where the watcher has no result yet. */
+export async function searchNewSettings(modules: Modules): Promise<void> {
+  const { store } = modules;
+  const isUndecided = (row?: MountedFolder) => row !== undefined && !row.isOnlyRead && !row.isChanged;
+  const names = unsavedSettingsOf(store, isUndecided).filter((id) => isUndecided(store.table("mountedFolder").get(id)));
+  if (names.length > 0) await searchDirectories(modules, names);
+}
+
+/** The writable directories without a home that may hold only settings. `isOpen`: whether a search can tell more. */
+function unsavedSettingsOf(view: View, isOpen: (row: MountedFolder) => boolean): readonly string[] {
+  return (view.cluster?.backups ? [...view.table("service").all()] : [])
+    .flatMap((service) => writtenDataOf(specOf(view, service)))
+    .flatMap(({ id, mount: { target } }) => {
+      const row = view.table("mountedFolder").get(id);
+      // A directory that an earlier release mounted gets its row from the search.
+      const isWatched = bringsSettings(target) ? isFolderPath(id) : mayBeSettings(target) && row && isOpen(row);
+      return isWatched && !view.table("volume").get(id)?.home ? id : [];
+    });
+}
+
+/** Stores and returns for each directory whether its tasks only read it. */
+async function searchDirectories(
+  { store, writer, volumes, clock }: Modules,
+  names: readonly string[],
+  signal?: AbortSignal,
+): Promise<ReadonlyMap<string, boolean>> {
+  const facts = new NodeFacts(store);
+  await facts.settle(volumes, clock, () => names.map((id) => facts.isOnlyRead(id)));
+  if (signal?.aborted) return new Map();
+  const searched = facts.searchedFolders;
+  await writer.update((tx) => {
+    recordFolders(tx, { searched }, 0);
+    for (const id of searched.keys()) recordLastChange(tx, id, facts.lastSeenChangeMs(id));
+  });
+  return searched;
 }

@@ -173,7 +173,7 @@ const owners: Readonly<
   mountedFolder: {
     creates: ["control"],
     deletes: ["control"],
-    fields: { isOnlyRead: ["control"], isChanged: ["control"] },
+    fields: { isOnlyRead: ["control", "backups"], isChanged: ["control", "backups"] },
   },
   replicaCopies: {
     creates: ["scheduler", "control", "mover", "backups"],
