@@ -59,11 +59,21 @@ export class History {
     if (verb === "create" || verb === "service rollback" || deletesVolumes) return this.#forget();
     // A command that names some services, and changes none, makes no release of another service's manual change.
     if (isDeploy && command.names.length > 0 && !hasChanged && this.#hasDrifted) return this.#forget();
+    if (isDeploy && this.#rejoins(verb, services)) return;
     if (isDeploy || verb === "rollback") return this.#noteRelease(verb, services);
     if (verb === "run") return void (this.#hasDrifted ||= hasChanged);
     if (verb === "down" && command.names.length === 0 && Object.keys(services).length === 0) this.#isDown = true;
     else if (hasChanged && this.#released && isSameRelease(services, this.#released)) this.#forget();
     else if (hasChanged) this.#noteDrift("a manual change", services);
+  }
+
+  /** After `down`, services that return as they were make no release. The project counts as down until all are back. */
+  #rejoins(verb: string, services: Services): boolean {
+    const released = Object.entries(this.#released ?? {});
+    const returned = released.filter(([name]) => name in services);
+    const isSameCommand = (verb === "deploy") === (this.#verb === "deploy");
+    const isPartial = returned.length < released.length;
+    return this.#isDown && isSameCommand && isPartial && isSameRelease(services, Object.fromEntries(returned));
   }
 
   #noteRelease(verb: string, services: Services): void {
@@ -81,7 +91,8 @@ export class History {
   }
 
   #noteDrift(cause: string, services: Services): void {
-    this.#hasDrifted ||= !this.#isDown && !isSameRelease(services, this.#released ?? {});
+    this.#hasDrifted ||=
+      !(this.#isDown && Object.keys(services).length === 0) && !isSameRelease(services, this.#released ?? {});
     [this.#target, this.#cause] = [this.#released, cause];
   }
 

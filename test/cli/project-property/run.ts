@@ -37,11 +37,19 @@ interface Setting {
   readonly name: string;
   /** The swarm's defaults version. */
   readonly defaults: "0.9" | "0.10";
+  /** Changes the results of commands, to plant a bug. */
+  readonly plant?: (line: string, result: Output) => Output;
 }
 
+export type Output = Awaited<ReturnType<Swarm["skep"]>>;
+
 /** Stops at the first violation. */
-export async function runSteps(steps: readonly Step[], { project: shop, name, defaults }: Setting): Promise<Result> {
-  const swarm = await startSwarm();
+export async function runSteps(
+  steps: readonly Step[],
+  { project: shop, name, defaults, plant }: Setting,
+): Promise<Result> {
+  const real = await startSwarm();
+  const swarm: Swarm = plant ? { ...real, skep: async (line) => plant(line, await real.skep(line)) } : real;
   const checkouts: Record<Checkout, Project> = { a: shop, b: shop, blog };
   const modelOf = (name: string) => ({ history: new History(name), memory: new Memory() });
   const models = { shop: modelOf("shop"), blog: modelOf("blog") };
