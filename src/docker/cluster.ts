@@ -132,6 +132,8 @@ export const swarmSpec = table("swarm.Spec", {
   SiteConnections: omitEmptyText("siteConnections", skepOnly),
   /** How long nodes keep the logs of stopped containers, and failed and slow requests: `12h`, `7d` or `off`. */
   LogRetention: omitEmptyText("logRetention", skepOnly),
+  /** Whether the trends of hosts and sites are reported as problems: `on` or `off`. */
+  EarlyWarnings: omitEmptyText("earlyWarnings", skepOnly),
   /** The names of secrets. An update without the field keeps the name, and an empty name turns the webhook off. */
   NotifySecret: omitEmptyText("notifySecret", skepOnly),
   MonitorSecret: omitEmptyText("monitorSecret", skepOnly),
@@ -189,6 +191,7 @@ function decodeUpdate(from: Reader, { stored, nodes, isPolicyExplicit }: Current
     pullBackoff: asked.pullBackoff || stored?.pullBackoff,
     siteConnections: asked.siteConnections || stored?.siteConnections,
     logRetention: asked.logRetention || stored?.logRetention,
+    earlyWarnings: asked.earlyWarnings || stored?.earlyWarnings,
     notifySecret: from.has("NotifySecret") ? (asked.notifySecret ?? "") : stored?.notifySecret,
     monitorSecret: from.has("MonitorSecret") ? (asked.monitorSecret ?? "") : stored?.monitorSecret,
   };

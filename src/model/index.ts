@@ -27,6 +27,7 @@ export * from "./backups/restic.js";
 export * from "./backups/target.js";
 export * from "./certificates.js";
 export * from "./cluster/defaults.js";
+export * from "./cluster/early-warnings.js";
 export type * from "./cluster/forwarded.js";
 export { type LentLogin, loanMs } from "./cluster/lent-login.js";
 export * from "./cluster/log-retention.js";
@@ -78,6 +79,7 @@ export {
   portConflictWarning,
 } from "./networks/warnings.js";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./nodes/allowances.js";
+export type * from "./nodes/disk-contents.js";
 export * from "./nodes/disk-limit.js";
 export { duplicateError, duplicateFix } from "./nodes/duplicate.js";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.js";

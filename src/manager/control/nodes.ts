@@ -5,6 +5,7 @@ import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, NodeRole, type NodeSpec } from "../../gen/skep/v1/specs.js";
 import { type Volume } from "../../gen/skep/v1/volume.js";
 import {
+  checkEarlyWarningsLabel,
   isOnNode,
   nodeName,
   onlyCopiesRefusal,
@@ -51,6 +52,7 @@ export class Nodes {
       this.#checkRoleChange(tx, node, spec.desiredRole);
       checkVersion(node, version);
       checkProxyLabel(spec, node.spec);
+      checkEarlyWarningsLabel(spec, node.spec);
       checkZoneLabel(spec, node.spec);
       tx.put("node", this.#withSpec(node, spec, tx.version + 1));
       adoptDirectories(tx, adopted);
@@ -64,6 +66,7 @@ export class Nodes {
       const before = findNode(draft, input);
       this.#checkRoleChange(draft, before, spec.desiredRole);
       checkProxyLabel(spec, before.spec);
+      checkEarlyWarningsLabel(spec, before.spec);
       checkZoneLabel(spec, before.spec);
       const node = this.#withSpec(before, spec, draft.version + 1);
       draft.put("node", node);

@@ -46,6 +46,7 @@ export function initialClusterSpec(asked: ClusterSpec = ClusterSpec.fromPartial(
     ...(asked.pullBackoff && { pullBackoff: asked.pullBackoff }),
     ...(asked.siteConnections && { siteConnections: asked.siteConnections }),
     ...(asked.logRetention && { logRetention: asked.logRetention }),
+    ...(asked.earlyWarnings && { earlyWarnings: asked.earlyWarnings }),
     ...(asked.defaults && { defaults: asked.defaults === "latest" ? latestDefaults() : asked.defaults }),
   };
 }

@@ -70,6 +70,13 @@ export const defaultRows = {
     page: "logs.md",
     stored: ({ spec }) => spec?.logRetention,
   },
+  "early-warnings": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "A busy host, a filling disk, an overdue reboot and a site's unusual share of 5xx are problems.",
+    override: "skep swarm update --early-warnings",
+    page: "warnings.md",
+    stored: ({ spec }) => spec?.earlyWarnings,
+  },
   "data-policy": {
     values: { "0.9": "prefer", "0.10": "follow" },
     effect: "A task never starts without its volume. Swarms created by 0.3 or later already have this policy.",

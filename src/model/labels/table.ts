@@ -10,6 +10,7 @@ import { autoscaleLabels } from "./autoscale.js";
 import { backupLabels } from "./backups.js";
 import { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
 import { cronLabels } from "./cron.js";
+import { earlyWarningsLabel } from "./early-warnings.js";
 import { placementGroup, sidecarLabel, volumesFrom } from "./groups.js";
 import type { SkepLabel } from "./label.js";
 import { placementLabels } from "./placement.js";
@@ -21,6 +22,7 @@ import { backupUnsaved } from "./unsaved.js";
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.js";
 export * from "./backups.js";
 export { canaryCount, canaryPromoteAfter, canaryTraffic, canaryWeight } from "./canary.js";
+export { earlyWarningsLabel } from "./early-warnings.js";
 export * from "./groups.js";
 export * from "./placement.js";
 export { previewHostNetwork } from "./previews.js";
@@ -53,6 +55,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   volumesFrom,
   ...autoscaleLabels,
   previewHostNetwork,
+  earlyWarningsLabel,
 ];
 
 /** Labels of a spec that Skep's own programs set. They get no warning, and need no grant. */

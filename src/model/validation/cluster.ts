@@ -2,6 +2,7 @@
 
 import { isAddress, millis, parseCidr, rpcError, SwarmError } from "../../base/index.js";
 import type { CaConfig, ClusterSpec } from "../../gen/skep/v1/specs.js";
+import { earlyWarningModes } from "../cluster/early-warnings.js";
 import { validateLogRetention } from "../cluster/log-retention.js";
 import { defaultsVersions } from "../cluster/versioned-defaults.js";
 import { isNegative, nanosecondsOf } from "../duration.js";
@@ -55,6 +56,7 @@ export function validateCluster(spec: ClusterSpec): void {
   validateDiskLimit(spec.diskLimit);
   validateLogRetention(spec.logRetention);
   validateTrafficEncryption(spec.trafficEncryption);
+  validateChoice("EarlyWarnings", spec.earlyWarnings, earlyWarningModes);
   validateChoice("PullBackoff", spec.pullBackoff, pullBackoffModes);
   validateChoice("SiteConnections", spec.siteConnections, siteConnectionModes);
   if (spec.rebalance && rebalanceMode.parse(spec.rebalance) === undefined) {

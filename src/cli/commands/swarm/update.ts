@@ -1,7 +1,13 @@
 // `skep swarm update`
 import { definedFields } from "../../../base/index.js";
 import type { Swarm } from "../../../docker/index.js";
-import { encryptionModes, logRetentionValues, pullBackoffModes, siteConnectionModes } from "../../../model/index.js";
+import {
+  earlyWarningModes,
+  encryptionModes,
+  logRetentionValues,
+  pullBackoffModes,
+  siteConnectionModes,
+} from "../../../model/index.js";
 import { noArguments, verb } from "../../command.js";
 import { readDefaults } from "../../defaults.js";
 import { CliError } from "../../errors.js";
@@ -15,6 +21,10 @@ import { unlockText } from "./words.js";
 export const operationFlags = {
   ...acmeSecretFlags,
   "disk-limit": text('Disk usage above which nodes remove old images (a percentage such as "80%", or "off")'),
+  "early-warnings": oneOf(
+    earlyWarningModes,
+    'Warn about trends of hosts and sites before they cause an outage ("on", "off")',
+  ),
   "log-retention": text('Time for which nodes keep the logs of removed containers (such as "12h" or "7d", or "off")'),
   "monitor-secret": text('Secret with the URL of an uptime monitor that Skep pings every minute ("" for none)'),
   "notify-secret": text('Secret with the URL of a webhook that receives alerts ("" for none)'),
@@ -44,6 +54,7 @@ export const update = verb({
       return;
     }
     if (flags["disk-limit"] === "") throw new CliError("--disk-limit must be a percentage such as 80%, or off");
+    if (flags["early-warnings"] === "") throw new CliError("--early-warnings must be on or off");
     if (flags["log-retention"] === "") throw new CliError(`--log-retention must be ${logRetentionValues}`);
     if (flags["pull-backoff"] === "") throw new CliError("--pull-backoff must be on or off");
     if (flags["site-connections"] === "") throw new CliError("--site-connections must be auto or max");
@@ -60,6 +71,7 @@ export const update = verb({
       PullBackoff: flags["pull-backoff"],
       SiteConnections: flags["site-connections"],
       LogRetention: flags["log-retention"],
+      EarlyWarnings: flags["early-warnings"],
       NotifySecret: flags["notify-secret"],
       MonitorSecret: flags["monitor-secret"],
     });

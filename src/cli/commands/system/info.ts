@@ -87,6 +87,7 @@ function clusterLines(swarm: SwarmInfo, { ID, Spec, DataPathPort, RootRotationIn
     ...(Spec.PullBackoff ? [`   Pull Backoff: ${Spec.PullBackoff}`] : []),
     ...(Spec.SiteConnections ? [`   Site Connections: ${Spec.SiteConnections}`] : []),
     ...(Spec.LogRetention ? [`   Log Retention: ${Spec.LogRetention}`] : []),
+    ...(Spec.EarlyWarnings ? [`   Early Warnings: ${Spec.EarlyWarnings}`] : []),
     ...(Spec.NotifySecret ? [`   Notify Secret: ${Spec.NotifySecret}`] : []),
     ...(Spec.MonitorSecret ? [`   Monitor Secret: ${Spec.MonitorSecret}`] : []),
     "  Raft:",

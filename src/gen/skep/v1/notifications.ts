@@ -25,7 +25,11 @@ export interface Outbox {
   readonly alerts: readonly Alert[];
   /** Absent: the last request succeeded. */
   readonly notifyFailure?: WebhookFailure | undefined;
-  readonly monitorFailure?: WebhookFailure | undefined;
+  readonly monitorFailure?:
+    | WebhookFailure
+    | undefined;
+  /** The end of the last outage of all managers that has got an alert. */
+  readonly outageEndedAt?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -60,6 +64,7 @@ function createBaseOutbox(): Outbox {
     alerts: [],
     notifyFailure: undefined,
     monitorFailure: undefined,
+    outageEndedAt: undefined,
   };
 }
 
@@ -82,6 +87,9 @@ export const Outbox = {
     }
     if (message.monitorFailure !== undefined) {
       WebhookFailure.encode(message.monitorFailure, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.outageEndedAt !== undefined) {
+      Timestamp.encode(message.outageEndedAt, writer.uint32(10322).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -136,6 +144,13 @@ export const Outbox = {
 
           message.monitorFailure = WebhookFailure.decode(reader, reader.uint32());
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.outageEndedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -160,6 +175,9 @@ export const Outbox = {
       : undefined;
     message.monitorFailure = (object.monitorFailure !== undefined && object.monitorFailure !== null)
       ? WebhookFailure.fromPartial(object.monitorFailure)
+      : undefined;
+    message.outageEndedAt = (object.outageEndedAt !== undefined && object.outageEndedAt !== null)
+      ? Timestamp.fromPartial(object.outageEndedAt)
       : undefined;
     return message;
   },

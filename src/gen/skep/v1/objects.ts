@@ -162,6 +162,18 @@ export interface Node {
   /** The zone that the leader has measured, counted from 0. Absent: the first zone. A node label overrides it. */
   readonly zoneIndex?: number | undefined;
   readonly namesakes?: Namesakes | undefined;
+  readonly warnings: readonly HostWarning[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** An early warning that is open. It is stored, so that an election neither ends nor repeats it. */
+export interface HostWarning {
+  /** "memory", "cpu" or "disk". */
+  readonly cause: string;
+  /** Whole sentences, with the figures at `described_at`. */
+  readonly message: string;
+  readonly since: Timestamp | undefined;
+  readonly describedAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -208,7 +220,11 @@ export interface NodeDescription {
     | OverlayAbility
     | undefined;
   /** Absent: the engine is in no Docker swarm, and there is no conflict to report. */
-  readonly dockerSwarm?: DockerSwarmReport | undefined;
+  readonly dockerSwarm?:
+    | DockerSwarmReport
+    | undefined;
+  /** Since when the host's package manager has asked for a reboot. */
+  readonly rebootRequiredSince?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -488,6 +504,22 @@ export interface Service {
   /** Every forced update within this range of `force_update` was a restart, which keeps the containers. */
   readonly restartedFrom?: number | undefined;
   readonly restartedTo?: number | undefined;
+  readonly errorWarning?: ErrorWarning | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The early warning about a site's share of 5xx, while it is open. Shares range from 0 to 1. */
+export interface ErrorWarning {
+  /** The share at `described_at`. */
+  readonly share: number;
+  /** The share before the warning began, so that a long failure never becomes usual. Absent: the site has no history. */
+  readonly usualShare?:
+    | number
+    | undefined;
+  /** The most frequent failing paths, such as `POST /orders/*`. Viewers do not see them. */
+  readonly paths: readonly string[];
+  readonly since: Timestamp | undefined;
+  readonly describedAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -820,7 +852,19 @@ export interface ContainerStatus {
     | SuccessorPull
     | undefined;
   /** Set if the container has a health check that its spec does not define, which is that of its image. */
-  readonly hasImageCheck?: boolean | undefined;
+  readonly hasImageCheck?:
+    | boolean
+    | undefined;
+  /** Absent: the kernel has killed no process that the container has survived. */
+  readonly oomKills?: OomKills | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The times are by the node's clock. */
+export interface OomKills {
+  readonly count: number;
+  readonly firstAt: Timestamp | undefined;
+  readonly lastAt: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1319,6 +1363,7 @@ function createBaseNode(): Node {
     addressing: undefined,
     zoneIndex: undefined,
     namesakes: undefined,
+    warnings: [],
   };
 }
 
@@ -1362,6 +1407,9 @@ export const Node = {
     }
     if (message.namesakes !== undefined) {
       Namesakes.encode(message.namesakes, writer.uint32(6890).fork()).ldelim();
+    }
+    for (const v of message.warnings) {
+      HostWarning.encode(v!, writer.uint32(10322).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1465,6 +1513,13 @@ export const Node = {
 
           message.namesakes = Namesakes.decode(reader, reader.uint32());
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.warnings.push(HostWarning.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1506,6 +1561,91 @@ export const Node = {
     message.zoneIndex = object.zoneIndex ?? undefined;
     message.namesakes = (object.namesakes !== undefined && object.namesakes !== null)
       ? Namesakes.fromPartial(object.namesakes)
+      : undefined;
+    message.warnings = object.warnings?.map((e) => HostWarning.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseHostWarning(): HostWarning {
+  return { cause: "", message: "", since: undefined, describedAt: undefined };
+}
+
+export const HostWarning = {
+  encode(message: HostWarning, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.cause !== "") {
+      writer.uint32(10).string(message.cause);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.describedAt !== undefined) {
+      Timestamp.encode(message.describedAt, writer.uint32(34).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): HostWarning {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseHostWarning() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.cause = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.describedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<HostWarning>): HostWarning {
+    return HostWarning.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HostWarning>): HostWarning {
+    const message = createBaseHostWarning() as any;
+    copyUnknown(object, message);
+    message.cause = object.cause ?? "";
+    message.message = object.message ?? "";
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
+    message.describedAt = (object.describedAt !== undefined && object.describedAt !== null)
+      ? Timestamp.fromPartial(object.describedAt)
       : undefined;
     return message;
   },
@@ -1697,6 +1837,7 @@ function createBaseNodeDescription(): NodeDescription {
     managerError: "",
     overlay: undefined,
     dockerSwarm: undefined,
+    rebootRequiredSince: undefined,
   };
 }
 
@@ -1731,6 +1872,9 @@ export const NodeDescription = {
     }
     if (message.dockerSwarm !== undefined) {
       DockerSwarmReport.encode(message.dockerSwarm, writer.uint32(402).fork()).ldelim();
+    }
+    if (message.rebootRequiredSince !== undefined) {
+      Timestamp.encode(message.rebootRequiredSince, writer.uint32(10322).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1813,6 +1957,13 @@ export const NodeDescription = {
 
           message.dockerSwarm = DockerSwarmReport.decode(reader, reader.uint32());
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.rebootRequiredSince = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1849,6 +2000,9 @@ export const NodeDescription = {
       : undefined;
     message.dockerSwarm = (object.dockerSwarm !== undefined && object.dockerSwarm !== null)
       ? DockerSwarmReport.fromPartial(object.dockerSwarm)
+      : undefined;
+    message.rebootRequiredSince = (object.rebootRequiredSince !== undefined && object.rebootRequiredSince !== null)
+      ? Timestamp.fromPartial(object.rebootRequiredSince)
       : undefined;
     return message;
   },
@@ -3209,6 +3363,7 @@ function createBaseService(): Service {
     isPlaceholder: undefined,
     restartedFrom: undefined,
     restartedTo: undefined,
+    errorWarning: undefined,
   };
 }
 
@@ -3297,6 +3452,9 @@ export const Service = {
     }
     if (message.restartedTo !== undefined) {
       writer.uint32(8560).uint64(message.restartedTo);
+    }
+    if (message.errorWarning !== undefined) {
+      ErrorWarning.encode(message.errorWarning, writer.uint32(10322).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3505,6 +3663,13 @@ export const Service = {
 
           message.restartedTo = longToNumber(reader.uint64() as Long);
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.errorWarning = ErrorWarning.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3570,6 +3735,104 @@ export const Service = {
     message.isPlaceholder = object.isPlaceholder ?? undefined;
     message.restartedFrom = object.restartedFrom ?? undefined;
     message.restartedTo = object.restartedTo ?? undefined;
+    message.errorWarning = (object.errorWarning !== undefined && object.errorWarning !== null)
+      ? ErrorWarning.fromPartial(object.errorWarning)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseErrorWarning(): ErrorWarning {
+  return { share: 0, usualShare: undefined, paths: [], since: undefined, describedAt: undefined };
+}
+
+export const ErrorWarning = {
+  encode(message: ErrorWarning, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.share !== 0) {
+      writer.uint32(9).double(message.share);
+    }
+    if (message.usualShare !== undefined) {
+      writer.uint32(17).double(message.usualShare);
+    }
+    for (const v of message.paths) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.describedAt !== undefined) {
+      Timestamp.encode(message.describedAt, writer.uint32(42).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ErrorWarning {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseErrorWarning() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 9) {
+            break;
+          }
+
+          message.share = reader.double();
+          continue;
+        case 2:
+          if (tag !== 17) {
+            break;
+          }
+
+          message.usualShare = reader.double();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.describedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ErrorWarning>): ErrorWarning {
+    return ErrorWarning.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ErrorWarning>): ErrorWarning {
+    const message = createBaseErrorWarning() as any;
+    copyUnknown(object, message);
+    message.share = object.share ?? 0;
+    message.usualShare = object.usualShare ?? undefined;
+    message.paths = object.paths?.map((e) => e) || [];
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
+    message.describedAt = (object.describedAt !== undefined && object.describedAt !== null)
+      ? Timestamp.fromPartial(object.describedAt)
+      : undefined;
     return message;
   },
 };
@@ -5638,6 +5901,7 @@ function createBaseContainerStatus(): ContainerStatus {
     unnamed: undefined,
     successorPull: undefined,
     hasImageCheck: undefined,
+    oomKills: undefined,
   };
 }
 
@@ -5675,6 +5939,9 @@ export const ContainerStatus = {
     }
     if (message.hasImageCheck !== undefined) {
       writer.uint32(10160).bool(message.hasImageCheck);
+    }
+    if (message.oomKills !== undefined) {
+      OomKills.encode(message.oomKills, writer.uint32(10322).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -5764,6 +6031,13 @@ export const ContainerStatus = {
 
           message.hasImageCheck = reader.bool();
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.oomKills = OomKills.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -5800,6 +6074,82 @@ export const ContainerStatus = {
       ? SuccessorPull.fromPartial(object.successorPull)
       : undefined;
     message.hasImageCheck = object.hasImageCheck ?? undefined;
+    message.oomKills = (object.oomKills !== undefined && object.oomKills !== null)
+      ? OomKills.fromPartial(object.oomKills)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseOomKills(): OomKills {
+  return { count: 0, firstAt: undefined, lastAt: undefined };
+}
+
+export const OomKills = {
+  encode(message: OomKills, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.count !== 0) {
+      writer.uint32(8).uint32(message.count);
+    }
+    if (message.firstAt !== undefined) {
+      Timestamp.encode(message.firstAt, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.lastAt !== undefined) {
+      Timestamp.encode(message.lastAt, writer.uint32(26).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): OomKills {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseOomKills() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.count = reader.uint32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.firstAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.lastAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<OomKills>): OomKills {
+    return OomKills.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OomKills>): OomKills {
+    const message = createBaseOomKills() as any;
+    copyUnknown(object, message);
+    message.count = object.count ?? 0;
+    message.firstAt = (object.firstAt !== undefined && object.firstAt !== null)
+      ? Timestamp.fromPartial(object.firstAt)
+      : undefined;
+    message.lastAt = (object.lastAt !== undefined && object.lastAt !== null)
+      ? Timestamp.fromPartial(object.lastAt)
+      : undefined;
     return message;
   },
 };

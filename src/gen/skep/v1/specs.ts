@@ -743,7 +743,11 @@ export interface ClusterSpec {
     | string
     | undefined;
   /** How long nodes keep the logs of stopped containers, such as 7d, or off. Absent: see defaults. */
-  readonly logRetention?: string | undefined;
+  readonly logRetention?:
+    | string
+    | undefined;
+  /** Whether trends of hosts and sites are problems: on or off. Absent: see defaults. */
+  readonly earlyWarnings?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6123,6 +6127,7 @@ function createBaseClusterSpec(): ClusterSpec {
     siteConnections: undefined,
     defaults: undefined,
     logRetention: undefined,
+    earlyWarnings: undefined,
   };
 }
 
@@ -6187,6 +6192,9 @@ export const ClusterSpec = {
     }
     if (message.logRetention !== undefined) {
       writer.uint32(9682).string(message.logRetention);
+    }
+    if (message.earlyWarnings !== undefined) {
+      writer.uint32(10322).string(message.earlyWarnings);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6339,6 +6347,13 @@ export const ClusterSpec = {
 
           message.logRetention = reader.string();
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.earlyWarnings = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6392,6 +6407,7 @@ export const ClusterSpec = {
     message.siteConnections = object.siteConnections ?? undefined;
     message.defaults = object.defaults ?? undefined;
     message.logRetention = object.logRetention ?? undefined;
+    message.earlyWarnings = object.earlyWarnings ?? undefined;
     return message;
   },
 };

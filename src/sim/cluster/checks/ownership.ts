@@ -45,6 +45,7 @@ const owners: Readonly<
       addressing: ["dispatcher"],
       namesakes: ["dispatcher"],
       zoneIndex: ["zones"],
+      warnings: ["warnings"],
       status: ["dispatcher"],
       role: ["roles"],
       certificate: ["ca"],
@@ -67,6 +68,7 @@ const owners: Readonly<
       rolledBack: ["control", "orchestrator"],
       endpoint: ["allocator"],
       hidden: ["allocator"],
+      errorWarning: ["warnings"],
       updateStatus: ["orchestrator", "control", "traffic"],
       rebalance: ["rebalancer", "control", "orchestrator"],
       jobStatus: ["control", "orchestrator", "cron"],
@@ -126,7 +128,13 @@ const owners: Readonly<
   outbox: {
     creates: ["notifier"],
     deletes: ["notifier"],
-    fields: { secret: ["notifier"], alerts: ["notifier"], notifyFailure: ["notifier"], monitorFailure: ["notifier"] },
+    fields: {
+      secret: ["notifier"],
+      alerts: ["notifier"],
+      notifyFailure: ["notifier"],
+      monitorFailure: ["notifier"],
+      outageEndedAt: ["notifier"],
+    },
   },
   login: {
     creates: ["control"],

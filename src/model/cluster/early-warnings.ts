@@ -1,0 +1,20 @@
+// Which nodes and services get early warnings.
+
+import { rpcError } from "../../base/index.js";
+import type { NodeSpec, ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { earlyWarningsLabel } from "../labels/early-warnings.js";
+import { type SwarmSettings, settingOf } from "./versioned-defaults.js";
+
+export const earlyWarningModes = ["on", "off"] as const;
+
+export function getsEarlyWarnings(swarm: SwarmSettings | undefined, spec: NodeSpec | ServiceSpec | undefined): boolean {
+  return settingOf("early-warnings", swarm) === "on" && spec?.annotations?.labels[earlyWarningsLabel.name] !== "off";
+}
+
+/** A value such as `false` would silence nothing. A stored value stays, because 0.9 accepted any. */
+export function checkEarlyWarningsLabel(spec: NodeSpec, stored: NodeSpec | undefined): void {
+  const { name } = earlyWarningsLabel;
+  const value = spec.annotations?.labels[name];
+  if (value === undefined || value === "off" || value === stored?.annotations?.labels[name]) return;
+  throw rpcError("InvalidArgument", `the node label ${name} must be off or unset`);
+}

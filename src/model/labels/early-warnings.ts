@@ -1,0 +1,13 @@
+// The label that silences early warnings. A node takes the same label.
+
+import { defineLabel } from "./label.js";
+import { oneOfWords } from "./values.js";
+
+export const earlyWarningsLabel = defineLabel({
+  name: "skep.early-warnings",
+  ...oneOfWords(["off"] as const),
+  level: 10,
+  grant: "none",
+  default: "as the swarm's `--early-warnings`",
+  help: "Silence the early warnings about the service's sites",
+});
