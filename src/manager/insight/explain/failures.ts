@@ -59,6 +59,7 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
   const next = tasks.find((task) => isActive(task) && !isTerminal(stateOf(task)));
   if (next === undefined ? !isNewest(last, tasks, nowMs) : hasRecovered(next, last, nowMs)) return undefined;
   if (next === undefined && hasLostSlot(view, service, last)) return undefined;
+  if (tasks.some((task) => hasOutlived(task, last, nowMs))) return undefined;
   // A task that ended while it was delayed is replaced when its own delay is over.
   const pending =
     next ?? tasks.find((task) => isWanted(task) && mayRestart(serviceRestartPolicy(taskSpecOf(view, task)), task));
@@ -132,6 +133,25 @@ function isNewest(last: Task, tasks: readonly Task[], nowMs: number): boolean {
 function hasRecovered(next: Task, last: Task, nowMs: number): boolean {
   if (stateOf(next) !== TaskState.RUNNING) return false;
   return nowMs - changedMs(next, nowMs) >= recoveredAfterMs || next.revision !== last.revision;
+}
+
+/**
+ * Whether a task has run for five minutes after the failure. That stays true when a drain replaces the task, and when a
+ * reboot renews its status. An earlier task of the same spec proves nothing: it may be stranded on a lost node.
+ */
+function hasOutlived(task: Task, failed: Task, nowMs: number): boolean {
+  const state = stateOf(task);
+  if (state !== TaskState.RUNNING && state !== TaskState.SHUTDOWN) return false;
+  const { restart, status } = task;
+  // The start is stored only for a restarted task, and during an update.
+  const hasUnknownStart = !restart?.backoffMs && !task.neverStarted && Boolean(status?.container?.containerId);
+  const start = restart?.runningSince ?? (hasUnknownStart ? task.meta?.createdAt : undefined);
+  if (start === undefined) return false;
+  const startMs = sortableMs(millis(start), nowMs);
+  const failedMs = changedMs(failed, nowMs);
+  if (startMs < failedMs && task.revision === failed.revision) return false;
+  const endMs = state === TaskState.RUNNING ? nowMs : changedMs(task, nowMs);
+  return endMs - Math.max(startMs, failedMs) >= recoveredAfterMs;
 }
 
 /** The time of the task's status, also if the clock was set back since then. */
