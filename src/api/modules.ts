@@ -1,7 +1,7 @@
 // The interfaces through which the API reaches this node, its engine and the managers.
 
 import type { Clock, Log, Metrics } from "../base/index.js";
-import type { NodePath } from "../docker/index.js";
+import type { NodePath, SwarmVolume } from "../docker/index.js";
 import {
   type BackupList,
   type Convergence,
@@ -30,6 +30,7 @@ import { type SignalRequest, type WrittenLayer } from "../gen/skep/v1/dispatcher
 import type { LogReadOptions } from "../gen/skep/v1/logs.js";
 import { type Node, type Service, type Task } from "../gen/skep/v1/objects.js";
 import type { ClusterSpec, NodeAvailability, NodeSpec } from "../gen/skep/v1/specs.js";
+import type { Volume } from "../gen/skep/v1/volume.js";
 import type { Control, ServiceEvaluator, ServiceRequest, StackRequest, View } from "../manager/control/index.js";
 import {
   type AccessLogQuery,
@@ -43,6 +44,7 @@ import {
   type LogPart,
   type LogSelector,
   type NetworkAttacher,
+  type NodeCopies,
   type NodeVolumes,
   type Quorum,
   type Restic,
@@ -136,6 +138,13 @@ export interface Insight {
   planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
   /** `visible`: the state with only the errors that the caller may read. */
   problems(control: Control, visible: View, filter: ProblemFilter, nowMs: number): ProblemList;
+  /** Joins the rows of volumes with the copies that the nodes have reported. */
+  buildSurvey(
+    view: View,
+    rows: readonly Volume[],
+    answers: readonly NodeCopies[],
+    isBeingSaved: (name: string) => boolean,
+  ): readonly SwarmVolume[];
   /** `names`: only these, and nothing about unsaved data. */
   backups(view: View, nowMs: number, names?: readonly string[]): BackupList;
   /** For one reader. `changes` first gives all rows, and then the rows that changed since its last call. */

@@ -79,4 +79,5 @@ export * from "./volumes/folders.js";
 export * from "./volumes/move.js";
 export { type CopyPlace, copyRemedy, withNestedProblems } from "./volumes/problems.js";
 export * from "./volumes/record.js";
+export { copiesToPrune, copiesToRemove, isReachable } from "./volumes/removable.js";
 export * from "./volumes/volume.js";

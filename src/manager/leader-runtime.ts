@@ -45,6 +45,7 @@ import { trafficLoops } from "./traffic/index.js";
 import { UsageCollector } from "./usage/index.js";
 import { Mover } from "./volumes/mover/index.js";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.js";
+import { VolumeMeter } from "./warnings/index.js";
 import { ZoneAssigner } from "./zones/index.js";
 
 export interface LeaderRuntimeOptions {
@@ -126,9 +127,15 @@ export class LeaderRuntime {
     this.accessLogs = new AccessLogs(this.dispatcher.calls, proxies);
     this.transfers = new TransferJobs({ ...modules, calls: this.dispatcher.calls });
     this.copier = new Copier({ ...modules, jobs: this.transfers });
+    const volumeMeter = new VolumeMeter({
+      ...modules,
+      volumes: this.volumes,
+      disksOf: (nodeId) => this.dispatcher.disksOf(nodeId),
+      isBeingSaved: (name) => this.backups.progressOf(name) !== undefined,
+    });
     this.control = new Control(
       { signal: this.#scope.signal },
-      { ...modulesOf("control"), ca: this.ca, proxies: () => proxies },
+      { ...modulesOf("control"), ca: this.ca, proxies: () => proxies, diskContentsOf: (id) => volumeMeter.of(id) },
     );
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     const { control, usage, volumes, copier } = this;
@@ -199,6 +206,7 @@ export class LeaderRuntime {
       usage: this.usage,
       autoscaler: new Autoscaler(featureOf("autoscaler")),
       ...trafficLoops(featureOf("traffic")),
+      volumeMeter,
       notifier: new Notifier(featureOf("notifier")),
       metrics: new ServiceMetrics(modules),
       siteMetrics: { run: (signal) => offerSiteMetrics(featureOf("sites"), signal) },

@@ -251,6 +251,7 @@ export class Manager {
       view: this.store,
       managerStatuses: this.#managerStatuses,
       proxies: () => this.leading?.control.proxies(),
+      diskContentsOf: (nodeId: string) => this.leading?.control.diskContentsOf(nodeId),
     };
     this.#copyingImages = this.images?.run(this.#lifetime.signal).catch((error: unknown) => {
       if (!this.#lifetime.signal.aborted) this.#options.onFatal(asError(error));

@@ -8,6 +8,7 @@ import type { LogFolder } from "./logs/failed-logs.js";
 import type { HostNetwork } from "./network/index.js";
 import type { PayloadFolder } from "./payloads/folder.js";
 import type { SentCopies, SyncedDirectories } from "./project-files/storage.js";
+import type { ReadRebootRequest } from "./reboot-watch.js";
 import type { Proxy } from "./sites/proxy.js";
 import type { ReadHostCounters } from "./usage/rates.js";
 import type { HostFiles } from "./volumes/copies.js";
@@ -25,6 +26,7 @@ export interface WorkerHost extends HostNetwork {
   /** For the last lines of failed tasks. */
   readonly logFolder: LogFolder;
   readonly readHostCounters: ReadHostCounters;
+  readonly readRebootRequest: ReadRebootRequest;
   /** Without them, no task waits for a missing volume. */
   readonly marks: VolumeMarks;
   readonly volumeFiles: VolumeFiles;

@@ -24,6 +24,7 @@ import { FailedLogs, LogReaders } from "./logs/index.js";
 import type { DataPath } from "./network/index.js";
 import { Attachments, Networks, NodeLocalNetworks, PortListeners, Warnings } from "./network/index.js";
 import { ProjectFiles } from "./project-files/project-files.js";
+import { RebootWatch } from "./reboot-watch.js";
 import { SiteFirewall } from "./sites/firewall.js";
 import { HalfClosed } from "./sites/half-closed.js";
 import { Sites } from "./sites/sites.js";
@@ -78,6 +79,7 @@ export class Worker {
   readonly #reporter: Reporter;
   readonly #engineWatch: EngineWatch;
   readonly #diskWatch: DiskWatch;
+  readonly #rebootWatch: RebootWatch;
   readonly #imageCollector: ImageCollector | undefined;
   readonly #dockerGuard: DockerSwarmGuard;
   readonly #tasks: Tasks;
@@ -113,6 +115,7 @@ export class Worker {
       writeError: () => this.#tasks.journal.error,
       onChange: () => this.#agent.reportDisks(),
     });
+    this.#rebootWatch = new RebootWatch({ ...modules, onChange: () => this.factsChanged() });
     this.#imageCollector = this.#newImageCollector();
     this.#dockerGuard = new DockerSwarmGuard({
       ...modules,
@@ -370,6 +373,7 @@ export class Worker {
     await Promise.all([
       this.#engineWatch.run(signal),
       this.#engineWatch.firstCheck.then(() => this.#diskWatch.run(signal)),
+      this.#rebootWatch.run(signal),
       this.#dockerGuard.run(signal),
       this.#imageCollector?.run(signal),
       this.#imageCollector?.tags.followPulls(signal),
@@ -449,7 +453,8 @@ export class Worker {
   #describe(): NodeDescription | undefined {
     const { info } = this.#engineWatch;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown };
-    return info && describeNode(info, this.#modules.daemonFacts(), overlay, this.#dockerGuard.conflicts);
+    const facts = { ...this.#modules.daemonFacts(), rebootRequiredSince: this.#rebootWatch.since };
+    return info && describeNode(info, facts, overlay, this.#dockerGuard.conflicts);
   }
 
   /** Stores the migration, so that the node guards its volumes after a restart without a leader. */

@@ -41,6 +41,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/sites": [...manager, "manager/insight"],
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],
+  "manager/warnings": [...manager, "docker", "manager/insight", "manager/usage"],
   "manager/notifier": [...manager, "docker", "manager/control"],
   "manager/members": [...manager, "raft", "manager/control"],
   "manager/state-file": [...manager, "raft", "manager/members"],

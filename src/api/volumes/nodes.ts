@@ -1,6 +1,7 @@
 // Asks the nodes for their copies, and removes copies from nodes and rows.
 
 import {
+  isReachable,
   type SwarmVolume,
   type SwarmVolumeCopy,
   type SwarmVolumeList,
@@ -20,8 +21,6 @@ import {
 import type { LeaderCall } from "../call.js";
 import { seesLabelled } from "../redact/sight.js";
 import { leaderPart } from "../to-leader.js";
-import { isReachable } from "./removable.js";
-import { buildSurvey } from "./survey.js";
 
 /**
  * Timeout for a node to list its volumes.
@@ -70,6 +69,7 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
       withinMs,
     }),
   ]);
+  const { buildSurvey } = await call.shared.modules.insight();
   const ids = new Set(queriedRows.map(({ id }) => id));
   const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
   const found = [

@@ -1,10 +1,9 @@
 // Finds the copies of a removed stack that lack its label, for `stack rm --volumes`.
 
 import { shellQuote } from "../../base/index.js";
-import type { SwarmVolume, SwarmVolumeCopy } from "../../docker/index.js";
+import { isReachable, type SwarmVolume, type SwarmVolumeCopy } from "../../docker/index.js";
 import type { View } from "../../manager/control/index.js";
 import { anonymousCopyLabels, isAnonymousCopy, stackIn } from "../../model/index.js";
-import { isReachable } from "./removable.js";
 
 export interface Leftover {
   readonly copy: SwarmVolumeCopy;

@@ -142,6 +142,11 @@ export class ContainerTable {
     this.set(oom ? { ...container, phase: { ...phase, end, isPaused: false } } : withKillAt(container, end.atMs));
   }
 
+  /** The kernel kills a process other than the main one. */
+  killChild({ container }: ContainerEntry): void {
+    if (container.phase.kind === "running") this.#emitEvent(container, "oom");
+  }
+
   remove(entry: ContainerEntry): void {
     this.kill(entry);
     entry.timer?.cancel();

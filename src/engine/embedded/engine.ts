@@ -390,8 +390,10 @@ export class EmbeddedEngine implements Engine {
   }
 
   /** Kills a container's process from outside, as an administrator or the kernel (`oom`) would. */
-  killProcess(idOrName: string, options: { readonly oom?: boolean } = {}): void {
-    this.#containerTable.kill(this.#containerTable.get(idOrName), options.oom);
+  killProcess(idOrName: string, options: { readonly oom?: boolean | "child" } = {}): void {
+    const entry = this.#containerTable.get(idOrName);
+    if (options.oom === "child") this.#containerTable.killChild(entry);
+    else this.#containerTable.kill(entry, options.oom);
   }
 
   async *#containerEvents(from: number, labels: Readonly<Record<string, string>>, signal: AbortSignal) {

@@ -3,7 +3,7 @@
 import { newId, type Random } from "../../base/index.js";
 import type { Rights } from "../../gen/skep/v1/access.js";
 import { MigrationControl } from "../../migration/control/index.js";
-import { type ProxyFacts } from "../../model/index.js";
+import { type DiskContents, type ProxyFacts } from "../../model/index.js";
 import type { Batch, View, WriterModules } from "../../store/index.js";
 import { guardedFor } from "./access/confinement/guard.js";
 import { Credentials, type CredentialsModules } from "./access/credentials.js";
@@ -48,6 +48,8 @@ export interface ControlModules
   readonly managerStatuses: ManagerStatuses;
   /** Absent: this manager does not lead. */
   readonly proxies?: () => ProxyFacts | undefined;
+  /** Absent: this manager does not lead. */
+  readonly diskContentsOf?: (nodeId: string) => DiskContents;
   /** Resolves once a majority has confirmed that the store is up to date. Absent: there is no other manager. */
   readonly readIndex?: () => Promise<unknown>;
   /** Present if this control shares its requests with another control of the same term. */
@@ -130,6 +132,11 @@ export class Control {
   /** What the nodes have reported about their sites. */
   proxies(): ProxyFacts | undefined {
     return this.#modules.proxies?.();
+  }
+
+  /** What a node has reported about its disks. */
+  diskContentsOf(nodeId: string): DiskContents | undefined {
+    return this.#modules.diskContentsOf?.(nodeId);
   }
 
   /** Everything committed from now on in the tables that users see. */

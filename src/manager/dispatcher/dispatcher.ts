@@ -5,6 +5,7 @@ import { Ages, childController, type Gauge, millis, type Random, sleep, Wake, wa
 import type {
   AgentMessage,
   DiskReport,
+  DiskSpace,
   ManagerMessage,
   ManagerPeer,
   UsageReport,
@@ -146,6 +147,11 @@ export class Dispatcher {
     signal: AbortSignal,
   ): AsyncGenerator<ManagerMessage, void, void> {
     return this.#sessions.serve(peer, incoming, signal);
+  }
+
+  /** The disks of the node's last report to this leader. */
+  disksOf(nodeId: string): readonly DiskSpace[] {
+    return this.#liveness.diskSpaces.get(nodeId) ?? [];
   }
 
   /** Asks the node to open a stream for a command. False: the node has no session that listens. */

@@ -27,3 +27,4 @@ export { AccessLogs } from "./sites/access-logs.js";
 export { SiteEvaluator } from "./sites/sites.js";
 export { failuresIn, summarizeTasks } from "./summary.js";
 export { exposeData, summarizeData } from "./volumes/data.js";
+export { measureVolumes } from "./volumes/sizes.js";

@@ -19,6 +19,7 @@ import { siteHistory } from "./sites/history.js";
 import { SiteEvaluator } from "./sites/sites.js";
 import { convergenceWithWarnings } from "./volumes/anonymous.js";
 import { type AskedNodes, withMoveFacts } from "./volumes/move-facts.js";
+import { buildSurvey } from "./volumes/survey.js";
 
 export function createInsight(turn: Turn) {
   return {
@@ -27,6 +28,7 @@ export function createInsight(turn: Turn) {
     releaseEvaluator,
     runStatus: runStatusOf,
     siteHistory,
+    buildSurvey,
     backups: listBackups,
     outputs: outputsOf,
     sites: (control: Control, nowMs: number) => new SiteEvaluator(control.view, control.proxies(), nowMs),

@@ -1,6 +1,6 @@
 // Names and times as explanations show them: `web.3`, `h2`, `09:14:10`.
 
-import { millis } from "../../base/index.js";
+import { formatBytes, millis } from "../../base/index.js";
 import type { ServiceModeName } from "../../docker/index.js";
 import type { Service, Task } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
@@ -62,4 +62,9 @@ export function compareNatural(a: string, b: string): number {
 /** Sorts by slot, then by age. */
 export function bySlot(a: Task, b: Task): number {
   return a.slot - b.slot || millis(a.meta?.createdAt) - millis(b.meta?.createdAt) || (a.id < b.id ? -1 : 1);
+}
+
+/** `1.8 GiB` */
+export function sizeText(bytes: number): string {
+  return formatBytes(bytes, (value) => (value < 10 ? Math.round(value * 10) / 10 : Math.round(value)));
 }

@@ -62,6 +62,8 @@ export class SimHost {
   answerProbe: (request: ProbeRequest) => ProbeResult = () => ({ kind: "passed" });
   /** A daemon watches its disk only if this is set when it starts. */
   diskUsedPercent: number | undefined;
+  /** Since when it needs a reboot. A daemon watches this only if it is set when the daemon starts. */
+  rebootRequestMs: number | undefined;
   /** The bind folders. A daemon sees them only if this is set when it starts. */
   files: HostFiles | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
@@ -419,6 +421,7 @@ export class SimHost {
           ...this.volumeFiles,
         },
         ...(this.diskUsedPercent !== undefined && { disks: simDisks(program, () => this.diskUsedPercent ?? 0) }),
+        ...(this.rebootRequestMs !== undefined && { readRebootRequest: async () => this.rebootRequestMs }),
         ...(this.#modules.backupTarget && { restic: this.#modules.backupTarget.resticOf(program, disk) }),
         ...(disk && { marks: disk.marks, files: disk.files }),
         ...(this.files && { files: this.files }),

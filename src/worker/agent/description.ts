@@ -1,5 +1,6 @@
 // The description that a node sends to the leader, made from its engine's own.
 
+import type { WallTime } from "../../base/index.js";
 import type { EngineInfo } from "../../engine/index.js";
 import type { DockerConflict, NodeDescription, OverlayAbility, TlsInfo } from "../../gen/skep/v1/objects.js";
 import type { GenericResource } from "../../gen/skep/v1/specs.js";
@@ -14,6 +15,7 @@ export interface DaemonFacts {
   readonly tlsInfo?: TlsInfo;
   /** Why this node's manager does not run although it should. */
   readonly managerError?: string | undefined;
+  readonly rebootRequiredSince?: WallTime | undefined;
 }
 
 export function describeNode(
@@ -40,6 +42,7 @@ export function describeNode(
     level: daemon.level,
     managerError: daemon.managerError ?? "",
     overlay,
+    ...(daemon.rebootRequiredSince && { rebootRequiredSince: daemon.rebootRequiredSince }),
     dockerSwarm: engine.inSwarm || conflicts.length > 0 ? { isMember: engine.inSwarm, conflicts } : undefined,
   };
 }

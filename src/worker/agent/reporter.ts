@@ -68,13 +68,14 @@ export class Reporter {
     this.#schedule();
   }
 
-  /** Takes the swarm's level. A higher one repeats the anonymous volumes and closed ports, which the store left out. */
+  /** Takes the swarm's level. A higher one repeats the statuses with fields that the store has left out. */
   setLevel(level: number): void {
     const hasRisen = level > (this.#level ?? level);
     this.#level = level;
     if (!hasRisen) return;
     for (const [taskId, status] of this.#statuses)
-      if (status.container?.anonymousVolumes ?? status.container?.closedPorts) this.report(taskId, status);
+      if (status.container?.anonymousVolumes ?? status.container?.closedPorts ?? status.container?.oomKills)
+        this.report(taskId, status);
   }
 
   /** Stops reporting a task that is gone. */

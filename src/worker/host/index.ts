@@ -23,5 +23,6 @@ export {
   TmpfsFolder,
   type TmpfsFolderOptions,
 } from "./payload-folder.js";
+export { readRebootRequest } from "./reboot-request.js";
 export { HostRoleSockets } from "./role-sockets.js";
 export { HostVolumeMarks } from "./volume-marks.js";

@@ -18,6 +18,7 @@ import { manualStopStep } from "./manual-stop.js";
 import { mountedImagesStep } from "./mounted-images.js";
 import { newDirectoriesStep } from "./new-directories.js";
 import { oneOffStep } from "./one-off.js";
+import { oomKillsStep } from "./oom-kills.js";
 import { ownerStep } from "./owner.js";
 import { pauseReportStep } from "./pause-report.js";
 import { payloadsStep } from "./payloads.js";
@@ -76,6 +77,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   takeOverStep,
   pauseReportStep,
   healthReportStep,
+  oomKillsStep,
   successorPullStep,
   failedLogsStep,
 ];

@@ -52,6 +52,8 @@ export class LocalTask {
   stopError: string | undefined;
   /** Whether the container of this sidecar is being started. */
   isJoining = false;
+  /** The `oom` events that this daemon has got for the task. */
+  oomEvents = 0;
   readonly #modules: TaskModules;
   readonly #waitAbort = new AbortController();
   readonly #callAbort = new AbortController();
@@ -226,6 +228,7 @@ export class LocalTask {
 
   setOomEvent(hadOomEvent: boolean): void {
     this.#end.hadOomEvent = hadOomEvent;
+    if (hadOomEvent) this.oomEvents += 1;
   }
 
   /** The container ended by itself, and this node starts it again. `restart` includes this restart. */

@@ -82,6 +82,7 @@ function containerStatus(
     keptFiles: previous?.keptFiles,
     unnamed: previous?.unnamed,
     hasImageCheck: previous?.hasImageCheck,
+    oomKills: previous?.oomKills,
   };
 }
 

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { copiesToPrune, copiesToRemove } from "../../../src/api/volumes/removable.js";
-import type { SwarmVolume } from "../../../src/docker/index.js";
+import { copiesToPrune, copiesToRemove, type SwarmVolume } from "../../../src/docker/index.js";
 import { Volume } from "../../../src/gen/skep/v1/volume.js";
 
 const row = Volume.fromPartial({ id: "data", home: "h1", stale: ["h2"] });

@@ -1,8 +1,8 @@
 // The roles of the copies that the nodes report.
 
 import { expect, test } from "vitest";
-import { buildSurvey } from "../../../src/api/volumes/survey.js";
 import { VolumeCopy } from "../../../src/gen/skep/v1/copies.js";
+import { buildSurvey } from "../../../src/manager/insight/volumes/survey.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { commandLineOf } from "../../cli/support/cluster.js";
 

@@ -238,3 +238,19 @@ test("a path that `always` blocks names the node that cannot encrypt", async () 
   );
   expect(JSON.stringify(await list())).toContain("install wireguard-tools on h2");
 });
+
+test("the problem of a full disk has the figures of that disk, also if it lacks inodes", async () => {
+  const { change, list, control } = await healthySwarm();
+  const disks = [
+    { use: "engine", path: "/var/lib/docker", totalBytes: 1_000, freeBytes: 0 },
+    { use: "skep", path: "/var/lib/skep", totalBytes: 4 * 2 ** 30, freeBytes: 2 ** 30, usedInodesShare: 1 },
+  ];
+  const volumes = { largest: [{ name: "mail", bytes: 2 ** 31, isPartial: true }], prunableBytes: 0 };
+  control.diskContentsOf = () => ({ disks, volumes });
+  await change(rows["disk-unusable"].cause);
+  const [problem] = (await list()).Problems;
+  expect(problem?.Message).toContain(
+    "75% full, with 1 GiB left, and 100% of its inodes are in use. Largest volumes: mail (over 2 GiB).",
+  );
+  expect(problem?.Remedies[0]).toContain("'skep volume ls --node h2'");
+});

@@ -69,7 +69,12 @@ export async function healthySwarm() {
   const metrics = { ...silentMetrics, collected: (_: string, __: string, read: Collect) => void (collect = read) };
   const over = new AbortController();
   onTestFinished(() => over.abort());
-  const source = { view: control.view, managerStatuses: control.managerStatuses, proxies: () => proxies };
+  const source = {
+    view: control.view,
+    managerStatuses: control.managerStatuses,
+    proxies: () => proxies,
+    diskContentsOf: (nodeId: string) => control.diskContentsOf(nodeId),
+  };
   void watchProblems(
     { ...source, turns: new Turns({}, { clock }), clock, metrics, log: silentLog, isLeading: () => true },
     over.signal,

@@ -2,6 +2,8 @@
 
 import { SwarmError } from "../../../base/index.js";
 import {
+  copiesToPrune,
+  copiesToRemove,
   encodeVolumeRecord,
   type SwarmVolume,
   type SwarmVolumeCopy,
@@ -28,7 +30,6 @@ import { type ApiResponse, done, jsonText } from "../../http.js";
 import { atLeader, type Route } from "../../route.js";
 import { volumeFilter, volumeFilterKeys } from "../../volumes/filters.js";
 import { removeCopies, rowOf, survey } from "../../volumes/nodes.js";
-import { copiesToPrune, copiesToRemove } from "../../volumes/removable.js";
 import { setHomeAside } from "../../volumes/set-aside.js";
 
 export const swarmVolumeRoutes: readonly Route[] = [

@@ -1,7 +1,7 @@
 // What a kind of problem declares. The list, its route, its metric, its reference page and all views follow from that.
 
 import type { ProblemSeverity } from "../../../docker/index.js";
-import { type ProxyFacts } from "../../../model/index.js";
+import { type DiskContents, type ProxyFacts } from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import type { ManagerStatus } from "../../control/index.js";
 
@@ -24,6 +24,8 @@ export interface SwarmFacts {
   readonly nowMs: number;
   /** Only the leader has them. */
   readonly proxies?: ProxyFacts | undefined;
+  /** Only the leader has them. */
+  readonly diskContentsOf?: (nodeId: string) => DiskContents | undefined;
 }
 
 /** Viewers read every finding. It may quote the errors of its own service, but no spec and no other secret. */

@@ -15,7 +15,10 @@ import {
 import { encryptionRemedies, isLostBehindNat, pathKinds } from "../networks/paths.js";
 import { proxyKinds } from "../sites/problems.js";
 import { clockSkewFinding } from "./clock-skew.js";
+import { diskRemedies, fillText, volumesText } from "./disk-words.js";
+import { hostWarnings } from "./host-warnings.js";
 import { type ProblemKinds, type ProblemReport, startGraceMs } from "./kind.js";
+import { isPlannedOutage, plannedText } from "./planned-outage.js";
 import { portConflicts } from "./port-conflict.js";
 
 /** A node renews its certificate before the last fifth of its life. So this share is left only if the renewal fails. */
@@ -25,14 +28,16 @@ const warningsShownMax = 3;
 
 export const nodeKinds = {
   "node-not-ready": {
-    about: "A node is down, or has not connected within a minute.",
-    find(node, { nowMs }) {
+    about: "A node is down, or has not connected within a minute. It is only a warning if the node was drained first.",
+    find(node, swarm) {
+      const { nowMs } = swarm;
       const { state = NodeState.UNKNOWN, message = "" } = node.status ?? {};
       if (state === NodeState.READY) return undefined;
       if (!isDown(node) && Math.abs(nowMs - statusSinceMs(node)) <= startGraceMs) return undefined;
       const name = nodeName(node);
       const moved = isExposed(node) ? [`'skep swarm join' on ${name} if a manager has a new address`] : [];
       const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
+      if (isPlannedOutage(node, swarm)) return plannedOutage(node, `${name} is down.`);
       return {
         severity: "failure",
         message: `${name} is ${isDown(node) ? "down" : "unknown"}.${message && ` Status: ${message}.`}`,
@@ -75,14 +80,15 @@ export const nodeKinds = {
   "disk-unusable": {
     about:
       "The disk with Skep's or the engine's data directory is full, has no free inodes, is read-only or is not responding.",
-    find(node) {
+    find(node, swarm) {
       const fault = diskFaultOf(node);
       if (fault === undefined) return undefined;
       const name = nodeName(node);
       return {
         severity: "failure",
-        message: `${name} cannot accept new tasks, because ${fault}.`,
+        message: `${name} cannot accept new tasks, because ${fault}.${fillText(node, swarm, fault)}${volumesText(node, swarm)}`,
         remedies: [
+          ...diskRemedies(node, swarm),
           `free some space on ${name}, for example with 'docker image prune -a'`,
           `'df -h', 'df -i' and 'dmesg' on ${name}`,
         ],
@@ -92,17 +98,22 @@ export const nodeKinds = {
   },
   "disk-pressure": {
     about: "A disk of a node is nearly full, so the node has the lowest priority for new tasks.",
-    find(node) {
+    find(node, swarm) {
       const pressure = diskPressureOf(node);
       if (pressure === undefined) return undefined;
       const name = nodeName(node);
       return {
         severity: "warning",
-        message: `${name} has the lowest priority for new tasks, because ${pressure}.`,
-        remedies: [`'docker system df', 'df -h' and 'df -i' on ${name} to see what fills the disk`],
+        message: `${name} has the lowest priority for new tasks, because ${pressure}.${fillText(node, swarm, pressure)}${volumesText(node, swarm)}`,
+        remedies: [...diskRemedies(node, swarm), `'docker system df', 'df -h' and 'df -i' on ${name}`],
         sinceMs: millis(node.status?.diskPressure?.since),
       };
     },
+  },
+  "host-warning": {
+    about:
+      "With [early warnings](warnings.md): a host's memory or CPU stays nearly full, a disk will be full within three days, or a reboot is a week overdue.",
+    find: hostWarnings,
   },
   "clock-skew": {
     about: "A node's clock differs from most other clocks by 30 s or more.",
@@ -110,10 +121,12 @@ export const nodeKinds = {
   },
   "manager-unreachable": {
     about: "The leader cannot reach a manager, so the swarm tolerates one fewer manager failure.",
-    find(node, { managers }) {
-      const manager = managers.get(node.id);
+    find(node, swarm) {
+      const manager = swarm.managers.get(node.id);
       if (manager?.reachability !== "unreachable") return undefined;
       const name = nodeName(node);
+      if (isPlannedOutage(node, swarm))
+        return plannedOutage(node, `The manager ${name} is unreachable, so the swarm tolerates one fewer failure.`);
       return {
         severity: "failure",
         message: `The manager ${name} is unreachable.`,
@@ -203,6 +216,17 @@ export const nodeKinds = {
   },
   ...proxyKinds,
 } satisfies ProblemKinds<Node>;
+
+function plannedOutage(node: Node, message: string): ProblemReport {
+  const name = nodeName(node);
+  const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
+  return {
+    severity: "warning",
+    message: `${message} ${plannedText}`,
+    remedies: [`'skep node update --availability active ${name}' once it is back`, `${removal} if it stays off`],
+    sinceMs: statusSinceMs(node),
+  };
+}
 
 function overlayRemedies(node: Node): ProblemReport["remedies"] {
   const name = nodeName(node);

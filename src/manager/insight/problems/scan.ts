@@ -8,6 +8,7 @@ import { proxyKinds } from "../sites/problems.js";
 import { volumeRecords } from "../volumes/data.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "./kind.js";
 import { nodeKinds } from "./node-kinds.js";
+import { oomKinds } from "./oom-kills.js";
 import { registryKinds, swarmKinds, volumeKinds } from "./other-kinds.js";
 import { ServiceFacts } from "./service-facts.js";
 import { serviceKinds, stoppedServiceKinds } from "./service-kinds.js";
@@ -19,11 +20,13 @@ export interface Found extends ProblemReport {
   readonly partOf: string | undefined;
 }
 
+const runningServiceKinds = { ...serviceKinds, ...oomKinds };
+
 /** By the type of their object, in the order of the list. */
 export const problemKinds = {
   swarm: swarmKinds,
   node: nodeKinds,
-  service: serviceKinds,
+  service: runningServiceKinds,
   volume: volumeKinds,
   registry: registryKinds,
 } satisfies Record<ProblemObject["Type"], object>;
@@ -65,7 +68,7 @@ export function scanService(service: Service, swarm: SwarmFacts): readonly Found
   // The client of a `service run` sees what becomes of it.
   if (service.oneOffOf) return [];
   return ask(
-    activityOf(service).hasTasks ? serviceKinds : stoppedServiceKinds,
+    activityOf(service).hasTasks ? runningServiceKinds : stoppedServiceKinds,
     new ServiceFacts(service, swarm),
     object,
     swarm,

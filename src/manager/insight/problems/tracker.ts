@@ -28,7 +28,8 @@ const hintedMax = 20;
 const messageMax = 1_000;
 const remediesMax = 8;
 
-export type ProblemSource = Pick<Control, "view" | "managerStatuses"> & Partial<Pick<Control, "proxies">>;
+export type ProblemSource = Pick<Control, "view" | "managerStatuses"> &
+  Partial<Pick<Control, "proxies" | "diskContentsOf">>;
 
 const trackers = new WeakMap<View, ProblemTracker>();
 
@@ -134,7 +135,8 @@ class ProblemTracker {
 
   #facts(nowMs: number): SwarmFacts {
     const { view, managerStatuses } = this.#source;
-    return { view, managers: managerStatuses.all(), nowMs, proxies: this.#source.proxies?.() };
+    const diskContentsOf = (nodeId: string) => this.#source.diskContentsOf?.(nodeId);
+    return { view, managers: managerStatuses.all(), nowMs, proxies: this.#source.proxies?.(), diskContentsOf };
   }
 
   #keep(swarm: SwarmFacts, state: string, found: readonly Found[]): Scan {

@@ -1,6 +1,6 @@
 // Joins the rows of volumes with the copies that the nodes report.
 
-import { append } from "../../base/index.js";
+import { append } from "../../../base/index.js";
 import {
   type CopyRole,
   encodeVolumeNode,
@@ -10,9 +10,10 @@ import {
   timeText,
   type VolumeNode,
   withNestedProblems,
-} from "../../docker/index.js";
-import { VolumeCopy } from "../../gen/skep/v1/copies.js";
-import type { Volume } from "../../gen/skep/v1/volume.js";
+} from "../../../docker/index.js";
+import { VolumeCopy } from "../../../gen/skep/v1/copies.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { isLocalVolume, type NodeCopies, parseCopyName } from "../../../model/index.js";
 import {
   copiesRowOf,
   nestedVolumes,
@@ -20,8 +21,7 @@ import {
   type View,
   type VolumeUser,
   volumeUsers,
-} from "../../manager/control/index.js";
-import { isLocalVolume, type NodeCopies, parseCopyName } from "../../model/index.js";
+} from "../../control/index.js";
 
 interface FoundCopy {
   readonly nodeId: string;

@@ -1,0 +1,27 @@
+// Decides whether a node that is down was switched off on purpose.
+
+import { millis } from "../../../base/index.js";
+import { type Node, NodeState } from "../../../gen/skep/v1/objects.js";
+import { isActive, isLive } from "../../../model/index.js";
+import { dataWaitIn } from "../volumes/help.js";
+import type { SwarmFacts } from "./kind.js";
+
+/**
+ * A dedicated manager is always drained, and its crash is not planned.
+ * @limit Nodes: time after a drain in which a node's outage counts as planned, even without a clean shutdown
+ */
+const recentDrainMs = 24 * 3_600_000;
+
+export const plannedText = "This is planned: it was drained first, and no task is waiting for its data.";
+
+export function isPlannedOutage({ id, status, drainingSince }: Node, { view, nowMs }: SwarmFacts): boolean {
+  if (status?.state !== NodeState.DOWN || drainingSince === undefined) return false;
+  const drainedForMs = millis(status.since) - millis(drainingSince);
+  if (drainedForMs < 0 || (drainedForMs > recentDrainMs && !status.hasLeft)) return false;
+  const tasks = view.table("task");
+  if ([...tasks.by("node", id)].some((task) => isActive(task) && isLive(task))) return false;
+  const homed = new Set([...view.table("volume").by("home", id)].map((volume) => volume.id));
+  if (homed.size === 0) return true;
+  const waiting = [...tasks.all()].filter((task) => isActive(task) && task.nodeId === "");
+  return !waiting.some((task) => homed.has(dataWaitIn(view, task, nowMs)?.volume ?? ""));
+}

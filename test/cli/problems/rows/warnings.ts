@@ -1,0 +1,23 @@
+import { wallTime } from "../../../../src/base/index.js";
+import { Cluster } from "../../../../src/gen/skep/v1/objects.js";
+import { aTask } from "../../../support/memory.js";
+import { changeWorker, putTask, type Rows } from "../rows.js";
+
+export const rows: Rows = {
+  "oom-kills": {
+    says: "3 processes of web.1 on h2 were OOM killed, and the container kept running. It has no memory limit",
+    cause(scene) {
+      const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs });
+      const oomKills = { count: 3, firstAt: wallTime(scene.nowMs), lastAt: wallTime(scene.nowMs) };
+      putTask(scene, { task: { status: { ...status, container: { oomKills } } } });
+    },
+  },
+  "host-warning": {
+    says: "The memory of h2 is nearly full.",
+    cause(scene) {
+      const { tx } = scene;
+      tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, spec: { ...tx.cluster?.spec, earlyWarnings: "on" } }));
+      changeWorker(scene, { warnings: [{ cause: "memory", message: "The memory of h2 is nearly full." }] });
+    },
+  },
+};

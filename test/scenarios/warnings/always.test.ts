@@ -1,0 +1,116 @@
+// What every swarm reports, with or without early warnings: whole clusters on virtual time.
+
+import { expect, test } from "vitest";
+import { minuteMs, watchedSwarm } from "./support.js";
+
+test("OOM kills that a container survives are one problem, whose count survives a restart of the daemon", async () => {
+  const { cluster, run, problems, heard, hears, withRestart } = await watchedSwarm({ hosts: 1 });
+  await run("service create --name web --limit-memory 32M web");
+  const [{ containerId } = expect.unreachable()] = cluster.running("web");
+  const kill = () => cluster.host("w1").engine.killProcess(containerId, { oom: "child" });
+  for (const pauseMs of [100, 1_000, 20_000]) {
+    kill();
+    await cluster.advance(pauseMs);
+  }
+  await hears(1);
+  await withRestart("w1", () => {});
+  kill();
+  await cluster.advance(10_000);
+  expect(problems()).toMatchObject([{ Kind: "oom-kills", Message: expect.stringMatching(/^4 processes/) }]);
+  await run("service update --limit-memory 64M web");
+  await hears(2);
+  expect(heard()).toEqual([
+    "Warning: 3 processes of web.1 on w1 were OOM killed, and the container kept running. The memory limit is 32 MiB. Try: 'skep service update --limit-memory 64M web' to double the limit",
+    expect.stringMatching(/^Resolved: 3 processes/),
+  ]);
+});
+
+test("an OOM kill of the main process is only a failed task", async () => {
+  const { cluster, run, problems } = await watchedSwarm({ hosts: 1 });
+  await run("service create --name web --limit-memory 32M web");
+  const [{ containerId } = expect.unreachable()] = cluster.running("web");
+  cluster.host("w1").engine.killProcess(containerId, { oom: "child" });
+  await cluster.advance(1_000);
+  cluster.host("w1").engine.killProcess(containerId, { oom: true });
+  await cluster.advance(20_000);
+  expect(problems().map(({ Kind }) => Kind)).toEqual(["tasks-failing"]);
+  expect(cluster.tasks("web").flatMap(({ status }) => status?.container?.oomKills ?? [])).toEqual([]);
+});
+
+test("a resolved crash stays resolved after a reboot and a drain, and a new crash is reported", async () => {
+  const { cluster, run, heard, hears, problems } = await watchedSwarm({ hosts: 2 });
+  await run("service create --name web web");
+  const home = () => cluster.host(cluster.running("web")[0]?.host ?? "");
+  const staysResolved = (ms: number) =>
+    cluster.throughout("no task is failing", () => problems().every(({ Kind }) => Kind !== "tasks-failing"), ms);
+  cluster.killContainer("web");
+  await hears(2, 7 * minuteMs);
+  for (const downMs of [2_000, 30_000]) {
+    const host = home();
+    host.powerOff();
+    await staysResolved(downMs);
+    host.powerOn();
+    await staysResolved(20_000);
+  }
+  await run(`node update --availability drain ${home().name}`);
+  await staysResolved(20_000);
+  cluster.killContainer("web");
+  await hears(3);
+  expect(heard().map((line) => line.split(": ", 2).join(" "))).toEqual(["Warning web", "Resolved web", "Warning web"]);
+});
+
+test("a drained host that is switched off is planned, and one that is drained afterwards is not", async () => {
+  const { cluster, run, heard, hears } = await watchedSwarm({ managers: 3, hosts: 1 });
+  const follower = ["m2", "m3"].find((name) => name !== cluster.managers.leader?.name) ?? "";
+  await run("service create --name web --replicas 4 web");
+  await run(`node update --availability drain ${follower}`);
+  await cluster.advance(10_000);
+  for (const name of [follower, "w1"]) cluster.host(name).powerOff();
+  await cluster.advance(30_000);
+  await run("node update --availability drain w1");
+  await hears(3);
+  expect(heard().toSorted()).toEqual([
+    expect.stringMatching(/^Failure: w1 is down\. Status/),
+    expect.stringMatching(/^Warning: The manager m\d is unreachable, .* This is planned/),
+    expect.stringMatching(/^Warning: m\d is down\. This is planned.*--availability active/),
+  ]);
+});
+
+test("a drained host is a failure as soon as a task waits for its data", async () => {
+  const { cluster, run, problems } = await watchedSwarm({ hosts: 2 });
+  await run("service create --name db --label skep.data=pin --mount src=data,dst=/data db");
+  const { host } = cluster.running("db")[0] ?? expect.unreachable();
+  const ofNode = () => problems().find(({ Kind }) => Kind === "node-not-ready");
+  await run("service scale db=0");
+  await run(`node update --availability drain ${host}`);
+  cluster.host(host).powerOff();
+  await cluster.advance(30_000);
+  expect(ofNode()).toMatchObject({ Severity: "warning" });
+  await run("service scale -d db=1");
+  await cluster.advance(5_000);
+  expect(ofNode()).toMatchObject({ Severity: "failure", Message: expect.not.stringContaining("planned") });
+});
+
+test("a nearly full disk is reported with its figures, its largest volumes and what a prune frees", async () => {
+  const { cluster, run, problems, heard, hears, withRestart } = await watchedSwarm({ hosts: 2 });
+  for (const name of ["db", "media"])
+    await run(`service create --name ${name} --constraint node.hostname==w1 --mount src=${name},dst=/data app`);
+  await run("service update -d --constraint-rm node.hostname==w1 media");
+  await run("volume move media w2");
+  const measure = async (path: string) => {
+    const bytes = path.includes("/db/") ? 60 * 2 ** 30 : 1.5 * 2 ** 30;
+    return { bytes, files: 1, isPartial: false, lastWrite: undefined };
+  };
+  await withRestart("w1", (host) => {
+    host.diskUsedPercent = 94;
+    host.files = { look: async () => undefined, measure };
+  });
+  await hears(1);
+  expect(heard()).toEqual([
+    "Warning: w1 has the lowest priority for new tasks, because Skep's directory /var/lib/skep is running out of space. The disk is 94% full, with 5.6 GiB left. Largest volumes: db (60 GiB), media (1.5 GiB). A volume prune would free 1.5 GiB. Try: 'skep volume prune --node w1'",
+  ]);
+  await run("volume prune --force --node w1");
+  cluster.host("w1").diskUsedPercent = 92.4;
+  await cluster.advance(minuteMs);
+  expect(problems()[0]?.Message).toMatch(/92% full, .* volumes: db \(60 GiB\)\. A volume prune would free nothing\.$/);
+});
