@@ -38,6 +38,7 @@ export class SimulatedWorker {
         listCopies: ({ number }, { answer }) =>
           answer({ number, copies: [], error: "", removedMarks: [], keepsData: false, copyObstacle: "" }),
         pruneVolumes: () => {},
+        copyUsage: () => undefined,
         listLayers: () => undefined,
         signalTasks: () => undefined,
         listPaths: () => undefined,

@@ -102,6 +102,15 @@ type Rotate = {
 };
 type Pruned = { answer: { VersionsDeleted: string[] } };
 
+interface PastQuery {
+  /** Seconds since 1970. The response then has the mean and the peak of each period. */
+  since?: string;
+  /** Seconds since 1970. The default is now. */
+  until?: string;
+  /** The most periods, from 32 to 1,500. The default is 360. */
+  points?: number;
+}
+
 export interface Operations {
   /** Downloads a backup of the swarm's state from this manager. */
   "GET /backup": { headers: UnlockKey; answer: Bytes };
@@ -298,12 +307,12 @@ export interface Operations {
 
   /** Shows the current resource usage of all tasks, or of the tasks of one service or node. */
   "GET /usage": { query: OnNode & { service?: string }; answer: api.Usage };
-  /** Shows a node's resource usage over the last hour. */
-  "GET /nodes/{id}/usage": { answer: api.UsageHistory };
-  /** Shows a service's resource usage over the last hour. */
-  "GET /services/{id}/usage": { answer: api.UsageHistory };
-  /** Shows HTTP request statistics for a service's sites over the last hour. */
-  "GET /services/{id}/requests": { answer: api.SiteHistory };
+  /** Shows a node's resource usage over the last hour, or with `since` over up to 30 days. */
+  "GET /nodes/{id}/usage": { query: PastQuery; answer: api.UsageHistory | api.PastNodeUsage };
+  /** Shows a service's resource usage over the last hour, or with `since` over up to 30 days. */
+  "GET /services/{id}/usage": { query: PastQuery; answer: api.UsageHistory | api.PastUsage };
+  /** Shows HTTP request statistics for a service's sites over the last hour, or with `since` over up to 30 days. */
+  "GET /services/{id}/requests": { query: PastQuery; answer: api.SiteHistory | api.PastSiteHistory };
   /** Shows a task's resource usage over the last hour. */
   "GET /tasks/{id}/usage": { answer: api.UsageHistory };
 

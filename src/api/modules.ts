@@ -10,6 +10,9 @@ import {
   type KeptGeneration,
   type LostVolume,
   type OverviewChange,
+  type PastNodeUsage,
+  type PastRequests,
+  type PastUsage,
   type Planned,
   type PlannedRebalance,
   type ProblemFilter,
@@ -46,6 +49,7 @@ import {
   type NetworkAttacher,
   type NodeCopies,
   type NodeVolumes,
+  type PastRange,
   type Quorum,
   type Restic,
   type ScheduledBackups,
@@ -114,6 +118,7 @@ export interface Insight {
   /** Evaluates the routes of services by the state at this moment. */
   sites(control: Control, nowMs: number): { routesOf(service: Service): readonly SiteRoute[] };
   siteHistory(control: Control, service: Service, nowMs: number): SiteHistory;
+  siteChanges(view: View, service: Service): SiteHistory["Changes"];
   releaseEvaluator(control: Control, nowMs: number, options?: { readonly isBeforeDeploy?: boolean }): ServiceEvaluator;
   /** Never rejects: an output says why its lines are missing. */
   outputs(
@@ -252,6 +257,8 @@ export interface LeaderParts {
   readonly logs: Logs;
   readonly execs: Execs;
   readonly usage: UsageSource;
+  /** Undefined: this manager has no disk for it. */
+  readonly pastUsage: PastUsageSource | undefined;
 }
 
 interface KeptBackups {
@@ -274,6 +281,13 @@ interface UsageSource {
   /** Counts only the tasks that match the filter. */
   current(filter: { readonly serviceId: string | undefined; readonly nodeId: string | undefined }): Usage;
   history(table: "node" | "service" | "task", id: string): UsageHistory;
+}
+
+interface PastUsageSource {
+  hasService(name: string): Promise<boolean>;
+  service(name: string, range: PastRange): Promise<PastUsage>;
+  node(id: string, range: PastRange): Promise<PastNodeUsage>;
+  requests(serviceName: string, range: PastRange): Promise<PastRequests>;
 }
 
 /** Reads the logs of containers on all nodes. */

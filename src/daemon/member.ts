@@ -342,6 +342,7 @@ export class Member {
         apiSocket: this.#modules.apiSocket?.(),
         dataPath: () => this.#dataPath,
         dataHold: () => this.manager?.dataHold(),
+        usageCopy: () => this.manager?.usageCopy,
         managerHosts: (id) => this.#alternateAddresses.hostsOf(id),
         connect: (signal, patience) => connector.connect(signal, patience),
         daemonFacts: () => ({

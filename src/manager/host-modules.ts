@@ -1,6 +1,6 @@
 // What a manager gets from its host. A daemon has all of it. Simulations and tests have the part that they need.
 
-import type { AskCredentialHelper } from "../base/index.js";
+import type { AskCredentialHelper, Disk } from "../base/index.js";
 import type { AccessPki, Restic } from "../model/index.js";
 import type { HttpGet } from "./autoscaler/index.js";
 import type { SaveState } from "./backups/index.js";
@@ -20,5 +20,7 @@ export interface ManagerHost {
 /** The modules that depend on the node's membership. */
 export interface ManagerFiles {
   readonly saveState: SaveState;
+  /** Holds the directory of the usage history. */
+  readonly usageDisk: Disk;
   readonly imageFiles: { readonly blobs: Blobs; readonly askManager: AskManager; readonly asArchive: AsArchive };
 }

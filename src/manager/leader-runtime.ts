@@ -42,7 +42,7 @@ import { Rebalancer } from "./rebalancer/index.js";
 import { ServiceMetrics } from "./service-metrics.js";
 import { AccessLogs, offerSiteMetrics } from "./sites/index.js";
 import { trafficLoops } from "./traffic/index.js";
-import { UsageCollector } from "./usage/index.js";
+import { type PastUsageReader, pastUsageOf, UsageCollector, type UsageCopy } from "./usage/index.js";
 import { Mover } from "./volumes/mover/index.js";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.js";
 import { VolumeMeter } from "./warnings/index.js";
@@ -57,6 +57,7 @@ export interface LeaderRuntimeModules extends LoopModules, Partial<ManagerHost &
   readonly random: Random;
   readonly pki: Pki;
   readonly imageReplica?: ImageReplica | undefined;
+  readonly usageCopy?: UsageCopy | undefined;
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly readIndex: () => Promise<unknown>;
@@ -94,6 +95,8 @@ export class LeaderRuntime {
   readonly claimCheck: ClaimCheck;
   readonly imageIntake: Intake | undefined;
   readonly usage: UsageCollector;
+  /** Undefined: this manager has no disk for it. */
+  readonly pastUsage: PastUsageReader | undefined;
   readonly #scope: Scope;
   readonly #parts: Readonly<Record<string, { run(signal: AbortSignal): Promise<void> }>>;
 
@@ -143,6 +146,18 @@ export class LeaderRuntime {
     const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks };
     this.mover = new Mover({ ...modulesOf("mover"), ...core });
     this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover });
+    this.pastUsage =
+      modules.usageCopy &&
+      pastUsageOf({
+        ...modules,
+        signal,
+        usage,
+        own: modules.usageCopy,
+        nodeId: modules.self.nodeId,
+        calls: this.dispatcher.calls,
+        requests: proxies.requests,
+        clockOffsetOf: (nodeId) => this.dispatcher.clockOffsetOf(nodeId),
+      });
     // Every feature gets these modules, and its own type names those that it uses.
     const featureOf = (part: string) => ({
       ...modulesOf(part),
@@ -158,6 +173,7 @@ export class LeaderRuntime {
       sampledSinceMs: usage.sampledSinceMs.bind(usage),
       samplesOf: (serviceId: string) => usage.current({ serviceId }).Tasks,
       usageOn: (nodeId: string) => usage.current({ nodeId }),
+      pastUsage: this.pastUsage,
       taskAssignment,
       evaluate: () => releaseEvaluator(control, modules.clock.now()),
       problems: () => publicProblems(control, modules.clock.now()),
@@ -204,6 +220,7 @@ export class LeaderRuntime {
       execs: this.execs,
       oneOffs: new OneOffReaper({ ...featureOf("control"), execs: this.execs }),
       usage: this.usage,
+      ...(this.pastUsage && { pastUsage: this.pastUsage }),
       autoscaler: new Autoscaler(featureOf("autoscaler")),
       ...trafficLoops(featureOf("traffic")),
       volumeMeter,

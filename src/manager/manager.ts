@@ -29,6 +29,7 @@ import {
   snapshotSettings,
 } from "./members/index.js";
 import { namedLog } from "./named-log.js";
+import { UsageCopy } from "./usage/index.js";
 
 export interface ManagerOptions {
   readonly nodeId: string;
@@ -77,6 +78,7 @@ const handOverRetryMs = 100;
 export class Manager {
   readonly store: Store;
   readonly images: ImageReplica | undefined;
+  readonly usageCopy: UsageCopy | undefined;
   readonly #options: ManagerOptions;
   readonly #modules: ManagerModules;
   readonly #raft: RaftMember;
@@ -133,6 +135,7 @@ export class Manager {
     exposeData(metrics, () => this.leading && this.store);
     this.#directory = new Directory(this.#self, peers, this.store);
     this.images = this.#newImageReplica();
+    this.usageCopy = modules.usageDisk && new UsageCopy({ ...modules, disk: modules.usageDisk });
     this.#peerActivity = new PeerActivity(clock);
     const seen = { raftId, directory: this.#directory, peerActivity: this.#peerActivity };
     this.#managerStatuses = managerStatusesOf({ ...seen, consensus: this.#raft });
@@ -275,6 +278,7 @@ export class Manager {
     await this.#raft.stop();
     await this.#copyingImages;
     await this.#previousStopped;
+    await this.usageCopy?.close();
   }
 
   /** True once this manager no longer leads; false: no other manager could take over. */
@@ -368,6 +372,7 @@ export class Manager {
         consensus: this.#raft,
         readIndex: () => this.readIndex(),
         imageReplica: this.images,
+        usageCopy: this.usageCopy,
         directory: this.#directory,
         peerActivity: this.#peerActivity,
       },

@@ -90,7 +90,7 @@ export { withRemovedNode } from "./nodes/removed.js";
 export * from "./nodes/requests.js";
 export * from "./nodes/roles.js";
 export type { SessionPeer } from "./nodes/session-peer.js";
-export { usagePeriodMs, usageTasksMax } from "./nodes/usage.js";
+export * from "./nodes/usage.js";
 export * from "./nodes/zones.js";
 export * from "./payloads/payloads.js";
 export { expandPayload, type PayloadSources } from "./payloads/template.js";

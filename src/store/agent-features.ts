@@ -18,6 +18,7 @@ export const firstLevels = {
   checkoutBackups: 9,
   emulation: 9,
   snapshotPaths: 10,
+  usageCopies: 10,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -3,7 +3,7 @@
 
 import { type Clock, type Log, type Metrics, sleep } from "../base/index.js";
 import type { DiskReport, DiskSpace } from "../gen/skep/v1/dispatcher.js";
-import { diskFolderText, diskUse, isBindFolder, reportedDisksMax } from "../model/index.js";
+import { diskFolderText, diskUse, isBindFolder, type LocalUsageCopy, reportedDisksMax } from "../model/index.js";
 import type { LedgerFiles } from "./images/ledger.js";
 
 const samplePeriodMs = 2_000;
@@ -58,6 +58,7 @@ export interface DiskWatchModules {
   /** Why the node cannot store the states of its tasks; undefined: it can. */
   readonly writeError: () => string | undefined;
   readonly onChange: () => void;
+  readonly usageCopy?: () => LocalUsageCopy | undefined;
 }
 
 interface Sample {
@@ -120,6 +121,7 @@ export class DiskWatch {
     const { disks, clock } = this.#modules;
     while (disks) {
       const own = await this.#sample(disks, "skep", disks.dataDir);
+      if (own[0]) this.#modules.usageCopy?.()?.diskMeasured(own[0].space);
       this.#samples = [...own, ...(await this.#sampleEngine())];
       this.update();
       await sleep(clock, samplePeriodMs, signal);

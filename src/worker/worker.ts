@@ -15,7 +15,7 @@ import type { Connection } from "./agent/session.js";
 import { DumpLoader } from "./backups/dump-loader.js";
 import type { ApiSocket } from "./container/api-socket.js";
 import { sweepCheckContainers } from "./container/check-containers.js";
-import { DiskWatch } from "./disks.js";
+import { DiskWatch, type DiskWatchModules } from "./disks.js";
 import { EngineWatch } from "./engine-watch.js";
 import { type AwaitingClient, ExecRun } from "./exec.js";
 import type { WorkerHost } from "./host-modules.js";
@@ -49,7 +49,7 @@ export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions 
   readonly startsMax?: number;
 }
 
-export interface WorkerModules extends Environment, Partial<WorkerHost> {
+export interface WorkerModules extends Environment, Partial<WorkerHost>, Pick<DiskWatchModules, "usageCopy"> {
   readonly engine: Engine;
   readonly dataPath?: () => DataPath;
   /** The addresses at which this node has reached a manager. */

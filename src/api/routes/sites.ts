@@ -7,16 +7,14 @@ import { managesStack, permissionDenied, stackOf } from "../../model/index.js";
 import { checkedInWrite, filteredByHandler } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { pastRangeOf, pastService } from "../past-usage.js";
 import { atLeader, type Route } from "../route.js";
 import { leaderPart } from "../to-leader.js";
 
 const maintenancePath = "/skep/v1/sites/{id}/maintenance";
 
 export const siteRoutes: readonly Route[] = [
-  atLeader("GET", "/skep/v1/services/{id}/requests", ["read", "service", "view"], async ({ control, shared, id }) => {
-    const { insight, clock } = shared.modules;
-    return jsonText(JSON.stringify((await insight()).siteHistory(control, findService(control.view, id), clock.now())));
-  }),
+  atLeader("GET", "/skep/v1/services/{id}/requests", ["read", "service", "view"], readRequests),
   atLeader("GET", "/skep/v1/sites", ["read", "service", "view"], async ({ control, shared }) => {
     const { insight, clock } = shared.modules;
     const sites = (await insight()).sites(control, clock.now());
@@ -26,6 +24,22 @@ export const siteRoutes: readonly Route[] = [
   atLeader("DELETE", maintenancePath, ["maintenance-off", "site", "deploy", checkedInWrite], setMaintenance(false)),
   atLeader("GET", "/skep/v1/sites/logs", ["read", "site", "logs", filteredByHandler], readLogs),
 ];
+
+async function readRequests(call: LeaderCall): Promise<ApiResponse> {
+  const { control, shared, id, query } = call;
+  const insight = await shared.modules.insight();
+  const range = pastRangeOf(query);
+  if (range === undefined)
+    return jsonText(
+      JSON.stringify(insight.siteHistory(control, findService(control.view, id), shared.modules.clock.now())),
+    );
+  const { name, service } = await pastService(call);
+  const past = await leaderPart(call, "pastUsage").requests(name, range);
+  const [first = Infinity] = past.Times;
+  const isShown = (time: number) => time >= first && time <= first + past.Times.length * past.StepSeconds;
+  const Changes = (service ? insight.siteChanges(control.view, service) : []).filter(({ Time }) => isShown(Time));
+  return jsonText(JSON.stringify({ ...past, Changes }));
+}
 
 function setMaintenance(isOn: boolean) {
   return async ({ control, id, request }: LeaderCall): Promise<ApiResponse> => {

@@ -1,8 +1,9 @@
-// /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage: the newest samples, and the last hour of one object.
+// /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage: the newest samples, and the history of one object.
 
 import { findNode, findService, findTask } from "../../manager/control/index.js";
 import type { LeaderCall } from "../call.js";
 import { type ApiResponse, jsonText } from "../http.js";
+import { pastRangeOf, pastService } from "../past-usage.js";
 import { atLeader, type Route } from "../route.js";
 import { leaderPart } from "../to-leader.js";
 
@@ -25,7 +26,11 @@ function current(call: LeaderCall): ApiResponse {
   );
 }
 
-function history(table: keyof typeof finders, call: LeaderCall): ApiResponse {
+async function history(table: keyof typeof finders, call: LeaderCall): Promise<ApiResponse> {
+  const range = table === "task" ? undefined : pastRangeOf(call.query);
+  if (range && table === "service")
+    return jsonText(JSON.stringify(await leaderPart(call, "pastUsage").service((await pastService(call)).name, range)));
   const { id } = finders[table](call.control.view, call.id);
+  if (range) return jsonText(JSON.stringify(await leaderPart(call, "pastUsage").node(id, range)));
   return jsonText(JSON.stringify(leaderPart(call, "usage").history(table, id)));
 }

@@ -218,6 +218,7 @@ export class ManagerRuntime {
             { nodeId, skepVersion: this.#modules.version, key: undefined },
             { ...this.#modules, manager: this.manager },
           ),
+        usageDisk: this.#modules.disk,
         imageFiles: {
           blobs: new BlobFolder(join(state.dataDir, folders.images), this.#modules),
           asArchive,

@@ -75,6 +75,8 @@ export const folders = {
   raftKeyTemp: "raft.key.tmp",
   /** The layers of the stored images. */
   images: "images",
+  /** The last 30 days of usage. */
+  usage: "usage",
   worker: "worker",
   /** The resolv.conf files that tasks have mounted. */
   resolv: "resolv",

@@ -224,6 +224,11 @@ export class Dispatcher {
     this.#downCount.set(this.#down.size);
   }
 
+  /** The node's clock minus this manager's. Undefined: it is not measured yet. */
+  clockOffsetOf(nodeId: string): number | undefined {
+    return this.#liveness.clocks.of(nodeId);
+  }
+
   #note(changes: readonly RowChange[]): void {
     for (const change of changes) {
       if (change.table === "task") this.#noteTask(change.row, change.previous);

@@ -15,7 +15,7 @@ import { planStack } from "./plan/stack.js";
 import { selectProblems } from "./problems/select.js";
 import { type ProblemSource, trackerOf } from "./problems/tracker.js";
 import { releaseEvaluator } from "./releases.js";
-import { siteHistory } from "./sites/history.js";
+import { siteChanges, siteHistory } from "./sites/history.js";
 import { SiteEvaluator } from "./sites/sites.js";
 import { convergenceWithWarnings } from "./volumes/anonymous.js";
 import { type AskedNodes, withMoveFacts } from "./volumes/move-facts.js";
@@ -29,6 +29,7 @@ export function createInsight(turn: Turn) {
     runStatus: runStatusOf,
     siteHistory,
     buildSurvey,
+    siteChanges,
     backups: listBackups,
     outputs: outputsOf,
     sites: (control: Control, nowMs: number) => new SiteEvaluator(control.view, control.proxies(), nowMs),

@@ -31,6 +31,19 @@ export async function offerSiteMetrics(modules: SiteMetricsModules, signal: Abor
   metrics.collected("skep_site_requests", "Requests that all proxies sent to a service.", counted("requests"));
   // @metric {service, side} As `skep_site_requests`.
   metrics.collected("skep_site_errors", "Requests to a service that got a 5xx or no answer.", counted("errors"));
+  const times = (field: "timed" | "totalMs", perUnit: number) => () =>
+    routed().map(({ id, name }) => ({
+      labels: { service: name },
+      value: proxies.requests.timesOf(id)[field] / perUnit,
+    }));
+  // @metric {service} As `skep_site_requests`. Divide its rate by that of `skep_site_timed_requests` for the mean latency.
+  metrics.collected(
+    "skep_site_response_seconds",
+    "Total time until a service's responses began.",
+    times("totalMs", 1000),
+  );
+  // @metric {service} As `skep_site_requests`.
+  metrics.collected("skep_site_timed_requests", "Requests whose response time was measured.", times("timed", 1));
   await new Promise<void>((resolve) => onAbort(signal, () => resolve()));
   signal.throwIfAborted();
 }

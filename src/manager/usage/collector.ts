@@ -29,6 +29,8 @@ const sumHistoriesMax = 1_000;
  */
 const taskHistoriesMax = 10_000;
 
+const noTasks = { NanoCPUs: 0, MemoryBytes: 0, RxBytesPerSecond: 0, TxBytesPerSecond: 0, Tasks: 0 };
+
 const tables = ["node", "service", "task"] as const;
 
 export interface UsageCollectorModules {
@@ -63,9 +65,11 @@ export class UsageCollector {
   };
   /** The last recorded tick: the monotonic time in periods. */
   #tick = 0;
+  readonly #startedMs: number;
 
   constructor(modules: UsageCollectorModules) {
     this.#modules = modules;
+    this.#startedMs = modules.clock.monotonic();
   }
 
   /** Replaces the node's report. */
@@ -130,6 +134,25 @@ export class UsageCollector {
     const totals = new Totals();
     await this.#modules.store.turns.run(this.#count(totals, {}), signal);
     return totals.task;
+  }
+
+  /** As `current`, without the sums that lack a node which has yet to report to a new leader. It yields meanwhile. */
+  async completeSums(signal: AbortSignal): Promise<Omit<Usage, "Tasks">> {
+    const { store, clock } = this.#modules;
+    const totals = new Totals();
+    await store.turns.run(this.#count(totals, {}), signal);
+    const isNew = clock.monotonic() - this.#startedMs < periodsValid * usagePeriodMs;
+    for (const { id, status } of isNew ? store.table("node").all() : []) {
+      if (status?.state === NodeState.DOWN || this.#reports.has(id)) continue;
+      for (const task of store.table("task").by("node", id))
+        if (task.status?.state === TaskState.RUNNING) totals.service.delete(task.serviceId);
+    }
+    return {
+      Nodes: Object.fromEntries([...this.#reports.keys()].map((id) => [id, totals.node.get(id) ?? noTasks])),
+      Services: Object.fromEntries(totals.service),
+      Hosts: Object.fromEntries(this.#hostsOf(undefined)),
+      Disks: Object.fromEntries(this.#disksOf(undefined)),
+    };
   }
 
   /** When the time began that the node's samples cover, by the monotonic clock. */

@@ -1,11 +1,17 @@
 /**
- * Resource usage that workers report to the leader: the latest samples, and one hour of history.
+ * Resource usage that workers report to the leader: the latest samples, one hour in the leader's memory, and 30 days
+ * in files on every manager (past/).
  *
  * Invariants:
- * U1  Usage is never written to the store. A new leader starts with an empty history.
+ * U1  Usage is never written to the store. A new leader starts with an empty hour.
  * U2  A sample counts only while it is recent and its task is running on the node that reported it.
- * U3  The history uses bounded memory, and no timer runs while it is empty.
+ * U3  The hour uses bounded memory, and the files bounded space.
+ * U4  The files show a value under the time at which it was measured, or a gap.
+ * U5  Only a read of the history waits for its files, and their errors end nothing.
  *
- * Start at collector.ts.
+ * Start at collector.ts, then past/rings.ts and past/history.ts.
  */
 export { UsageCollector } from "./collector.js";
+export { UsageCopy } from "./past/copy.js";
+export type { PastUsageReader } from "./past/history.js";
+export { pastUsageOf } from "./past/leader.js";

@@ -1,9 +1,32 @@
-// The bounds of usage reports, which workers and the leader share.
+// What workers, managers and the API share about usage.
+
+import type { DiskSpace, UsageCopyAnswer, UsageCopyRequest } from "../../gen/skep/v1/dispatcher.js";
 
 /** The shortest time between two reports of a node, and the finest step of the history. */
 export const usagePeriodMs = 10_000;
+/** This long after the end of such a step, every proxy has reported its requests. */
+export const requestsSettleMs = 3_000;
 /**
  * The maximum number of tasks in one report. Further tasks of the node are not sampled.
  * @limit Logs and dashboards: sampled tasks per node
  */
 export const usageTasksMax = 1_000;
+
+/** A part of the last 30 days, and how to divide it into periods. */
+export interface PastRange {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  /** The shortest length of a period. Absent: the shortest with which `points` periods suffice, and at most a day. */
+  readonly stepMs?: number;
+  readonly points?: number;
+  /** True: the other managers are not asked to fill gaps. */
+  readonly isLocal?: boolean;
+}
+
+/** The usage history of the manager on a worker's host. */
+export interface LocalUsageCopy {
+  /** Never rejects. */
+  answer(request: Omit<UsageCopyRequest, "number">): Promise<Omit<UsageCopyAnswer, "number">>;
+  /** Takes each measurement of the disk with Skep's directory. */
+  diskMeasured(space: DiskSpace): void;
+}

@@ -46,6 +46,16 @@ export interface RequestFacts {
   isCounting(nodeId: string, withinMs: number): boolean;
   /** Up to an hour, oldest first. */
   historyOf(serviceId: string): readonly RequestPoint[];
+  /** Of one step of `usagePeriodMs` on the monotonic clock. Undefined: the proxies have not covered that step. */
+  sumsIn(step: number, serviceId: string): RequestSums | undefined;
+  /** Since this manager leads. */
+  timesOf(serviceId: string): Pick<RequestSums, "timed" | "totalMs">;
+}
+
+export interface RequestSums extends RequestCount {
+  /** The responses whose time was measured, and the sum of those times. */
+  readonly timed: number;
+  readonly totalMs: number;
 }
 
 export interface RequestPoint {

@@ -52,6 +52,8 @@ export interface SimClusterOptions {
   readonly hasData?: boolean;
   /** The blobs of a single manager. Absent: the swarm stores no images. */
   readonly imageFiles?: ManagerFiles["imageFiles"] | undefined;
+  /** Whether the managers write the history of usage to their disks. */
+  readonly keepsUsage?: boolean | undefined;
   /** Keeps no transcript. */
   readonly isSilent?: boolean;
   readonly log?: Log;
@@ -98,6 +100,7 @@ export class SimCluster {
         linkDelayMs,
         isEncoded,
         imageFiles: options.imageFiles,
+        keepsUsage: options.keepsUsage,
         log: options.log ?? silentLog,
         plant: options.plant ?? ((_part, tx) => tx),
         raftSizes: { segmentBytes, ...options.raftSizes },

@@ -1,9 +1,21 @@
-// The disk of a simulated host, as its daemon measures it.
+// The disk and the load of a simulated host, as its daemon measures them.
 
+import type { HostUsage } from "../../gen/skep/v1/dispatcher.js";
 import type { HostDisks } from "../../worker/index.js";
 import type { SimProgram } from "../program.js";
 
 const totalBytes = 100e9;
+
+/** Each call advances the kernel's counters by one period with that load. */
+export function simHostCounters() {
+  let allTicks = 0;
+  let idleTicks = 0;
+  return ({ cpuShare, memoryShare }: HostUsage) => {
+    allTicks += 1_000;
+    idleTicks += 1_000 * (1 - cpuShare);
+    return { allTicks, idleTicks, memoryShare };
+  };
+}
 
 export function simDisks(program: SimProgram, usedPercent: () => number): HostDisks {
   const facts = () => {

@@ -3,6 +3,7 @@
 import type { Clock, Log } from "../../base/index.js";
 import type { EmbeddedEngine, EmbeddedOptions } from "../../engine/embedded/index.js";
 import type { SessionState } from "../../gen/skep/v1/dispatcher.js";
+import type { LocalUsageCopy } from "../../model/index.js";
 import type { SendProbes } from "../../worker/index.js";
 import type { OwnClock } from "../own-clock.js";
 import type { SeededRandom } from "../random.js";
@@ -35,6 +36,7 @@ interface ManagerEndpoints {
   /** The manager on the same machine. */
   readonly own?: () => LocalManager | undefined;
   readonly dataHold?: () => { readonly message: string; readonly err: string } | undefined;
+  readonly usageCopy?: () => LocalUsageCopy | undefined;
 }
 
 type AcceptArguments = Parameters<Accept> extends [string, ...infer Rest] ? Rest : never;

@@ -3,6 +3,7 @@
 
 import { silentMetrics } from "../../base/index.js";
 import { EmbeddedEngine } from "../../engine/embedded/index.js";
+import type { HostUsage } from "../../gen/skep/v1/dispatcher.js";
 import { newestLevel } from "../../store/index.js";
 import {
   type HostFiles,
@@ -25,7 +26,7 @@ import { SimProgram } from "../program.js";
 import { SimConnector } from "./connector.js";
 import type { VolumeDisk } from "./data/disk.js";
 import { simVolumeFiles } from "./data/files.js";
-import { simDisks } from "./disks.js";
+import { simDisks, simHostCounters } from "./disks.js";
 import { engineSeenBy } from "./engine.js";
 import type { SimHostModules, SimHostOptions } from "./host-options.js";
 import { SimKernel } from "./kernel.js";
@@ -64,6 +65,8 @@ export class SimHost {
   diskUsedPercent: number | undefined;
   /** Since when it needs a reboot. A daemon watches this only if it is set when the daemon starts. */
   rebootRequestMs: number | undefined;
+  /** What all programs of the host use. A daemon measures this only if it is set when the daemon starts. */
+  load: HostUsage | undefined;
   /** The bind folders. A daemon sees them only if this is set when it starts. */
   files: HostFiles | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
@@ -370,6 +373,7 @@ export class SimHost {
     const { nodeId, clusterId, address } = this.#options;
     const { disk } = this;
     const state = this.#state;
+    const counters = simHostCounters();
     const refuse = () => Promise.reject(new Error(this.diskFault === "full" ? "ENOSPC" : "EIO"));
     return new Worker(
       {
@@ -383,11 +387,13 @@ export class SimHost {
       {
         engine: engineSeenBy(program, this.engine, onEngineCall),
         dataHold: () => this.#modules.managers.dataHold?.(),
+        usageCopy: () => this.#modules.managers.usageCopy?.(),
         kernel: this.kernel.seenBy(program, this.clock),
         ...(sendProbes && { sendProbes: (...call) => program.call(() => sendProbes(...call)) }),
         readCounter: (pid, counter) => program.call(async () => this.requests.read(pid, counter)),
         connections: () => program.call(() => Promise.resolve(this.connections)),
         runProbe: (request) => program.call(() => Promise.resolve(this.answerProbe(request))),
+        ...(this.load && { readHostCounters: () => program.call(async () => this.load && counters(this.load)) }),
         readSockets: () => program.call(() => Promise.resolve(this.sockets)),
         state: {
           load: () => program.call(() => state.load()),

@@ -36,6 +36,7 @@ export interface MachinesOptions {
   /** Whether messages between managers are encoded as bytes. */
   readonly isEncoded: boolean;
   readonly imageFiles?: ManagerFiles["imageFiles"] | undefined;
+  readonly keepsUsage?: boolean | undefined;
   readonly log: Log;
   /** Intercepts the writes of each part of a manager. */
   readonly plant: (part: string, tx: Transaction) => Transaction;
@@ -168,6 +169,7 @@ export class Machines {
           healed: () => this.#flushLinks(),
           own: () => this.managers.seenBy(name),
           dataHold: () => this.managers.get(name)?.manager?.dataHold(),
+          usageCopy: () => this.managers.get(name)?.manager?.usageCopy,
         },
         onDaemon: (event) => this.managers.onDaemonEvent(name, event),
         stateChanged: ({ node }) => node && this.managers.onRoleChange(host, node.role),
@@ -215,6 +217,7 @@ export class Machines {
         acme: this.authority,
         backupTarget: this.backupTarget,
         imageFiles: this.#options.imageFiles,
+        keepsUsage: this.#options.keepsUsage,
         lines: this.lines,
         random: random.fork(name === firstManager ? "manager" : `manager ${name}`),
         join: (from, request) => this.managers.askFor(from, ({ members }) => members.join(from.nodeId, request)),

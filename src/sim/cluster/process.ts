@@ -59,6 +59,7 @@ export interface MachineEnvironment {
   readonly acme: Acme;
   readonly backupTarget?: SimBackupTarget;
   readonly imageFiles?: ManagerFiles["imageFiles"] | undefined;
+  readonly keepsUsage?: boolean | undefined;
   readonly lines: RaftLines;
   readonly onWritten: OnWritten;
   /** A manager's store at this revision applied an entry of the log. */
@@ -107,6 +108,7 @@ export function newProcess(options: ProcessOptions, modules: ProcessModules): Pr
 function newManager(options: ProcessOptions, program: SimProgram, modules: ProcessModules): Manager {
   const { name, address, nodeId, raftId, peers, isJoining, raftSizes, newSwarm, forceNewCluster = false } = options;
   const { disk, log, pki, random, lines, onWritten, onSynced, plant } = modules;
+  const ownDisk = watchedDisk(program, disk.mount(), { onSynced, onFailed: () => modules.onDiskFailed(program) });
   const manager: Manager = new Manager(
     {
       nodeId,
@@ -121,7 +123,8 @@ function newManager(options: ProcessOptions, program: SimProgram, modules: Proce
       onFatal: (error) => modules.onFatal(program, error),
     },
     {
-      disk: watchedDisk(program, disk.mount(), { onSynced, onFailed: () => modules.onDiskFailed(program) }),
+      disk: ownDisk,
+      ...(modules.keepsUsage && { usageDisk: ownDisk }),
       sealer: noopSealer,
       pki,
       accessPki: simAccessPki,

@@ -102,6 +102,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return `latency of at most ${message.value.latency?.atMostMs ?? "unknown"} ms`;
     case "signalled":
       return `signalled, with ${message.value.errors.length} errors`;
+    case "usageCopied":
+      return undefined;
     case "layers":
       return `${message.value.layers.length} written layers`;
     case "paths":
@@ -161,6 +163,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return `measure the latency to ${message.value.host}`;
     case "signalTasks":
       return `${message.value.action} ${message.value.taskIds.length} tasks`;
+    case "copyUsage":
+      return undefined;
     case "listLayers":
       return "list layers";
     case "listPaths":

@@ -3,6 +3,7 @@
 import type { Latency, LatencyRequest, NodePath } from "../../gen/skep/v1/dispatcher.js";
 import {
   type AnswerOf,
+  type LocalUsageCopy,
   type NodeAnswer,
   type NodeRequest,
   nodeRequests,
@@ -37,6 +38,7 @@ type Modules = Parameters<typeof listCopies>[1] &
   CountModules &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
+    readonly usageCopy?: () => LocalUsageCopy | undefined;
     readonly paths?: () => readonly NodePath[];
     readonly latency?: (request: LatencyRequest, signal: AbortSignal) => Promise<Latency | undefined>;
   };
@@ -55,6 +57,10 @@ export function requestHandlers(
       if (signal) void handle(request, modules, signal).then(answer);
     };
   return {
+    copyUsage: once(async (request, { usageCopy }) => ({
+      ...((await usageCopy?.()?.answer(request)) ?? { blocks: [], digests: [], names: [], isIncomplete: true }),
+      number: request.number,
+    })),
     countTraffic: once(countTraffic),
     findImage: once(findImage),
     listCopies: once(listCopies),

@@ -19,8 +19,9 @@ export class MemoryProxy implements Proxy {
   readonly #requests: SiteRequests[] = [];
 
   /** Stands for requests that were answered. */
-  count(serviceId: string, isCanary: boolean, requests: number, errors = 0): void {
-    this.#requests.push({ serviceId, isCanary, requests, errors });
+  count(serviceId: string, isCanary: boolean, requests: number, errors = 0, responseMs?: number): void {
+    const times = responseMs === undefined ? undefined : { count: requests, totalMs: requests * responseMs };
+    this.#requests.push({ serviceId, isCanary, requests, errors, ...(times && { times }) });
   }
 
   async recall(): Promise<SiteSet | undefined> {

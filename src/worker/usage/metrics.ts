@@ -1,4 +1,4 @@
-// Offers the counters of this node's tasks to Prometheus. A series ends with its task.
+// Offers the counters of this node's tasks and its host to Prometheus. A series ends with its task.
 
 import type { Metrics } from "../../base/index.js";
 import type { ContainerStats } from "../../engine/index.js";
@@ -20,4 +20,10 @@ export function exposeUsage(metrics: Metrics, sampler: UsageSampler, nodeName: (
   metrics.collected("skep_task_network_receive_bytes_total", "Bytes that a task received.", values("rxBytes"));
   // @metric {node, service, slot, task}
   metrics.collected("skep_task_network_transmit_bytes_total", "Bytes that a task sent.", values("txBytes"));
+  const share = (field: "cpuShare" | "memoryShare") => () =>
+    sampler.host ? [{ labels: { node: nodeName() }, value: sampler.host[field] }] : [];
+  // @metric {node} Over the last 10 s, by all programs of the host.
+  metrics.collected("skep_node_cpu_used_ratio", "Fraction of the host's processor time in use.", share("cpuShare"));
+  // @metric {node} Without the caches that the kernel can free.
+  metrics.collected("skep_node_memory_used_ratio", "Fraction of the host's memory in use.", share("memoryShare"));
 }

@@ -39,6 +39,7 @@ export class UsageSampler {
   readonly #calls = new AbortFanOut();
   #readings: readonly Sample[] = [];
   #hostCounters: HostCounters | undefined;
+  #host: HostUsage | undefined;
 
   constructor(modules: UsageSamplerModules) {
     this.#modules = modules;
@@ -48,6 +49,11 @@ export class UsageSampler {
   /** The readings of the last round. */
   get readings(): readonly Sample[] {
     return this.#readings;
+  }
+
+  /** What the host used in the last round. */
+  get host(): HostUsage | undefined {
+    return this.#host;
   }
 
   /** Rejects with the signal's reason. */
@@ -65,6 +71,7 @@ export class UsageSampler {
       }
     } finally {
       this.#readings = [];
+      this.#host = undefined;
     }
   }
 
@@ -79,6 +86,7 @@ export class UsageSampler {
       return (before && stats && usageBetween(assignment.id, before, stats)) ?? [];
     });
     const host = this.#modules.readHostCounters && this.#hostUsage(await this.#modules.readHostCounters());
+    this.#host = host;
     if (tasks.length > 0 || host) this.#modules.report({ tasks, periodMs, ...(host && { host }) });
   }
 

@@ -52,6 +52,8 @@ export async function healthySwarm() {
       recentOf: () => undefined,
       failedInARow: () => 0,
       historyOf: () => [],
+      sumsIn: () => undefined,
+      timesOf: () => ({ timed: 0, totalMs: 0 }),
       isCounting: () => true,
     },
   };

@@ -3,6 +3,7 @@ import type { Node } from "../../../docker/index.js";
 import { type Client, segment } from "../../client.js";
 import { anyArguments, verb } from "../../command.js";
 import { listFormat } from "../../flags/shared.js";
+import { nodeTable, pastFlags, pastQueryOf, renderPast } from "../past-stats.js";
 import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.js";
 import { resolveNode } from "./self.js";
 
@@ -10,13 +11,22 @@ export const stats = verb({
   name: "stats",
   use: "[OPTIONS] [NODE...]",
   about: "Show resource usage per node, or per task on the given nodes",
+  examples: [
+    { about: "Show the CPU, memory and disk of all hosts last night", command: "skep node stats --since 12h" },
+  ],
   args: anyArguments,
   offers: { names: ["node"] },
-  flags: { format: listFormat },
+  flags: { format: listFormat, ...pastFlags },
   async run({ flags, args, client, io }) {
-    const ids: string[] = [];
-    for (const name of args)
-      ids.push((await client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`)).ID);
+    const query = pastQueryOf(flags, io.now());
+    const named: Node[] = [];
+    for (const name of args) named.push(await client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`));
+    if (query) {
+      const nodes = args.length > 0 ? named : await client.get<readonly Node[]>("/nodes");
+      const objects = nodes.map(({ ID, Description }) => ({ id: ID, name: Description.Hostname ?? ID }));
+      return void io.stdout.write(await renderPast(nodeTable, objects, { client, query, format: flags.format }));
+    }
+    const ids = named.map(({ ID }) => ID);
     if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));
     else io.stdout.write(renderStats(await nodeRows(client), "Tasks", flags.format));
   },

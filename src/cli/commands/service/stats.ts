@@ -1,24 +1,45 @@
 // `skep service stats`
 import type { Service } from "../../../docker/index.js";
-import { type Client, segment } from "../../client.js";
+import { type Client, segment, unlessNotFound } from "../../client.js";
 import { anyArguments, verb } from "../../command.js";
 import { listFormat } from "../../flags/shared.js";
+import { pastFlags, pastQueryOf, renderPast, serviceTable } from "../past-stats.js";
 import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.js";
 
 export const stats = verb({
   name: "stats",
   use: "[OPTIONS] [SERVICE...]",
   about: "Show resource usage per service, or per task of the given services",
+  examples: [
+    { about: "Show how a service's memory grew this week", command: "skep service stats --since 7d shop_web" },
+  ],
   args: anyArguments,
   offers: { names: ["service"] },
-  flags: { format: listFormat },
+  flags: { format: listFormat, ...pastFlags },
   async run({ flags, args, client, io }) {
+    const query = pastQueryOf(flags, io.now());
+    if (query) {
+      const services = await namedServices(args, client);
+      return void io.stdout.write(await renderPast(serviceTable, services, { client, query, format: flags.format }));
+    }
     const ids: string[] = [];
     for (const name of args) ids.push((await client.get<Service>(`/services/${segment(name)}`)).ID);
     if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "service", ids), "Node", flags.format));
     else io.stdout.write(renderStats(await serviceRows(client), "Tasks", flags.format));
   },
 });
+
+/** The history also knows a removed service by its name. */
+async function namedServices(names: readonly string[], client: Client) {
+  const named = ({ ID, Spec }: Service) => ({ id: ID, name: Spec.Name ?? ID });
+  if (names.length === 0) return (await client.get<readonly Service[]>("/services")).map(named);
+  return Promise.all(
+    names.map(async (name) => {
+      const service = await unlessNotFound(client.get<Service>(`/services/${segment(name)}`));
+      return service ? named(service) : { id: name, name };
+    }),
+  );
+}
 
 async function serviceRows(client: Client): Promise<readonly StatsRow[]> {
   const [services, { Services }] = await Promise.all([client.get<readonly Service[]>("/services"), readUsage(client)]);

@@ -1,5 +1,5 @@
 // `skep site ls`
-import { escapeControls } from "../../../base/index.js";
+import { escapeControls, groupBy } from "../../../base/index.js";
 import type { SiteRoute } from "../../../docker/index.js";
 import { pathRedirectsText } from "../../board/sites.js";
 import { noArguments, verb } from "../../command.js";
@@ -8,22 +8,38 @@ import { toggle } from "../../flags/basic.js";
 import { listFormat } from "../../flags/shared.js";
 import { type Listing, renderListing } from "../../format.js";
 import { compareNatural, humanDuration, parseTimeMs } from "../../words.js";
+import { pastFlags, pastQueryOf, renderPast, siteTable } from "../past-stats.js";
 
 export const ls = verb({
   name: "ls",
   aliases: ["list"],
   use: "[OPTIONS]",
   about: "List the routes of all sites with their certificates, traffic and errors",
-  examples: [{ about: "Check the routes and TLS certificates of all sites", command: "skep site ls" }],
+  examples: [
+    { about: "Check the routes and TLS certificates of all sites", command: "skep site ls" },
+    { about: "Find the hour in which a site was slow", command: "skep site ls --since 24h" },
+  ],
   args: noArguments,
-  flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, io }) {
+  flags: { format: listFormat, quiet: toggle("Only display URLs", { short: "q" }), ...pastFlags },
+  async run({ flags: { format, quiet = false, ...past }, client, io }) {
+    const query = pastQueryOf(past, io.now());
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites").catch(needsNewerManagers("site ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
+    if (query && !quiet)
+      return void io.stdout.write(await renderPast(siteTable, servicesOf(sorted), { client, query, format }));
     const hasGuards = all.some((route) => guardsText(route) !== "");
     io.stdout.write(renderListing(listing(io.now(), hasGuards), sorted, { format, quiet }));
   },
 });
+
+/** Requests are counted by service, so its routes share their rows. */
+function servicesOf(routes: readonly SiteRoute[]) {
+  const served = routes.filter(({ RedirectTo }) => RedirectTo === undefined);
+  return [...groupBy(served, ({ ServiceID }) => ServiceID)].map(([id, [first, ...others]]) => ({
+    id,
+    name: `${first?.Name}${first?.Path}${others.length > 0 ? ` +${others.length}` : ""} (${first?.ServiceName})`,
+  }));
+}
 
 /** The table has the column of guards only if a route has a guard. */
 function listing(nowMs: number, hasGuards: boolean): Listing<SiteRoute> {

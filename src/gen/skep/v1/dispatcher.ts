@@ -118,6 +118,7 @@ export interface AgentMessage {
     | { readonly $case: "latency"; readonly value: LatencyAnswer }
     | { readonly $case: "signalled"; readonly value: SignalAnswer }
     | { readonly $case: "layers"; readonly value: LayersAnswer }
+    | { readonly $case: "usageCopied"; readonly value: UsageCopyAnswer }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -254,6 +255,47 @@ export interface TaskUsage {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+/** For a manager's copy of the usage history. src/manager/usage/past/rings.ts describes ticks, slots and blocks. */
+export interface UsageCopyRequest {
+  readonly number: number;
+  /** The swarm's time. */
+  readonly tick: number;
+  readonly samples: readonly UsageSamples[];
+  /** The series of `blocks` and `digests`. */
+  readonly series: string;
+  /** The copy takes the slots that it lacks. */
+  readonly blocks: readonly UsageBlock[];
+  /** Those of the leader's blocks. The answer has the first few blocks that differ. */
+  readonly digests: readonly number[];
+  readonly wantsNames: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface UsageCopyAnswer {
+  readonly number: number;
+  readonly blocks: readonly UsageBlock[];
+  readonly digests: readonly number[];
+  /** Of all series. */
+  readonly names: readonly string[];
+  /** The copy has not stored everything, as on a nearly full disk. */
+  readonly isIncomplete: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface UsageSamples {
+  readonly series: string;
+  readonly ticks: readonly number[];
+  /** The figures of each tick. */
+  readonly values: readonly number[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface UsageBlock {
+  readonly index: number;
+  readonly slots: Buffer;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 /** Asks a node how many requests these tasks have got. The first question with an epoch begins the count. */
 export interface TrafficRequest {
   readonly number: number;
@@ -320,6 +362,7 @@ export interface ManagerMessage {
     | { readonly $case: "measureLatency"; readonly value: LatencyRequest }
     | { readonly $case: "signalTasks"; readonly value: SignalRequest }
     | { readonly $case: "listLayers"; readonly value: LayersRequest }
+    | { readonly $case: "copyUsage"; readonly value: UsageCopyRequest }
     | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -1119,6 +1162,9 @@ export const AgentMessage = {
       case "layers":
         LayersAnswer.encode(message.message.value, writer.uint32(7530).fork()).ldelim();
         break;
+      case "usageCopied":
+        UsageCopyAnswer.encode(message.message.value, writer.uint32(10242).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -1299,6 +1345,13 @@ export const AgentMessage = {
 
           message.message = { $case: "layers", value: LayersAnswer.decode(reader, reader.uint32()) };
           continue;
+        case 1280:
+          if (tag !== 10242) {
+            break;
+          }
+
+          message.message = { $case: "usageCopied", value: UsageCopyAnswer.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1405,6 +1458,11 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "layers" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "layers", value: LayersAnswer.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "usageCopied" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "usageCopied", value: UsageCopyAnswer.fromPartial(object.message.value) };
     }
     return message;
   },
@@ -2360,6 +2418,393 @@ export const TaskUsage = {
   },
 };
 
+function createBaseUsageCopyRequest(): UsageCopyRequest {
+  return {
+    number: 0,
+    tick: 0,
+    samples: [],
+    series: "",
+    blocks: [],
+    digests: [],
+    wantsNames: false,
+  };
+}
+
+export const UsageCopyRequest = {
+  encode(message: UsageCopyRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.tick !== 0) {
+      writer.uint32(16).uint32(message.tick);
+    }
+    for (const v of message.samples) {
+      UsageSamples.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.series !== "") {
+      writer.uint32(34).string(message.series);
+    }
+    for (const v of message.blocks) {
+      UsageBlock.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    writer.uint32(50).fork();
+    for (const v of message.digests) {
+      writer.fixed32(v);
+    }
+    writer.ldelim();
+    if (message.wantsNames !== false) {
+      writer.uint32(56).bool(message.wantsNames);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UsageCopyRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUsageCopyRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.tick = reader.uint32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.samples.push(UsageSamples.decode(reader, reader.uint32()));
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.series = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.blocks.push(UsageBlock.decode(reader, reader.uint32()));
+          continue;
+        case 6:
+          if (tag === 53) {
+            message.digests.push(reader.fixed32());
+
+            continue;
+          }
+
+          if (tag === 50) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.digests.push(reader.fixed32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.wantsNames = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<UsageCopyRequest>): UsageCopyRequest {
+    return UsageCopyRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UsageCopyRequest>): UsageCopyRequest {
+    const message = createBaseUsageCopyRequest() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.tick = object.tick ?? 0;
+    message.samples = object.samples?.map((e) => UsageSamples.fromPartial(e)) || [];
+    message.series = object.series ?? "";
+    message.blocks = object.blocks?.map((e) => UsageBlock.fromPartial(e)) || [];
+    message.digests = object.digests?.map((e) => e) || [];
+    message.wantsNames = object.wantsNames ?? false;
+    return message;
+  },
+};
+
+function createBaseUsageCopyAnswer(): UsageCopyAnswer {
+  return { number: 0, blocks: [], digests: [], names: [], isIncomplete: false };
+}
+
+export const UsageCopyAnswer = {
+  encode(message: UsageCopyAnswer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.blocks) {
+      UsageBlock.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writer.uint32(26).fork();
+    for (const v of message.digests) {
+      writer.fixed32(v);
+    }
+    writer.ldelim();
+    for (const v of message.names) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.isIncomplete !== false) {
+      writer.uint32(40).bool(message.isIncomplete);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UsageCopyAnswer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUsageCopyAnswer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.blocks.push(UsageBlock.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag === 29) {
+            message.digests.push(reader.fixed32());
+
+            continue;
+          }
+
+          if (tag === 26) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.digests.push(reader.fixed32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isIncomplete = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<UsageCopyAnswer>): UsageCopyAnswer {
+    return UsageCopyAnswer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UsageCopyAnswer>): UsageCopyAnswer {
+    const message = createBaseUsageCopyAnswer() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.blocks = object.blocks?.map((e) => UsageBlock.fromPartial(e)) || [];
+    message.digests = object.digests?.map((e) => e) || [];
+    message.names = object.names?.map((e) => e) || [];
+    message.isIncomplete = object.isIncomplete ?? false;
+    return message;
+  },
+};
+
+function createBaseUsageSamples(): UsageSamples {
+  return { series: "", ticks: [], values: [] };
+}
+
+export const UsageSamples = {
+  encode(message: UsageSamples, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.series !== "") {
+      writer.uint32(10).string(message.series);
+    }
+    writer.uint32(18).fork();
+    for (const v of message.ticks) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
+    writer.uint32(26).fork();
+    for (const v of message.values) {
+      writer.double(v);
+    }
+    writer.ldelim();
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UsageSamples {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUsageSamples() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.series = reader.string();
+          continue;
+        case 2:
+          if (tag === 16) {
+            message.ticks.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 18) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.ticks.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 3:
+          if (tag === 25) {
+            message.values.push(reader.double());
+
+            continue;
+          }
+
+          if (tag === 26) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.values.push(reader.double());
+            }
+
+            continue;
+          }
+
+          break;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<UsageSamples>): UsageSamples {
+    return UsageSamples.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UsageSamples>): UsageSamples {
+    const message = createBaseUsageSamples() as any;
+    copyUnknown(object, message);
+    message.series = object.series ?? "";
+    message.ticks = object.ticks?.map((e) => e) || [];
+    message.values = object.values?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseUsageBlock(): UsageBlock {
+  return { index: 0, slots: Buffer.alloc(0) };
+}
+
+export const UsageBlock = {
+  encode(message: UsageBlock, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.index !== 0) {
+      writer.uint32(8).uint32(message.index);
+    }
+    if (message.slots.length !== 0) {
+      writer.uint32(18).bytes(message.slots);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): UsageBlock {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseUsageBlock() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.index = reader.uint32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.slots = reader.bytes() as Buffer;
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<UsageBlock>): UsageBlock {
+    return UsageBlock.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UsageBlock>): UsageBlock {
+    const message = createBaseUsageBlock() as any;
+    copyUnknown(object, message);
+    message.index = object.index ?? 0;
+    message.slots = object.slots ?? Buffer.alloc(0);
+    return message;
+  },
+};
+
 function createBaseTrafficRequest(): TrafficRequest {
   return { number: 0, taskIds: [], epoch: "" };
 }
@@ -2767,6 +3212,9 @@ export const ManagerMessage = {
       case "listLayers":
         LayersRequest.encode(message.message.value, writer.uint32(7530).fork()).ldelim();
         break;
+      case "copyUsage":
+        UsageCopyRequest.encode(message.message.value, writer.uint32(10242).fork()).ldelim();
+        break;
     }
     writeUnknown(message, writer);
     return writer;
@@ -2954,6 +3402,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "listLayers", value: LayersRequest.decode(reader, reader.uint32()) };
           continue;
+        case 1280:
+          if (tag !== 10242) {
+            break;
+          }
+
+          message.message = { $case: "copyUsage", value: UsageCopyRequest.decode(reader, reader.uint32()) };
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3073,6 +3528,11 @@ export const ManagerMessage = {
       object.message?.$case === "listLayers" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "listLayers", value: LayersRequest.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "copyUsage" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "copyUsage", value: UsageCopyRequest.fromPartial(object.message.value) };
     }
     return message;
   },

@@ -2,13 +2,11 @@
 
 import { type Clock, getOrInsert } from "../../../base/index.js";
 import type { SiteRequests } from "../../../gen/skep/v1/sites.js";
-import type { RequestPoint } from "../../../model/index.js";
+import { type RequestPoint, type RequestSums, requestsSettleMs, usagePeriodMs } from "../../../model/index.js";
 
 /** @limit Sites: history of requests, in the leader's memory */
 const historyMs = 3_600_000;
-const stepMs = 10_000;
-/** After this time, every node has reported the end of a step. */
-const settleMs = 3_000;
+const stepMs = usagePeriodMs;
 
 const noSums = { requests: 0, errors: 0, timed: 0, totalMs: 0 };
 
@@ -39,11 +37,17 @@ export class RequestHistory {
     for (const step of this.#steps.keys()) if ((step + 2) * stepMs < endMs - historyMs) this.#steps.delete(step);
   }
 
+  /** A step after one without reports is incomplete. */
+  sumsIn(step: number, serviceId: string): RequestSums | undefined {
+    const services = this.#steps.has(step - 1) ? this.#steps.get(step) : undefined;
+    return services && (services.get(serviceId) ?? noSums);
+  }
+
   /** Leaves out the first and the last step, which are incomplete. */
   of(serviceId: string): readonly RequestPoint[] {
     const nowMs = this.#clock.monotonic();
     const wallMs = this.#clock.now();
-    const end = Math.floor((nowMs - settleMs) / stepMs);
+    const end = Math.floor((nowMs - requestsSettleMs) / stepMs);
     const first = Math.max(Math.min(...this.#steps.keys()) + 1, end - historyMs / stepMs);
     return Array.from({ length: Math.max(0, end - first) }, (_, at) => {
       const services = this.#steps.get(first + at);

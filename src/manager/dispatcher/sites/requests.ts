@@ -7,6 +7,7 @@ import {
   type RequestCount,
   type RequestFacts,
   type RequestPoint,
+  type RequestSums,
   type SideCounts,
   serviceOfAlias,
 } from "../../../model/index.js";
@@ -36,6 +37,7 @@ export class SiteRequestCounts implements RequestFacts {
   readonly #clock: Clock;
   readonly #history: RequestHistory;
   readonly #totals = new Map<string, SideCounts>();
+  readonly #times = new Map<string, Pick<RequestSums, "timed" | "totalMs">>();
   readonly #periods = new Map<string, readonly Period[]>();
   /** The newest reports of each service since its last success, with the wall time at which their period began. */
   readonly #failures = new Map<string, readonly { readonly fromMs: number; readonly errors: number }[]>();
@@ -58,6 +60,9 @@ export class SiteRequestCounts implements RequestFacts {
       const totals = this.totalOf(serviceId);
       const side = isCanary ? "canary" : "stable";
       this.#totals.set(serviceId, { ...totals, [side]: sum(totals[side], count) });
+      const { timed, totalMs } = this.timesOf(serviceId);
+      const { times = { count: 0, totalMs: 0 } } = reported;
+      this.#times.set(serviceId, { timed: timed + times.count, totalMs: totalMs + times.totalMs });
       byService.set(serviceId, sum(byService.get(serviceId) ?? none, count));
     }
     const fromMs = this.#clock.now() - periodMs;
@@ -91,6 +96,14 @@ export class SiteRequestCounts implements RequestFacts {
     return this.#history.of(serviceId);
   }
 
+  sumsIn(step: number, serviceId: string): RequestSums | undefined {
+    return this.#history.sumsIn(step, serviceId);
+  }
+
+  timesOf(serviceId: string): Pick<RequestSums, "timed" | "totalMs"> {
+    return this.#times.get(serviceId) ?? { timed: 0, totalMs: 0 };
+  }
+
   failedInARow(serviceId: string, sinceMs: number): number {
     const failures = this.#failures.get(serviceId) ?? [];
     return failures.reduce((all, { fromMs, errors }) => all + (fromMs >= sinceMs ? errors : 0), 0);
@@ -103,6 +116,7 @@ export class SiteRequestCounts implements RequestFacts {
   /** Drops the counts of a service or a node that is gone. */
   forget(id: string): void {
     this.#totals.delete(id);
+    this.#times.delete(id);
     this.#failures.delete(id);
     this.#periods.delete(id);
   }

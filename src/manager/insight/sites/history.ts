@@ -15,12 +15,12 @@ export function siteHistory(control: Control, service: Service, nowMs: number): 
     RequestsPerSecond: points.map(({ rates }) => short(rates?.requests)),
     ErrorsPerSecond: points.map(({ rates }) => short(rates?.errors)),
     ResponseMs: points.map(({ responseMs }) => short(responseMs)),
-    Changes: changesOf(control.view, service).filter(({ Time }) => Time >= toSeconds(nowMs) - 3_600),
+    Changes: siteChanges(control.view, service).filter(({ Time }) => Time >= toSeconds(nowMs) - 3_600),
   };
 }
 
 /** A release reaches the service when it makes the revision, which may be long after its start, as after a migration. */
-function changesOf(view: View, service: Service): readonly SiteChangeMark[] {
+export function siteChanges(view: View, service: Service): readonly SiteChangeMark[] {
   const revisions = [...view.table("revision").by("service", service.id)];
   const madeMs = new Map(revisions.map(({ number, meta }) => [number, millis(meta?.createdAt)]));
   const released = releasesOf(view, stackOf(specOf(view, service)) ?? "").flatMap((release) => {

@@ -1,0 +1,188 @@
+// The tables of `service stats`, `node stats` and `site ls` with `--since`: a row for each period of each object.
+import { mapAtMost } from "../../base/index.js";
+import type { PastFigures, PastNodeUsage, PastPeriods, PastRequests, PastUsage } from "../../docker/index.js";
+import { type PastQuery, readPastNode, readPastService, readPastSite } from "../board/past-usage.js";
+import type { Client } from "../client.js";
+import { CliError } from "../errors.js";
+import { text } from "../flags/basic.js";
+import { showBytes } from "../flags/quantities.js";
+import { renderListing } from "../format.js";
+import { compareNatural } from "../words.js";
+import { sinceStamp } from "./service/logs.js";
+
+/** @limit History: periods of each object that `--since` prints */
+const periodsMax = 48;
+const readsAtOnce = 4;
+const unknown = "--";
+
+export const pastFlags = {
+  since: text('Show means and peaks since a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "7d")'),
+  until: text('With --since, end at a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "42m")'),
+};
+
+/** Undefined: the command shows the present. */
+export function pastQueryOf(
+  { since, until }: { readonly since?: string | undefined; readonly until?: string | undefined },
+  nowMs: number,
+): PastQuery | undefined {
+  if (since === undefined && until !== undefined) throw new CliError("--until needs --since");
+  if (since === undefined) return undefined;
+  const query = { since: sinceStamp(since, nowMs), until: until && sinceStamp(until, nowMs, "until") };
+  if (Number(query.since) >= Number(query.until || Infinity)) throw new CliError("--since must be before --until");
+  return { ...query, points: periodsMax };
+}
+
+type Value = number | null | undefined;
+
+interface Table<Past extends PastPeriods> {
+  readonly read: (client: Client, id: string, query: PastQuery) => Promise<Past>;
+  /** The seconds of a period that were measured. */
+  readonly measured: (past: Past, at: number) => number;
+  /** The default columns: their headers, and their texts. */
+  readonly shown: Readonly<Record<string, readonly [string, (past: Past, at: number) => string]>>;
+  /** Numbers for `--format`. */
+  readonly numbers: (past: Past, at: number) => Readonly<Record<string, Value>>;
+}
+
+const cores = (nanoCpus: number) => `${(nanoCpus / 1e7).toFixed(1)}%`;
+const share = (value: number) => `${(100 * value).toFixed(0)}%`;
+const taskFigures = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
+
+export const serviceTable: Table<PastUsage> = {
+  read: readPastService,
+  measured: (past, at) => past.MeasuredSeconds[at] ?? 0,
+  shown: {
+    CPUPerc: ["CPU % / PEAK", (past, at) => meanAndPeak(past, "NanoCPUs", at, cores)],
+    MemUsage: ["MEM USAGE / PEAK", (past, at) => meanAndPeak(past, "MemoryBytes", at, showBytes)],
+    NetIO: [
+      "NET IN / OUT",
+      (past, at) => pair(past.RxBytesPerSecond[at], past.TxBytesPerSecond[at], (rate) => `${showBytes(rate)}/s`),
+    ],
+  },
+  numbers: (past, at) => numbersOf(past, taskFigures, at),
+};
+
+export const nodeTable: Table<PastNodeUsage> = {
+  read: readPastNode,
+  measured: (past, at) => Math.max(...[past, past.Host, ...past.Disks].map((each) => each.MeasuredSeconds[at] ?? 0)),
+  shown: {
+    HostCPU: ["HOST CPU / PEAK", ({ Host }, at) => meanAndPeak(Host, "CPUShare", at, share)],
+    HostMem: ["HOST MEM / PEAK", ({ Host }, at) => meanAndPeak(Host, "MemoryShare", at, share)],
+    Disk: ["DISK / PEAK", (past, at) => pair(...fullestDisk(past, at), share)],
+    CPUPerc: ["TASK CPU % / PEAK", (past, at) => meanAndPeak(past, "NanoCPUs", at, cores)],
+    MemUsage: ["TASK MEM / PEAK", (past, at) => meanAndPeak(past, "MemoryBytes", at, showBytes)],
+  },
+  numbers(past, at) {
+    const [DiskShare, PeakDiskShare] = fullestDisk(past, at);
+    const host = numbersOf(past.Host, ["CPUShare", "MemoryShare"], at);
+    return { ...numbersOf(past, taskFigures, at), ...host, DiskShare, PeakDiskShare };
+  },
+};
+
+export const siteTable: Table<PastRequests> = {
+  read: readPastSite,
+  measured: (past, at) => past.MeasuredSeconds[at] ?? 0,
+  shown: {
+    Requests: ["REQUESTS", (past, at) => String(countOf(past, "RequestsPerSecond", at) ?? unknown)],
+    Rate: ["PER SECOND / PEAK", (past, at) => meanAndPeak(past, "RequestsPerSecond", at, (rate) => rate.toFixed(1))],
+    Errors: ["5XX", errorsText],
+    Latency: ["LATENCY / PEAK", (past, at) => meanAndPeak(past, "ResponseMs", at, (ms) => `${Math.ceil(ms)}ms`)],
+  },
+  numbers: (past, at) => ({
+    ...numbersOf(past, ["RequestsPerSecond", "ErrorsPerSecond", "ResponseMs"], at),
+    RequestCount: countOf(past, "RequestsPerSecond", at),
+    ErrorCount: countOf(past, "ErrorsPerSecond", at),
+  }),
+};
+
+export async function renderPast<Past extends PastPeriods>(
+  { read, measured, shown, numbers }: Table<Past>,
+  objects: readonly { readonly id: string; readonly name: string }[],
+  {
+    client,
+    query,
+    format,
+  }: { readonly client: Client; readonly query: PastQuery; readonly format: string | undefined },
+): Promise<string> {
+  const sorted = objects.toSorted((a, b) => compareNatural(a.name, b.name));
+  const rows = await mapAtMost(sorted, readsAtOnce, async ({ id, name }) => {
+    const past = await read(client, id, query);
+    // Consecutive periods without samples share a row.
+    const starts = [...past.Times.keys()].filter((at) => at === 0 || measured(past, at) + measured(past, at - 1) > 0);
+    return starts.map((at, row) => {
+      const seconds = ((starts[row + 1] ?? past.Times.length) - at) * past.StepSeconds;
+      return {
+        Name: name,
+        Time: new Date((past.Times[at] ?? 0) * 1000).toISOString().replace(".000", ""),
+        Period: durationText(seconds),
+        Measured: measured(past, at) > 0 ? durationText(measured(past, at)) : unknown,
+        ...Object.fromEntries(Object.entries(shown).map(([field, [, textOf]]) => [field, textOf(past, at)])),
+        Seconds: seconds,
+        MeasuredSeconds: measured(past, at),
+        ...numbers(past, at),
+      };
+    });
+  });
+  const fields = ["Name", "Time", "Period", "Measured", ...Object.keys(shown)];
+  const headers = [...fields, ...Object.keys(rows.flat()[0] ?? {})].map((field) => [
+    field,
+    shown[field]?.[0] ?? field.replace(/([a-z])([A-Z])/g, "$1 $2").toUpperCase(),
+  ]);
+  const listing = {
+    typeName: "*formatter.periodContext",
+    headers: Object.fromEntries(headers),
+    table: fields.map((field) => `{{.${field}}}`).join("\t"),
+    quiet: "{{.Name}}",
+    columns: (row: object) =>
+      Object.fromEntries(Object.entries(row).map(([field, value]) => [field, () => value ?? null])),
+  };
+  return renderListing(listing, rows.flat(), { format, quiet: false });
+}
+
+function meanAndPeak<F extends string>(past: PastFigures<F>, figure: F, at: number, show: (value: number) => string) {
+  return pair(past[figure][at], past.Peaks[figure][at], show);
+}
+
+function pair(first: Value, second: Value, show: (value: number) => string): string {
+  return typeof first === "number" && typeof second === "number" ? `${show(first)} / ${show(second)}` : unknown;
+}
+
+function numbersOf<F extends string>(past: PastFigures<F>, figures: readonly F[], at: number): Record<string, Value> {
+  return Object.fromEntries(
+    figures.flatMap((figure) => [
+      [figure, past[figure][at]],
+      [`Peak${figure}`, past.Peaks[figure][at]],
+    ]),
+  );
+}
+
+/** The mean and the highest used share of the disk that was fullest. */
+function fullestDisk({ Disks }: PastNodeUsage, at: number): readonly [Value, Value] {
+  const shares = Disks.flatMap(({ UsedBytes, TotalBytes, Peaks }) => {
+    const total = TotalBytes[at];
+    const peak = (Peaks.UsedBytes[at] ?? 0) / (Peaks.TotalBytes[at] ?? 1);
+    return total ? [[(UsedBytes[at] ?? 0) / total, Math.max(peak, (UsedBytes[at] ?? 0) / total)] as const] : [];
+  });
+  return shares.sort((a, b) => b[1] - a[1])[0] ?? [null, null];
+}
+
+function countOf(past: PastRequests, figure: "RequestsPerSecond" | "ErrorsPerSecond", at: number): Value {
+  const rate = past[figure][at];
+  if (typeof rate !== "number") return null;
+  // A request at the edge of two periods counts partly in each, and a single failure must not vanish.
+  return Math.max(rate > 0 ? 1 : 0, Math.round(rate * (past.MeasuredSeconds[at] ?? 0)));
+}
+
+function errorsText(past: PastRequests, at: number): string {
+  const errors = countOf(past, "ErrorsPerSecond", at);
+  if (!errors) return String(errors ?? unknown);
+  const percent = (100 * errors) / (countOf(past, "RequestsPerSecond", at) ?? errors);
+  return `${errors} (${percent < 0.1 ? "<0.1" : percent.toFixed(1)}%)`;
+}
+
+function durationText(seconds: number): string {
+  const parts = { d: seconds / 86_400, h: (seconds / 3_600) % 24, m: (seconds / 60) % 60, s: seconds % 60 };
+  return Object.entries(parts)
+    .map(([unit, count]) => (count >= 1 ? `${Math.floor(count)}${unit}` : ""))
+    .join("");
+}

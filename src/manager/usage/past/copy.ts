@@ -1,0 +1,224 @@
+// One manager's copy of the history: a directory with a file for each series.
+//
+// The history must not harm the present:
+// 1. No file is synced, and one operation runs at a time, because Raft shares the disk and the thread pool.
+// 2. Nothing here rejects. A failed operation leaves a gap, and the other files are still written.
+// 3. On a nearly full disk, only the last day of a few series stays.
+
+import { type Clock, type Disk, type DiskFile, type Log, messageOf, ProblemLog } from "../../../base/index.js";
+import type { DiskSpace, UsageBlock, UsageCopyAnswer, UsageSamples } from "../../../gen/skep/v1/dispatcher.js";
+import type { LocalUsageCopy, NewRequest } from "../../../model/index.js";
+import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from "./rings.js";
+import { figuresOf, type Kind, kindOf } from "./series.js";
+
+/** In the data directory. */
+const usageFolder = "usage";
+
+/** @limit History: series of usage; a node has about four, a service one, and a site one more */
+const seriesMax = 6_000;
+/** @limit History: free bytes on a manager's disk below which it deletes usage, or 5% of a small disk */
+const freeBytesMin = 512 * 1024 * 1024;
+const freeShareMin = 0.05;
+/** @limit History: series whose last day stays on a nearly full disk */
+const shortSeriesMax = 100;
+/** At most 54 kB, because heartbeats and the statuses of a deploy share the stream. */
+export const blocksPerMessage = 4;
+/** A slow disk drops the samples of further requests. */
+const openRequestsMax = 100;
+const closeWaitMs = 1_000;
+const hourMs = 3_600_000;
+
+export interface UsageCopyModules {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export type CopyRequest = NewRequest<"copyUsage">["value"];
+export type CopyAnswer = Omit<UsageCopyAnswer, "number">;
+
+export class UsageCopy implements LocalUsageCopy {
+  readonly #modules: UsageCopyModules;
+  readonly #writing: ProblemLog;
+  readonly #startedMs: number;
+  /** The monotonic time of each file's last sample, least recent first. */
+  #files: Map<string, number> | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+  #openRequests = 0;
+  /** Set while the disk is nearly full: the space that the deleted history would take again. */
+  #deletedBytes: number | undefined;
+  #sweepMs: number;
+  #isClosed = false;
+
+  constructor(modules: UsageCopyModules) {
+    this.#modules = modules;
+    // @log The usage history of this manager has gaps. The other managers' copies fill them.
+    const messages = { failureMessage: "usage history not accessible", recoveryMessage: "usage history accessible" };
+    this.#writing = new ProblemLog(messages, modules.log);
+    this.#startedMs = modules.clock.monotonic();
+    // A host may boot with a wrong clock, by which all files would have expired.
+    this.#sweepMs = this.#startedMs + hourMs;
+  }
+
+  get isShortOfSpace(): boolean {
+    return this.#deletedBytes !== undefined;
+  }
+
+  async names(): Promise<string[]> {
+    return (await this.#inTurn(async (files) => [...files.keys()])) ?? [];
+  }
+
+  /** A file that is missing or cannot be read is empty. */
+  async read(name: string, kind: Kind): Promise<Slots> {
+    const file = await this.#inTurn(async (files) => (files.has(name) ? this.#read(name, kind) : undefined));
+    return file ?? new Slots(name, kind, fileSlots);
+  }
+
+  async answer({ tick, samples, series, blocks, digests, wantsNames }: CopyRequest): Promise<CopyAnswer> {
+    const empty = { digests: [], blocks: [], names: [], isIncomplete: true };
+    if (this.#openRequests >= openRequestsMax) return empty;
+    this.#openRequests += 1;
+    let isWritten = true;
+    for (const each of samples)
+      isWritten = (await this.#inTurn((files) => this.#add(each, files))) === true && isWritten;
+    if (samples.length > 0 && isWritten) this.#writing.recovered();
+    const kind = kindOf(series);
+    if (kind && blocks.length > 0) await this.#inTurn((files) => this.#merge(series, kind, blocks, tick, files));
+    const file = kind && digests.length > 0 ? await this.read(series, kind) : undefined;
+    const names = wantsNames ? await this.names() : [];
+    this.#openRequests -= 1;
+    if (samples.length > 0 && this.#modules.clock.monotonic() >= this.#sweepMs) void this.#removeExpired(tick);
+    const compared = file && {
+      digests: file.digests(tick),
+      blocks: file.blocksFor(digests, tick).slice(0, blocksPerMessage),
+    };
+    return { ...empty, ...compared, names, isIncomplete: this.isShortOfSpace };
+  }
+
+  diskMeasured({ freeBytes, totalBytes }: DiskSpace): void {
+    const { log } = this.#modules;
+    const neededBytes = Math.min(freeBytesMin, totalBytes * freeShareMin);
+    if (this.#deletedBytes === undefined && freeBytes < neededBytes) {
+      this.#deletedBytes = 0;
+      // @log Free some space. This manager keeps the last day, and then gets the rest back from the other managers.
+      log.warn("disk nearly full, deleting usage history", { freeBytes });
+      void this.#shrink();
+    } else if (this.#deletedBytes !== undefined && freeBytes > 2 * neededBytes + this.#deletedBytes) {
+      this.#deletedBytes = undefined;
+    }
+  }
+
+  /** Writes the last samples, and resolves once no file is open. Later operations do nothing. */
+  async close(): Promise<void> {
+    const { clock } = this.#modules;
+    const untilMs = clock.monotonic() + closeWaitMs;
+    while (this.#openRequests > 0 && clock.monotonic() < untilMs) await this.#inTurn(async () => {});
+    this.#isClosed = true;
+    await this.#queue;
+  }
+
+  /** Undefined: the operation failed. */
+  #inTurn<T>(operation: (files: Map<string, number>) => Promise<T>): Promise<T | undefined> {
+    const result = this.#queue
+      .then(async () => (this.#isClosed ? undefined : operation((this.#files ??= await this.#list()))))
+      .catch((error: unknown) => void this.#writing.failed({ error: messageOf(error) }));
+    this.#queue = result;
+    return result;
+  }
+
+  async #list(): Promise<Map<string, number>> {
+    const names = await this.#modules.disk.list(usageFolder);
+    return new Map(names.filter(kindOf).map((name) => [name, -Infinity]));
+  }
+
+  #read(name: string, kind: Kind): Promise<Slots> {
+    return this.#withFile(name, false, async (file) => {
+      return new Slots(name, kind, fileSlots, await file.read(fileSlots * slotBytesOf(kind), 0));
+    });
+  }
+
+  async #add({ series, ticks, values }: UsageSamples, files: Map<string, number>): Promise<boolean> {
+    const kind = kindOf(series);
+    if (kind === undefined || !(await this.#makeRoomFor(series, files))) return true;
+    const width = figuresOf[kind].length;
+    const slotBytes = slotBytesOf(kind);
+    files.delete(series);
+    files.set(series, this.#modules.clock.monotonic());
+    await this.#withFile(series, true, async (file) => {
+      for (const ring of this.isShortOfSpace ? [minuteRing] : [minuteRing, monthRing]) {
+        for (const position of new Set(ticks.map((tick) => positionOf(ring, tick)))) {
+          const slot = new Slots(series, kind, 1, await file.read(slotBytes, position * slotBytes));
+          for (const [at, tick] of ticks.entries())
+            if (positionOf(ring, tick) === position) slot.add(ring, tick, values.slice(at * width, (at + 1) * width));
+          await file.write(slot.bytes, position * slotBytes);
+        }
+      }
+    });
+    return true;
+  }
+
+  async #merge(name: string, kind: Kind, blocks: readonly UsageBlock[], tick: number, files: Map<string, number>) {
+    if (this.isShortOfSpace || (!files.has(name) && files.size >= seriesMax)) return;
+    files.set(name, files.get(name) ?? -Infinity);
+    await this.#withFile(name, true, async (file) => {
+      const own = new Slots(name, kind, fileSlots, await file.read(fileSlots * slotBytesOf(kind), 0));
+      for (const { index, slots } of own.merge(blocks, tick)) await file.write(slots, index * slots.length);
+    });
+  }
+
+  /** At the limit, a new series replaces the one that has been idle for longest. */
+  async #makeRoomFor(name: string, files: Map<string, number>): Promise<boolean> {
+    if (files.has(name) || files.size < (this.isShortOfSpace ? shortSeriesMax : seriesMax)) return true;
+    const [[oldest, writtenMs] = ["", Infinity]] = files;
+    // After a start, a file that is still in use has had no sample yet.
+    if (Math.max(writtenMs, this.#startedMs) > this.#modules.clock.monotonic() - hourMs) return false;
+    await this.#remove(oldest, files);
+    return true;
+  }
+
+  async #removeExpired(tick: number): Promise<void> {
+    const nowMs = this.#modules.clock.monotonic();
+    this.#sweepMs = nowMs + 24 * hourMs;
+    for (const name of await this.names()) {
+      await this.#inTurn(async (files) => {
+        const kind = kindOf(name);
+        const isIdle = (files.get(name) ?? nowMs) < nowMs - hourMs;
+        if (kind && isIdle && (await this.#read(name, kind)).isExpired(tick)) await this.#remove(name, files);
+      });
+    }
+  }
+
+  /** The names sort disks and hosts first, which show why the disk is full. */
+  async #shrink(): Promise<void> {
+    for (const [at, name] of (await this.names()).sort().entries()) {
+      await this.#inTurn(async (files) => {
+        if (this.#deletedBytes === undefined) return;
+        const slotBytes = slotBytesOf(kindOf(name) ?? "site");
+        this.#deletedBytes += fileSlots * slotBytes;
+        if (at >= shortSeriesMax) await this.#remove(name, files);
+        else await this.#withFile(name, false, (file) => file.truncate(minuteRing.slots * slotBytes));
+      });
+    }
+  }
+
+  async #remove(name: string, files: Map<string, number>): Promise<void> {
+    await this.#modules.disk.remove(`${usageFolder}/${name}`);
+    files.delete(name);
+  }
+
+  async #withFile<T>(name: string, create: boolean, use: (file: DiskFile) => Promise<T>): Promise<T> {
+    const { disk } = this.#modules;
+    const path = `${usageFolder}/${name}`;
+    // A user may delete the directory at any time.
+    const file = await disk.open(path, { create }).catch(async (error: unknown) => {
+      if (!create) throw error;
+      await disk.makeFolder(usageFolder);
+      return disk.open(path, { create });
+    });
+    try {
+      return await use(file);
+    } finally {
+      await file.close();
+    }
+  }
+}
