@@ -48,6 +48,8 @@ export class History {
     const hasChanged = !isSameRelease(services, this.#own(before));
     const isDeploy = verb === "up" || verb === "deploy" || verb === "create" || verb === "scale";
     if (isDryRun) return;
+    const goesDown = verb === "down" && command.names.length === 0 && Object.keys(services).length === 0;
+    this.#isDown ||= goesDown && exit === 0;
     // A release also has the migrations and the replicas, which this model leaves out.
     const replicas = [before, after].map((seen) => seen.services["shop_api"]?.replicas ?? 1);
     const hasOtherChange =
@@ -60,11 +62,13 @@ export class History {
     // A command that names some services, and changes none, makes no release of another service's manual change.
     if (isDeploy && command.names.length > 0 && !hasChanged && this.#hasDrifted) return this.#forget();
     if (isDeploy && this.#rejoins(verb, services)) return;
+    // Without the last release, the model cannot tell whether these services rejoin it.
+    if (isDeploy && this.#isDown && !this.#released && command.names.length > 0) return;
     if (isDeploy || verb === "rollback") return this.#noteRelease(verb, services);
     if (verb === "run") return void (this.#hasDrifted ||= hasChanged);
-    if (verb === "down" && command.names.length === 0 && Object.keys(services).length === 0) this.#isDown = true;
-    else if (hasChanged && this.#released && isSameRelease(services, this.#released)) this.#forget();
-    else if (hasChanged) this.#noteDrift("a manual change", services);
+    if (goesDown || !hasChanged) return;
+    if (this.#released && isSameRelease(services, this.#released)) this.#forget();
+    else this.#noteDrift("a manual change", services);
   }
 
   /** After `down`, services that return as they were make no release. The project counts as down until all are back. */

@@ -7,6 +7,8 @@ export interface Intent {
   readonly verdict: "succeeds" | "is refused" | "either";
   /** A failure may come after other services have changed. It leaves `api` as it is. */
   readonly mayFailLate?: boolean;
+  /** Only a sidecar without its owner fails. As in Compose, `api` then gets what the command asks for. */
+  readonly sparesApi?: boolean;
   /** By full name. Every other service must stay as it is. */
   readonly fates: Readonly<Record<string, Fate>>;
 }
@@ -185,6 +187,7 @@ function stateIntent(situation: Situation): Intent | undefined {
   return {
     verdict: fails || lacksOwner ? "is refused" : isOpen ? "either" : "succeeds",
     mayFailLate: fails || mayFail || lacksOwner,
+    sparesApi: lacksOwner && !fails && !mayFail,
     fates: {
       // As in Compose, `network_mode: service:vpn` is a dependency with `restart: true`.
       ...(followsOwner && fatesOf(members.filter(isSidecar), () => ({ isStopped: isByName ? "either" : false }))),

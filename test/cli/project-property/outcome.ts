@@ -43,7 +43,8 @@ function* lateFailureViolations(transition: Transition): Iterable<Violation> {
   const { intent, before, after } = transition;
   for (const name of new Set([before.services, after.services].flatMap(Object.keys))) {
     const isRestarted = intent.fates[name]?.restarts && !before.services[name]?.isStopped;
-    if (!intent.fates[name] || (name === "shop_api" && !isRestarted))
+    if (name === "shop_api" && intent.sparesApi) yield* fateViolations(name, intent.fates[name], transition);
+    else if (!intent.fates[name] || (name === "shop_api" && !isRestarted))
       yield* fateViolations(name, undefined, transition);
     yield* containerViolations(name, after);
   }
