@@ -299,7 +299,7 @@ export const rows = {
     },
   },
   "volume-split": {
-    says: "Replicas wrote their own copies of the volume data on h3.",
+    says: "Former replicas or other containers wrote their own copies of the volume data on h3.",
     cause(scene) {
       scene.tx.put("node", Node.fromPartial({ id: "third", description: { hostname: "h3" } }));
       putData(scene, { stale: ["third"], split: ["third"] });

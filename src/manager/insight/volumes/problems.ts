@@ -143,10 +143,13 @@ export const splitVolumeKinds = {
       const [only] = services.filter(
         (service) => isBindFolder(Name) && nodesWriting(view, service.id, Name).length > 0,
       );
+      // The row also lists a copy that somebody else has made, and one replica cannot have written a second copy.
+      const hasReplicas = services.some((service) => !hasOneSlot(specOf(view, service)));
+      const writers = hasReplicas ? "Replicas" : "Former replicas or other containers";
       const message =
         only && hasOneSlot(specOf(view, only))
           ? `${only.name} runs without the files that tasks wrote to the ${dataName(Name)} on ${hostnames}.`
-          : `Replicas wrote their own copies of the ${dataName(Name)} on ${hostnames}. The tasks do not see those files.`;
+          : `${writers} wrote their own copies of the ${dataName(Name)} on ${hostnames}. The tasks do not see those files.`;
       return {
         severity: "warning",
         message,

@@ -60,6 +60,8 @@ export class Move {
   /** The named volumes of which the target may have a copy before the last pass. */
   #present: ReadonlySet<string> = new Set();
   #isPreparing = false;
+  /** Whether this leader, or one before it, may have begun the last pass. */
+  #mayHaveInstalled: boolean;
   /** How often the source or the target went down, and since when one of them is down now. */
   #outages = 0;
   #downSinceMs: number | undefined;
@@ -72,6 +74,7 @@ export class Move {
     this.#names = volumes.map(({ id }) => id);
     this.#copied = outermost(volumes).map(({ id }) => id);
     this.#move = move;
+    this.#mayHaveInstalled = move.phase === MovePhase.SWITCHING;
     this.#modules = modules;
     this.#signal = signal;
     this.#copying = childController(signal);
@@ -97,6 +100,7 @@ export class Move {
       (cause: unknown) => ({ cause }),
     );
     this.#copying.abort(new Error("the move ended"));
+    if (error && this.#mayHaveInstalled) await this.#findInstalled();
     this.#signal.throwIfAborted();
     const result = await this.#modules.writer.update((tx) => this.#end(tx, error));
     if (result === "moved") {
@@ -108,6 +112,19 @@ export class Move {
     else log.info("volume move abandoned", facts);
     for (const volume of this.#copied) await this.#modules.copier.discard(this.#order(volume), this.#signal);
     return result;
+  }
+
+  /**
+   * Asks the target, because an installation's response may be lost, or may have gone to an earlier leader. A copy that
+   * the row does not list would later count as one with writes of its own. A silent target may have them all.
+   */
+  async #findInstalled(): Promise<void> {
+    const names = this.#copied.filter((name) => !isBindFolder(name));
+    if (names.length === 0) return;
+    const [answer] = await this.#modules.volumes.list({ names, nodeIds: [this.#move.to] });
+    // No container has used a copy of this move.
+    const found = answer?.copies?.flatMap(({ name, containers }) => (containers.length === 0 ? name : []));
+    for (const name of found ?? names) this.#installed.add(name);
   }
 
   /** Ends the copying early if the rows say that it is useless. */
@@ -231,6 +248,7 @@ export class Move {
   }
 
   async #pass(isFinal: boolean): Promise<void> {
+    this.#mayHaveInstalled ||= isFinal;
     for (const volume of this.#copied) {
       await this.#copy(volume, isFinal);
       if (isFinal) this.#installed.add(volume);
