@@ -296,6 +296,8 @@ export interface Operations {
 
   /** Shows what draining the node would do. */
   "GET /nodes/{id}/drain-plan": { answer: api.DrainPlan };
+  /** Shows what must still happen before the node's host can be switched off. */
+  "GET /nodes/{id}/drain": { answer: api.DrainStatus };
   /** Shows what updating the node would do. */
   "POST /nodes/{id}/plan": { body: api.NodeSpec; answer: api.DrainPlan };
   /** Lists the rebalance status of services. */

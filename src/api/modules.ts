@@ -6,6 +6,7 @@ import {
   type BackupList,
   type Convergence,
   type DrainPlan,
+  type DrainStatus,
   type Explanation,
   type KeptGeneration,
   type LostVolume,
@@ -112,6 +113,7 @@ export interface NetworkInterface {
 /** Explains why a service is not as asked, and what a change would do. It only reads the applied state. */
 export interface Insight {
   runStatus(view: View, job: Service, nowMs: number): RunStatus;
+  drainStatus(control: Control, facts: { view: View; node: Node; moves: VolumeMoves; nowMs: number }): DrainStatus;
   convergence(view: View, service: Service, nowMs: number): Convergence;
   /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;

@@ -143,6 +143,22 @@ export interface DrainPlan extends PlannedData {
   readonly LeftOut: number;
 }
 
+export interface DrainStatus {
+  readonly IsDrained: boolean;
+  /** A drained node's host can be switched off once no step is blocked or waiting. */
+  readonly Steps: readonly DrainStep[];
+  readonly LeftOut: number;
+}
+
+export interface DrainStep {
+  /** `stays`: a volume or a replica does not leave the node, but no service depends on it. */
+  readonly State: "blocked" | "waiting" | "stays";
+  readonly Message: string;
+  /** The current pass of a volume's move. */
+  readonly DoneBytes?: number;
+  readonly TotalBytes?: number;
+}
+
 export interface DrainedService {
   readonly Name: string;
   /** Tasks of a global service, or of a job that runs at most once. They stop without a replacement. */

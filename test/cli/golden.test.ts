@@ -125,6 +125,7 @@ const ours: Readonly<Record<string, readonly string[]>> = {
     "--disallow list Revoke these kinds of host access, and stop the tasks that use them",
     "--move-directories Let the drain also move the directories of bind mounts, and rename their old copies",
     "--plan Show what would happen to tasks and data, without doing it",
+    "--wait Wait until the drained node's host can be switched off, or fail with the reason",
     "--drain-timeout duration Maximum time that a drain keeps start-first tasks running while their replacements start (ns|us|ms|s|m|h) (default 10m)",
   ],
   service: [

@@ -38,6 +38,7 @@ import { type ApiResponse, jsonText } from "../http.js";
 import { leftFilesOf } from "../left-files.js";
 import { seesService, viewWithPublicErrors } from "../redact/sight.js";
 import { atLeader, type Route } from "../route.js";
+import { leaderPart } from "../to-leader.js";
 import { validateServiceData } from "../volumes/validation.js";
 
 export const insightRoutes: readonly Route[] = [
@@ -46,6 +47,7 @@ export const insightRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/services/plan", ["plan", "service", "deploy", plansService], plan),
   atLeader("POST", "/skep/v1/stacks/plan", ["plan", "stack", "deploy", plansStack], planStack),
   atLeader("GET", "/skep/v1/nodes/{id}/drain-plan", ["plan", "node", "view"], planDrain),
+  atLeader("GET", "/skep/v1/nodes/{id}/drain", ["read", "node", "view"], drainStatus),
   atLeader("POST", "/skep/v1/nodes/{id}/plan", ["plan", "node", "view"], (call) =>
     planNode(call, decodeNodeSpec(readBody(call.request, "NodeSpec"))),
   ),
@@ -149,6 +151,14 @@ function warningsOf(request: ServiceRequest | undefined): readonly string[] {
 
 function answerOf({ plan, before, after }: Planned, found: readonly string[]): Plan {
   return { ...plan, Warnings: [...found, ...plan.Warnings], Changes: changes(before, after) };
+}
+
+async function drainStatus(call: LeaderCall): Promise<ApiResponse> {
+  const { control, id, shared } = call;
+  const insight = await shared.modules.insight();
+  const view = viewWithPublicErrors(call);
+  const facts = { view, node: findNode(view, id), moves: leaderPart(call, "mover"), nowMs: shared.modules.clock.now() };
+  return jsonText(toJson(insight.drainStatus(control, facts)));
 }
 
 function planDrain(call: LeaderCall): Promise<ApiResponse> {

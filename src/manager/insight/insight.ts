@@ -4,6 +4,7 @@ import type { ProblemFilter } from "../../docker/index.js";
 import type { View } from "../../store/index.js";
 import { type Control, type ServiceRequest, type StackRequest } from "../control/index.js";
 import { listBackups } from "./backups/backups.js";
+import { drainStatus } from "./drain-status.js";
 import { explain } from "./explain/explain.js";
 import { outputsOf } from "./explain/output.js";
 import { runStatusOf } from "./one-off.js";
@@ -25,6 +26,7 @@ export function createInsight(turn: Turn) {
   return {
     convergence: convergenceWithWarnings,
     explain,
+    drainStatus,
     releaseEvaluator,
     runStatus: runStatusOf,
     siteHistory,

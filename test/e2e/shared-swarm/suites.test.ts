@@ -6,6 +6,7 @@ import "./compose-starts.js";
 import "./compose-tools.js";
 import "./deployer.js";
 import "./directory-owner.js";
+import "./drain-wait.js";
 import "./front-door.js";
 import "./host-access.js";
 import "./link-local-firewall.js";

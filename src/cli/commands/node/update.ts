@@ -19,6 +19,7 @@ import { type Flag, type FlagValues, flag } from "../../flags/flag.js";
 import { keyValues } from "../../flags/pairs.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { availabilities } from "../../flags/swarm.js";
+import { checkDrain, waitForDrain } from "./drain-wait.js";
 
 const flags = {
   allow: accessKinds(`Allow tasks on the node to use these kinds of host access (${allowances.join(", ")}, all)`),
@@ -33,6 +34,7 @@ const flags = {
   "move-directories": toggle("Let the drain also move the directories of bind mounts, and rename their old copies"),
   plan: toggle("Show what would happen to tasks and data, without doing it"),
   role: oneOf(["worker", "manager"], 'Role of the node ("worker", "manager")'),
+  wait: toggle("Wait until the drained node's host can be switched off, or fail with the reason"),
 };
 
 export const update = verb({
@@ -40,7 +42,10 @@ export const update = verb({
   use: "[OPTIONS] NODE",
   about: "Update a node",
   examples: [
-    { about: "Move all tasks off a node before maintenance", command: "skep node update --availability drain node2" },
+    {
+      about: "Move all tasks and volumes off a node before you switch it off",
+      command: "skep node update --availability drain --wait node2",
+    },
     {
       about: "Replace a host: also move directories such as ./data",
       command: "skep node update --availability drain --move-directories node2",
@@ -52,19 +57,23 @@ export const update = verb({
   offers: { names: ["node"] },
   flags,
   async run({ flags: given, args: [name = ""], client, io }) {
+    const context = { client, io };
     const node = await client.get<Node>(`/nodes/${segment(name)}`);
     const spec = changedSpec(node.Spec, given);
     if (given["move-directories"] && spec.Availability !== "drain")
       throw new CliError("--move-directories needs --availability drain");
+    if (given.wait && spec.Availability !== "drain") throw new CliError("--wait needs --availability drain");
     if (given.plan === true) {
       const plan = await fetchNodePlan(client, node, spec).catch(needsNewerManagers("node update --plan"));
       io.stdout.write(planText(node, spec, plan));
       return;
     }
+    if (given.wait) await checkDrain(name, node, spec, context);
     const notes = await dataNotes(client, node, spec);
     await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
     for (const note of notes) io.stderr.write(`${note}\n`);
     io.stdout.write(`${name}\n`);
+    if (given.wait) await waitForDrain(name, node, context);
   },
 });
 

@@ -16,6 +16,6 @@
  * delays their replacements, according to store/volumes/moves.ts.
  */
 export { askForMoves, type MoveFacts, noFacts } from "./facts.js";
-export { type Group, groupToMove, isLive } from "./group.js";
+export { type Group, groupToMove, isLive, mustLeave } from "./group.js";
 export { Mover } from "./mover.js";
 export { nodeBlocker, plannedMove, rankedNodes } from "./target.js";
