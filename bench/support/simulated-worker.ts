@@ -8,7 +8,7 @@ import { Agent } from "../../src/worker/agent/agent.js";
 import { describeNode } from "../../src/worker/agent/description.js";
 import { Reporter } from "../../src/worker/agent/reporter.js";
 import { LogReaders } from "../../src/worker/logs/index.js";
-import type { WorkerModules, WorkerOptions } from "../../src/worker/worker.js";
+import type { WorkerModules, WorkerOptions } from "../../src/worker/worker-modules.js";
 
 const containerId = "c".repeat(64);
 

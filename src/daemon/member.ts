@@ -259,6 +259,11 @@ export class Member {
     return { local: "active", nodeId, nodeAddr, manager, managers, ...error };
   }
 
+  /** Lets the open requests finish, because the machine goes down. */
+  prepareShutdown(): Promise<void> {
+    return this.#worker.prepareShutdown();
+  }
+
   /**
    * Tells the leader why the node goes, and hands over leadership, so that others answer from then on. Call it before
    * `stop`.

@@ -219,12 +219,15 @@ class Daemon {
     // @log The daemon exits with code 70. If this recurs, check the preceding log line.
     if (ended instanceof Error) this.#log.error("fatal error, daemon exiting", { error: ended.message });
     else this.#log.info("daemon stopping", { signal: ended });
+    const isMachineStopping = ended === hostShutdownSignal || (await machineIsStopping());
+    // This has its own timeout.
+    if (isMachineStopping) await node.member?.prepareShutdown();
     const stopTimer = setTimeout(() => {
       // @log The daemon exited after the 15 s timeout. Containers keep running.
       this.#log.error("daemon shutdown timed out", { boundMs: stopTimeoutMs });
       process.exit(exitCodes.fatal);
     }, stopTimeoutMs);
-    await this.#shutDown(ended === hostShutdownSignal || (await machineIsStopping()));
+    await this.#shutDown(isMachineStopping);
     await resumed;
     clearTimeout(stopTimer);
     this.#log.info("daemon stopped");

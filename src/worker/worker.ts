@@ -1,38 +1,33 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
-import { type Environment, millis } from "../base/index.js";
-import type { Engine } from "../engine/index.js";
-import { GoodbyeReason, type MigrationState, type SessionState } from "../gen/skep/v1/dispatcher.js";
+import { millis } from "../base/index.js";
+import { GoodbyeReason, type MigrationState } from "../gen/skep/v1/dispatcher.js";
 import { type NodeDescription, TaskState } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import { lostAddressIn, type NetworkAttacher, type NetworkFault, networkFaultsIn, slackMsOf } from "../model/index.js";
-import { Agent, type AgentOptions } from "./agent/agent.js";
-import { type DaemonFacts, describeNode } from "./agent/description.js";
+import { Agent } from "./agent/agent.js";
+import { describeNode } from "./agent/description.js";
 import { LeaderContact } from "./agent/leader-contact.js";
 import { Reporter } from "./agent/reporter.js";
 import { requestHandlers } from "./agent/requests.js";
-import type { Connection } from "./agent/session.js";
+import { Availability } from "./availability.js";
 import { DumpLoader } from "./backups/dump-loader.js";
-import type { ApiSocket } from "./container/api-socket.js";
 import { sweepCheckContainers } from "./container/check-containers.js";
-import { DiskWatch, type DiskWatchModules } from "./disks.js";
+import { DiskWatch } from "./disks.js";
 import { EngineWatch } from "./engine-watch.js";
 import { type AwaitingClient, ExecRun } from "./exec.js";
-import type { WorkerHost } from "./host-modules.js";
 import { ImageCollector } from "./images/collector.js";
 import { FailedLogs, LogReaders } from "./logs/index.js";
-import type { DataPath } from "./network/index.js";
 import { Attachments, Networks, NodeLocalNetworks, PortListeners, Warnings } from "./network/index.js";
 import { ProjectFiles } from "./project-files/project-files.js";
 import { RebootWatch } from "./reboot-watch.js";
 import { SiteFirewall } from "./sites/firewall.js";
 import { HalfClosed } from "./sites/half-closed.js";
 import { Sites } from "./sites/sites.js";
-import type { LocalState } from "./state.js";
 import type { Leftover } from "./tasks/other-containers.js";
 import { setHold } from "./tasks/requests.js";
 import type { TaskSummary } from "./tasks/summary.js";
-import { Tasks, type TasksOptions } from "./tasks/tasks.js";
+import { Tasks } from "./tasks/tasks.js";
 import { Visitors } from "./tasks/visitors.js";
 import { exposeUsage } from "./usage/metrics.js";
 import { UsageSampler } from "./usage/sampler.js";
@@ -40,39 +35,7 @@ import { AnonymousKeeper } from "./volumes/anonymous/keeper.js";
 import { NewerCopies } from "./volumes/newer-copies.js";
 import type { Pause } from "./volumes/quiesced.js";
 import { TransferJobs } from "./volumes/transfer/jobs.js";
-import type { StartBlocker } from "./volumes/write-gate.js";
-
-export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions {
-  /** The boot in which the node last had a session, if that is known. */
-  readonly sessionBootId?: string | undefined;
-  /** The maximum number of creates and starts at once. Absent: it depends on the engine's processors. */
-  readonly startsMax?: number;
-}
-
-export interface WorkerModules extends Environment, Partial<WorkerHost>, Pick<DiskWatchModules, "usageCopy"> {
-  readonly engine: Engine;
-  readonly dataPath?: () => DataPath;
-  /** The addresses at which this node has reached a manager. */
-  readonly managerHosts?: (nodeId: string) => readonly string[];
-  /** Why the manager on this host lets no task that writes data start. */
-  readonly dataHold?: () => StartBlocker | undefined;
-  readonly state: LocalState;
-  readonly apiSocket?: ApiSocket | undefined;
-  /**
-   * Opens a stream to the manager that most likely leads; rejects with a clear error. Ends when the signal is aborted.
-   */
-  readonly connect: (signal: AbortSignal, timeoutFactor: number) => Promise<Connection>;
-  /** The daemon's part of the node's description, read for every session. */
-  readonly daemonFacts: () => DaemonFacts;
-  /** The cluster's state from the leader: this node's row, the managers, the root certificate. */
-  readonly stateChanged: (state: SessionState) => void;
-  /** A manager that does not lead names the leader; empty: it knows none. */
-  readonly leaderIs: (addr: string) => void;
-  /** The node was removed from the cluster and its containers are gone. */
-  readonly removed: (message: string) => void;
-  /** The leader refused this host as a duplicate. Later workers must get the message as `duplicateError`. */
-  readonly duplicated?: (message: string) => void;
-}
+import type { WorkerModules, WorkerOptions } from "./worker-modules.js";
 
 export class Worker {
   readonly #modules: WorkerModules;
@@ -95,6 +58,7 @@ export class Worker {
   readonly #anonymous: AnonymousKeeper | undefined;
   readonly #newerCopies: NewerCopies;
   readonly #agent: Agent;
+  readonly #availability: Availability;
   readonly #usage: UsageSampler;
   readonly #awaitingClient: AwaitingClient = new Map();
   readonly #duplicateError: string | undefined;
@@ -232,6 +196,8 @@ export class Worker {
       projectFiles,
     });
     this.#transfers = new TransferJobs({ ...modules, nodeId: options.nodeId, loader, quiesced: this.#tasks.quiesced });
+    const parts = { engineWatch: this.#engineWatch, tasks: this.#tasks, networks: this.#networks, sites: this.#sites };
+    this.#availability = new Availability({ ...modules, ...parts, report: () => this.#agent.reportEngine() });
     this.#agent = new Agent(options, {
       ...modules,
       contact,
@@ -262,7 +228,7 @@ export class Worker {
       reporter: this.#reporter,
       known: () => this.#tasks.known,
       describe: () => this.#describe(),
-      engineHealth: () => this.#engineWatch.health,
+      engineHealth: () => this.#availability.health,
       diskReport: () => this.#diskWatch.report,
       networks: this.#networks,
       stateChanged: (state) => {
@@ -374,6 +340,7 @@ export class Worker {
       this.#engineWatch.run(signal),
       this.#engineWatch.firstCheck.then(() => this.#diskWatch.run(signal)),
       this.#rebootWatch.run(signal),
+      this.#availability.run(signal),
       this.#dockerGuard.run(signal),
       this.#imageCollector?.run(signal),
       this.#imageCollector?.tags.followPulls(signal),
@@ -399,6 +366,11 @@ export class Worker {
    */
   restarting(): Promise<void> {
     return this.#agent.goodbye(GoodbyeReason.RESTART);
+  }
+
+  /** Lets the open requests finish, because the machine goes down. Call it before `leaving`. */
+  prepareShutdown(): Promise<void> {
+    return this.#availability.prepareShutdown();
   }
 
   /** Tells the leader that the machine goes down or the node leaves, so that it replaces the tasks at once. */
@@ -470,7 +442,7 @@ export class Worker {
       this.#tasks.engineBack();
       this.#networks.engineBack();
     }
-    this.#agent.reportEngine();
+    this.#availability.engineChanged();
   }
 
   /** member → duplicate: the tunnel ends first, because it takes the other host's traffic. Volumes stay. */

@@ -48,7 +48,9 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
     ...(manager &&
       view?.cluster && {
         Swarm: swarmSummary(view, manager),
-        Tasks: summarizeTasks(view.table("task").all(), failuresIn(view, modules.clock.now())),
+        Tasks: summarizeTasks(view.table("task").all(), failuresIn(view, modules.clock.now()), [
+          ...view.table("node").all(),
+        ]),
       }),
     ...(data && { Data: data.summary }),
     ...(AdminSockets.length > 0 && { AdminSockets }),

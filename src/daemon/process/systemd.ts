@@ -4,7 +4,7 @@ import { runProgram } from "../../base/host/index.js";
 
 /** Without its notice, systemd ends a daemon that has started well. A booting machine may need seconds for a program. */
 const startNoticeMs = 30_000;
-/** For each of the two programs of a stop, which must fit into the daemon's time to stop. */
+/** For each of the two programs of a stop, which must fit into the unit's time to stop. */
 const stopCommandMs = 4_000;
 
 /** Tells systemd the state of the service, or how many more µs its start may take. Does nothing outside of systemd. */

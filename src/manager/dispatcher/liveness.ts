@@ -17,6 +17,7 @@ import {
   restartAnnounced,
   restartingFromStatus,
   withDiskFault,
+  withTasksEnding,
 } from "./presence.js";
 
 /** A node is lost after this many heartbeat periods without a beat. */
@@ -46,6 +47,7 @@ export class Liveness {
   readonly origins = new Map<string, string>();
   readonly #nodes = new Map<string, Presence>();
   readonly #diskFaults = new Map<string, string>();
+  readonly #healths = new Map<string, EngineHealth | undefined>();
   /** The time at which the last expected node came. */
   #lastArrivalMs = Number.NEGATIVE_INFINITY;
   /** No node is lost before this time, because the agents are looking for this leader again. */
@@ -84,6 +86,7 @@ export class Liveness {
     const usualMs = graceBeats * periodMs;
     const wasSilent = before?.kind === "lost" && before.isSilent;
     const graceMs = wasSilent ? this.#longGraceMs(usualMs) : usualMs + this.#spreadMs();
+    this.#healths.set(nodeId, engine);
     this.#nodes.set(nodeId, present(nowMs, graceMs, engineOutage(engine, nowMs, periodMs)));
   }
 
@@ -103,6 +106,7 @@ export class Liveness {
   }
 
   engine(nodeId: string, nowMs: number, health: EngineHealth, periodMs: number): void {
+    this.#healths.set(nodeId, health);
     const before = this.#nodes.get(nodeId);
     if (before?.kind === "present")
       this.#nodes.set(nodeId, { ...before, engine: engineOutage(health, nowMs, periodMs) });
@@ -131,6 +135,7 @@ export class Liveness {
   forget(nodeId: string): void {
     this.#nodes.delete(nodeId);
     this.#diskFaults.delete(nodeId);
+    this.#healths.delete(nodeId);
     this.diskSpaces.delete(nodeId);
     this.origins.delete(nodeId);
     this.clocks.forget(nodeId);
@@ -140,7 +145,8 @@ export class Liveness {
   condition(nodeId: string, nowMs: number): NodeCondition | undefined {
     const presence = this.#nodes.get(nodeId);
     const condition = presence && conditionOf(presence, nowMs);
-    return condition && withDiskFault(condition, this.#diskFaults.get(nodeId));
+    const health = presence?.kind === "present" ? this.#healths.get(nodeId) : undefined;
+    return condition && withDiskFault(withTasksEnding(condition, health), this.#diskFaults.get(nodeId));
   }
 
   /** Delays deadlines. This leader was stalled for `stallMs`, so the nodes' messages of that time are still unread. */

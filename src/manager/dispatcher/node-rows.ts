@@ -3,7 +3,7 @@
 import { wallTime } from "../../base/index.js";
 import { type Node, type NodeDescription, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
 import { deepEqual, diskBounds } from "../../model/index.js";
-import { asStored, type LoopModules, type View } from "../../store/index.js";
+import { asStored, type LoopModules, mayWrite, type View } from "../../store/index.js";
 import { withClockOffset } from "./clock-offsets.js";
 import { withDiskPressure } from "./disk-pressure.js";
 import type { Liveness } from "./liveness.js";
@@ -86,7 +86,9 @@ export class NodeRows {
 
   #status(view: View, node: Node, condition: NodeCondition | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
-    const evaluated = condition ? withCondition(node.status, condition, now) : node.status;
+    // A field that the store omits would leave the row stale for ever.
+    const omitted = !mayWrite(view, "node.status.hasInterruptedTasks") && { hasInterruptedTasks: undefined };
+    const evaluated = condition ? withCondition(node.status, { ...condition, ...omitted }, now) : node.status;
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;
     const bounds = diskBounds(view.cluster?.spec?.diskLimit);
@@ -102,7 +104,7 @@ export class NodeRows {
     // @log The node missed 3 heartbeats, or its engine did not respond for 15 s. Skep starts replacements, and stops
     // each old task once its replacement runs.
     if (state === NodeState.DOWN) this.#modules.log.warn("node down", { node: nodeId, ...reason });
-    // @log The daemon is restarting or too old, its engine is not responding, or a disk is unusable. The node keeps its
+    // @log The host is shutting down, the daemon is restarting or too old, its engine is not responding, or a disk is unusable. The node keeps its
     // tasks but gets no new ones.
     else if (suspended) this.#modules.log.warn("node suspended", { node: nodeId, ...reason });
     else this.#modules.log.info("node ready", { node: nodeId, ...reason });

@@ -20,6 +20,7 @@ export const engineGraceMs = 15_000;
 /** Docker's text for a node that fell silent. */
 export const heartbeatFailure = "heartbeat failure";
 const leftMessage = "node is shutting down or leaving the swarm";
+const shutdownMessage = "host is shutting down";
 const faultLengthMax = 1_000;
 
 /** All times are monotonic milliseconds of this leader. */
@@ -74,6 +75,8 @@ export interface NodeCondition {
   readonly hasLeft?: true;
   readonly isMassFailure?: true;
   readonly isRestarting?: true;
+  readonly isShuttingDown?: true;
+  readonly hasInterruptedTasks?: true | undefined;
   readonly isTooOld?: true;
 }
 
@@ -196,6 +199,13 @@ function engineCondition({ downAtMs, error }: EngineOutage, nowMs: number): Node
   return { ...ready(message), suspended: true };
 }
 
+/** Adds what a connected node has said about the end of its containers. */
+export function withTasksEnding(condition: NodeCondition, health: EngineHealth | undefined): NodeCondition {
+  if (condition.state !== NodeState.READY) return condition;
+  if (health?.isShuttingDown) return { ...ready(shutdownMessage), suspended: true, isShuttingDown: true };
+  return health?.hasInterruptedTasks ? { ...condition, hasInterruptedTasks: true } : condition;
+}
+
 /** Adds a disk's fault to a condition. A node that cannot use a disk keeps its tasks, and gets no new tasks. */
 export function withDiskFault(condition: NodeCondition, fault: string | undefined): NodeCondition {
   // The message that an earlier leader stored for a restart may already name the fault.
@@ -215,9 +225,11 @@ function ready(message: string): NodeCondition {
  * last.
  */
 export function withCondition(status: NodeStatus | undefined, condition: NodeCondition, now: WallTime): NodeStatus {
-  const { state, message, suspended, diskFault } = condition;
-  if (status?.state === state && status.message === message && status.suspended === suspended)
-    return deepEqual(status.diskFault, diskFault) ? status : { ...status, diskFault };
+  const { state, message, suspended, diskFault, hasInterruptedTasks } = condition;
+  if (status?.state === state && status.message === message && status.suspended === suspended) {
+    const isSame = deepEqual(status.diskFault, diskFault) && status.hasInterruptedTasks === hasInterruptedTasks;
+    return isSame ? status : { ...status, diskFault, hasInterruptedTasks };
+  }
   return {
     ...condition,
     addr: status?.addr ?? "",

@@ -2,7 +2,7 @@
 
 import { getOrInsert, millis } from "../../base/index.js";
 import { countFailing, type TasksSummary } from "../../docker/index.js";
-import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
+import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { isActive, shownState } from "../../model/index.js";
 import { type View } from "../../store/index.js";
 import { type Failures } from "./explain/failures.js";
@@ -14,8 +14,15 @@ interface WaitCounter {
   oldestMs: number;
 }
 
-/** Passes over the rows once and looks nothing up, so it is cheap with many tasks. */
-export function summarizeTasks(tasks: Iterable<Task>, failed: readonly Failures[]): TasksSummary {
+/** Passes over the rows once, so it is cheap with many tasks. A task that its engine has interrupted is pending. */
+export function summarizeTasks(
+  tasks: Iterable<Task>,
+  failed: readonly Failures[],
+  nodes: readonly Node[] = [],
+): TasksSummary {
+  const interruptedMs = new Map(
+    nodes.flatMap(({ id, status }) => (status?.hasInterruptedTasks ? [[id, millis(status.since)] as const] : [])),
+  );
   const waiting = new Map<string, WaitCounter>();
   const failing: WaitCounter = { count: 0, oldestMs: Number.POSITIVE_INFINITY };
   for (const { failures, leftOut } of failed) {
@@ -28,14 +35,14 @@ export function summarizeTasks(tasks: Iterable<Task>, failed: readonly Failures[
   for (const task of tasks) {
     const state = shownState(task);
     if (!isActive(task) || state > TaskState.RUNNING) continue;
-    if (state === TaskState.RUNNING) {
+    if (state === TaskState.RUNNING && !interruptedMs.has(task.nodeId)) {
       running += 1;
       continue;
     }
     pending += 1;
     const stage = stageOf(task, state);
     const counter = getOrInsert(waiting, stage, () => ({ count: 0, oldestMs: Number.POSITIVE_INFINITY }));
-    count(counter, sinceMs(task));
+    count(counter, interruptedMs.get(task.nodeId) ?? sinceMs(task));
   }
   return {
     Running: running,

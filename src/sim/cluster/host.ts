@@ -318,11 +318,12 @@ export class SimHost {
     return true;
   }
 
-  /** SIGTERM: announces a restart, and ends. */
+  /** SIGTERM: announces a restart or the host's shutdown, and ends. */
   async stopDaemon(reason: "restarting" | "leaving" = "restarting"): Promise<void> {
     const daemon = this.#daemon;
     if (!daemon) return;
     this.disturb();
+    if (reason === "leaving") await daemon.worker.prepareShutdown();
     await daemon.worker[reason]();
     await this.#modules.onDaemon?.("stopping");
     daemon.controller.abort(new Error("the daemon was told to stop"));
@@ -419,6 +420,7 @@ export class SimHost {
           connect: () => this.proxy.connect(),
           takeRequests: () => program.call(() => this.proxy.takeRequests()),
           takeReachedLimit: () => this.proxy.takeReachedLimit(),
+          close: () => program.call(() => this.proxy.close()),
           stop: () => program.call(() => this.proxy.stop()),
           watch: () => {},
         },

@@ -50,6 +50,10 @@ export class MemoryProxy implements Proxy {
     return this.connections;
   }
 
+  async close(): Promise<void> {
+    this.served = undefined;
+  }
+
   async stop(): Promise<void> {
     this.served = undefined;
   }

@@ -55,6 +55,11 @@ export interface Proxy {
   takeReachedLimit(): Promise<ReachedLimit | undefined>;
   /** Opens a connection to a hidden port, and resets it. May overlap other calls. Never rejects. */
   connect(port: number): Promise<ConnectOutcome>;
+  /**
+   * Closes the ports, and ends the proxy once it has no open request or the signal is aborted. The sites stay known to
+   * the next daemon.
+   */
+  close(signal: AbortSignal): Promise<void>;
   /** Ends the proxy, and forgets its sites and keys. */
   stop(): Promise<void>;
   /** Until the signal is aborted, `onEnd` is called when the proxy ends by itself. Aborting leaves the proxy running. */

@@ -53,6 +53,7 @@ export class Sites {
   /** Whether the proxy may run. */
   #isStarted = false;
   #isRemoved = false;
+  #isClosed = false;
   #fault = "";
   #siteFaults: SiteFaults = {};
   #failures = 0;
@@ -136,9 +137,16 @@ export class Sites {
     await this.#queueRound(signal);
   }
 
+  /** Lets the proxy finish its requests, because the host shuts down. This daemon never starts it again. */
+  async close(signal: AbortSignal): Promise<void> {
+    this.#isClosed = true;
+    await this.#lastRound;
+    if (this.#isStarted) await this.#modules.proxy?.close(signal);
+  }
+
   /** Starts a round when the previous round has ended. */
   #queueRound(signal: AbortSignal): Promise<void> {
-    const round = this.#lastRound.then(() => this.#round(signal));
+    const round = this.#lastRound.then(() => (this.#isClosed ? undefined : this.#round(signal)));
     this.#lastRound = round.catch(() => undefined);
     return round;
   }

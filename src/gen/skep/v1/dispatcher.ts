@@ -332,6 +332,9 @@ export interface EngineHealth {
   /** How long it has not answered. A duration, because clocks may differ. Absent: it answers. */
   readonly silentFor: Duration | undefined;
   readonly error: string;
+  /** As in NodeStatus. */
+  readonly isShuttingDown?: boolean | undefined;
+  readonly hasInterruptedTasks?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3071,7 +3074,12 @@ export const AgentGoodbye = {
 };
 
 function createBaseEngineHealth(): EngineHealth {
-  return { silentFor: undefined, error: "" };
+  return {
+    silentFor: undefined,
+    error: "",
+    isShuttingDown: undefined,
+    hasInterruptedTasks: undefined,
+  };
 }
 
 export const EngineHealth = {
@@ -3081,6 +3089,12 @@ export const EngineHealth = {
     }
     if (message.error !== "") {
       writer.uint32(18).string(message.error);
+    }
+    if (message.isShuttingDown !== undefined) {
+      writer.uint32(10400).bool(message.isShuttingDown);
+    }
+    if (message.hasInterruptedTasks !== undefined) {
+      writer.uint32(10408).bool(message.hasInterruptedTasks);
     }
     writeUnknown(message, writer);
     return writer;
@@ -3107,6 +3121,20 @@ export const EngineHealth = {
 
           message.error = reader.string();
           continue;
+        case 1300:
+          if (tag !== 10400) {
+            break;
+          }
+
+          message.isShuttingDown = reader.bool();
+          continue;
+        case 1301:
+          if (tag !== 10408) {
+            break;
+          }
+
+          message.hasInterruptedTasks = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3126,6 +3154,8 @@ export const EngineHealth = {
       ? Duration.fromPartial(object.silentFor)
       : undefined;
     message.error = object.error ?? "";
+    message.isShuttingDown = object.isShuttingDown ?? undefined;
+    message.hasInterruptedTasks = object.hasInterruptedTasks ?? undefined;
     return message;
   },
 };

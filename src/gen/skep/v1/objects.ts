@@ -384,7 +384,15 @@ export interface NodeStatus {
     | boolean
     | undefined;
   /** The leader refused the node's last session, because its version is too old. */
-  readonly isTooOld?: boolean | undefined;
+  readonly isTooOld?:
+    | boolean
+    | undefined;
+  /** Suspended, because the host shuts down. Its tasks finish their connections, and then the node is DOWN. */
+  readonly isShuttingDown?:
+    | boolean
+    | undefined;
+  /** The engine has stopped the containers, or may have, and some are not ready again. Balancers prefer other tasks. */
+  readonly hasInterruptedTasks?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2847,6 +2855,8 @@ function createBaseNodeStatus(): NodeStatus {
     duplicate: undefined,
     isRestarting: undefined,
     isTooOld: undefined,
+    isShuttingDown: undefined,
+    hasInterruptedTasks: undefined,
   };
 }
 
@@ -2890,6 +2900,12 @@ export const NodeStatus = {
     }
     if (message.isTooOld !== undefined) {
       writer.uint32(6968).bool(message.isTooOld);
+    }
+    if (message.isShuttingDown !== undefined) {
+      writer.uint32(10400).bool(message.isShuttingDown);
+    }
+    if (message.hasInterruptedTasks !== undefined) {
+      writer.uint32(10408).bool(message.hasInterruptedTasks);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2993,6 +3009,20 @@ export const NodeStatus = {
 
           message.isTooOld = reader.bool();
           continue;
+        case 1300:
+          if (tag !== 10400) {
+            break;
+          }
+
+          message.isShuttingDown = reader.bool();
+          continue;
+        case 1301:
+          if (tag !== 10408) {
+            break;
+          }
+
+          message.hasInterruptedTasks = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3031,6 +3061,8 @@ export const NodeStatus = {
       : undefined;
     message.isRestarting = object.isRestarting ?? undefined;
     message.isTooOld = object.isTooOld ?? undefined;
+    message.isShuttingDown = object.isShuttingDown ?? undefined;
+    message.hasInterruptedTasks = object.hasInterruptedTasks ?? undefined;
     return message;
   },
 };

@@ -215,6 +215,8 @@ function nodeEndpointChanged(node: Node | undefined, previous: Node | undefined)
   const before = previous?.description;
   if (node?.status?.state !== previous?.status?.state || node?.status?.hasLeft !== previous?.status?.hasLeft)
     return true;
+  if (node?.status?.isShuttingDown !== previous?.status?.isShuttingDown) return true;
+  if (node?.status?.hasInterruptedTasks !== previous?.status?.hasInterruptedTasks) return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
   if (!deepEqual(now?.overlay?.legacyBridges, before?.overlay?.legacyBridges)) return true;
   if (node && previous && zoneOf(node) !== zoneOf(previous)) return true;

@@ -124,7 +124,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ...(!endedAt && zoneFieldsOf(node, task)),
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
-    ...(task && !endedAt && trafficSettingsOf(view, address, task)),
+    ...(task && !endedAt && trafficSettingsOf(view, address, node, task)),
     ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task, task && isIncompletePod(view, task))),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
@@ -194,14 +194,20 @@ function returnPathOf(
 function trafficSettingsOf(
   view: View,
   { networkId }: Address,
+  node: Node,
   task: Task,
 ): Pick<NetworkEndpoint, "isFallback" | "strict"> {
   const spec = taskSpecOf(view, task);
   const ports = strictPortsOf(spec).map((port) => ({ protocol: port.protocol, published: 0, target: port.targetPort }));
   // The proxy holds a site's requests until a task is ready, which is better than an error from a starting task.
   const isSite = spec.sites !== undefined && isIngress(view, networkId);
+  // An engine that only hangs has not stopped its containers, so even a site's last task must keep its requests.
+  const mayStillServe = node.status?.hasInterruptedTasks || (node.status?.isShuttingDown && !isSite);
+  const isFallback = isServing(task)
+    ? mayStillServe && !isIncompletePod(view, task)
+    : isUnready(task) && servesUnhealthy(spec.task?.container) && !isSite;
   return {
-    ...(isUnready(task) && servesUnhealthy(spec.task?.container) && !isSite && { isFallback: true }),
+    ...(isFallback && { isFallback: true }),
     ...(ports.length > 0 && { strict: { ports } }),
   };
 }
@@ -264,7 +270,8 @@ function endpointState(
   task: Task | undefined,
   isIncomplete = false,
 ): Pick<NetworkEndpoint, "state" | "presumedState"> {
-  const state = task === undefined || (isServing(task) && !isIncomplete) ? EndpointState.SERVING : EndpointState.IDLE;
+  const isAvoided = isIncomplete || status?.isShuttingDown || status?.hasInterruptedTasks;
+  const state = task === undefined || (isServing(task) && !isAvoided) ? EndpointState.SERVING : EndpointState.IDLE;
   if (status?.state !== NodeState.DOWN) return { state };
   const isGone = status.hasLeft || (task !== undefined && !isWanted(task));
   return { state: EndpointState.LOST, ...(!isGone && { presumedState: state }) };

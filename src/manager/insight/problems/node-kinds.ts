@@ -48,7 +48,7 @@ export const nodeKinds = {
   },
   "node-suspended": {
     about:
-      "A node gets no new tasks, because its engine is not responding, its daemon is restarting or its Skep version is too old.",
+      "A node gets no new tasks, because its host is shutting down, its engine is not responding, its daemon is restarting or its Skep version is too old.",
     find(node) {
       if (node.status?.state !== NodeState.READY || !node.status.suspended || diskFaultOf(node)) return undefined;
       return {

@@ -62,6 +62,7 @@ export class Haproxy implements Proxy {
   #onEnd: (() => void) | undefined;
   #served: { readonly set: SiteSet; readonly program: Program; readonly faults: SiteFaults } | undefined;
   #number = 0;
+  #isClosed = false;
   #live: readonly string[] | undefined;
   #root: string | undefined;
   /** The program of the last reload that succeeded, with the result of its trial. */
@@ -138,6 +139,23 @@ export class Haproxy implements Proxy {
       });
       socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code === "ECONNREFUSED" ? "refused" : "lost"));
     }).finally(() => socket.destroy());
+  }
+
+  /**
+   * Reloads without the ports. A mere soft stop would close the hop, and so fail the next request on each idle
+   * connection.
+   */
+  async close(signal: AbortSignal): Promise<void> {
+    const { set } = this.#served ?? {};
+    const processes = this.#processes;
+    this.#served = undefined;
+    this.#isClosed = true;
+    try {
+      if (set) await this.serve(set, signal);
+      await processes?.untilIdle(signal);
+    } finally {
+      await processes?.killAll();
+    }
   }
 
   async stop(): Promise<void> {
@@ -322,7 +340,15 @@ export class Haproxy implements Proxy {
     };
     const placeholder = await placeholderIn(join(root, placeholderFile));
     const { capacity = capacityOf(program, settings?.fitsMemory), reuseRate } = this.#options;
-    return { ...program, ...capacity, ...addresses, chroot, placeholder, reuseRate };
+    return {
+      ...program,
+      ...capacity,
+      ...addresses,
+      ...(this.#isClosed && { listen: [] }),
+      chroot,
+      placeholder,
+      reuseRate,
+    };
   }
 }
 

@@ -27,6 +27,8 @@ const stopMs = 3_000;
 /** The reader of the access log gets this much time after the last request of a process. */
 const lastLinesMs = 1_000;
 const pollMs = 20;
+const idlePollMs = 100;
+const quietMs = 500;
 
 interface Process {
   readonly pid: number;
@@ -173,6 +175,21 @@ export class Processes {
     await Promise.all(all.map((each) => this.#ended(each, stopMs).then(() => this.#kill(each))));
   }
 
+  /** Resolves when no process has had an open request for a moment, in which a client may finish its handshake. */
+  async untilIdle(signal: AbortSignal): Promise<void> {
+    for (let idleMs = 0; idleMs < quietMs; await sleep(idlePollMs, undefined, { signal })) {
+      const all = [this.#current, ...this.#old];
+      const tables = await Promise.all(all.map((each) => each?.control?.ask("show stat -1 2 -1").catch(() => "")));
+      idleMs = tables.some((table) => hasOpenRequests(table ?? "")) ? 0 : idleMs + idlePollMs;
+    }
+  }
+
+  /** Closes the idle connections too, whose clients would otherwise send to a host that is off. */
+  async killAll(): Promise<void> {
+    this.release();
+    await Promise.all([...(await processesOf(this.#root))].map(([pid, folder]) => this.#kill(newProcess(pid, folder))));
+  }
+
   /** The processes keep running. */
   release(): void {
     for (const each of [this.#current, ...this.#old]) {
@@ -263,6 +280,11 @@ export function numberOf(folder: string): number {
 
 function newProcess(pid: number, folder: string): Process {
   return { pid, folder, counter: new RequestCounter(), limits: new LimitWatch(Date.now()) };
+}
+
+/** The fifth column of a backend's row counts its open requests. */
+function hasOpenRequests(table: string): boolean {
+  return table.split("\n").some((row) => Number(row.split(",")[4]) > 0);
 }
 
 function infoOf(text: string, name: string): number {

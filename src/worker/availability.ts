@@ -1,0 +1,139 @@
+// Keeps new connections away from this node's tasks while they are about to stop, or have stopped with their engine.
+// The node tells the leader along with its engine's health, and the leader tells all balancers.
+//
+// An engine without live restore stops its containers when it restarts. They count as interrupted from its silence
+// until they are ready again.
+//
+// When the host shuts down, the order matters:
+// 1. The proxy closes its ports, so clients go to another address. It finishes its requests while all tasks still serve.
+// 2. The balancers take the tasks out, and the tasks finish their connections.
+// 3. Only then does the daemon say that it leaves, because the other nodes reset all its connections at that moment.
+
+import { type Environment, settledWithin, sleep, Wake } from "../base/index.js";
+import type { Engine } from "../engine/index.js";
+import { EndpointState, type EngineHealth, type TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import { clusterLabel } from "./container/names.js";
+import { type CountConnections, drain } from "./drain/drain.js";
+import type { EngineWatch } from "./engine-watch.js";
+import type { Networks } from "./network/index.js";
+import type { Sites } from "./sites/sites.js";
+import type { Tasks } from "./tasks/tasks.js";
+
+/** @limit Nodes: time that open requests get when a host shuts down, first in its proxy and then in its tasks */
+const finishMs = 5_000;
+/** Without a leader, or with one older than 0.10, no balancer takes the tasks out. */
+const leaderMs = 2_000;
+/** The other nodes get their rows together with this one, and need this long to apply them. */
+const balancersMs = 500;
+const rowsPollMs = 50;
+/** @limit Nodes: time that other replicas are preferred after an engine's restart, while its tasks are not ready */
+const resumeMaxMs = 60_000;
+const resumePollMs = 250;
+
+export interface AvailabilityModules extends Pick<Environment, "clock"> {
+  readonly engine: Pick<Engine, "list">;
+  readonly connections?: CountConnections | undefined;
+  readonly engineWatch: Pick<EngineWatch, "health" | "info" | "isUnresponsive">;
+  readonly tasks: Pick<Tasks, "running" | "find">;
+  readonly networks: Pick<Networks, "rows">;
+  readonly sites: Pick<Sites, "close">;
+  /** Sends `health` to the leader. */
+  readonly report: () => void;
+}
+
+export class Availability {
+  readonly #modules: AvailabilityModules;
+  readonly #engineChanged = new Wake();
+  #isShuttingDown = false;
+  #hasInterruptedTasks = false;
+
+  constructor(modules: AvailabilityModules) {
+    this.#modules = modules;
+  }
+
+  get health(): EngineHealth {
+    return {
+      ...this.#modules.engineWatch.health,
+      ...(this.#isShuttingDown && { isShuttingDown: true }),
+      ...(this.#hasInterruptedTasks && { hasInterruptedTasks: true }),
+    };
+  }
+
+  /** The engine became unresponsive, recovered, or changed its description. */
+  engineChanged(): void {
+    const { engineWatch, tasks, report } = this.#modules;
+    const stopsTasks = engineWatch.isUnresponsive && !engineWatch.info?.hasLiveRestore;
+    this.#hasInterruptedTasks ||= stopsTasks && tasks.running.length > 0;
+    this.#engineChanged.notify();
+    report();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, engineWatch, report } = this.#modules;
+    for (;;) {
+      await this.#engineChanged.wait(signal);
+      const endMs = clock.monotonic() + resumeMaxMs;
+      while (this.#hasInterruptedTasks && !engineWatch.isUnresponsive) {
+        const isOver = clock.monotonic() >= endMs || (await this.#haveResumed(signal));
+        if (isOver && !engineWatch.isUnresponsive) {
+          this.#hasInterruptedTasks = false;
+          report();
+        } else await sleep(clock, resumePollMs, signal);
+      }
+    }
+  }
+
+  /** Takes the steps 1 and 2. Never rejects. */
+  async prepareShutdown(): Promise<void> {
+    const { sites, report } = this.#modules;
+    await this.#bounded((signal) => sites.close(signal));
+    this.#isShuttingDown = true;
+    report();
+    await this.#bounded((signal) => this.#drainTasks(signal));
+  }
+
+  async #bounded(step: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const controller = new AbortController();
+    await settledWithin(this.#modules.clock, finishMs, step(controller.signal));
+    controller.abort(new Error("the host shuts down"));
+  }
+
+  async #drainTasks(signal: AbortSignal): Promise<void> {
+    const { clock, tasks, connections } = this.#modules;
+    const served = tasks.running.map(({ assignment }) => assignment).filter(({ addresses }) => addresses.length > 0);
+    if (served.length === 0) return;
+    for (const endMs = clock.monotonic() + leaderMs; served.some((task) => this.#isInBalancer(task)); ) {
+      if (clock.monotonic() >= endMs) return;
+      await sleep(clock, rowsPollMs, signal);
+    }
+    await sleep(clock, balancersMs, signal);
+    await Promise.all(
+      served.map((task) => {
+        const observed = tasks.find(task.id)?.container.observed;
+        if (!connections || !observed || "kind" in observed || observed.state.kind !== "running") return 0;
+        const { pid } = observed.state;
+        const count = (ports?: readonly number[]) => connections(pid, ports);
+        return drain(task, { clock, count, hasOtherTasks: () => true, report: () => {} }, signal);
+      }),
+    );
+  }
+
+  #isInBalancer({ addresses }: TaskAssignment): boolean {
+    const { rows } = this.#modules.networks;
+    return addresses.some(({ networkId, ip }) => rows.get(networkId)?.endpointAt(ip)?.state === EndpointState.SERVING);
+  }
+
+  /** Asks the engine too, because a task may not have noticed yet that its container has stopped. */
+  async #haveResumed(signal: AbortSignal): Promise<boolean> {
+    const { engine, tasks } = this.#modules;
+    const listed = await engine.list({ [clusterLabel]: "" }, signal).catch(() => []);
+    const started = new Set(listed.flatMap(({ id, state }) => (state === "running" || state === "paused" ? id : [])));
+    return tasks.running.every(({ assignment, containerId }) => {
+      const task = tasks.find(assignment.id);
+      // The balancers already know of a task that is unhealthy or told to stop.
+      return (
+        !task?.isWanted || task.status.container?.health === "unhealthy" || (started.has(containerId) && !task.isIdle)
+      );
+    });
+  }
+}

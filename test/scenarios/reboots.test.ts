@@ -1,0 +1,209 @@
+// What the balancers do while a host shuts down or its engine restarts, and when `node update --wait` returns.
+
+import { describe, expect, test, vi } from "vitest";
+import { SwarmError } from "../../src/base/index.js";
+import { EndpointState } from "../../src/gen/skep/v1/dispatcher.js";
+import { endpointRow } from "../../src/manager/dispatcher/networks/rows.js";
+import { summarizeTasks } from "../../src/manager/insight/index.js";
+import type { LeaderRuntime } from "../../src/manager/leader-runtime.js";
+import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../src/sim/cluster/index.js";
+import { commandLineOf } from "../cli/support/cluster.js";
+
+/** The first host has a task of each service. */
+async function start(services: readonly SimServiceOptions[], options: SimClusterOptions = { hosts: 2 }) {
+  const cluster = await SimCluster.start({ isSilent: true, ...options });
+  const skep = commandLineOf(cluster);
+  const [home = "", ...others] = cluster.hosts.map(({ name }) => name);
+  const setOthers = async (availability: "ACTIVE" | "PAUSE") => {
+    for (const name of others) await cluster.do(cluster.user.setAvailability(name, availability));
+  };
+  for (const service of services) {
+    const { name, replicas = 1 } = service;
+    await setOthers(replicas === 1 ? "PAUSE" : "ACTIVE");
+    await cluster.do(cluster.user.create(service));
+    await cluster.eventually(`${name} runs`, () => cluster.running(name).length === replicas);
+  }
+  await setOthers("ACTIVE");
+  await cluster.advance(2_000);
+  return {
+    cluster,
+    skep,
+    home,
+    other: others[0] ?? "",
+    hostsOf: (name: string) => cluster.running(name).map(({ host }) => host),
+    wait: (flags = "--availability drain") => skep(`node update ${flags} --wait ${home}`.replace("  ", " ")),
+    isDrained: () => cluster.node(home).drainingSince !== undefined,
+    /** What the balancers know of the first host's tasks. */
+    endpoints: () =>
+      [...cluster.store.table("address").all()].flatMap((address) => {
+        const { row } = endpointRow(cluster.store, address) ?? {};
+        if (row?.$case !== "endpoint") return [];
+        const { taskId, state, isFallback } = row.value;
+        if (cluster.store.table("task").get(taskId)?.nodeId !== cluster.node(home).id) return [];
+        return state === EndpointState.SERVING ? "serving" : isFallback ? "last resort" : "none";
+      }),
+  };
+}
+
+const web = { name: "web", replicas: 2, ports: [8080] } as const;
+const db = { name: "db", volume: "data", dataPolicy: "follow" } as const;
+
+describe("without a drain", () => {
+  test("a host that shuts down closes its proxy, then leaves the balancers, and then the swarm", async () => {
+    const { cluster, home, endpoints, hostsOf } = await start([web]);
+    const host = cluster.host(home);
+    await cluster.do(
+      cluster.user.create({
+        name: "site",
+        labels: { "skep.http": "http://a.test:80" },
+        constraints: [`node.hostname==${home}`],
+      }),
+    );
+    await cluster.eventually("the site is served", () => !!host.proxy.served && hostsOf("site").length === 1);
+    await cluster.advance(2_000);
+    const stopped = host.stopDaemon("leaving");
+    await cluster.eventually("the tasks are out", () => !endpoints().includes("serving"));
+    // The proxies hold the requests to a site without a task.
+    expect([host.proxy.served, endpoints().sort(), cluster.isReady(home)]).toEqual([
+      undefined,
+      ["last resort", "none"],
+      true,
+    ]);
+    await cluster.do(stopped, 1_000);
+    expect(cluster.node(home).status).toMatchObject({ hasLeft: true });
+  });
+
+  test("a shutdown without a leader waits only briefly", async () => {
+    const { cluster, home } = await start([web]);
+    cluster.host(home).cutLine();
+    await cluster.do(cluster.host(home).stopDaemon("leaving"), 3_000);
+    expect(cluster.host(home).isDaemonUp).toBe(false);
+  });
+
+  test("after a restart of the engine, its tasks are a last resort and pending until they run again", async () => {
+    const { cluster, home, endpoints, hostsOf } = await start([web], { hosts: 2, engine: { startMs: 3_000 } });
+    const pending = () => summarizeTasks(cluster.tasks("web"), [], [cluster.node(home)]).Pending;
+    const before = cluster.tasks("web").map(({ id }) => id);
+    cluster.host(home).shutDownEngine();
+    await cluster.eventually("the task is out", () => endpoints().join() === "last resort", 5_000);
+    cluster.host(home).recoverEngine();
+    await cluster.eventually("the node is not suspended", () => !cluster.node(home).status?.suspended);
+    await cluster.throughout(
+      "the task stays out",
+      () => endpoints().join() === "last resort" && pending() === 1,
+      2_000,
+    );
+    await cluster.eventually("the task serves", () => endpoints().join() === "serving", 5_000);
+    expect([hostsOf("web").length, pending(), cluster.tasks("web").map(({ id }) => id)]).toEqual([2, 0, before]);
+  });
+});
+
+describe("node update --wait", () => {
+  test("returns once the data and the tasks are elsewhere, so the host can lose its power", async () => {
+    const { cluster, home, other, wait, hostsOf } = await start([db, web]);
+    const { copier } = cluster.leading as LeaderRuntime;
+    const copy = copier.copy.bind(copier);
+    vi.spyOn(copier, "copy").mockImplementation(async (...args) => {
+      await new Promise<void>((resolve) => cluster.clock.after(4_000, resolve));
+      return copy(...args);
+    });
+    const { exit, out } = await wait();
+    expect([exit, hostsOf("db"), hostsOf("web")]).toEqual([0, [other], [other, other]]);
+    expect(out.split("\n").filter((line) => /^copying|tasks of|switched/.test(line))).toEqual([
+      `copying the volume data to ${other}`,
+      `copying the last changes of the volume data to ${other}`,
+      `starting the tasks of the volume data on ${other}`,
+      `${home} can be switched off.`,
+    ]);
+    cluster.host(home).powerOff();
+    await cluster.throughout("db runs", () => hostsOf("db").join() === other, 20_000);
+    expect(await wait("")).toMatchObject({ exit: 0 });
+  });
+
+  test.each([
+    [
+      "a pinned volume",
+      [{ ...db, dataPolicy: "pin" }],
+      { hosts: 2 },
+      "db.1 would stop, and wait for the volume data on w1",
+    ],
+    ["no other node", [db], { hosts: 1 }, "the volume data cannot leave w1: no other node can take it"],
+    ["the only manager", [], { hosts: 1, areManagersHosts: true }, "m1 is the only manager"],
+    ["one of two managers", [], { hosts: 0, managers: 2 }, "lose their quorum without m1: run 'skep node demote m1'"],
+  ] as const)("changes nothing with %s", async (_, services, options, reason) => {
+    const { wait, isDrained } = await start(services, options);
+    expect([await wait(), isDrained()]).toEqual([
+      expect.objectContaining({ exit: 1, err: expect.stringContaining(reason) }),
+      false,
+    ]);
+  });
+
+  test("needs the other managers to be reachable", async () => {
+    const { cluster, wait } = await start([], { hosts: 0, managers: 3 });
+    cluster.host("m3").powerOff();
+    await cluster.advance(20_000);
+    expect((await wait()).err).toContain("bring back m3 first");
+    cluster.host("m3").powerOn();
+    await cluster.advance(20_000);
+    expect(await wait()).toMatchObject({ exit: 0 });
+  });
+
+  test.each([
+    [
+      "a task that fits nowhere else",
+      { name: "one", constraints: ["node.hostname==w1"] },
+      "one.1 cannot run on another node: no suitable node",
+    ],
+    ["a replacement that fails", { name: "one" }, "one.1 fails on w2: no luck"],
+    ["data that returns", db, "no luck"],
+  ] as const)("fails with the reason for %s", async (_, service, reason) => {
+    const { cluster, other, wait, isDrained } = await start([service]);
+    vi.spyOn(cluster.host(other).engine, "create").mockRejectedValue(new SwarmError("InvalidArgument", "no luck"));
+    const fromMs = cluster.clock.monotonic();
+    const { exit, out, err } = await wait();
+    expect([exit, out.includes("switched off"), isDrained()]).toEqual([1, false, true]);
+    expect(err).toContain(reason);
+    expect(cluster.clock.monotonic() - fromMs).toBeLessThan(30_000);
+  });
+
+  test("fails for data on a drained node that is pinned, or whose host is already off", async () => {
+    const pinned = await start([{ ...db, dataPolicy: "pin" }]);
+    await pinned.skep("node update --availability drain w1");
+    expect((await pinned.wait("")).err).toContain("db needs the volume data on w1, and has skep.data=pin");
+    const { cluster, skep, wait } = await start([db]);
+    cluster.host("w1").powerOff();
+    await cluster.advance(10_000);
+    await skep("node update --availability drain w1");
+    expect((await wait("")).err).toContain("db needs the volume data on w1, which is down");
+  });
+
+  test("names a spare replica and an unused volume, which do not keep the host", async () => {
+    const { skep, wait } = await start([db, { ...web, maxReplicasPerNode: 1 }]);
+    await skep("service rm db");
+    const { exit, err } = await wait();
+    expect([exit, err.split("\n").filter((line) => line.startsWith("Note: "))]).toEqual([
+      0,
+      [
+        "Note: the volume data stays on w1.",
+        expect.stringMatching(/^Note: web continues without web\.\d: no suitable node/),
+      ],
+    ]);
+  });
+
+  test("never succeeds after Ctrl-C, an ended drain, with an older leader, or without a drain", async () => {
+    const { cluster, skep, wait, isDrained } = await start([db]);
+    expect(await wait("")).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining("--wait needs --availability drain"),
+    });
+    const line = "node update --availability drain --wait w1";
+    const old = await commandLineOf(cluster, { lacks: /\/drain$/ })(line);
+    expect([old.exit, old.err, isDrained()]).toEqual([1, expect.stringContaining("needs a newer Skep"), false]);
+    expect(await skep(line, { interruptAtMs: 1_000 })).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining("do not switch w1 off"),
+    });
+    cluster.clock.after(500, () => void cluster.user.setAvailability("w1", "ACTIVE"));
+    expect(await wait("")).toMatchObject({ exit: 1, err: expect.stringContaining("somebody has ended its drain") });
+  });
+});
