@@ -26,6 +26,7 @@ export const programs = {
   caddy: { conda: "caddy=2", file: "caddy", only: "bench" },
   cfssl: { debian: "golang-cfssl" },
   chromium: { debian: "chromium" },
+  "cloud-init": { fetch: ["scripts/cloud-init.sh"], find: () => cached("programs/cloud-init/bin/cloud-init") },
   conntrack: { debian: "conntrack" },
   containerd: { debian: "containerd", units: ["containerd.service"] },
   curl: { debian: "curl" },

@@ -16,7 +16,7 @@ const guides = [
   "jobs",
   "monitoring",
   "networks",
-  "operating",
+  "operating#drain-a-node",
   "releases",
   "scaling",
   "secrets",
