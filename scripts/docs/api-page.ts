@@ -27,7 +27,7 @@ export const streamFormats = [
 
 /** The sections of the page, each with the first path segments of its routes. */
 const resources: Readonly<Record<string, readonly string[]>> = {
-  "Cluster status": ["status", "cluster", "defaults", "problems", "overview", "usage", "notify"],
+  "Cluster status": ["status", "cluster", "defaults", "problems", "journal", "overview", "usage", "notify"],
   "Services and tasks": ["services", "tasks", "convergence", "labels", "format", "rebalance"],
   "Stacks and releases": ["stacks"],
   "Scheduled jobs": ["jobs"],

@@ -145,6 +145,11 @@ export interface Operations {
   "POST /notify/test": { answer: api.NotifyTest };
   /** Streams a summary of every object in the cluster, followed by changes. The dashboards use it. */
   "GET /overview": { lines: api.OverviewLine };
+  /**
+   * Lists what happened in the swarm, oldest entry first. `since` and `until` are seconds since 1970, and `tail` keeps
+   * the newest entries. The keys of `filters` are kind, severity, type, service, stack, node and volume.
+   */
+  "GET /journal": { query: { since?: string; until?: string; tail?: number; filters?: string }; answer: api.Journal };
   /** Streams the audit trail, oldest record first. Each batch ends with a cursor. */
   "GET /audit": {
     query: Filtered & {

@@ -55,6 +55,7 @@ export const areas: Readonly<Record<string, Area>> = {
       "completion",
       "doctor",
       "explain",
+      "journal",
       "notifier",
       "notify",
       "problems",

@@ -3,6 +3,8 @@
 export interface Journal {
   /** The time of the manager that answered. */
   readonly At: string;
+  /** False until all managers have a version with a journal. `Entries` then has only the changes of users. */
+  readonly IsRecording: boolean;
   /** Oldest first, by `Time`. */
   readonly Entries: readonly JournalEntry[];
   /** More entries matched than `tail` allows. The newest are listed. */

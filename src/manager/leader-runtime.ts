@@ -27,6 +27,7 @@ import { ExecBroker, OneOffReaper, TaskContainers } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
 import { listPaths, publicProblems, releaseEvaluator } from "./insight/index.js";
+import { type Election, JournalRecorder } from "./journal/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
   type Consensus,
@@ -64,6 +65,7 @@ export interface LeaderRuntimeModules extends LoopModules, Partial<ManagerHost &
   readonly directory: Directory;
   readonly peerActivity: PeerActivity;
   readonly managerStatuses: ManagerStatuses;
+  readonly election?: () => Election | undefined;
   /** The writer that a part uses. The simulation sees here which part writes what. */
   readonly writerOf?: (part: string, writer: Writer) => Writer;
 }
@@ -143,7 +145,9 @@ export class LeaderRuntime {
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     const { control, usage, volumes, copier } = this;
     const { signal } = this.#scope;
-    const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks };
+    const problems = () => publicProblems(control, modules.clock.now());
+    const journal = new JournalRecorder({ ...modulesOf("journal"), problems });
+    const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks, journal };
     this.mover = new Mover({ ...modulesOf("mover"), ...core });
     this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover });
     this.pastUsage =
@@ -176,7 +180,7 @@ export class LeaderRuntime {
       pastUsage: this.pastUsage,
       taskAssignment,
       evaluate: () => releaseEvaluator(control, modules.clock.now()),
-      problems: () => publicProblems(control, modules.clock.now()),
+      problems,
     });
     this.recovery = new Recovery(featureOf("backups"));
     this.claimCheck = new ClaimCheck(featureOf("backups"));
@@ -225,6 +229,7 @@ export class LeaderRuntime {
       ...trafficLoops(featureOf("traffic")),
       volumeMeter,
       notifier: new Notifier(featureOf("notifier")),
+      journal,
       metrics: new ServiceMetrics(modules),
       siteMetrics: { run: (signal) => offerSiteMetrics(featureOf("sites"), signal) },
       imageRestorer: new ImageRestorer(featureOf("backups")),

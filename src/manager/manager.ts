@@ -13,6 +13,7 @@ import { type Control, fillProtection, type ManagerStatuses } from "./control/in
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageReplica } from "./images/index.js";
 import { exposeData, watchProblems } from "./insight/index.js";
+import { LeaderWatch } from "./journal/index.js";
 import { LeaderRuntime } from "./leader-runtime.js";
 import { localControl } from "./local-control.js";
 import {
@@ -89,6 +90,7 @@ export class Manager {
   readonly #peerActivity: PeerActivity;
   readonly #quorum: QuorumWatch;
   readonly #stateAge: StateAge;
+  readonly #leaderWatch: LeaderWatch;
   readonly #lifetime = new AbortController();
   #localControl: Control | undefined;
   #leaderRuntime: LeaderRuntime | undefined;
@@ -147,6 +149,8 @@ export class Manager {
       consensus: this.#raft,
       onFirstConfirmation: () => options.onLeader?.(),
     });
+    this.#leaderWatch = new LeaderWatch(raftId, modules);
+    this.#raft.onLeader(() => this.#leaderWatch.leaderIs(this.#raft.leader));
     this.#raft.onLeadership(({ leading, term }) => (leading ? this.#becomeLeader(term) : this.#stepDown()));
     this.#raft.onLeader(() => this.#quorum.leaderChanged());
     this.#raft.onLeader(() => options.onLeader?.());
@@ -245,6 +249,7 @@ export class Manager {
    * leads.
    */
   async start(): Promise<void> {
+    await this.#leaderWatch.load();
     await this.#raft.start();
     this.#startedMs = this.#modules.clock.monotonic();
     this.#checkLogOwner();
@@ -275,7 +280,7 @@ export class Manager {
     this.#stateAge.stop();
     this.#lifetime.abort(new Error("the manager is stopping"));
     await this.#leaderRuntime?.stop("the manager is stopping");
-    await this.#raft.stop();
+    await Promise.all([this.#leaderWatch.stop(), this.#raft.stop()]);
     await this.#copyingImages;
     await this.#previousStopped;
     await this.usageCopy?.close();
@@ -375,6 +380,7 @@ export class Manager {
         usageCopy: this.usageCopy,
         directory: this.#directory,
         peerActivity: this.#peerActivity,
+        election: () => this.#leaderWatch.election,
       },
     );
     this.#leaderRuntime = leading;

@@ -22,6 +22,7 @@ export type { ConfChangeRejection } from "./core/conf.js";
 export { LogLostError } from "./core/errors.js";
 export { graceTimeouts } from "./core/peer-activity.js";
 export type { ProbeOutcome, ProgressStatus } from "./core/types.js";
+export { crc32c } from "./log/crc32c.js";
 export { LogDamagedError, NewerFormatError, WrongKeyError } from "./log/errors.js";
 export { RaftMember } from "./node.js";
 export type { RaftOptions, SnapshotPolicy } from "./options.js";

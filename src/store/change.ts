@@ -42,6 +42,8 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   backup: TableCode.BACKUP,
   journal: TableCode.JOURNAL,
   audit: TableCode.AUDIT,
+  journalEvent: TableCode.JOURNAL_EVENT,
+  journalMark: TableCode.JOURNAL_MARK,
   credential: TableCode.CREDENTIAL,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
@@ -93,11 +95,11 @@ export function decodeRow(message: Row): { table: TableName; row: AnyRow } {
   return { table: row.$case, row: row.value };
 }
 
-const unversionedTables: readonly TableName[] = ["audit", "stackLock"];
+const unversionedTables: readonly TableName[] = ["audit", "journalEvent", "journalMark", "stackLock"];
 
 /**
- * Whether a transaction gets a version of its own. A transaction that only adds to the audit trail or locks a stack does
- * not, so that a read or a refusal never changes the `Version.Index` of the next object.
+ * Whether a transaction gets a version of its own. A transaction that only adds to the audit trail or the journal, or
+ * locks a stack, does not, so that a read or a refusal never changes the `Version.Index` of the next object.
  */
 export function advancesVersion(changes: readonly Change[]): boolean {
   let isAside = false;

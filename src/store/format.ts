@@ -263,6 +263,11 @@ export const additions = {
   "enum AccessRole.ACCESS_ROLE_DEPLOYER": 3,
   "enum AccessRole.ACCESS_ROLE_ADMIN": 3,
   audit: 3,
+  journalEvent: 10,
+  journalMark: 10,
+  "task.status.container.localRestarts": 10,
+  "node.description.bootId": 10,
+  "node.description.instanceId": 10,
 } as const satisfies Levels;
 
 export type Addition = keyof typeof additions;

@@ -84,6 +84,7 @@ export {
   specOf,
   taskSpecOf,
 } from "./joins.js";
+export * from "./journal.js";
 export { lastGoodRevisionOf } from "./last-good.js";
 export { LeaderLoop } from "./leader-loop.js";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.js";

@@ -6,6 +6,7 @@ import type { AuditPage } from "../gen/skep/v1/audit.js";
 import type { BackupRecord } from "../gen/skep/v1/backup_record.js";
 import type { AcmeAccount, SiteCertificate } from "../gen/skep/v1/certificates.js";
 import type { Image } from "../gen/skep/v1/images.js";
+import type { JournalEvent, JournalMark } from "../gen/skep/v1/journal.js";
 import type { Login } from "../gen/skep/v1/login.js";
 import type { JournalEntry } from "../gen/skep/v1/move_in.js";
 import type { Outbox } from "../gen/skep/v1/notifications.js";
@@ -59,6 +60,8 @@ export interface Rows {
   backup: BackupRecord;
   journal: JournalEntry;
   audit: AuditPage;
+  journalEvent: JournalEvent;
+  journalMark: JournalMark;
   credential: Credential;
 }
 
@@ -102,6 +105,8 @@ export interface Indexes {
   backup: never;
   journal: never;
   audit: never;
+  journalEvent: "kind";
+  journalMark: "isProblem";
   credential: never;
 }
 
@@ -181,6 +186,8 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   backup: {},
   journal: {},
   audit: {},
+  journalEvent: { kind: byField((event) => event.kind) },
+  journalMark: { isProblem: byField((mark) => (mark.began ? "yes" : "")) },
   credential: {},
 };
 

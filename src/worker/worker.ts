@@ -62,12 +62,14 @@ export class Worker {
   readonly #usage: UsageSampler;
   readonly #awaitingClient: AwaitingClient = new Map();
   readonly #duplicateError: string | undefined;
+  readonly #start: Pick<DaemonFacts, "bootId" | "instanceId">;
   #runSignal: AbortSignal | undefined;
   #removal: Promise<void> = Promise.resolve();
 
   constructor(options: WorkerOptions, modules: WorkerModules) {
     this.#modules = modules;
     this.#duplicateError = options.duplicateError;
+    this.#start = { bootId: options.bootId, instanceId: options.instanceId };
     this.#reporter = new Reporter(modules.clock);
     const isEngineShared = (): boolean => this.#dockerGuard.migration !== undefined;
     this.#engineWatch = new EngineWatch({ ...modules, isEngineShared, onChange: () => this.#engineChanged() });
@@ -425,7 +427,7 @@ export class Worker {
   #describe(): NodeDescription | undefined {
     const { info } = this.#engineWatch;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown };
-    const facts = { ...this.#modules.daemonFacts(), rebootRequiredSince: this.#rebootWatch.since };
+    const facts = { ...this.#modules.daemonFacts(), ...this.#start, rebootRequiredSince: this.#rebootWatch.since };
     return info && describeNode(info, facts, overlay, this.#dockerGuard.conflicts);
   }
 

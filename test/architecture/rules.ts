@@ -42,6 +42,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],
   "manager/warnings": [...manager, "docker", "manager/insight", "manager/usage"],
+  "manager/journal": [...manager, "docker", "raft"],
   "manager/notifier": [...manager, "docker", "manager/control"],
   "manager/members": [...manager, "raft", "manager/control"],
   "manager/state-file": [...manager, "raft", "manager/members"],

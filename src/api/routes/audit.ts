@@ -60,7 +60,7 @@ function readSelection(query: Query): Selection {
   };
 }
 
-function readCount(query: Query, name: string): number | undefined {
+export function readCount(query: Query, name: string): number | undefined {
   const text = query.get(name);
   if (text === "") return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);

@@ -18,6 +18,7 @@ import { historyRoutes } from "./history.js";
 import { imageRoutes } from "./images.js";
 import { insightRoutes } from "./insight.js";
 import { jobRoutes } from "./jobs/jobs.js";
+import { journalRoutes } from "./journal.js";
 import { labelRoutes } from "./labels.js";
 import { logRoutes } from "./logs.js";
 import { networkRoutes } from "./networks.js";
@@ -91,6 +92,7 @@ export const routes: readonly Route[] = [
   ...notifyRoutes,
   ...usageRoutes,
   ...auditRoutes,
+  ...journalRoutes,
   ...backupRoutes,
   ...drillRoutes,
   ...imageRoutes,

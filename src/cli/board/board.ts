@@ -1,6 +1,6 @@
 // The live model of the cluster that `skep top` and `skep ui` show. This file also runs in the browser.
 
-import type { OverviewChange, OverviewRows, SiteRoute, Usage, WithSeverity } from "../../docker/index.js";
+import type { JournalEntry, OverviewChange, OverviewRows, SiteRoute, Usage, WithSeverity } from "../../docker/index.js";
 
 /** A board never changes. The next board shares the maps and rows that stayed the same. */
 export interface Board extends Tables {
@@ -28,7 +28,7 @@ export function severityHealth({ Severity }: WithSeverity): Health | undefined {
 export interface BoardEvent {
   readonly atMs: number;
   /** The events of tasks belong to their service. */
-  readonly kind: "node" | "service" | "network" | "volume";
+  readonly kind: "node" | "service" | "network" | "volume" | "stack" | "swarm";
   readonly id: string;
   readonly name: string;
   readonly health: Health;
@@ -36,11 +36,17 @@ export interface BoardEvent {
   readonly text: string;
   /** Marks the events about whether the other managers reach this node. */
   readonly isReachability?: true;
+  /** The journal will have an entry for this change, which then replaces the event. */
+  readonly isProvisional?: true;
+  /** Present if the event comes from the journal. `text` then has whole sentences. */
+  readonly entry?: JournalEntry;
 }
 
 /** The difference between two boards, as plain JSON. `events` has only the new events. */
 export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
   readonly changes?: readonly OverviewChange[];
+  /** The newest entries of the journal. They replace the earlier ones, and the provisional events up to `untilMs`. */
+  readonly journal?: { readonly events: readonly BoardEvent[]; readonly untilMs: number };
 }
 
 /** @limit Logs and dashboards: events that a dashboard keeps */
@@ -61,19 +67,28 @@ export const emptyBoard: Board = {
   stale: "",
 };
 
-export function applyUpdate(board: Board, { changes = [], events = [], ...rest }: BoardUpdate): Board {
+export function applyUpdate(board: Board, { changes = [], events = [], journal, ...rest }: BoardUpdate): Board {
   const copies: { -readonly [T in keyof Tables]?: Map<string, unknown> } = {};
   for (const { Table, ID, Row } of changes) {
     const rows = (copies[Table] ??= new Map<string, unknown>(board[Table]));
     if (Row === undefined) rows.delete(ID);
     else rows.set(ID, Row);
   }
-  const kept = events.length === 0 ? board.events : [...events, ...board.events].slice(0, eventsMax);
+  const earlier = journal ? withJournal(board.events, journal) : board.events;
+  const kept = events.length === 0 ? earlier : [...events, ...earlier].slice(0, eventsMax);
   return { ...board, ...(copies as Partial<Tables>), ...rest, events: kept };
 }
 
+function withJournal(
+  events: readonly BoardEvent[],
+  journal: NonNullable<BoardUpdate["journal"]>,
+): readonly BoardEvent[] {
+  const live = events.filter(({ entry, isProvisional, atMs }) => !entry && !(isProvisional && atMs <= journal.untilMs));
+  return [...live, ...journal.events].sort((a, b) => b.atMs - a.atMs).slice(0, eventsMax);
+}
+
 /** The update that turns an empty board into this board. */
-export function toSnapshotUpdate(board: Board): Required<BoardUpdate> {
+export function toSnapshotUpdate(board: Board): Required<Omit<BoardUpdate, "journal">> {
   const { atMs, events, usage, sites, stale } = board;
   const changes = tableNames.flatMap((Table) =>
     [...board[Table].values()].map((Row) => ({ Table, ID: Row.ID, Row }) as OverviewChange),

@@ -1,4 +1,5 @@
 // Describes the changes between two boards. On the first board, the times in the rows give the earlier events.
+// An event that the journal will have too is provisional. It stays if the leader is too old to have a journal.
 
 import { groupBy } from "../../base/index.js";
 import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.js";
@@ -14,9 +15,10 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
   const isFirst = before.atMs === 0;
   const events: BoardEvent[] = [];
   const add = (kind: BoardEvent["kind"], row: { ID: string; Name: string }, notes: Iterable<EventNote>): void => {
-    for (const [health, text, storedMs] of notes) {
+    for (const [health, text, storedMs, isProvisional] of notes) {
       const atMs = isFirst ? storedMs : after.atMs;
-      if (atMs !== undefined) events.push({ atMs, kind, id: row.ID, name: row.Name, health, text });
+      if (atMs !== undefined)
+        events.push({ atMs, kind, id: row.ID, name: row.Name, health, text, ...(isProvisional && { isProvisional }) });
     }
   };
   const tasks: TaskOverview[] = [];
@@ -27,12 +29,12 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
         tasks.push(Row);
     } else if (Row === undefined) {
       const old = before[Table].get(ID);
-      if (old) add(kinds[Table], old, [["idle", "was removed"]]);
+      if (old) add(kinds[Table], old, Table === "nodes" || Table === "services" ? provisional(removal) : removal);
     } else if (Table === "nodes") {
       const [health, text = ""] = reachabilityNote(before, Row) ?? [];
       if (health)
         events.push({ atMs: after.atMs, kind: "node", id: ID, name: Row.Name, health, text, isReachability: true });
-      add("node", Row, nodeNotes(before.nodes.get(ID), Row));
+      add("node", Row, provisional(nodeNotes(before.nodes.get(ID), Row)));
     } else if (Table === "services") add("service", Row, serviceNotes(before.services.get(ID), Row));
     else if (Table === "volumes") add("volume", Row, volumeNotes(before.volumes.get(ID), Row));
     else if (!before.networks.has(ID)) add("network", Row, [["ok", "was created"]]);
@@ -47,7 +49,13 @@ export function eventsBetween(before: Board, after: Board, changes: readonly Ove
 
 const kinds = { nodes: "node", services: "service", networks: "network", volumes: "volume" } as const;
 
-type EventNote = readonly [health: Health, text: string, storedMs?: number];
+type EventNote = readonly [health: Health, text: string, storedMs?: number | undefined, isProvisional?: boolean];
+
+const removal: readonly EventNote[] = [["idle", "was removed"]];
+
+function provisional(notes: Iterable<EventNote>): readonly EventNote[] {
+  return [...notes].map(([health, text, storedMs]) => [health, text, storedMs, true]);
+}
 
 function* nodeNotes(old: NodeOverview | undefined, node: NodeOverview): Generator<EventNote> {
   const { State, Message, Availability, Role, Manager } = node;
@@ -80,7 +88,7 @@ const noteHealths = { action: "ok", waiting: "idle", warning: "warning" } as con
 
 function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOverview): Generator<EventNote> {
   const { Revision, RevisedAt, Update } = service;
-  if (old?.Revision !== Revision) yield ["busy", revisionText(old, service), RevisedAt];
+  if (old?.Revision !== Revision) yield ["busy", revisionText(old, service), RevisedAt, true];
   for (const { Kind, Message, At } of service.Explanation.Notes ?? []) {
     const isOld = old?.Explanation.Notes?.some(
       (note) => note.Message === Message && (note.At === At || Kind !== "action"),
@@ -122,5 +130,6 @@ function taskNote(board: Board, task: TaskOverview, others: number): EventNote {
   const where = others === 0 && task.NodeID !== "" ? ` on ${nodeNameOf(board, task.NodeID)}` : "";
   const text = `${others === 0 ? `task ${name}` : `tasks ${name} and ${others} more`} ${taskStateLabel(task)}${where}`;
   if (task.State === "running") return ["ok", text, task.Since];
-  return [taskHealth(board, task), task.Error ? `${text}: ${task.Error}` : text, task.Since];
+  const hasFailed = task.State === "failed" || task.State === "rejected";
+  return [taskHealth(board, task), task.Error ? `${text}: ${task.Error}` : text, task.Since, hasFailed];
 }

@@ -7,6 +7,8 @@ import { CliError, DaemonError, isNotFound } from "../errors.js";
 import type { Io } from "../io.js";
 import { applyUpdate, type Board, type BoardUpdate, emptyBoard, withRemovals } from "./board.js";
 import { eventsBetween } from "./events.js";
+import { readJournal } from "./journal.js";
+import { eventOf } from "./journal-events.js";
 import { splitLines } from "./lines.js";
 
 /**
@@ -22,6 +24,12 @@ const noLeaderRetryMs = 1_000;
 /** A revoked credential stays revoked, and the daemon counts each refusal against the client's address. */
 const refusedRetryMs = 30_000;
 const usageEveryMs = 5_000;
+/** The journal is read sooner if the board has provisional events. */
+const journalEveryMs = 15_000;
+/** @limit Logs and dashboards: entries of the journal among the events of a dashboard */
+const journalEntriesMax = 300;
+/** The leader has written a change to the journal after this time. */
+const journalDelayMs = 1_000;
 
 export interface FeedModules {
   readonly client: Client;
@@ -33,6 +41,7 @@ export class BoardFeed {
   readonly #signal: AbortSignal;
   readonly #listeners = new Set<(update: BoardUpdate) => void>();
   #board = emptyBoard;
+  #journal = { text: "", nextMs: Number.NEGATIVE_INFINITY, isAnswered: false };
 
   /** Resolves when the board has its rows, and rejects if the first try fails. The feed runs until `signal` aborts. */
   static open(modules: FeedModules, signal: AbortSignal): Promise<BoardFeed> {
@@ -130,10 +139,25 @@ export class BoardFeed {
       });
       const hasSites = [...this.#board.services.values()].some(({ URLs }) => URLs?.length);
       const sites = hasSites ? await client.get<SiteRoute[]>("/skep/v1/sites", { signal }).catch(() => null) : [];
+      const journal = waitMs === usageEveryMs ? await this.#readJournal() : undefined;
       signal.throwIfAborted();
-      this.#publish({ usage, sites });
+      this.#publish({ usage, sites, ...(journal && { journal }) });
       await io.sleep(waitMs, signal);
     }
+  }
+
+  /** Undefined: there is no news, or the swarm has no journal yet. */
+  async #readJournal(): Promise<BoardUpdate["journal"]> {
+    const { client, io } = this.#modules;
+    const last = this.#journal;
+    const isAwaited = last.isAnswered && this.#board.events.some(({ isProvisional }) => isProvisional);
+    if (!isAwaited && io.monotonic() < last.nextMs) return undefined;
+    const answer = await readJournal(client, { tail: journalEntriesMax }, this.#signal).catch(() => undefined);
+    const journal = answer?.IsRecording ? answer : undefined;
+    const text = journal ? JSON.stringify(journal.Entries) : last.text;
+    this.#journal = { text, nextMs: io.monotonic() + journalEveryMs, isAnswered: journal !== undefined };
+    if (journal === undefined || (text === last.text && !isAwaited)) return undefined;
+    return { events: journal.Entries.map(eventOf).reverse(), untilMs: Date.parse(journal.At) - journalDelayMs };
   }
 
   #publishBatch(changes: readonly OverviewChange[], end: OverviewBatchEnd, stale: string): void {

@@ -28,9 +28,9 @@ export function backupText({ Backup }: VolumeOverview, nowMs: number): string {
 export function* volumeNotes(
   old: VolumeOverview | undefined,
   { Home, Move, Failure, Warning }: VolumeOverview,
-): Generator<readonly [health: Health, text: string, storedMs?: number]> {
+): Generator<readonly [health: Health, text: string, storedMs?: number, isProvisional?: boolean]> {
   if (Move && Move.StartedAt !== old?.Move?.StartedAt && Move.To.ID !== Home?.ID)
-    yield ["busy", `is moving to ${Move.To.Hostname}`, parseTimeMs(Move.StartedAt)];
+    yield ["busy", `is moving to ${Move.To.Hostname}`, parseTimeMs(Move.StartedAt), true];
   if (Home?.ID !== old?.Home?.ID) yield Home ? ["ok", `is stored on ${Home.Hostname}`] : ["idle", "has no home node"];
   if (Failure && Failure.At !== old?.Failure?.At)
     yield ["warning", `could not move: ${Failure.Message}`, parseTimeMs(Failure.At)];

@@ -4,6 +4,7 @@ import { plural } from "../../base/index.js";
 import { countTasks } from "../../docker/index.js";
 import type { Board } from "../board/board.js";
 import type { Problem } from "../board/health.js";
+import { concerns } from "../board/journal-events.js";
 import { fullestDiskOf, percentText } from "../board/node-use.js";
 import { changingText, listProblems } from "../board/problems.js";
 import { plain } from "../colour.js";
@@ -113,7 +114,7 @@ function tablePage(content: Content, { rows, columns }: Size): readonly Line[] {
   // The newest event always keeps its line.
   const reasons = reasonLines(content, id, { rows: rows - lines.length - 2, columns });
   if (reasons.length > 0) lines.push(...reasons, []);
-  const events = board.events.filter((event) => (id ?? event.id) === event.id);
+  const events = board.events.filter((event) => id === undefined || concerns(board, event, id));
   return [...lines, ...events.slice(0, Math.max(0, rows - lines.length)).map((event) => eventLine(board, event))];
 }
 

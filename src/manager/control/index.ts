@@ -14,13 +14,18 @@
  *
  * Start at control.ts; services.ts and update.ts contain most of the rules.
  */
-export type { RowChange, Transaction, View } from "../../store/index.js";
+export type { Happening, RowChange, Transaction, View } from "../../store/index.js";
 export {
   allSpecsOf,
   copiesRowOf,
   findImage,
   heldSpecOf,
   isExternalVolume,
+  isRepeat,
+  journalDaysMs,
+  journalEventOf,
+  journalEventsMax,
+  journalHeadOf,
   mappedView,
   nameKey,
   nestedVolumes,
@@ -28,6 +33,7 @@ export {
   predecessorOf,
   previewOf,
   projectOf,
+  releaseId,
   revisionId,
   revisionsByImage,
   serviceConfinement,
@@ -35,12 +41,13 @@ export {
   taskSpecOf,
   withKeptVolumes,
   withPreviews,
+  withRepeat,
 } from "../../store/index.js";
 export { Deployer } from "./access/confinement/deployer.js";
 export { requireStackOrNewName } from "./access/confinement/previews.js";
 export { copyNeeds, volumesOf } from "./access/confinement/volumes.js";
 export { findCredential, serverNamesIn } from "./access/credentials.js";
-export { lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
+export { changesKeptSinceMs, lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
 export { type CertificateAuthority } from "./cluster.js";
 export { Control } from "./control.js";
 export { latestDefaultsOf } from "./defaults.js";

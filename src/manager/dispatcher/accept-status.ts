@@ -48,6 +48,7 @@ function withoutNews(status: TaskStatus): TaskStatus {
       ...status.container,
       closedPorts: undefined,
       hasImageCheck: undefined,
+      localRestarts: undefined,
       oomKills: undefined,
       prePulled: undefined,
       unnamed: undefined,

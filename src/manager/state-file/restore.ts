@@ -1,14 +1,14 @@
 // Restores a backup. It verifies every byte while it fills a separate store. That store becomes the state of a swarm
 // with one manager. It writes nothing to disk. The result is a snapshot for the first manager's log.
 
-import { type Clock, invariant, messageOf, SwarmError, silentMetrics } from "../../base/index.js";
+import { type Clock, invariant, messageOf, millis, SwarmError, silentMetrics } from "../../base/index.js";
 import { BackupHeader } from "../../gen/skep/v1/backup.js";
 import type { Cluster, Node, NodeCertificate } from "../../gen/skep/v1/objects.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { SnapshotChunk } from "../../gen/skep/v1/store.js";
 import { isOrBecomesManager } from "../../model/index.js";
 import type { Sealer } from "../../raft/index.js";
-import { Store, type Transaction, type View, type Writer } from "../../store/index.js";
+import { addToJournal, mayWrite, Store, type Transaction, type View, type Writer } from "../../store/index.js";
 import { retireRaftIds } from "../members/index.js";
 import { beginDrill, type DrillInputs } from "./drill.js";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.js";
@@ -84,6 +84,7 @@ export async function restoredSnapshot(
   await writer.update((tx) => {
     makeOnlyManager(tx, manager);
     suspendBackups(tx);
+    recordRestore(tx, header, manager.nodeId);
     if (tx.cluster?.isDrill) tx.put("cluster", { ...tx.cluster, isDrill: undefined });
   });
   // These write one row at a time, because a table may not fit in one transaction.
@@ -93,6 +94,16 @@ export async function restoredSnapshot(
   if (drill) await beginDrill(store, writer, drill);
   store.stepDown();
   return store.snapshot();
+}
+
+function recordRestore(tx: Transaction, { clusterId: objectId, madeAt }: BackupHeader, nodeId: string): void {
+  if (!mayWrite(tx, "journalEvent")) return;
+  // The transaction has just written this row.
+  const firstMs = millis(tx.table("node").get(nodeId)?.meta?.updatedAt);
+  const made = new Date(millis(madeAt)).toISOString().replace(/\.\d+/, "");
+  const message = `The swarm was restored from a backup of ${made}. The journal lacks what happened in between.`;
+  const about = { objectType: "swarm", objectId, objectName: "swarm" };
+  addToJournal(tx, { ...about, kind: "restore", action: "succeeded", severity: "warning", firstMs, message }, firstMs);
 }
 
 function makeOnlyManager(tx: Transaction, { nodeId, raftId, addr, certificate }: RestoredManager): void {

@@ -4,6 +4,7 @@
 export const unhealthyError = "dockerexec: unhealthy container";
 /** Ends the status message of a draining task in every release. */
 export const drainingSuffix = " finishing";
+export const oomCause = "OOM killed";
 const exitPrefix = "task: non-zero exit";
 const startPrefix = "starting container failed";
 
@@ -18,6 +19,10 @@ export function taskStartError(cause: string): string {
 
 export function isUnhealthyError(error: string | undefined): boolean {
   return error?.includes(unhealthyError) === true;
+}
+
+export function isOomError(error: string): boolean {
+  return error.includes(oomCause);
 }
 
 export function isExitError(error: string | undefined): boolean {

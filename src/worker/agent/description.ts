@@ -12,6 +12,8 @@ export interface DaemonFacts {
   readonly skepVersion: string;
   /** The highest format level this daemon can read. */
   readonly level: number;
+  readonly bootId?: string;
+  readonly instanceId?: string | undefined;
   readonly tlsInfo?: TlsInfo;
   /** Why this node's manager does not run although it should. */
   readonly managerError?: string | undefined;
@@ -43,6 +45,8 @@ export function describeNode(
     managerError: daemon.managerError ?? "",
     overlay,
     ...(daemon.rebootRequiredSince && { rebootRequiredSince: daemon.rebootRequiredSince }),
+    ...(daemon.bootId && { bootId: daemon.bootId }),
+    ...(daemon.instanceId && { instanceId: daemon.instanceId }),
     dockerSwarm: engine.inSwarm || conflicts.length > 0 ? { isMember: engine.inSwarm, conflicts } : undefined,
   };
 }

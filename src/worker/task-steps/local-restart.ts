@@ -1,7 +1,10 @@
-// Reports a container's end only once a leader answers. Without a leader, the container starts again and the end is
-// never reported. A reported end would free the task's slot and addresses, so no restart may follow it.
+// Reports a container's end only once a leader answers. Without a leader, the container starts again and only a count
+// of its failures is reported later. A reported end would free the task's slot and addresses, so no restart may follow it.
 
+import { TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
+import { publicError } from "../../model/index.js";
 import { localRestartOf } from "../tasks/local-restart.js";
+import type { LocalTask } from "../tasks/local-task.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {
@@ -20,9 +23,19 @@ export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {
       // @log A container exited, and this node is restarting it locally because it cannot reach a leader. `end` has the
       // exit code.
       log.warn("restarting task without a manager", { task: task.name, end: end.err || end.message });
+      if (end.state === TaskState.FAILED) countFailure(task, end);
       task.countRestart(restart.record);
       return true;
     },
     whyNotRunning: () => (isDue ? "restarting soon" : undefined),
   };
 };
+
+function countFailure(task: LocalTask, { timestamp: lastAt, err }: TaskStatus): void {
+  const { status } = task;
+  if (status.container === undefined) return;
+  const { count = 0, firstAt = lastAt } = status.container.localRestarts ?? {};
+  const localRestarts = { count: count + 1, firstAt, lastAt, error: publicError(err) };
+  const { state, message } = status;
+  task.report({ state, message }, { ...status, container: { ...status.container, localRestarts } });
+}

@@ -83,6 +83,7 @@ function containerStatus(
     unnamed: previous?.unnamed,
     hasImageCheck: previous?.hasImageCheck,
     oomKills: previous?.oomKills,
+    localRestarts: previous?.localRestarts,
   };
 }
 

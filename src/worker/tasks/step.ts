@@ -6,7 +6,7 @@
 
 import type { Container, ContainerState } from "../../engine/index.js";
 import { TaskState, type TaskStatus } from "../../gen/skep/v1/objects.js";
-import { interruptedError, startingText, taskExitError, unhealthyError } from "../../model/index.js";
+import { interruptedError, oomCause, startingText, taskExitError, unhealthyError } from "../../model/index.js";
 
 /** What is known of a task's container. `unknown`: it was not checked yet, or the knowledge may be out of date. */
 export type ObservedContainer = { readonly kind: "unknown" } | { readonly kind: "absent" } | Container;
@@ -259,7 +259,7 @@ function failedStep(input: StepInput, state: ExitedState): Step {
 
 function exitText(state: ExitedState, { wasUnhealthy, hadOomEvent }: StepInput): string {
   const isOomKilled = state.oomKilled || (hadOomEvent && state.exitCode === sigkillExitCode);
-  const cause = wasUnhealthy ? unhealthyError : state.error || (isOomKilled ? "OOM killed" : "");
+  const cause = wasUnhealthy ? unhealthyError : state.error || (isOomKilled ? oomCause : "");
   if (state.exitCode === 0) return cause || "task: the container was stopped";
   return taskExitError(state.exitCode, cause);
 }

@@ -132,7 +132,8 @@ test.each(["returns", "is removed"])("a node that is down keeps the removal open
   if (end === "returns") cluster.host("w1").powerOn();
   else await cluster.do(cluster.user.removeNode(cluster.node("w1").id, true));
   await gone(pr);
-  await cluster.advance(5_000);
+  // The journal follows the problem for another minute.
+  await cluster.advance(90_000);
   expect(traces(pr, end === "returns" ? cluster.hosts : [cluster.host("m1")])).toEqual([`stack ${pr}`]);
   expect(problems().filter(({ Kind }) => Kind.startsWith("preview"))).toEqual([]);
 });
@@ -250,7 +251,7 @@ test(`after ${count} previews with passwords, the store has only the rows of pro
   const rows = async () => {
     // Freed addresses rest for a while.
     await cluster.advance(2 * minuteMs);
-    const tables = tableNames.filter((table) => table !== "audit" && table !== "request");
+    const tables = tableNames.filter((table) => !["audit", "journalEvent", "request"].includes(table));
     return tables.flatMap((table) => [...cluster.store.table(table).all()].map(({ id }) => `${table} ${id}`));
   };
   const before = await rows();

@@ -51,10 +51,10 @@ export async function startSwarm(options: SimClusterOptions = { hosts: 1 }) {
       .flatMap(({ name, engine }) => engine.namedVolumes.describe([]).map((each) => `${each.name} on ${name}`))
       .sort();
 
-  /** Each row, volume, container and network that mentions the text. The audit trail and answers to requests do not count. */
+  /** Each row, volume, container and network that mentions the text. The history and answers to requests do not count. */
   const traces = (text: string, hosts = cluster.hosts): readonly string[] => [
     ...tableNames
-      .filter((table) => table !== "audit" && table !== "request")
+      .filter((table) => !["audit", "journalEvent", "request"].includes(table))
       .flatMap((table) =>
         [...cluster.store.table(table).all()].flatMap((row) =>
           JSON.stringify(row).includes(text) ? `${table} ${row.id}` : [],

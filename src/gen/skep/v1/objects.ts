@@ -224,7 +224,15 @@ export interface NodeDescription {
     | DockerSwarmReport
     | undefined;
   /** Since when the host's package manager has asked for a reboot. */
-  readonly rebootRequiredSince?: Timestamp | undefined;
+  readonly rebootRequiredSince?:
+    | Timestamp
+    | undefined;
+  /** Differs after each boot of the host. Absent: unknown. */
+  readonly bootId?:
+    | string
+    | undefined;
+  /** As `AgentOpen.instance_id`, which differs after each start of the daemon. */
+  readonly instanceId?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -864,7 +872,23 @@ export interface ContainerStatus {
     | boolean
     | undefined;
   /** Absent: the kernel has killed no process that the container has survived. */
-  readonly oomKills?: OomKills | undefined;
+  readonly oomKills?:
+    | OomKills
+    | undefined;
+  /** Absent: the node has never restarted the container after a failure. */
+  readonly localRestarts?: LocalRestarts | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** The failures that a node has repaired by itself, because it reached no leader. The times are by the node's clock. */
+export interface LocalRestarts {
+  readonly count: number;
+  readonly firstAt: Timestamp | undefined;
+  readonly lastAt:
+    | Timestamp
+    | undefined;
+  /** The last failure, as a viewer may read it. */
+  readonly error: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1846,6 +1870,8 @@ function createBaseNodeDescription(): NodeDescription {
     overlay: undefined,
     dockerSwarm: undefined,
     rebootRequiredSince: undefined,
+    bootId: undefined,
+    instanceId: undefined,
   };
 }
 
@@ -1883,6 +1909,12 @@ export const NodeDescription = {
     }
     if (message.rebootRequiredSince !== undefined) {
       Timestamp.encode(message.rebootRequiredSince, writer.uint32(10322).fork()).ldelim();
+    }
+    if (message.bootId !== undefined) {
+      writer.uint32(10242).string(message.bootId);
+    }
+    if (message.instanceId !== undefined) {
+      writer.uint32(10250).string(message.instanceId);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1972,6 +2004,20 @@ export const NodeDescription = {
 
           message.rebootRequiredSince = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 1280:
+          if (tag !== 10242) {
+            break;
+          }
+
+          message.bootId = reader.string();
+          continue;
+        case 1281:
+          if (tag !== 10250) {
+            break;
+          }
+
+          message.instanceId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2012,6 +2058,8 @@ export const NodeDescription = {
     message.rebootRequiredSince = (object.rebootRequiredSince !== undefined && object.rebootRequiredSince !== null)
       ? Timestamp.fromPartial(object.rebootRequiredSince)
       : undefined;
+    message.bootId = object.bootId ?? undefined;
+    message.instanceId = object.instanceId ?? undefined;
     return message;
   },
 };
@@ -5934,6 +5982,7 @@ function createBaseContainerStatus(): ContainerStatus {
     successorPull: undefined,
     hasImageCheck: undefined,
     oomKills: undefined,
+    localRestarts: undefined,
   };
 }
 
@@ -5974,6 +6023,9 @@ export const ContainerStatus = {
     }
     if (message.oomKills !== undefined) {
       OomKills.encode(message.oomKills, writer.uint32(10322).fork()).ldelim();
+    }
+    if (message.localRestarts !== undefined) {
+      LocalRestarts.encode(message.localRestarts, writer.uint32(10242).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -6070,6 +6122,13 @@ export const ContainerStatus = {
 
           message.oomKills = OomKills.decode(reader, reader.uint32());
           continue;
+        case 1280:
+          if (tag !== 10242) {
+            break;
+          }
+
+          message.localRestarts = LocalRestarts.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6109,6 +6168,93 @@ export const ContainerStatus = {
     message.oomKills = (object.oomKills !== undefined && object.oomKills !== null)
       ? OomKills.fromPartial(object.oomKills)
       : undefined;
+    message.localRestarts = (object.localRestarts !== undefined && object.localRestarts !== null)
+      ? LocalRestarts.fromPartial(object.localRestarts)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseLocalRestarts(): LocalRestarts {
+  return { count: 0, firstAt: undefined, lastAt: undefined, error: "" };
+}
+
+export const LocalRestarts = {
+  encode(message: LocalRestarts, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.count !== 0) {
+      writer.uint32(8).uint32(message.count);
+    }
+    if (message.firstAt !== undefined) {
+      Timestamp.encode(message.firstAt, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.lastAt !== undefined) {
+      Timestamp.encode(message.lastAt, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.error !== "") {
+      writer.uint32(34).string(message.error);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): LocalRestarts {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseLocalRestarts() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.count = reader.uint32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.firstAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.lastAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.error = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<LocalRestarts>): LocalRestarts {
+    return LocalRestarts.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LocalRestarts>): LocalRestarts {
+    const message = createBaseLocalRestarts() as any;
+    copyUnknown(object, message);
+    message.count = object.count ?? 0;
+    message.firstAt = (object.firstAt !== undefined && object.firstAt !== null)
+      ? Timestamp.fromPartial(object.firstAt)
+      : undefined;
+    message.lastAt = (object.lastAt !== undefined && object.lastAt !== null)
+      ? Timestamp.fromPartial(object.lastAt)
+      : undefined;
+    message.error = object.error ?? "";
     return message;
   },
 };

@@ -12,6 +12,7 @@ import { AuditPage } from "./audit.js";
 import { BackupRecord } from "./backup_record.js";
 import { AcmeAccount, SiteCertificate } from "./certificates.js";
 import { Image } from "./images.js";
+import { JournalEvent, JournalMark } from "./journal.js";
 import { Login } from "./login.js";
 import { JournalEntry } from "./move_in.js";
 import { Outbox } from "./notifications.js";
@@ -56,6 +57,8 @@ export const Table = {
   JOURNAL: 50,
   CREDENTIAL: 60,
   AUDIT: 70,
+  JOURNAL_EVENT: 1280,
+  JOURNAL_MARK: 1281,
   IMAGE: 300,
   RELEASE: 520,
   STACK_LOCK: 521,
@@ -92,6 +95,8 @@ export namespace Table {
   export type JOURNAL = typeof Table.JOURNAL;
   export type CREDENTIAL = typeof Table.CREDENTIAL;
   export type AUDIT = typeof Table.AUDIT;
+  export type JOURNAL_EVENT = typeof Table.JOURNAL_EVENT;
+  export type JOURNAL_MARK = typeof Table.JOURNAL_MARK;
   export type IMAGE = typeof Table.IMAGE;
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
@@ -149,6 +154,8 @@ export interface Row {
     | { readonly $case: "journal"; readonly value: JournalEntry }
     | { readonly $case: "credential"; readonly value: Credential }
     | { readonly $case: "audit"; readonly value: AuditPage }
+    | { readonly $case: "journalEvent"; readonly value: JournalEvent }
+    | { readonly $case: "journalMark"; readonly value: JournalMark }
     | { readonly $case: "image"; readonly value: Image }
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
@@ -453,6 +460,12 @@ export const Row = {
       case "audit":
         AuditPage.encode(message.row.value, writer.uint32(562).fork()).ldelim();
         break;
+      case "journalEvent":
+        JournalEvent.encode(message.row.value, writer.uint32(10242).fork()).ldelim();
+        break;
+      case "journalMark":
+        JournalMark.encode(message.row.value, writer.uint32(10250).fork()).ldelim();
+        break;
       case "image":
         Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
         break;
@@ -631,6 +644,20 @@ export const Row = {
 
           message.row = { $case: "audit", value: AuditPage.decode(reader, reader.uint32()) };
           continue;
+        case 1280:
+          if (tag !== 10242) {
+            break;
+          }
+
+          message.row = { $case: "journalEvent", value: JournalEvent.decode(reader, reader.uint32()) };
+          continue;
+        case 1281:
+          if (tag !== 10250) {
+            break;
+          }
+
+          message.row = { $case: "journalMark", value: JournalMark.decode(reader, reader.uint32()) };
+          continue;
         case 300:
           if (tag !== 2402) {
             break;
@@ -779,6 +806,12 @@ export const Row = {
     }
     if (object.row?.$case === "audit" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "audit", value: AuditPage.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "journalEvent" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "journalEvent", value: JournalEvent.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "journalMark" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "journalMark", value: JournalMark.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "image", value: Image.fromPartial(object.row.value) };

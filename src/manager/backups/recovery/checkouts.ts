@@ -31,7 +31,7 @@ import {
   type View,
   type Writer,
 } from "../../../store/index.js";
-import type { ProgressReporter, TransferJobs } from "../../volumes/transfer/index.js";
+import type { Archives, ProgressReporter, TransferJobs } from "../../volumes/transfer/index.js";
 import { change } from "../records.js";
 import { isDown } from "./loss.js";
 import { liveHome } from "./node.js";
@@ -41,6 +41,7 @@ export interface CheckoutModules {
   readonly writer: Writer;
   readonly random: Random;
   readonly jobs: TransferJobs;
+  readonly archives: Pick<Archives, "recorded">;
   readonly volumes: Pick<NodeVolumes, "list">;
 }
 
@@ -117,7 +118,7 @@ export class CheckoutRecovery {
     const missing = await this.#missingOn(node, mounted);
     const running = [...store.table("task").by("node", node.id)].filter((task) => stateOf(task) === TaskState.RUNNING);
     progress("downloading", 0, snapshot.bytes);
-    const { donePaths, leftPaths } = await jobs.run(
+    const restoring = jobs.run(
       node.id,
       {
         step: TransferStep.RESTORE_PATHS,
@@ -130,6 +131,7 @@ export class CheckoutRecovery {
       },
       signal,
     );
+    const { donePaths, leftPaths } = await this.#modules.archives.recorded("restore", [id], node.id, restoring);
     await writer.update((tx) =>
       change(tx, id, ({ last, failure }) => ({
         failure:

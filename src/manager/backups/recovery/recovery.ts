@@ -64,7 +64,7 @@ const plannedMs = 10_000;
 
 export interface RecoveryModules extends CheckoutModules {
   readonly clock: Clock;
-  readonly archives: Pick<Archives, "follow" | "restoreFrom">;
+  readonly archives: Pick<Archives, "follow" | "recorded" | "restoreFrom">;
   readonly taskAssignment: AssignmentOf;
   readonly restic?: Restic | undefined;
 }

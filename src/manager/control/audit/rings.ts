@@ -63,6 +63,12 @@ export function recordsAfter(view: View, after: number): Iterable<AuditRecord> {
   );
 }
 
+/** The time of the oldest change that is kept. 0: none was dropped. */
+export function changesKeptSinceMs(view: View): number {
+  const oldestPage = countOf(view, "change") >= changesMax + pageRecords && partsOf(view, "change").at(-1);
+  return oldestPage ? (AuditRecords.decode(oldestPage).records[0]?.timeMs ?? 0) : 0;
+}
+
 function* newestFirst(sources: readonly Iterator<AuditRecord, undefined>[], after: number): Iterable<AuditRecord> {
   const heads = sources.map((source) => ({ source, record: source.next().value }));
   for (;;) {

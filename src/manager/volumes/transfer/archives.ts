@@ -33,6 +33,9 @@ const archivesMax = 32;
 
 export interface ArchivesModules extends RestoreModules {
   readonly volumes: Pick<NodeVolumes, "list">;
+  readonly journal?: {
+    recordOutcome<T>(kind: "backup" | "restore", ids: readonly string[], nodeId: string, work: Promise<T>): Promise<T>;
+  };
 }
 
 export class Archives implements VolumeArchives {
@@ -59,7 +62,8 @@ export class Archives implements VolumeArchives {
       throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
     }
     return this.follow(async (reporter) => {
-      const run = (): Promise<ArchiveResult> => new Backup(volume, nodeId, reporter, this.#modules).run(mode);
+      const run = (): Promise<ArchiveResult> =>
+        this.recorded("backup", [volume], nodeId, new Backup(volume, nodeId, reporter, this.#modules).run(mode));
       const result = await (mode === "live" ? run() : this.locks.during([volume], run));
       this.#modules.log.info("volume backed up", {
         volume,
@@ -86,7 +90,7 @@ export class Archives implements VolumeArchives {
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
       return this.locks
-        .during([volume], () => restore.run(reporter))
+        .during([volume], () => this.recorded("restore", [volume], nodeId, restore.run(reporter)))
         .finally(() => {
           this.#uploads.delete(id);
           upload.close();
@@ -107,9 +111,9 @@ export class Archives implements VolumeArchives {
       const [first, second] = orders;
       const begun = first && !second ? new Restore(first, this.#modules) : new GroupRestore(orders, this.#modules);
       restore = begun;
-      return this.locks.during(
-        orders.map(({ volume }) => volume),
-        () => begun.run(reporter),
+      const volumes = orders.map(({ volume }) => volume);
+      return this.locks.during(volumes, () =>
+        this.recorded("restore", volumes, first?.nodeId ?? "", begun.run(reporter)),
       );
     };
     return explained(this.follow(work, signal), () => restore);
@@ -121,6 +125,11 @@ export class Archives implements VolumeArchives {
       (reporter) => this.locks.during(ids, () => convertFolder(conversion, commit, reporter, this.#modules)),
       signal,
     );
+  }
+
+  /** Adds the outcome of the work to the journal. */
+  recorded<T>(kind: "backup" | "restore", ids: readonly string[], nodeId: string, work: Promise<T>): Promise<T> {
+    return this.#modules.journal?.recordOutcome(kind, ids, nodeId, work) ?? work;
   }
 
   write(id: string, piece: UploadPiece, signal: AbortSignal): Promise<number> {

@@ -343,6 +343,16 @@ const owners: Readonly<
     deletes: [],
     fields: { count: ["control", "mover", "backups"], records: ["control", "mover", "backups"] },
   },
+  journalEvent: {
+    creates: ["journal"],
+    deletes: ["journal"],
+    fields: { firstMs: ["journal"], lastMs: ["journal"], count: ["journal"] },
+  },
+  journalMark: {
+    creates: ["journal"],
+    deletes: ["journal"],
+    fields: { state: ["journal"], version: ["journal"], began: ["journal"], head: ["journal"] },
+  },
   request: { creates: [], deletes: [], fields: {} },
   address: {
     creates: ["allocator"],

@@ -18,6 +18,8 @@ export function EventList({ board, events }: { board: Board; events: readonly Bo
             <p class="clamp">
               {kind === "network" ? (
                 <b>Network {name}</b>
+              ) : kind === "swarm" || kind === "stack" ? (
+                <b>{name}</b>
               ) : (
                 <a class="name" href={linkTo(kind, id)}>
                   {name}

@@ -1,0 +1,125 @@
+// Joins the journal's own events with the releases and the audit trail.
+
+import { append, groupBy, millis } from "../../base/index.js";
+import type { Rights } from "../../gen/skep/v1/access.js";
+import type { JournalEvent } from "../../gen/skep/v1/journal.js";
+import type { Release } from "../../gen/skep/v1/releases.js";
+import {
+  isRepeat,
+  journalEventOf,
+  recordsAfter,
+  releaseId,
+  type View,
+  withRepeat,
+} from "../../manager/control/index.js";
+import { hasPermission, managesStack } from "../../model/index.js";
+import { changeOf, type UserChange } from "./from-audit.js";
+
+/** The most that the clocks of two leaders differ when nothing is wrong. */
+const skewMaxMs = 60_000;
+/** The audit record of a change is made a moment after its release. */
+const recordDelayMs = 50;
+
+/** Everything that the caller may see, oldest first. */
+export function eventsFor(view: View, rights: Rights, nowMs: number): readonly JournalEvent[] {
+  const stored = [...view.table("journalEvent").all()].sort((a, b) => Number(b.id) - Number(a.id));
+  const running = [...view.table("release").all()].filter(({ result }) => result === "deploying");
+  const own = [...running.map((each) => runningEvent(each, nowMs)), ...stored];
+  const isAdmin = hasPermission(rights, "admin");
+  const recorded = [...recordsAfter(view, 0)].flatMap((record) => changeOf(view, record, isAdmin) ?? []);
+  const { parts, others } = splitByRelease(recorded, own);
+  const detailed = own.map((event) => (event.release ? withRelease(view, rights, event, parts.get(event)) : event));
+  return [...inThePast(detailed, nowMs), ...collapsed(inThePast(others, nowMs))]
+    .filter((event) => maySee(rights, event))
+    .sort((a, b) => a.firstMs - b.firstMs);
+}
+
+/** A deployer of some stacks sees those, and the nodes and the swarm on which they run. */
+function maySee(rights: Rights, { objectType, stack }: JournalEvent): boolean {
+  if (rights.stacks.length === 0 || objectType === "node" || objectType === "swarm") return true;
+  return managesStack(rights, stack || undefined);
+}
+
+function runningEvent({ id, meta, stack, number, rollbackTo, changed }: Release, nowMs: number): JournalEvent {
+  return journalEventOf({
+    id,
+    objectType: "stack",
+    objectId: stack,
+    objectName: stack,
+    stack,
+    release: number,
+    services: changed,
+    kind: rollbackTo ? "rollback" : "deploy",
+    action: "deploying",
+    severity: "info",
+    firstMs: millis(meta?.createdAt),
+    lastMs: Math.max(nowMs, millis(meta?.createdAt)),
+    message: `${rollbackTo ? `The rollback of ${stack} to release ${rollbackTo}` : `Release ${number} of ${stack}`} is under way.`,
+  });
+}
+
+/** A change that a release has made is a part of that release's entry. */
+function splitByRelease(changes: readonly UserChange[], events: readonly JournalEvent[]) {
+  const releases = new Map<string, JournalEvent[]>();
+  for (const event of events) for (const name of event.services) append(releases, name, event);
+  const parts = new Map<JournalEvent, UserChange[]>();
+  const others = changes.filter((change) => {
+    const { objectType, objectName, firstMs: atMs } = change;
+    const candidates = objectType === "service" ? releases.get(objectName) : undefined;
+    const release = candidates?.find((each) => atMs >= each.firstMs - recordDelayMs && atMs <= each.lastMs);
+    if (release) append(parts, release, change);
+    return release === undefined;
+  });
+  return { parts, others };
+}
+
+/** Adds the changes, and what the release's row tells while it is kept. */
+function withRelease(view: View, rights: Rights, event: JournalEvent, parts: readonly UserChange[] = []): JournalEvent {
+  const row = view.table("release").get(releaseId(event.stack, event.release));
+  // A stack that was removed and deployed again counts from 1.
+  const { origin, error = "" } = row && millis(row.meta?.createdAt) <= event.lastMs ? row : ({} as Partial<Release>);
+  const changed = event.services.map((name) => {
+    const change = parts.findLast(({ objectName }) => objectName === name);
+    const what = change && (change.parts.join(", ") || change.action);
+    return what ? `${name} (${what})` : name;
+  });
+  const sentences = [
+    event.message,
+    changed.length > 0 ? `Changed: ${changed.join(", ")}.` : "No service was changed.",
+    origin?.commit && `Commit ${origin.commit.slice(0, 7)}: ${JSON.stringify(origin.subject)}.`,
+    origin?.message && `Message: ${JSON.stringify(origin.message)}.`,
+    origin?.author && origin.author !== "local" && `By ${origin.author}.`,
+    event.severity !== "ok" && error && managesStack(rights, event.stack) && `Cause: ${error}.`,
+  ];
+  return { ...event, message: sentences.filter(Boolean).join(" ") };
+}
+
+/**
+ * Takes events newest first, and returns them oldest first. A time in the future comes from a clock that has been set
+ * back since. Such an event gets the time of the next one.
+ */
+function inThePast(events: readonly JournalEvent[], nowMs: number): readonly JournalEvent[] {
+  let nextMs = nowMs;
+  return events
+    .map((event) => {
+      if (event.lastMs <= nowMs + skewMaxMs) {
+        nextMs = event.firstMs;
+        return event;
+      }
+      const message = `${event.message} The leader's clock was ahead, so this happened at or before the time shown.`;
+      return { ...event, firstMs: nextMs, lastMs: nextMs, message };
+    })
+    .reverse();
+}
+
+function collapsed(oldestFirst: readonly JournalEvent[]): readonly JournalEvent[] {
+  return [...groupBy(oldestFirst, ({ message }) => message).values()].flatMap((alike) => {
+    const kept: JournalEvent[] = [];
+    for (const event of alike) {
+      const last = kept.at(-1);
+      if (last && isRepeat(last, event)) kept[kept.length - 1] = withRepeat(last, event);
+      else kept.push(event);
+    }
+    return kept;
+  });
+}

@@ -1,0 +1,124 @@
+// GET /skep/v1/journal: what happened in the swarm. Docker has no such call.
+
+import { millis } from "../../base/index.js";
+import { type Journal, type JournalEntry, toJson } from "../../docker/index.js";
+import type { JournalEvent } from "../../gen/skep/v1/journal.js";
+import {
+  changesKeptSinceMs,
+  hasOlderManagers,
+  journalDaysMs,
+  journalEventsMax,
+  journalHeadOf,
+  type View,
+} from "../../manager/control/index.js";
+import { nodeName } from "../../model/index.js";
+import type { LeaderCall } from "../call.js";
+import { printable } from "../decode/body.js";
+import { readPeriod } from "../events/period.js";
+import { Filters } from "../filters.js";
+import { type ApiResponse, jsonText } from "../http.js";
+import { eventsFor } from "../journal/events.js";
+import { atLeader, type Route } from "../route.js";
+import { invalid } from "../texts.js";
+import { readCount } from "./audit.js";
+
+export const journalRoutes: readonly Route[] = [atLeader("GET", "/skep/v1/journal", ["read", "swarm", "view"], read)];
+
+const fixedValues = {
+  kind: Object.keys(journalEventsMax),
+  severity: ["failure", "warning", "ok", "info"],
+  type: ["swarm", "node", "stack", "service", "volume", "registry"],
+};
+const filterKeys = [...Object.keys(fixedValues), "service", "stack", "node", "volume"];
+/** A swarm that is older than its journal by more than this has had a time without one. */
+const foundingMs = 60_000;
+
+function read({ control: { view }, query, rights, shared }: LeaderCall): ApiResponse {
+  const nowMs = shared.modules.clock.now();
+  const { since, until } = readPeriod(query);
+  const sinceMs = since === undefined ? undefined : Number(since / 1_000_000n);
+  const untilMs = until ? Number(until / 1_000_000n) : Number.POSITIVE_INFINITY;
+  const filters = readFilters(query.get("filters"));
+  const tail = readCount(query, "tail") ?? Number.POSITIVE_INFINITY;
+  const found = eventsFor(view, rights, nowMs).filter(
+    (event) => event.lastMs >= (sinceMs ?? 0) && event.firstMs <= untilMs && matches(view, filters, event),
+  );
+  const journal: Journal = {
+    At: timeText(nowMs),
+    IsRecording: journalHeadOf(view) !== undefined,
+    Entries: found.slice(Math.max(0, found.length - tail)).map(encodeEntry),
+    Truncated: found.length > tail,
+    Incomplete: gapsOf(view, filters, sinceMs ?? nowMs - journalDaysMs),
+  };
+  return jsonText(toJson(journal));
+}
+
+function readFilters(text: string): Filters {
+  const filters = Filters.parse(text, filterKeys);
+  for (const [key, values] of Object.entries(fixedValues)) {
+    const wrong = filters.get(key)?.find((value) => !values.includes(value));
+    if (wrong !== undefined) throw invalid(`invalid filter '${key}=${printable(wrong)}': use ${values.join(", ")}`);
+  }
+  return filters;
+}
+
+/** Names count too, because the journal outlives the objects. */
+function matches(view: View, filters: Filters, event: JournalEvent): boolean {
+  const { objectType, objectId, objectName } = event;
+  const is = (type: string, name: string) => objectType === type && (name === objectName || name === objectId);
+  return (
+    filters.some("kind", (kind) => kind === event.kind) &&
+    filters.some("severity", (severity) => severity === event.severity) &&
+    filters.some("type", (type) => type === objectType) &&
+    filters.some("stack", (stack) => stack === event.stack) &&
+    filters.some("volume", (volume) => is("volume", volume)) &&
+    filters.some("service", (input) => {
+      const name = view.table("service").get(input)?.name ?? input;
+      return is("service", name) || event.services.includes(name);
+    }) &&
+    filters.some("node", (input) => {
+      const node = view.table("node").get(input);
+      return is("node", input) || event.node === (node ? nodeName(node) : input);
+    })
+  );
+}
+
+function gapsOf(view: View, filters: Filters, sinceMs: number): readonly string[] {
+  const head = journalHeadOf(view);
+  if (head === undefined)
+    return hasOlderManagers(view) ? ["The journal begins when all managers run Skep 0.10 or newer."] : [];
+  const isLate = head.beganMs > Math.max(sinceMs, millis(view.cluster?.meta?.createdAt) + foundingMs);
+  const changesMs = changesKeptSinceMs(view);
+  return [
+    ...(isLate
+      ? [`The journal began at ${secondText(head.beganMs)}, and has only a part of the earlier entries.`]
+      : []),
+    ...(changesMs > sinceMs ? [`The audit trail has dropped the users' changes before ${secondText(changesMs)}.`] : []),
+    ...Object.entries(head.droppedMs)
+      .filter(([kind, untilMs]) => untilMs >= sinceMs && filters.some("kind", (each) => each === kind))
+      .map(
+        ([kind, untilMs]) => `Some entries of the kind ${kind} up to ${secondText(untilMs)} were dropped for space.`,
+      ),
+  ];
+}
+
+const timeText = (ms: number): string => new Date(ms).toISOString();
+const secondText = (ms: number): string => timeText(ms).replace(/\.\d+/, "");
+
+function encodeEntry(event: JournalEvent): JournalEntry {
+  return {
+    ID: event.id,
+    Time: timeText(event.firstMs),
+    LastTime: timeText(event.lastMs),
+    Count: event.count,
+    Kind: event.kind as JournalEntry["Kind"],
+    Action: event.action,
+    Severity: event.severity as JournalEntry["Severity"],
+    Object: { Type: event.objectType as JournalEntry["Object"]["Type"], ID: event.objectId, Name: event.objectName },
+    Stack: event.stack,
+    Node: event.node,
+    Message: event.message,
+    ...(event.release > 0 && { Release: event.release, Services: event.services }),
+    ...(event.problem && { Problem: event.problem.replace(/:.*/s, "") }),
+  };
+}

@@ -1,0 +1,84 @@
+// `skep system history`: lists what happened in the swarm.
+
+import { escapeControls } from "../../../base/index.js";
+import type { JournalEntry } from "../../../docker/index.js";
+import { readJournal } from "../../board/journal.js";
+import { noArguments, verb } from "../../command.js";
+import { needsNewerManagers } from "../../errors.js";
+import { text } from "../../flags/basic.js";
+import { filter } from "../../flags/filter.js";
+import { listFormat } from "../../flags/shared.js";
+import { type Listing, renderListing } from "../../format.js";
+import { sinceStamp } from "../service/logs.js";
+
+export const history = verb({
+  name: "history",
+  use: "[OPTIONS]",
+  about: "Show what happened: problems, deploys, crashes, reboots, elections, moves and backups",
+  details: [
+    "A viewer sees all entries, and a deployer those of its stacks, the nodes and the swarm.",
+    "For the same period, 'service stats', 'node stats', 'site ls', 'service logs' and",
+    "'site logs' take --since too. 'skep audit' shows who made each change.",
+  ].join("\n"),
+  examples: [
+    { about: "What happened last night", command: "skep system history --since 12h" },
+    { about: "One service's week", command: "skep system history --since 7d --filter service=shop_web" },
+    { about: "Only crashes and OOM kills", command: "skep system history --filter kind=crash --filter kind=oom" },
+  ],
+  args: noArguments,
+  flags: {
+    filter: filter("Filter entries by kind, severity, type, service, stack, node or volume", {}),
+    format: listFormat,
+    since: text('Show entries since a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "12h")'),
+    until: text('Show entries until a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "12h")'),
+  },
+  async run({ flags, client, io }) {
+    const stamp = (name: "since" | "until") => flags[name] && sinceStamp(flags[name], io.now(), name);
+    const query = { since: stamp("since"), until: stamp("until"), filters: flags.filter ?? {} };
+    const { Entries, Incomplete } = await readJournal(client, query).catch(needsNewerManagers("skep system history"));
+    const { format } = flags;
+    if (format === "json") io.stdout.write(Entries.map((entry) => `${JSON.stringify(entry)}\n`).join(""));
+    else io.stdout.write(renderListing(listing, Entries, { format, quiet: false }));
+    for (const gap of Incomplete) io.stderr.write(`WARNING: ${gap}\n`);
+  },
+});
+
+const toSecond = (time: string): string => time.replace(/\.\d+/, "");
+
+const listing: Listing<JournalEntry> = {
+  typeName: "*system.historyContext",
+  headers: {
+    ID: "ID",
+    Time: "TIME",
+    LastTime: "LAST TIME",
+    Count: "COUNT",
+    Kind: "KIND",
+    Action: "ACTION",
+    Severity: "SEVERITY",
+    Type: "TYPE",
+    Name: "OBJECT",
+    Stack: "STACK",
+    Node: "NODE",
+    Message: "MESSAGE",
+    Details: "DETAILS",
+  },
+  table: "{{.Time}}\t{{.Kind}}\t{{.Action}}\t{{.Name}}\t{{.Details}}",
+  quiet: "{{.ID}}",
+  columns: (entry) => ({
+    ...Object.fromEntries(Object.entries(entry).map(([name, value]) => [name, (): unknown => value])),
+    Time: () => toSecond(entry.Time),
+    LastTime: () => toSecond(entry.LastTime),
+    Type: () => entry.Object.Type,
+    Name: () => escapeControls(entry.Object.Name),
+    Node: () => escapeControls(entry.Node),
+    Message: () => escapeControls(entry.Message),
+    Details: () => escapeControls(`${entry.Message}${spanText(entry)}`),
+  }),
+};
+
+/** ` (3 times, last at 02:40:11)`, or ` (until 02:40:11)`. The date is shown if it differs. */
+function spanText({ Time, LastTime, Count, Action }: JournalEntry): string {
+  const last = toSecond(LastTime).slice(LastTime.slice(0, 11) === Time.slice(0, 11) ? 11 : 0);
+  if (Count > 1) return ` (${Count} times, last at ${last})`;
+  return toSecond(LastTime) === toSecond(Time) || Action === "deploying" ? "" : ` (until ${last})`;
+}

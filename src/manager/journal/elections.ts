@@ -1,0 +1,46 @@
+// Records an election, and the time without a leader before it.
+
+import { JournalMark } from "../../gen/skep/v1/journal.js";
+import { addToJournal, changeJournalHead, nodeNameById } from "../../store/index.js";
+import type { Election } from "./leader-watch.js";
+import { aboutSwarm } from "./objects.js";
+import type { Write } from "./problems.js";
+
+/** @limit History: time without a leader that gets its own journal entry and notification */
+const leaderlessMinMs = 30_000;
+const markId = "leader";
+
+/** Writes nothing the second time, as when the leader's loops restart. */
+export function electionWrite(nodeId: string, term: number, { atMs, gapMs, wasDown }: Election): Write {
+  return (tx, nowMs) => {
+    const mark = tx.table("journalMark").get(markId);
+    if (mark?.state === nodeId && mark.version === term) return;
+    tx.put("journalMark", JournalMark.fromPartial({ id: markId, state: nodeId, version: term }));
+    // The founder of a swarm is not elected.
+    if (mark === undefined && gapMs === undefined) return changeJournalHead(tx, {}, nowMs);
+    const node = nodeNameById(tx, nodeId);
+    const about = { ...aboutSwarm(tx), kind: "election", node } as const;
+    const isLong = gapMs !== undefined && gapMs >= leaderlessMinMs;
+    const gap = gapMs === undefined ? "an unknown time" : durationText(gapMs);
+    const cause = wasDown ? `The daemon on ${node} was down too.` : "Too few managers could reach each other.";
+    if (isLong) {
+      const sinceMs = atMs - gapMs;
+      const message = `No manager led the swarm for ${gap}. ${cause}`;
+      const period = { firstMs: sinceMs, lastMs: atMs };
+      addToJournal(tx, { ...about, ...period, node: "", action: "leaderless", severity: "failure", message }, nowMs);
+      changeJournalHead(tx, { leaderless: { sinceMs, untilMs: atMs, wasDown } }, nowMs);
+    }
+    const former = mark && mark.state !== nodeId ? ` instead of ${nodeNameById(tx, mark.state)}` : "";
+    const message = `${node} became the leader${former}${wasDown ? " after its daemon had started" : ""}.${isLong ? "" : ` No manager led for ${gap}.`}`;
+    addToJournal(tx, { ...about, action: "elected", severity: "info", firstMs: atMs, message }, nowMs);
+  };
+}
+
+function durationText(ms: number): string {
+  const seconds = Math.round(ms / 1_000);
+  const minutes = Math.round(seconds / 60);
+  if (seconds < 1) return "less than a second";
+  if (seconds < 120) return `about ${seconds} s`;
+  if (seconds < 600) return `about ${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+  return minutes < 120 ? `about ${minutes} min` : `about ${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}

@@ -1,0 +1,43 @@
+// Nodes that join, go down, return, reboot, restart their daemon or get another version.
+
+import { millis } from "../../base/index.js";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { nodeName } from "../../model/index.js";
+import type { Happening } from "../../store/index.js";
+import { type State, subject, writtenMs } from "./subject.js";
+
+export const nodeSubject = subject({
+  table: "node",
+  stateOf({ status, description }) {
+    const { bootId = "", instanceId = "", skepVersion = "" } = description ?? {};
+    const presence = status?.state === NodeState.DOWN ? "down" : status?.isRestarting ? "restarting" : "up";
+    return description && [presence, bootId, instanceId, skepVersion];
+  },
+  describe: nodeChanges,
+});
+
+function* nodeChanges(row: Node, [was, bootId, instanceId, version]: State): Iterable<Happening> {
+  const { status, description } = row;
+  const node = nodeName(row);
+  const about = { kind: "node", objectType: "node", objectId: row.id, objectName: node, node } as const;
+  const event = (action: string, severity: Happening["severity"], text: string, firstMs = writtenMs(row)) => {
+    return { ...about, action, severity, firstMs, message: `Node ${node} ${text}.` };
+  };
+  const isDown = status?.state === NodeState.DOWN;
+  if (was === undefined) yield event("joined", "info", "joined the swarm", millis(row.meta?.createdAt));
+  const isRestarted = differs(instanceId, description?.instanceId);
+  if (differs(bootId, description?.bootId)) yield event("rebooted", "warning", "is back after a reboot");
+  else if (was === "down" && !isDown)
+    yield event("ready", "ok", `is ready again${isRestarted ? ", after a restart of its daemon" : ""}`);
+  else if (isRestarted && was === "up")
+    yield event("restarted", "warning", "is back after its daemon stopped without notice, as in a crash or a kill");
+  else if (isRestarted) yield event("restarted", "info", "is back after a restart of its daemon");
+  if (differs(version, description?.skepVersion))
+    yield event("upgraded", "info", `runs Skep ${description?.skepVersion} instead of ${version}`);
+  if (was !== "down" && isDown) yield event("down", "failure", `is down: ${status.message}`, millis(status.since));
+}
+
+/** An older agent reports neither its boot nor its start. */
+function differs(before: State[number] | undefined, now: string | undefined): boolean {
+  return Boolean(before && now && before !== now);
+}

@@ -1,0 +1,90 @@
+// Decides when a problem has begun or ended. The marks list the open problems, so a new leader continues with them.
+
+import type { Problem } from "../../docker/index.js";
+import { JournalMark } from "../../gen/skep/v1/journal.js";
+import { addToJournal, type Happening, journalEventOf, type Transaction, type View } from "../../store/index.js";
+import { aboutService, aboutVolume } from "./objects.js";
+
+/**
+ * A problem counts when two looks in a row find it.
+ * @limit History: interval at which the journal looks for problems
+ */
+export const lookEveryMs = 15_000;
+/** A problem has ended when this many further looks miss it. A new leader needs that long to hear from all nodes. */
+const missesMax = 4;
+/** A problem that reports an earlier start has an old cause, such as the date of a certificate. */
+const startAgeMaxMs = 10 * 60_000;
+/** @limit History: open problems that the journal follows */
+const openMax = 500;
+
+export type Write = (tx: Transaction, nowMs: number) => void;
+
+export class ProblemLooks {
+  #seen: ReadonlySet<string> = new Set();
+  #missed: ReadonlyMap<string, { readonly sinceMs: number; readonly count: number }> = new Map();
+
+  /** The writes after one look. They may be lost or repeated. */
+  next(view: View, problems: readonly Problem[], nowMs: number): readonly Write[] {
+    const marks = view.table("journalMark");
+    const open = [...marks.by("isProblem", "yes")];
+    const isNews = (problem: Problem): boolean =>
+      this.#seen.has(markId(problem)) && !problem.PartOf && isNew(view, problem);
+    const begun = problems.filter(isNews).slice(0, Math.max(0, openMax - open.length));
+    this.#seen = new Set(problems.map(markId));
+    this.#missed = new Map(
+      open
+        .filter(({ id }) => !this.#seen.has(id))
+        .map(({ id }) => {
+          const { sinceMs = nowMs, count = -1 } = this.#missed.get(id) ?? {};
+          return [id, { sinceMs, count: count + 1 }];
+        }),
+    );
+    const ended = [...this.#missed].filter(([, { count }]) => count >= missesMax);
+    return [...ended.map(([id, { sinceMs }]) => end(id, sinceMs)), ...begun.map(begin)];
+  }
+}
+
+const markId = ({ ID }: Problem): string => `problem/${ID}`;
+
+/** A warning that becomes a failure begins again. */
+function isNew(view: View, problem: Problem): boolean {
+  const state = view.table("journalMark").get(markId(problem))?.state;
+  return state !== "failure" && state !== problem.Severity;
+}
+
+function begin(problem: Problem): Write {
+  return (tx, nowMs) => {
+    if (!isNew(tx, problem)) return;
+    const { Type, ID, Name } = problem.Object;
+    const service = Type === "service" ? tx.table("service").get(ID) : undefined;
+    const sinceMs = Date.parse(problem.Since);
+    const isWorse = tx.table("journalMark").get(markId(problem)) !== undefined;
+    const began: Happening = {
+      objectType: Type,
+      objectId: ID,
+      objectName: Name,
+      node: Type === "node" ? Name : "",
+      ...(service ? aboutService(tx, service) : Type === "volume" && aboutVolume(tx, ID)),
+      kind: "problem",
+      action: "began",
+      severity: problem.Severity,
+      firstMs: !isWorse && Math.abs(nowMs - sinceMs) <= startAgeMaxMs ? sinceMs : nowMs,
+      problem: problem.ID,
+      message: problem.Message,
+    };
+    const mark = JournalMark.fromPartial({ id: markId(problem), state: problem.Severity });
+    tx.put("journalMark", { ...mark, began: journalEventOf(began) });
+    addToJournal(tx, began, nowMs);
+  };
+}
+
+function end(id: string, atMs: number): Write {
+  return (tx, nowMs) => {
+    const began = tx.table("journalMark").get(id)?.began;
+    if (began === undefined) return;
+    tx.delete("journalMark", id);
+    const message = `The problem ${began.problem.split(":", 1)[0]} of ${began.objectType === "swarm" ? "the swarm" : began.objectName} has ended.`;
+    const ended = { kind: "problem", action: "ended", severity: "ok", firstMs: atMs, lastMs: atMs, message } as const;
+    addToJournal(tx, { ...began, ...ended }, nowMs);
+  };
+}

@@ -1,0 +1,19 @@
+// A subject reduces a row to a short state. When that differs from the state in the row's mark, the subject says what
+// has happened. A row without a mark is new, or older than the journal, so every time comes from the row.
+
+import { formatBytes, millis } from "../../base/index.js";
+import type { Happening, Rows, TableName, View } from "../../store/index.js";
+
+export type State = readonly (string | number)[];
+
+export interface Subject<T extends TableName = TableName> {
+  readonly table: T;
+  /** Runs for every change of a row, so it must be cheap. Undefined: there is nothing to record, and no mark. */
+  stateOf(row: Rows[T]): State | undefined;
+  /** `before` is empty without a mark. `view` may be newer than the row. */
+  describe(row: Rows[T], before: State, view: View): Iterable<Happening>;
+}
+
+export const subject = <T extends TableName>(definition: Subject<T>): Subject => definition;
+export const writtenMs = ({ meta }: Rows[TableName]): number => millis(meta?.updatedAt);
+export const sizeText = (bytes: number): string => formatBytes(bytes, (value) => Math.round(value * 10) / 10);

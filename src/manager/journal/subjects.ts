@@ -1,0 +1,109 @@
+// What the journal records about the rows of the store. Pure.
+
+import { millis } from "../../base/index.js";
+import { type Happening, nodeNameById } from "../../store/index.js";
+import { nodeSubject } from "./nodes.js";
+import { aboutBackup, aboutService, aboutStack, aboutVolume } from "./objects.js";
+import { type Subject, sizeText, subject, writtenMs } from "./subject.js";
+import { taskSubjects } from "./tasks.js";
+
+/** @limit History: services that the journal entry of a release names */
+const releaseServicesMax = 20;
+
+/** The keys are stored in the IDs of the marks. */
+export const subjects: Readonly<Record<string, Subject>> = {
+  ...taskSubjects,
+  node: nodeSubject,
+
+  // The release's row has its author and commit, but only ten rows are kept, and none has the time of its result.
+  release: subject({
+    table: "release",
+    stateOf: ({ origin, result }) => (origin && result !== "deploying" ? [result] : undefined),
+    *describe(row, [before], view) {
+      const { stack, number, result, rollbackTo, changed } = row;
+      const what = rollbackTo ? `The rollback of ${stack} to release ${rollbackTo}` : `Release ${number} of ${stack}`;
+      const isUndone = result === "rolled back";
+      yield {
+        ...aboutStack(view, stack),
+        kind: rollbackTo || isUndone ? "rollback" : "deploy",
+        action: result.replace(" ", "-"),
+        severity: result === "converged" ? "ok" : result === "failed" ? "failure" : "warning",
+        firstMs: before === undefined ? Math.min(millis(row.meta?.createdAt), writtenMs(row)) : writtenMs(row),
+        lastMs: writtenMs(row),
+        release: number,
+        services: changed.slice(0, releaseServicesMax),
+        message: `${what} ${result === "converged" || result === "failed" ? "" : "was "}${result}.`,
+      };
+    },
+  }),
+
+  rollback: subject({
+    table: "service",
+    stateOf: ({ rolledBack, lastRevision }) => (rolledBack?.isAutomatic ? [lastRevision] : undefined),
+    *describe(service, _, view) {
+      const about = view.table("service").get(service.id);
+      if (about === undefined) return;
+      yield {
+        ...aboutService(view, about),
+        kind: "rollback",
+        action: "automatic",
+        severity: "warning",
+        firstMs: millis(service.updateStatus?.startedAt) || writtenMs(service),
+        message: `An update of ${service.name} failed, and was rolled back to revision ${service.revision}.`,
+      };
+    },
+  }),
+
+  rebalance: subject({
+    table: "service",
+    stateOf({ notes }) {
+      const note = notes.find(({ feature, reason }) => feature === "rebalance" && reason === "moved");
+      return note && [millis(note.at), note.message];
+    },
+    *describe(service, _, view) {
+      const about = view.table("service").get(service.id);
+      const [firstMs, message] = (this.stateOf(service) ?? []) as readonly [number, string];
+      if (about)
+        yield { ...aboutService(view, about), kind: "move", action: "rebalanced", severity: "info", firstMs, message };
+    },
+  }),
+
+  move: subject({
+    table: "volume",
+    stateOf: ({ home, move }) => [home, move?.id ?? "", move?.to ?? ""],
+    *describe(volume, [from = "", moveId = "", to = ""], view) {
+      const { id, home, move } = volume;
+      const name = (nodeId: string | number): string => nodeNameById(view, String(nodeId));
+      const event = (action: string, severity: Happening["severity"], nodeId: string | number, text: string) => {
+        const about = { ...aboutVolume(view, id), kind: "move", node: name(nodeId) } as const;
+        return { ...about, action, severity, firstMs: writtenMs(volume), message: `Volume ${id} ${text}.` };
+      };
+      if (moveId !== "" && moveId !== move?.id) {
+        if (home === to) yield event("moved", "ok", to, `moved from ${name(from)} to ${name(to)}`);
+        else yield event("stopped", "warning", to, `did not move to ${name(to)}: the move failed or was cancelled`);
+      } else if (from !== "" && home !== "" && home !== from)
+        yield event("rehomed", "warning", home, `has a new home: ${name(home)} instead of ${name(from)}`);
+      if (move && move.id !== moveId) {
+        const text = `began to move from ${name(home)} to ${name(move.to)}`;
+        yield { ...event("began", "info", move.to, text), firstMs: millis(move.startedAt) };
+      }
+    },
+  }),
+
+  // The reason for a failure is in the entry of its problem.
+  backup: subject({
+    table: "backup",
+    stateOf: ({ last, failure }) => [last?.id ?? "", millis(failure?.at)],
+    *describe({ id, last, failure }, [snapshotId, failedMs], view) {
+      const [about, what] = aboutBackup(view, id);
+      if (last && last.id !== snapshotId) {
+        const message = `The backup of ${what} succeeded: snapshot ${last.id.slice(0, 8)}, ${sizeText(last.bytes)}.`;
+        yield { ...about, kind: "backup", action: "succeeded", severity: "ok", firstMs: millis(last.at), message };
+      }
+      if (failure && millis(failure.at) !== failedMs) {
+        const message = `The backup of ${what} failed.`;
+        yield { ...about, kind: "backup", action: "failed", severity: "failure", firstMs: millis(failure.at), message };
+      }
+    },
+  }),
+};
