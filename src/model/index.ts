@@ -212,9 +212,20 @@ export * from "./volumes/archives.js";
 export * from "./volumes/copier.js";
 export * from "./volumes/copies/names.js";
 export * from "./volumes/copies/replicas.js";
-export * from "./volumes/copies/states.js";
+export * from "./volumes/copies/rows.js";
+export {
+  type Cause,
+  type Copy,
+  copiesOf,
+  examinedSinceMs,
+  hasOnlyWarning,
+  namedCopyOn,
+  nodesToExamine,
+  nodesToProtect,
+  setAsideCopyOn,
+} from "./volumes/copies/states.js";
 export { type KnownNodes, withSuspects } from "./volumes/copies/suspects.js";
-export * from "./volumes/copies/transitions.js";
+export type { FoundCopy } from "./volumes/copies/transitions.js";
 export * from "./volumes/data.js";
 export * from "./volumes/folders.js";
 export * from "./volumes/home-copy.js";

@@ -1,13 +1,22 @@
 // The copies of data that has no home, because several replicas have written it from the start. Pure.
 //
-// Each copy has writes of its own. A copy that the last tasks used stands in for the home's, and a departed one is
-// diverged. They are not in the volume's row, because a row without a home means that a user has forgotten the data.
+// They form the same list as a volume's copies (list.ts), with copies `in use` in place of the home's. A copy whose replica
+// has left is stale and has a replica's writes, until a user dismisses them. The list has a table of its own, because a
+// volume's row without a home means that a user has forgotten the data.
 
 import { type ReplicaCopies, Volume } from "../../../gen/skep/v1/volume.js";
+import { type CopyList, checked, nodesWhere, nodesWithRole, patched } from "./list.js";
+import { copyTransitions } from "./rows.js";
+import { copyListOf, replicaListOf, withCopyList, withReplicaList } from "./stored.js";
 import type { KnownNodes } from "./suspects.js";
-import { copyTransitions } from "./transitions.js";
+import { dismissed } from "./transitions.js";
 
-export const replicaTransitions = { useChanged, copyFound, copyRemoved, dismissed };
+export const replicaTransitions = {
+  useChanged: onRow(useChanged),
+  copyFound: onRow(copyFound),
+  copyRemoved: onRow(copyRemoved),
+  dismissed: onRow((copies) => dismissed(copies, [])),
+};
 
 /** How the services use the data now. */
 export interface ReplicaUse {
@@ -19,50 +28,57 @@ export interface ReplicaUse {
   readonly isNeeded: boolean;
 }
 
-function useChanged(row: ReplicaCopies, nodes: KnownNodes, { writing, replicas, isNeeded }: ReplicaUse): ReplicaCopies {
-  const known = [...new Set([...row.inUse, ...row.departed, ...replicas])].sort();
-  // The host of a removed node may join again, and one such entry has the new nodes searched for its copy.
+function useChanged(copies: CopyList, nodes: KnownNodes, { writing, replicas, isNeeded }: ReplicaUse): CopyList {
+  const known = [...new Set([...nodesWithWrites(copies), ...replicas])].sort();
+  // The host of a removed node may join again, and one such record has the new nodes searched for its copy.
   const removed = known.find((id) => !nodes.get(id));
   const listed = known.filter((id) => id === removed || nodes.get(id));
-  // When the last task stops, its copy remains the one that the next task would see.
-  const isDeparted = (id: string) =>
-    isNeeded && (writing.length > 0 ? !writing.includes(id) : row.departed.includes(id));
-  return {
-    ...row,
-    inUse: listed.filter((id) => !isDeparted(id)),
-    departed: listed.filter(isDeparted),
-    dismissed: row.dismissed.filter((id) => nodes.get(id) && !replicas.includes(id)),
-  };
+  const kept = copies.filter(({ nodeId }) => nodeId === removed || nodes.get(nodeId));
+  return patched(kept, listed, ({ nodeId, hasReplicaWrites }) => {
+    // When the last task stops, its copy remains the one that the next task would see.
+    const hasLeft = writing.length > 0 ? !writing.includes(nodeId) : hasReplicaWrites;
+    return isNeeded && hasLeft
+      ? { role: "stale", hasReplicaWrites: true }
+      : { role: "in use", hasReplicaWrites: false };
+  });
 }
 
-/** A node has a copy with files. A copy that the row lists keeps its state. */
-function copyFound(row: ReplicaCopies, nodeId: string): ReplicaCopies {
-  return replicaNodesOf(row).includes(nodeId) ? row : { ...row, inUse: [...row.inUse, nodeId] };
+/** A node has a copy with files. A copy that the list has keeps its state. */
+function copyFound(copies: CopyList, nodeId: string): CopyList {
+  return copies.some((copy) => copy.nodeId === nodeId) ? copies : patched(copies, [nodeId], { role: "in use" });
 }
 
 /** The node has no copy, or one without files. */
-function copyRemoved(row: ReplicaCopies, nodeId: string): ReplicaCopies {
-  const others = (ids: readonly string[]) => ids.filter((id) => id !== nodeId);
-  return { ...row, inUse: others(row.inUse), departed: others(row.departed), dismissed: others(row.dismissed) };
-}
-
-function dismissed(row: ReplicaCopies): ReplicaCopies {
-  return { ...row, departed: [], dismissed: [...row.dismissed, ...row.departed] };
+function copyRemoved(copies: CopyList, nodeId: string): CopyList {
+  return copies.filter((copy) => copy.nodeId !== nodeId);
 }
 
 /** The nodes that have a copy in any state. */
-export function replicaNodesOf({ inUse, departed, dismissed }: ReplicaCopies): readonly string[] {
-  return [...inUse, ...departed, ...dismissed];
+export function replicaNodesOf(row: ReplicaCopies): readonly string[] {
+  return replicaListOf(row).map(({ nodeId }) => nodeId);
 }
 
 /** The departed copies as the row of a volume, from which `copiesOf` reads them as diverged. */
-export function departedAsRow({ id, departed }: ReplicaCopies): Volume {
-  return Volume.fromPartial({ id, stale: departed, split: departed });
+export function departedAsRow(row: ReplicaCopies): Volume {
+  const departed = replicaListOf(row).filter((copy) => copy.kind === "named" && copy.hasReplicaWrites);
+  return withCopyList(Volume.fromPartial({ id: row.id }), departed);
 }
 
 /** The row of data that has got a home, with the copies that the replicas had written by then. */
-export function withReplicaCopies(row: Volume, nodes: KnownNodes, { inUse, departed }: ReplicaCopies): Volume {
-  const ids = [...inUse, ...departed];
+export function withReplicaCopies(row: Volume, nodes: KnownNodes, replicas: ReplicaCopies): Volume {
+  const ids = nodesWithWrites(replicaListOf(replicas));
   const next = copyTransitions.copyFound(row, nodes, ids, { state: "replica" });
-  return { ...next, split: [...new Set([...next.split, ...ids.filter((id) => !nodes.get(id))])] };
+  // `copyFound` ignores a removed node, whose host may join again with its copy.
+  const removed = ids.filter((id) => !nodes.get(id));
+  return withCopyList(next, checked(patched(copyListOf(next), removed, { hasReplicaWrites: true })));
+}
+
+/** The nodes whose copies no user has given up. */
+function nodesWithWrites(copies: CopyList): readonly string[] {
+  return [...nodesWithRole(copies, "in use"), ...nodesWhere(copies, ({ hasReplicaWrites }) => hasReplicaWrites)];
+}
+
+function onRow<Args extends readonly unknown[]>(transition: (copies: CopyList, ...args: Args) => CopyList) {
+  return (row: ReplicaCopies, ...args: Args): ReplicaCopies =>
+    withReplicaList(row, checked(transition(replicaListOf(row), ...args)));
 }

@@ -1,10 +1,12 @@
-// Reads what a volume's row knows about each of its copies. docs/internals/homes.md explains the states. Pure.
+// Derives the state of each copy from a volume's list of copies. docs/internals/homes.md explains the states. Pure.
 //
-// Earlier versions read the row too, so most of its fields list nodes and not copies. A node has at most one copy under
-// the volume's name, and any number of set-aside copies. Where a list cannot tell them apart, it means all of them.
+// One record can stand for several copies (list.ts). Where it cannot tell which of them has a write, all of them count as
+// diverged: a copy that is kept in vain costs disk space, and one that is deleted in error costs data.
 
 import { millis } from "../../../base/index.js";
-import type { DivergedCopy, Volume } from "../../../gen/skep/v1/volume.js";
+import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { type CopyList, type NamedRecord, namedRecordOn, namedRecordsOf, setAsideRecordsOf } from "./list.js";
+import { copyListOf } from "./stored.js";
 
 export interface Copy {
   readonly nodeId: string;
@@ -26,32 +28,32 @@ export type Cause = "replica" | "failover" | "loss" | "warning";
 
 /** The copies that the row lists, also on nodes that have left the swarm. It lists no superseded set-aside copy. */
 export function copiesOf(row: Volume): readonly Copy[] {
-  const { id, home, stale } = row;
-  const abandoned = row.abandoned.map(({ nodeId }) => nodeId);
-  const failedOver = row.diverged.flatMap(({ nodeId, name }) => (name === id ? nodeId : []));
-  const unexamined = [...abandoned, ...row.unasked];
-  const listedCauses = (nodeId: string): readonly Cause[] => [
-    ...(row.split.includes(nodeId) ? (["replica"] as const) : []),
-    ...(row.newer.includes(nodeId) ? (["loss"] as const) : []),
-  ];
-  const others = [...new Set([...stale, ...unexamined, ...failedOver])].filter((nodeId) => nodeId !== home);
-  const named = others.map((nodeId) => {
-    const causes = [
-      ...(stale.includes(nodeId) ? [...listedCauses(nodeId), ...warningCauses(row)] : []),
-      ...(failedOver.includes(nodeId) ? (["failover"] as const) : []),
-    ];
-    return copyWith(nodeId, id, causes, unexamined.includes(nodeId));
-  });
-  // The copy that these lists meant no longer has the volume's name.
-  const renamed = [...row.split, ...row.newer, ...abandoned.filter((nodeId) => nodeId === home)];
-  const unlisted = [...new Set(renamed)]
-    .filter((nodeId) => nodeId === home || !stale.includes(nodeId))
-    .map((nodeId) => copyWith(nodeId, undefined, listedCauses(nodeId), abandoned.includes(nodeId)));
-  const setAside = row.diverged
-    .filter(({ name }) => name !== id)
-    .map(({ nodeId, name, isFromReplica }) => copyWith(nodeId, name, [isFromReplica ? "replica" : "loss"], false));
-  const own: readonly Copy[] = home === "" ? [] : [{ nodeId: home, name: id, state: "home", causes: [] }];
-  return [...own, ...named, ...unlisted, ...setAside];
+  const list = copyListOf(row);
+  const warned = warningCauses(list, row);
+  const named = namedRecordsOf(list).flatMap((record) => namedCopyOf(record, row.id, warned) ?? []);
+  // Users see these in the order in which their writes were found.
+  const unlisted = [...new Set([...row.split, ...row.newer, row.home])].flatMap(
+    (nodeId) => unlistedCopyOf(namedRecordOn(list, nodeId)) ?? [],
+  );
+  const setAside = setAsideRecordsOf(list).map(({ nodeId, name, cause }) => copyWith(nodeId, name, [cause], false));
+  return [...named, ...unlisted, ...setAside];
+}
+
+function namedCopyOf(record: NamedRecord, name: string, warned: readonly Cause[]): Copy | undefined {
+  const { nodeId, role, failover, examination, isUnasked } = record;
+  if (role === "home") return { nodeId, name, state: "home", causes: [] };
+  const isUnexamined = examination !== undefined || isUnasked;
+  if (role !== "stale" && !isUnexamined && !failover) return undefined;
+  const causes = role === "stale" ? [...causesOfWrites(record), ...warned] : [];
+  return copyWith(nodeId, name, failover ? [...causes, "failover"] : causes, isUnexamined);
+}
+
+/** Without a stale copy, the node's own writes can only be in set-aside copies. So can what the home has yet to examine. */
+function unlistedCopyOf(record: NamedRecord): Copy | undefined {
+  const { nodeId, role, examination } = record;
+  const causes = causesOfWrites(record);
+  const exists = role !== "stale" && (causes.length > 0 || (role === "home" && examination !== undefined));
+  return exists ? copyWith(nodeId, undefined, causes, examination !== undefined) : undefined;
 }
 
 /** The copy that a node has under the volume's name. Undefined: the row knows of none. */
@@ -67,7 +69,7 @@ export function setAsideCopyOn(row: Volume, nodeId: string, name: string | undef
   const sources = copiesOf(row).filter((copy) =>
     copy.name === undefined || copy.name === row.id ? copy.nodeId === nodeId : copy.name === name,
   );
-  const causes = new Set([...sources.flatMap((copy) => copy.causes), ...warningCauses(row)]);
+  const causes = new Set([...sources.flatMap((copy) => copy.causes), ...warningCauses(copyListOf(row), row)]);
   const isUnexamined = sources.some(({ state }) => state === "unexamined");
   return copyWith(nodeId, name, [...causes], isUnexamined);
 }
@@ -83,9 +85,25 @@ export function nodesToProtect(row: Volume): readonly string[] {
  * Whether only the row's warning protects its set-aside copies. Earlier versions store no more about a failover, even
  * after a move has set its copy aside, and a restore ends the warning.
  */
-export function hasOnlyWarning({ id, warning, newer, diverged }: Volume): boolean {
-  const explainsWarning = ({ name, isFromReplica, at }: DivergedCopy) => !isFromReplica && (name === id || !at);
-  return warning !== undefined && newer.length === 0 && !diverged.some(explainsWarning);
+export function hasOnlyWarning(row: Volume): boolean {
+  return row.warning !== undefined && isWarningUnexplained(copyListOf(row), row.warning);
+}
+
+/** Whether there is a warning, and no record says which copy it is about. */
+export function isWarningUnexplained(copies: CopyList, warning: object | undefined): boolean {
+  const isExplained = copies.some((copy) =>
+    copy.kind === "named" ? copy.hasLostWrites || copy.failover : copy.cause === "loss" && !copy.warnedAt,
+  );
+  return warning !== undefined && !isExplained;
+}
+
+/** Whether any stale or set-aside copy may be the one that a warning is about. */
+export function isWarned(copies: CopyList, warning: object | undefined): boolean {
+  return warning !== undefined || namedRecordsOf(copies).some(({ hasLostWrites }) => hasLostWrites);
+}
+
+export function hasAnyLostWrites(copies: CopyList): boolean {
+  return copies.some((copy) => (copy.kind === "named" ? copy.hasLostWrites : copy.cause === "loss"));
 }
 
 /** The nodes that are asked for writes which a restore or `volume forget` has left behind. */
@@ -94,13 +112,17 @@ export function nodesToExamine({ abandoned }: Volume): readonly string[] {
 }
 
 /** The time after which the node's writes are missing on the home. Undefined: the node is not to be examined. */
-export function examinedSinceMs({ abandoned }: Volume, nodeId: string): number | undefined {
-  const found = abandoned.find((each) => each.nodeId === nodeId);
-  return found && millis(found.at);
+export function examinedSinceMs(row: Volume, nodeId: string): number | undefined {
+  const { examination } = namedRecordOn(copyListOf(row), nodeId);
+  return examination && millis(examination.since);
 }
 
-function warningCauses({ warning, newer }: Volume): readonly Cause[] {
-  return warning !== undefined || newer.length > 0 ? ["warning"] : [];
+function causesOfWrites({ hasReplicaWrites, hasLostWrites }: NamedRecord): readonly Cause[] {
+  return [...(hasReplicaWrites ? (["replica"] as const) : []), ...(hasLostWrites ? (["loss"] as const) : [])];
+}
+
+function warningCauses(copies: CopyList, { warning }: Volume): readonly Cause[] {
+  return isWarned(copies, warning) ? ["warning"] : [];
 }
 
 function copyWith(nodeId: string, name: string | undefined, causes: readonly Cause[], isUnexamined: boolean): Copy {

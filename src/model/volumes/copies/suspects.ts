@@ -3,28 +3,52 @@
 import { millis, type WallTime, wallTime } from "../../../base/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
+import { type CopyList, checked, homeOf, withExaminations } from "./list.js";
+import { copyListOf, withCopyList } from "./stored.js";
 
 export interface KnownNodes {
   get(id: string): Node | undefined;
   all(): Iterable<Node>;
 }
 
+/** The nodes that have joined since the last search for lost data, and the time after which the home lacks its writes. */
+export interface Suspects {
+  readonly nodeIds: readonly string[];
+  readonly since: WallTime | undefined;
+}
+
 /** The row with an unexamined copy on each node that has joined since the data was lost. */
 export function withSuspects(row: Volume, nodes: KnownNodes): Volume {
-  const { lostCopy, home } = row;
-  const joined = lostCopy ? [...nodes.all()].filter((node) => joinedMs(node) > millis(lostCopy.searchedUntil)) : [];
-  if (lostCopy === undefined || joined.length === 0) return row;
-  return {
-    ...row,
-    abandoned: [...row.abandoned, ...joined.flatMap(({ id }) => (id === home ? [] : { nodeId: id, at: lostCopy.at }))],
-    lostCopy: { ...lostCopy, searchedUntil: lastJoinOf(joined) },
-  };
+  const suspects = suspectsOf(row, nodes);
+  if (suspects.nodeIds.length === 0) return row;
+  return withSearchAdvanced(withCopyList(row, checked(withSuspectsExamined(copyListOf(row), suspects))), nodes);
+}
+
+export function suspectsOf(row: Volume, nodes: KnownNodes): Suspects {
+  return { nodeIds: unsearchedNodesOf(row, nodes).map(({ id }) => id), since: row.lostCopy?.at };
+}
+
+export function withSuspectsExamined(copies: CopyList, { nodeIds, since }: Suspects): CopyList {
+  const home = homeOf(copies);
+  const others = nodeIds.filter((id) => id !== home);
+  return withExaminations(copies, others, () => since);
+}
+
+/** Records that the list has the current suspects, so that none of them is examined twice. */
+export function withSearchAdvanced(row: Volume, nodes: KnownNodes): Volume {
+  const joined = unsearchedNodesOf(row, nodes);
+  if (row.lostCopy === undefined || joined.length === 0) return row;
+  return { ...row, lostCopy: { ...row.lostCopy, searchedUntil: lastJoinOf(joined) } };
 }
 
 /** The row that suspects each node which joins from now on of having writes after `sinceMs`. */
 export function withFutureSuspects(row: Volume, nodes: KnownNodes, sinceMs: number): Volume {
   const at = row.lostCopy && millis(row.lostCopy.at) < sinceMs ? row.lostCopy.at : wallTime(sinceMs);
   return { ...row, lostCopy: { at, searchedUntil: lastJoinOf(nodes.all()) } };
+}
+
+function unsearchedNodesOf({ lostCopy }: Volume, nodes: KnownNodes): readonly Node[] {
+  return lostCopy ? [...nodes.all()].filter((node) => joinedMs(node) > millis(lostCopy.searchedUntil)) : [];
 }
 
 function lastJoinOf(nodes: Iterable<Node>): WallTime {

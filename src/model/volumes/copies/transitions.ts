@@ -1,19 +1,53 @@
-// The five ways in which a row's home and copies change. No other file writes those fields. Pure.
+// The five ways in which a list of copies changes. rows.ts applies them to a volume's row. Pure.
 //
-// Only `dismissed`, or the removal of its files, ends a diverged copy. A copy that is set aside keeps its state: its
-// node stays in `split` or `newer` until the node has listed the new name.
+// Skep deletes the last copy of a write only when a user asks for that, so the list must not forget a write:
+//
+// T1. A node that has a replica's writes or lost writes keeps them through any change of the home, and any discovery.
+//     Only `dismissed` and the removal of the files end them. When the node lists its set-aside copies, they pass to those.
+// T2. A copy that is set aside keeps its state.
+// T3. A copy that may have writes which the home lacks is examined before it counts as superseded.
+//
+// For example, a volume has its home on A, and a second replica has written a copy on B:
+//
+// 1. `copyFound`: B is stale, with a replica's writes.
+// 2. `homeChanged` by a move to B: the transfer renames B's copy, and installs A's. B is the home, and A is stale.
+//    B still has a replica's writes, which now stand for the renamed copy (T2).
+// 3. `copyExamined`: B lists `data.skep-aside-1`. That copy gets a record, and takes the writes over from B's own.
+// 4. `copyRemoved` for A: `volume prune` has deleted A's copy, whose writes the home has. It spares B's renamed copy.
+// 5. `dismissed`: the user gives those writes up, so the next prune deletes that copy too.
 
-import { millis, type WallTime, wallTime } from "../../../base/index.js";
+import { invariant, millis, type WallTime, wallTime } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
-import { type DivergedCopy, HomeCopyState, type OldCopy, Volume } from "../../../gen/skep/v1/volume.js";
-import { isBindFolder } from "../data.js";
-import { copiesOf, hasOnlyWarning, namedCopyOn } from "./states.js";
-import { type KnownNodes, withFutureSuspects, withSuspects } from "./suspects.js";
+import {
+  type CopyList,
+  checked,
+  homeOf,
+  type NamedRecord,
+  namedRecordOn,
+  namedRecordsOf,
+  nodesWhere,
+  nodesWithRole,
+  patched,
+  type SetAsideRecord,
+  setAsideRecordsOf,
+  withExaminations,
+  withoutDuplicates,
+} from "./list.js";
+import { hasAnyLostWrites, isWarned, isWarningUnexplained } from "./states.js";
+import { type KnownNodes, type Suspects, withSuspectsExamined } from "./suspects.js";
 
-export const copyTransitions = { homeChanged, copyFound, copyExamined, copyRemoved, dismissed };
-
-/** @limit Volumes: set-aside copies of a moved directory that `volume ls` lists */
-const renamedListedMax = 16;
+/** What a transition needs to know besides the copies. */
+export interface CopyContext {
+  readonly nodes: KnownNodes;
+  readonly isDirectory: boolean;
+  /** Present: the row warns that a task has started, or may have started, without the data. */
+  readonly warning: { readonly at: WallTime | undefined } | undefined;
+  /** The home has reported that its copy is gone. */
+  readonly isHomeCopyMissing: boolean;
+  readonly suspects: Suspects;
+  /** When the tasks went on without the node's writes, if that is known. */
+  leftBehindAt(nodeId: string): WallTime | undefined;
+}
 
 /** `to`: the ID of the new home, or "" for none. */
 export type HomeChange = { readonly to: string } & (
@@ -32,41 +66,117 @@ export type HomeChange = { readonly to: string } & (
   | { readonly by: "restore" | "forget"; readonly restoredMs: number; readonly isInstalled: boolean }
 );
 
-function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume {
+/** The new home's copy is the data from now on. What becomes of the former home's copy depends on the reason. */
+export function homeChanged(copies: CopyList, context: CopyContext, change: HomeChange): CopyList {
   const { to } = change;
-  const former = row.home;
+  const former = homeOf(copies);
   const isInstalled = change.by === "move" || ("isInstalled" in change && change.isInstalled);
-  const next = withHome(isInstalled ? withCopySetAside(row, to) : withCopyInUse(row, to), nodes, to);
+  const prepared = isInstalled ? withCopySetAside(copies, context, to) : withCopyInUse(copies, to);
+  const next = withFormerHomeSettled(copies, withHome(prepared, context, to), context, change);
+  requireWritesKept(copies, next, (nodeId) => (change.by === "rejoin" && nodeId === former ? to : nodeId));
+  return checked(next);
+}
+
+/** A transfer has renamed the node's copy. A failover describes only a named copy, so it turns into lost writes (T2). */
+function withCopySetAside(copies: CopyList, { warning }: CopyContext, nodeId: string): CopyList {
+  return patched(copies, [nodeId], ({ role, failover, hasLostWrites }) => {
+    const isLeftBehind = failover !== undefined || (role === "stale" && isWarned(copies, warning));
+    return { failover: undefined, hasLostWrites: hasLostWrites || isLeftBehind };
+  });
+}
+
+/** The tasks use the node's copy from now on, so they see its writes. */
+function withCopyInUse(copies: CopyList, nodeId: string): CopyList {
+  if (nodeId === homeOf(copies)) return copies;
+  return patched(copies, [nodeId], { failover: undefined, examination: undefined });
+}
+
+function withHome(copies: CopyList, { nodes }: CopyContext, to: string): CopyList {
+  const former = homeOf(copies);
+  if (to === former) return copies;
+  return withStale(patched(patched(copies, [former], { role: "unconfirmed" }), [to], { role: "home" }), nodes, [
+    former,
+  ]);
+}
+
+/** `copies` has the new home already, and the former home's copy is stale there. */
+function withFormerHomeSettled(before: CopyList, copies: CopyList, context: CopyContext, change: HomeChange): CopyList {
+  const { warning, suspects } = context;
+  const former = homeOf(before);
   switch (change.by) {
     case "choice":
-      return next;
-    case "move": {
-      const oldCopies = withRename(next.oldCopies, former, change.suffix);
-      return { ...next, oldCopies: oldCopies.filter(({ nodeId, isSetAside }) => isSetAside || nodeId !== to) };
-    }
+    case "move":
+      return copies;
     case "conversion":
-      return { ...next, stale: union([former], next.stale) };
+      return patched(copies, [former], { role: "stale" });
     case "failover":
       // Without a warning, a user has dismissed the failover while the task was starting.
-      return former === "" || former === to || !row.warning ? next : withFailover(next, former);
-    case "rejoin": {
-      const renamed = (ids: readonly string[]) => union(ids.map((id) => (id === former ? to : id)));
-      const diverged = next.diverged.map((copy) => (copy.nodeId === former ? { ...copy, nodeId: to } : copy));
-      const stale = without(next.stale, former);
-      return { ...next, stale, split: renamed(next.split), newer: renamed(next.newer), diverged };
-    }
+      if (former === change.to || warning === undefined) return copies;
+      return patched(copies, [former], { failover: { at: warning.at } });
+    case "rejoin":
+      return former === change.to ? copies : withNewNodeId(copies, former, change.to);
     case "takeover":
-      return withFutureSuspects(
-        withUnexamined(withSuspects(next, nodes), [former], () => change.since),
-        nodes,
-        millis(change.since),
-      );
+      return withExaminations(withSuspectsExamined(copies, suspects), [former], () => change.since);
     case "restore":
     case "forget":
-      return withDataGivenUp(row, withSuspects(next, nodes), nodes, change.restoredMs);
+      return withDataGivenUp(before, withSuspectsExamined(copies, suspects), context, change.restoredMs);
     default:
       return change satisfies never;
   }
+}
+
+/** Both IDs name one host, so the former ID has no copy of its own, and its set-aside copies belong to the new ID. */
+function withNewNodeId(copies: CopyList, former: string, to: string): CopyList {
+  const old = namedRecordOn(copies, former);
+  const cleared = patched(copies, [former], { role: "unconfirmed", hasReplicaWrites: false, hasLostWrites: false });
+  const merged = patched(cleared, [to], (own) => ({
+    hasReplicaWrites: own.hasReplicaWrites || old.hasReplicaWrites,
+    hasLostWrites: own.hasLostWrites || old.hasLostWrites,
+  }));
+  return withoutDuplicates(
+    merged.map((copy) => (copy.kind === "set aside" && copy.nodeId === former ? { ...copy, nodeId: to } : copy)),
+  );
+}
+
+/**
+ * Has the copies examined that may have writes which the new data lacks (T3). Their results replace the row's warning and
+ * its failovers, unless some writes are known to be lost already.
+ */
+function withDataGivenUp(before: CopyList, copies: CopyList, context: CopyContext, restoredMs: number): CopyList {
+  const { nodes, warning } = context;
+  const former = homeOf(before);
+  const home = homeOf(copies);
+  const stale = nodesWithRole(before, "stale");
+  const unasked = nodesWhere(before, ({ isUnasked }) => isUnasked);
+  const isSilent = (id: string): boolean => nodes.get(id)?.status?.state !== NodeState.READY;
+  const isWarningKept = hasAnyLostWrites(copies);
+  const isWarningEnded = warning !== undefined && !isWarningKept;
+
+  // The user has given up the former home's copy, and `forget` also the stale ones, but only those on Ready nodes.
+  const doubtful = [
+    ...[former].filter(isSilent),
+    ...stale.filter((id) => isWarningEnded || restoredMs > 0 || isSilent(id)),
+  ];
+  const suspected = mayLoseWrites(before, context, home) ? doubtful : [];
+  const toExamine = [...suspected, ...unasked].filter((id) => id !== home && nodes.get(id));
+  const sinceOf = (id: string): WallTime => {
+    // A backup from after a failover has none of the writes that the failover left behind.
+    const leftAt = id === former ? undefined : context.leftBehindAt(id);
+    const isMissingEntirely = unasked.includes(id) || (leftAt !== undefined && millis(leftAt) <= restoredMs);
+    return wallTime(isMissingEntirely ? 0 : restoredMs);
+  };
+
+  // After a restore, `volume ls` still shows the copy on a former home that has left the swarm.
+  const shown = home === "" ? [] : [...stale, ...unasked, former].filter((id) => id !== home);
+  const failedOver = isWarningKept ? [] : nodesWhere(copies, ({ failover }) => failover);
+  const settled = patched(patched(copies, failedOver, { failover: undefined }), unasked, { isUnasked: false });
+  return withExaminations(patched(settled, shown, { role: "stale" }), toExamine, sinceOf);
+}
+
+/** Whether a restore or `forget` that makes `to` the home may leave writes behind. One in place overwrites them on purpose. */
+export function mayLoseWrites(copies: CopyList, { warning, isHomeCopyMissing }: CopyContext, to: string): boolean {
+  const former = homeOf(copies);
+  return warning !== undefined || (former !== "" && (former !== to || isHomeCopyMissing));
 }
 
 export type FoundCopy =
@@ -79,21 +189,39 @@ export type FoundCopy =
   /** The node may have a copy with any writes. */
   | { readonly state: "unexamined" };
 
-function copyFound(row: Volume, nodes: KnownNodes, nodeIds: readonly string[], found: FoundCopy): Volume {
-  const ids = nodeIds.filter((id) => id !== row.home && nodes.get(id));
-  const next = { ...row, stale: staleWith(row, nodes, ids) };
+/** These nodes have a copy under the volume's name. The home, and nodes that have left the swarm, are ignored. */
+export function copyFound(
+  copies: CopyList,
+  context: CopyContext,
+  nodeIds: readonly string[],
+  found: FoundCopy,
+): CopyList {
+  const next = withFound(copies, context, otherNodesAmong(copies, context.nodes, nodeIds), found);
+  requireWritesKept(copies, next, (nodeId) => nodeId);
+  return checked(next);
+}
+
+function withFound(
+  copies: CopyList,
+  { nodes, warning }: CopyContext,
+  ids: readonly string[],
+  found: FoundCopy,
+): CopyList {
+  const listed = withStale(copies, nodes, ids);
   switch (found.state) {
     case "superseded":
-      if (found.suffix === undefined) return next;
-      return { ...row, oldCopies: ids.reduce((all, id) => withRename(all, id, found.suffix), row.oldCopies) };
+      // A directory that a move is still filling is only a pending rename, which rows.ts stores.
+      return found.suffix === undefined ? listed : copies;
     case "replica":
-      return { ...next, split: union(row.split, ids) };
+      return patched(listed, ids, { hasReplicaWrites: true });
     case "foreign": {
-      const added = ids.filter((id) => !row.stale.includes(id));
-      return row.warning ? added.reduce(withFailover, next) : { ...next, split: union(row.split, added) };
+      // Nobody knows who wrote it. A warning suggests the task that it is about, and otherwise a replica is likely.
+      const stale = nodesWithRole(copies, "stale");
+      const added = ids.filter((id) => !stale.includes(id));
+      return patched(listed, added, warning ? { failover: { at: warning.at } } : { hasReplicaWrites: true });
     }
     case "unexamined":
-      return withUnexamined(row, ids, () => wallTime(0));
+      return withExaminations(copies, ids, () => wallTime(0));
     default:
       return found satisfies never;
   }
@@ -111,185 +239,134 @@ export type Examination =
   /** All set-aside copies of the node. `mayStore`: every manager can read their names. */
   | { readonly of: "names"; readonly nodeId: string; readonly names: readonly string[]; readonly mayStore: boolean };
 
-function copyExamined(stored: Volume, nodes: KnownNodes, result: Examination): Volume {
-  const row = withSuspects(stored, nodes);
+/** A node has responded. The suspects are added first, because the response may be from one of them. */
+export function copyExamined(copies: CopyList, context: CopyContext, result: Examination): CopyList {
+  const { nodes, suspects } = context;
+  const all = withSuspectsExamined(copies, suspects);
   switch (result.of) {
     case "nodes":
-      return { ...stored, unasked: result.silent };
-    case "home": {
-      // A copy that was set aside before its examination can no longer be measured under the volume's name.
-      const isSetAside = row.abandoned.some(({ nodeId }) => nodeId === row.home);
-      return {
-        ...row,
-        abandoned: row.abandoned.filter(({ nodeId }) => nodeId !== row.home && nodes.get(nodeId)),
-        newer: isSetAside ? union(row.newer, [row.home]) : row.newer,
-        staleWrites: result.isInReach ? [] : row.staleWrites,
-      };
-    }
+      return checked(withUnasked(copies, result.silent));
+    case "home":
+      return checked(withHomeExamined(all, nodes));
     case "lastWrite":
-      return {
-        ...row,
-        staleWrites: [...notOn(row.staleWrites, result.nodeId), { nodeId: result.nodeId, at: result.at }],
-      };
+      return checked(all);
     case "writes": {
-      const next = { ...row, abandoned: notOn(row.abandoned, result.nodeId) };
-      if (!result.isDiverged) return next;
-      return { ...next, stale: staleWith(row, nodes, [result.nodeId]), newer: union(row.newer, [result.nodeId]) };
+      const ids = [result.nodeId];
+      const done = patched(all, ids, { examination: undefined });
+      return checked(result.isDiverged ? patched(withStale(done, nodes, ids), ids, { hasLostWrites: true }) : done);
     }
-    case "names":
-      return result.mayStore || result.names.length === 0 ? withNames(row, result.nodeId, result.names) : row;
+    case "names": {
+      const isStorable = result.mayStore || result.names.length === 0;
+      return checked(isStorable ? withSetAsideNames(all, context, result.nodeId, result.names) : all);
+    }
     default:
       return result satisfies never;
   }
 }
 
-export interface RemovedCopy {
+function withUnasked(copies: CopyList, nodeIds: readonly string[]): CopyList {
+  const earlier = nodesWhere(copies, ({ isUnasked }) => isUnasked);
+  return patched(patched(copies, earlier, { isUnasked: false }), nodeIds, { isUnasked: true });
+}
+
+/**
+ * Ends the examinations that cannot take place: on nodes that have left the swarm, and on the home. The home's older copy
+ * was set aside, and cannot be measured under the volume's name, so it is assumed to have lost writes (T3).
+ */
+function withHomeExamined(copies: CopyList, nodes: KnownNodes): CopyList {
+  const ended = nodesWhere(
+    copies,
+    ({ nodeId, role, examination }) => examination && (role === "home" || !nodes.get(nodeId)),
+  );
+  return patched(copies, ended, ({ role, hasLostWrites }) => ({
+    examination: undefined,
+    hasLostWrites: hasLostWrites || role === "home",
+  }));
+}
+
+/** Replaces what the list knows about the node's set-aside copies by a record for each one that has diverged. */
+function withSetAsideNames(
+  copies: CopyList,
+  { warning, isDirectory }: CopyContext,
+  nodeId: string,
+  names: readonly string[],
+): CopyList {
+  const own = namedRecordOn(copies, nodeId);
+  // While the node has a stale copy, the writes may be in that one, so its record keeps them.
+  const passesWrites = own.role !== "stale" && hasOwnWrites(own);
+  const recordOf = (name: string): SetAsideRecord | readonly [] => {
+    // A host that has joined again has the copies of its former node.
+    const known = setAsideRecordsOf(copies).find((copy) => copy.name === name);
+    if (known) return { ...known, nodeId };
+    const record = { kind: "set aside", nodeId, name } as const;
+    if (passesWrites) return { ...record, cause: own.hasLostWrites ? "loss" : "replica", warnedAt: undefined };
+    return isWarningUnexplained(copies, warning) ? { ...record, cause: "loss", warnedAt: warning?.at } : [];
+  };
+  // Nobody lists all set-aside directories, so a list without one does not show that it is gone.
+  const kept = copies.filter(
+    (copy) => isDirectory || copy.kind === "named" || copy.nodeId !== nodeId || names.includes(copy.name),
+  );
+  const next = withoutDuplicates([...kept, ...names.flatMap(recordOf)]);
+  return passesWrites ? patched(next, [nodeId], { hasReplicaWrites: false, hasLostWrites: false }) : next;
+}
+
+export interface Removal {
   readonly nodeId: string;
-  /** The volume's name, or that of a set-aside copy. */
-  readonly name: string;
+  /** Undefined: the copy under the volume's name. */
+  readonly setAsideName: string | undefined;
   /** False: the node is known to have no set-aside copy left. */
   readonly mayHaveSetAside: boolean;
-  /** Present: the directory was not deleted, but renamed with this suffix. */
-  readonly suffix?: string | undefined;
 }
 
-function copyRemoved(row: Volume, nodes: KnownNodes, { nodeId, name, mayHaveSetAside, suffix }: RemovedCopy): Volume {
-  const isNamed = name === row.id;
-  const left = {
-    ...row,
-    stale: staleWith(row, nodes, []).filter((id) => !isNamed || id !== nodeId),
-    diverged: row.diverged.filter((copy) => copy.nodeId !== nodeId || copy.name !== name),
-    oldCopies: withRenameDone(row.oldCopies, nodeId, suffix),
-  };
-  const next = mayHaveSetAside ? left : withNames(left, nodeId, []);
-  if (!isNamed || nodeId !== row.home) return next;
-  const noHome = { home: "", hostname: "", successor: "", copy: undefined, failure: undefined };
-  return { ...next, ...noHome, isUnverified: false, unasked: [] };
+/** One copy is gone. The node keeps its writes while a set-aside copy may have them (T1). */
+export function copyRemoved(copies: CopyList, context: CopyContext, removal: Removal): CopyList {
+  const { nodeId, setAsideName, mayHaveSetAside } = removal;
+  const current = withStale(copies, context.nodes, []);
+  const left =
+    setAsideName === undefined
+      ? patched(current, [nodeId], { role: "unconfirmed", failover: undefined })
+      : current.filter((copy) => copy.kind === "named" || copy.nodeId !== nodeId || copy.name !== setAsideName);
+  const next = mayHaveSetAside ? left : withSetAsideNames(left, context, nodeId, []);
+  // The unasked nodes could only have changed the choice of the home.
+  const isHomeRemoved = setAsideName === undefined && nodeId === homeOf(copies);
+  return checked(isHomeRemoved ? withUnasked(next, []) : next);
 }
 
-/** A user has given up the writes that the tasks do not see. `written`: the nodes on which tasks still write. */
-function dismissed(row: Volume, written: readonly string[]): Volume {
-  const split = row.split.filter((id) => written.includes(id) && row.stale.includes(id));
-  return { ...row, split, newer: [], diverged: [], warning: undefined };
-}
-
-/** The row of data that gets its first home. */
-export function firstRowOf(nodes: KnownNodes, home: string, fields: FirstFields): Volume {
-  return { ...homeChanged(Volume.fromPartial(fields), nodes, { by: "choice", to: home }), copy: fields.copy };
-}
-
-type FirstFields = Pick<Volume, "id"> & Partial<Pick<Volume, "service" | "slot" | "copy">>;
-
-/** Drops the pending renames of a directory that no longer stand for a copy. No copy changes its state. */
-export function withoutRenames(row: Volume, isVoid: (copy: OldCopy) => boolean): Volume {
-  return { ...row, oldCopies: row.oldCopies.filter((copy) => !isVoid(copy)) };
-}
-
-function withHome(row: Volume, nodes: KnownNodes, home: string): Volume {
-  const hostname = nodes.get(home)?.description?.hostname ?? "";
-  if (home === row.home) return { ...row, hostname };
-  const stale = staleWith({ ...row, home }, nodes, [row.home]);
-  return { ...row, home, hostname, stale, move: undefined, successor: "", copy: undefined };
-}
-
-/** A transfer has renamed the node's copy. The lists keep its state, and a failover joins `newer` to do the same. */
-function withCopySetAside(row: Volume, nodeId: string): Volume {
-  const isLeftBehind = namedCopyOn(row, nodeId)?.causes.some((cause) => cause !== "replica");
-  return { ...withoutFailover(row, nodeId), newer: isLeftBehind ? union(row.newer, [nodeId]) : row.newer };
-}
-
-/** The tasks use the node's copy from now on, so they see its writes. */
-function withCopyInUse(row: Volume, nodeId: string): Volume {
-  if (nodeId === row.home) return row;
-  return { ...withoutFailover(row, nodeId), abandoned: notOn(row.abandoned, nodeId) };
-}
-
-/** Has the copies examined that may have writes which the new data lacks. Their results replace the row's warning. */
-function withDataGivenUp(before: Volume, row: Volume, nodes: KnownNodes, restoredMs: number): Volume {
-  const { home: former, warning } = before;
-  const isSilent = (id: string): boolean => nodes.get(id)?.status?.state !== NodeState.READY;
-  const isLost = former !== "" && (former !== row.home || before.copy?.state === HomeCopyState.MISSING);
-  const isWarningKept = copiesOf(row).some(({ causes }) => causes.includes("loss"));
-  const isWarningEnded = warning !== undefined && !isWarningKept;
-  const stale = before.stale.filter((id) => isWarningEnded || restoredMs > 0 || isSilent(id));
-  const suspected = isLost || warning ? [...[former].filter(isSilent), ...stale] : [];
-  const sinceOf = (id: string): WallTime => {
-    // A backup from after a failover has none of the writes that the failover left behind.
-    const leftAt = id === former ? undefined : (before.diverged.find(({ nodeId }) => nodeId === id)?.at ?? warning?.at);
-    return wallTime(before.unasked.includes(id) || (leftAt && millis(leftAt) <= restoredMs) ? 0 : restoredMs);
-  };
-  const ids = [...suspected, ...before.unasked].filter((id) => id !== row.home && nodes.get(id));
-  const next = {
-    ...withUnexamined(row, ids, sinceOf),
-    // After a restore, `volume ls` still shows the copy on a former home that has left the swarm.
-    stale: row.home === "" ? row.stale : without(union(before.stale, [...before.unasked, former]), row.home, ""),
-    diverged: row.diverged.filter(({ name }) => isWarningKept || name !== row.id),
-    warning: isWarningKept ? warning : undefined,
-    isUnverified: false,
-    unasked: [],
-    successor: "",
-  };
-  return isLost || warning ? withFutureSuspects(next, nodes, restoredMs) : next;
-}
-
-/** Replaces what the row knows about the node's set-aside copies by their names. */
-function withNames(row: Volume, nodeId: string, names: readonly string[]): Volume {
-  const unlisted = copiesOf(row).find((copy) => copy.nodeId === nodeId && copy.name === undefined);
-  // Nobody lists all set-aside directories, so a list without one does not show that it is gone.
-  const kept = row.diverged.filter(
-    ({ name, ...copy }) => isBindFolder(row.id) || copy.nodeId !== nodeId || [row.id, ...names].includes(name),
+/**
+ * A user has given up the writes that the tasks do not see. `written`: the nodes on which tasks still write, whose copies
+ * stay diverged. Examinations go on, because the user cannot know what they will find.
+ */
+export function dismissed(copies: CopyList, written: readonly string[]): CopyList {
+  const diverged = nodesWhere(copies, (copy) => hasOwnWrites(copy) || copy.failover);
+  return checked(
+    patched(namedRecordsOf(copies), diverged, ({ nodeId, role, hasReplicaWrites }) => ({
+      hasReplicaWrites: hasReplicaWrites && role === "stale" && written.includes(nodeId),
+      hasLostWrites: false,
+      failover: undefined,
+    })),
   );
-  const added = names.flatMap((name): DivergedCopy | readonly [] => {
-    if (kept.some((copy) => copy.nodeId === nodeId && copy.name === name)) return [];
-    // A host that has joined again has the copies of its former node.
-    const known = row.diverged.find((copy) => copy.name === name);
-    if (known) return { ...known, nodeId };
-    if (unlisted?.causes.length)
-      return { nodeId, name, isFromReplica: !unlisted.causes.includes("loss"), at: undefined };
-    return hasOnlyWarning(row) ? { nodeId, name, isFromReplica: false, at: row.warning?.at } : [];
-  });
-  const next = { ...row, diverged: [...kept, ...added] };
-  return unlisted ? { ...next, split: without(row.split, nodeId), newer: without(row.newer, nodeId) } : next;
 }
 
-function withFailover(row: Volume, nodeId: string): Volume {
-  const copy = { nodeId, name: row.id, isFromReplica: false, at: row.warning?.at };
-  return { ...row, diverged: [...withoutFailover(row, nodeId).diverged, copy] };
+/** The nodes that can have a stale copy: members of the swarm, other than the home. */
+export function otherNodesAmong(copies: CopyList, nodes: KnownNodes, nodeIds: readonly string[]): readonly string[] {
+  const home = homeOf(copies);
+  return nodeIds.filter((id) => id !== home && nodes.get(id));
 }
 
-function withoutFailover(row: Volume, nodeId: string): Volume {
-  return { ...row, diverged: row.diverged.filter((copy) => copy.nodeId !== nodeId || copy.name !== row.id) };
+/** Gives these nodes a stale copy, and takes it from those that have left the swarm. Their writes stay on record (T1). */
+function withStale(copies: CopyList, nodes: KnownNodes, nodeIds: readonly string[]): CopyList {
+  const removed = nodesWithRole(copies, "stale").filter((id) => !nodes.get(id));
+  const current = patched(copies, removed, { role: "unconfirmed" });
+  return patched(current, otherNodesAmong(copies, nodes, nodeIds), { role: "stale" });
 }
 
-function withUnexamined(row: Volume, ids: readonly string[], sinceOf: (id: string) => WallTime | undefined): Volume {
-  const added = union(ids).filter((id) => !row.abandoned.some(({ nodeId }) => nodeId === id));
-  return { ...row, abandoned: [...row.abandoned, ...added.map((nodeId) => ({ nodeId, at: sinceOf(nodeId) }))] };
+function hasOwnWrites({ hasReplicaWrites, hasLostWrites }: NamedRecord): boolean {
+  return hasReplicaWrites || hasLostWrites;
 }
 
-function withRename(all: readonly OldCopy[], nodeId: string, suffix: string | undefined): readonly OldCopy[] {
-  const isPending = all.some((copy) => copy.nodeId === nodeId && !copy.isSetAside);
-  return suffix === undefined || isPending ? all : [...all, { nodeId, suffix, isSetAside: false }];
-}
-
-function withRenameDone(all: readonly OldCopy[], nodeId: string, suffix: string | undefined): readonly OldCopy[] {
-  return all
-    .map((copy) => (copy.nodeId === nodeId && copy.suffix === suffix ? { ...copy, isSetAside: true } : copy))
-    .filter(({ isSetAside }, at) => !isSetAside || at >= all.length - renamedListedMax);
-}
-
-/** The other nodes that have a copy under the volume's name, without those that have left the swarm. */
-function staleWith({ stale, home }: Volume, nodes: KnownNodes, more: readonly string[]): readonly string[] {
-  return union(stale, more).filter((id) => id !== home && nodes.get(id));
-}
-
-function union(ids: readonly string[], more: readonly string[] = []): readonly string[] {
-  return [...new Set([...ids, ...more])];
-}
-
-function without(ids: readonly string[], ...others: readonly string[]): readonly string[] {
-  return ids.filter((each) => !others.includes(each));
-}
-
-function notOn<T extends { readonly nodeId: string }>(entries: readonly T[], nodeId: string): readonly T[] {
-  return entries.filter((each) => each.nodeId !== nodeId);
+/** Asserts T1. `idAfter` gives the ID that a node has after the transition. */
+function requireWritesKept(before: CopyList, after: CopyList, idAfter: (nodeId: string) => string): void {
+  const kept = new Set(nodesWhere(after, hasOwnWrites));
+  const forgotten = nodesWhere(before, hasOwnWrites).filter((id) => !kept.has(idAfter(id)));
+  invariant(forgotten.length === 0, "T1: no node loses its own writes", { forgotten });
 }
