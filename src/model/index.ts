@@ -233,7 +233,7 @@ export * from "./volumes/left-behind.js";
 export { validateMount } from "./volumes/mounts.js";
 export type { VolumeMoves } from "./volumes/moves.js";
 export { onlyCopiesRefusal, onlyCopiesText } from "./volumes/only-copies.js";
-export { type PathRole, type ProjectLayout, pathRoleOf } from "./volumes/roles.js";
+export { isDataSource, type PathRole, type ProjectLayout, pathRoleOf, sourceRoleOf } from "./volumes/roles.js";
 export * from "./volumes/unnamed.js";
 export * from "./volumes/uses.js";
 export type * from "./volumes/volumes.js";

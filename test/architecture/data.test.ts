@@ -1,4 +1,5 @@
-// Only `dataUsesOf` decides which mounts are data. A second definition would disagree with it sooner or later.
+// Only `sourceRoleOf` decides what is data, and only `dataUsesOf` asks it about a service's mounts.
+// A second definition would disagree with it sooner or later.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { readSources, type SourceFile, sourceFile } from "./source.js";
@@ -8,7 +9,7 @@ const testsWritable = /![\w.?]*\b[rR]eadOnly\b|\b[rR]eadOnly\)? (\|\||===|!==)/;
 
 /** These ask it for another purpose than data. */
 const others: Readonly<Record<string, string>> = {
-  "model/volumes/uses.ts": "the definition",
+  "model/volumes/uses.ts": "passes a mount to the rule",
   "model/volumes/data.ts": "merges the uses of one volume, which dataUsesOf has found",
   "compose/convert/pre-start.ts": "a warning about a Compose file, which has no stored spec yet",
   "compose/convert/groups.ts": "the groups of a Compose file, which has no stored spec yet",
@@ -43,6 +44,19 @@ test.each([
   ["cli/flags/mounts.ts", "Mounts.filter((each) => each.Type === 'bind' && !each.ReadOnly)"],
 ])("a second definition in %s is found", (path, text) => {
   expect(secondDefinitions([sourceFile(path, text)])).toEqual([path]);
+});
+
+/** Restates the rule of `sourceRoleOf`: asks in one expression whether a source is written or a file, and is no system path. */
+const restatesRule =
+  /\b(isWritten|isFile|[rR]eadOnly)\b[^;{}]*(&&|\|\|) !?isDataSource\(|isDataSource\([^;{}]*\b(isWritten|isFile|[rR]eadOnly)\b/;
+
+test("no other file restates the rule for a path's role", () => {
+  const planted = [
+    sourceFile("scheduler/a.ts", "return isWritten && isBindFolder(id) && isDataSource(id);"),
+    sourceFile("store/b.ts", "if (!isDataSource(copy.name) || copy.isFile) return false;"),
+  ];
+  const found = [...files, ...planted].filter(({ path, code }) => restatesRule.test(code) && !independent.test(path));
+  expect(found.map(({ path }) => path)).toEqual(planted.map(({ path }) => path));
 });
 
 /** A row of the `revision` table lacks the retained anonymous volumes, which `revisionOf` and `specOf` add. */

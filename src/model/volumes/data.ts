@@ -6,7 +6,8 @@ import { MountType, type PortConfig, PublishMode, type ServiceSpec } from "../..
 import { settingOf } from "../cluster/versioned-defaults.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
-import { allMountsOf, dataUsesOf, dataWriters, hasOneSlot, isDataSource, isLocalMount } from "./uses.js";
+import { isDataSource, sourceRoleOf } from "./roles.js";
+import { allMountsOf, dataUsesOf, dataWriters, hasOneSlot, isLocalMount } from "./uses.js";
 
 /** The service label that says what happens when a task cannot stay with its data. */
 export const dataLabel = "skep.data";
@@ -117,6 +118,11 @@ export function localDataOf(
   return [...found.values()];
 }
 
+/** Whether the slot's own mounts give it the role `data`. A writable socket or device does not have that role. */
+export function writesData({ id, isWritten }: LocalData): boolean {
+  return sourceRoleOf(id, { isWritten }) === "data";
+}
+
 /** Whether each slot writes data that has the slot in its name. */
 export function hasSlotData(spec: ServiceSpec): boolean {
   return localDataOf(withReplicas(spec, 2), "", 1, false).some(({ isOnlyCopy }) => isOnlyCopy);
@@ -144,7 +150,7 @@ export function whyReplicasSpread(spec: ServiceSpec): string | undefined {
 /** The data that several replicas write under one name. */
 export function sharedDataOf(spec: ServiceSpec, serviceId: string): readonly LocalData[] {
   if (spec.mode?.$case !== "replicated" || hasOneSlot(spec) || !hasLocalMounts(spec)) return [];
-  return localDataOf(spec, serviceId, 1).filter(({ id, isOwn, isWritten }) => isWritten && !isOwn && isDataSource(id));
+  return localDataOf(spec, serviceId, 1).filter((data) => writesData(data) && !data.isOwn);
 }
 
 /** Whether the tasks of the earlier spec may be on other nodes, and the later spec brings them to one. */

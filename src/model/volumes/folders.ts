@@ -46,7 +46,10 @@ export function folderKey(path: string): string {
   return `_${readable}-${networkRowHash(new TextEncoder().encode(path)).toString(16).padStart(12, "0")}`;
 }
 
-/** Guesses from its name that a mount has settings or scripts. The guess may soften a message, and never decides data. */
+/**
+ * Guesses from its name that a mount has settings or scripts. The guess never changes a path's role. It softens messages
+ * and refusals, keeps a dump without a path off the mount, and spares a checkout's directory its provisional home.
+ */
 export function bringsSettings(target: string): boolean {
   return /\.(conf|cnf|cfg|ini|toml|ya?ml|sh|sql|env|template)$|\/(Caddyfile|conf\.d|docker-entrypoint[\w-]*\.d)(\/|$)/.test(
     target,

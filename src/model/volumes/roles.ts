@@ -1,7 +1,15 @@
-// The role of each path that a project mounts. It follows from the whole Compose file, and from nothing else. Pure.
+// The one rule for what is data: a volume or a directory that a task may write, unless it is a system path. Pure.
+//
+// `sourceRoleOf` has the rule, and its callers differ only in what they know:
+//
+// - `pathRoleOf` knows a whole project, so it sees every service's mounts, and which paths are single files.
+// - `dataUsesOf` knows one service. Placement and validation ask it what that service's own tasks may write.
+// - The scheduler also knows what a node has at the path, when it decides whether the path gets a home.
+//
+// For example, `db` mounts `./data`, and `backup` mounts `./data/dumps:ro`. Both paths are data in the project, but only
+// `db` writes data.
 
 import { isWithin, withPlainSlashes } from "./folders.js";
-import { isDataSource } from "./uses.js";
 
 export interface PathRole {
   /**
@@ -25,17 +33,43 @@ export interface ProjectLayout {
   readonly filePaths?: ReadonlySet<string>;
 }
 
+/** What a caller knows about a mount's source. */
+export interface SourceFacts {
+  /** It is mounted without `:ro`, or lies in a directory that is. */
+  readonly isWritten: boolean;
+  readonly isFile?: boolean | undefined;
+  readonly isInProject?: boolean;
+}
+
+/** `source`: a path on a host, or the name of a volume. */
+export function sourceRoleOf(source: string, { isWritten, isFile, isInProject }: SourceFacts): PathRole["role"] {
+  if (!isDataSource(source)) return "host path";
+  if (isWritten && !isFile) return "data";
+  return isInProject ? "project file" : "host path";
+}
+
+/** Sockets, devices, the kernel's files and the time zone are made for many users, and hold no data. */
+export function isDataSource(source: string): boolean {
+  return (
+    source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$|^\/etc\/(localtime|timezone)$/.test(source)
+  );
+}
+
+/** The role of a path that a project mounts. It follows from the whole Compose file, and from nothing else. */
 export function pathRoleOf(path: string, { projectPaths, writtenPaths, filePaths }: ProjectLayout): PathRole {
   const all = [...writtenPaths.keys()];
   const writes = all.filter((each) => isWithin(path, each)).sort((a, b) => b.length - a.length);
   const written = writes.find((each) => !filePaths?.has(each));
   const dataInside = all.filter((each) => isWithin(each, path) && !isWithin(path, each));
-  const tree = { dataInside, showsWrites: writes.length > 0 || dataInside.length > 0 };
-  if (!isDataSource(path)) return { role: "host path", reason: "it is a socket, a device or a system file", ...tree };
-  if (written === undefined) {
-    const reason = writes.length > 0 ? "it is a single file" : "no service writes it";
-    return { role: projectPaths.has(path) ? "project file" : "host path", reason, ...tree };
-  }
+  const isWritten = writes.length > 0;
+  const role = sourceRoleOf(path, {
+    isWritten,
+    isFile: isWritten && written === undefined,
+    isInProject: projectPaths.has(path),
+  });
+  const found = { role, dataInside, showsWrites: isWritten || dataInside.length > 0 };
+  if (!isDataSource(path)) return { ...found, reason: "it is a socket, a device or a system file" };
+  if (written === undefined) return { ...found, reason: isWritten ? "it is a single file" : "no service writes it" };
   const what = withPlainSlashes(written) === withPlainSlashes(path) ? "it" : (projectPaths.get(written) ?? written);
-  return { role: "data", reason: `${writtenPaths.get(written)} may write ${what}`, ...tree };
+  return { ...found, reason: `${writtenPaths.get(written)} may write ${what}` };
 }

@@ -1,5 +1,5 @@
-// The one definition of a service's data: what each mount names, where it lies, and who writes it. Every other
-// question about data filters these answers.
+// Describes a service's mounts: what each one names, where that lies, and who writes it. Every other question about a
+// service's data filters these answers. roles.ts decides what counts as data.
 
 import { getOrInsert } from "../../base/index.js";
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
@@ -8,12 +8,13 @@ import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 import { expandSource } from "../tasks/templates.js";
 import { isWithin } from "./folders.js";
+import { sourceRoleOf } from "./roles.js";
 
 export interface DataUse {
   /** The volume's name or the folder's path, in this slot. */
   readonly id: string;
   readonly mount: Mount;
-  /** `data`: the task may write it. `input`: the mount is read-only, or names a socket, a device or the like. */
+  /** `data`: this mount alone gives its source that role. `input`: it is read-only, or names a socket or the like. */
   readonly kind: "data" | "input";
   /** `local`: on a node's own disk. `shared`: on a network file system, in memory, or with another driver. */
   readonly place: "local" | "shared";
@@ -49,7 +50,7 @@ function findUses(spec: ServiceSpec, serviceId: string, slot: number): readonly 
       return {
         id,
         mount,
-        kind: isDataMount(mount) && isDataSource(id) ? "data" : "input",
+        kind: isDataMount({ ...mount, source: id }) ? "data" : "input",
         place: isLocalMount(mount) ? "local" : "shared",
         scope: id !== nameIn(slot, "NODE", "") ? "task" : isByNode ? "node" : isOwn ? "slot" : "service",
         writers: chosen === "one" ? (isAlone ? "slot" : "replicas") : chosen,
@@ -114,7 +115,7 @@ export function singleWriterDataOf(spec: ServiceSpec): string | undefined {
 
 /** Whether a task may keep data through this mount. For callers that have a task's mounts and no service. */
 export function isDataMount(mount: Mount): boolean {
-  return isNamed(mount) && !mount.readOnly && isDataSource(mount.source);
+  return isNamed(mount) && sourceRoleOf(mount.source, { isWritten: !mount.readOnly }) === "data";
 }
 
 /** Whether the node fills this path with project files before a task starts. */
@@ -129,13 +130,6 @@ export function syncsTreeOf(spec: ServiceSpec, path: string): boolean {
 
 function isNamed({ type, source }: Mount): boolean {
   return type === MountType.BIND || (type === MountType.VOLUME && source !== "");
-}
-
-/** Sockets, devices, the kernel's files and the time zone are made for many users, and hold no data. */
-export function isDataSource(source: string): boolean {
-  return (
-    source !== "" && !/^\/(dev|proc|sys|run|var\/run)(\/|$)|^\/.*\.sock$|^\/etc\/(localtime|timezone)$/.test(source)
-  );
 }
 
 /** A mount's source in one slot. Undefined: it differs by node or by task. */

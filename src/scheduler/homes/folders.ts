@@ -8,7 +8,6 @@ import {
   asksForOneHome,
   isBindFolder,
   isBlankFolder,
-  isDataSource,
   isOnNode,
   isResponsive,
   isWithin,
@@ -16,7 +15,9 @@ import {
   lastNameOf,
   placementConstraints,
   satisfiesAll,
+  sourceRoleOf,
   syncsFilesTo,
+  writesData,
 } from "../../model/index.js";
 import {
   type DataUser,
@@ -117,14 +118,14 @@ function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): bo
 }
 
 /**
- * Whether a folder that exists on the task's node gets its home there. Most such folders belong to the host, or come
- * with the project. A home is for a folder that the service pins, a blank folder that no other node has, and a folder
- * that a user has moved.
+ * Whether a directory that the task writes, and that exists on its node, gets its home there. Being data is not enough,
+ * because most such directories belong to the host, or come with the project. A home is for one that the service pins,
+ * and for one that no other node has if it is blank, was created by Skep, or was moved there by a user.
  */
 export function adoptsFolder(view: View, task: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
   const user = task.owner ?? task;
   const copy = answers?.get(node.id);
-  if (copy === undefined || copy.isFile || !isDataSource(copy.name)) return false;
+  if (copy === undefined || sourceRoleOf(copy.name, { isWritten: true, isFile: copy.isFile }) !== "data") return false;
   if (asksForOneHome(user.spec)) return true;
   if ([...(answers ?? [])].some(([nodeId, other]) => nodeId !== node.id && other !== undefined)) return false;
   const isFormerPath = ({ id, service }: Volume): boolean =>
@@ -137,6 +138,6 @@ export function adoptsFolder(view: View, task: DataUser, node: Node, answers: Fo
   return isBlankFolder(copy) || isCreated || [...view.table("volume").by("home", node.id)].some(isFormerPath);
 }
 
-export function writtenFolderOf({ id, isWritten }: LocalData): string | undefined {
-  return isWritten && isBindFolder(id) && isDataSource(id) ? id : undefined;
+export function writtenFolderOf(data: LocalData): string | undefined {
+  return isBindFolder(data.id) && writesData(data) ? data.id : undefined;
 }

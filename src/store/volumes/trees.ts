@@ -24,6 +24,7 @@ import {
   satisfiesAll,
   syncsTreeOf,
   whyReplicasSpread,
+  writesData,
 } from "../../model/index.js";
 import { nodeNameById, specOf } from "../joins.js";
 import { nameKey } from "../schema.js";
@@ -39,8 +40,7 @@ export function treeMountsOf(view: View, { spec, data }: Pick<DataUser, "spec" |
   const mounts = data.filter(({ id }) => isFolderPath(id) && isDataSource(id));
   if (mounts.length === 0 || isGlobal(spec) || hasChosenPrefer(spec, view.cluster)) return [];
   if (hasOneSlot(spec) || keepsReplicasTogether(spec)) return mounts;
-  const writes = data.some(({ id, isWritten }) => isWritten && isDataSource(id));
-  return writes || whyReplicasSpread(spec) ? [] : mounts;
+  return data.some(writesData) || whyReplicasSpread(spec) ? [] : mounts;
 }
 
 /** The directories with a home that overlap the path, including its own. */
