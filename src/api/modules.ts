@@ -299,6 +299,8 @@ interface Logs {
    * its own request. It ends when the signal aborts, or when the reader stops.
    */
   subscribe(selector: LogSelector, read: LogReadOptions, signal: AbortSignal): AsyncIterable<LogPart>;
+  /** The deleted tasks whose retained lines a client has recently read. */
+  readonly deletedTasks?: { get(id: string): Task | undefined };
 }
 
 /**

@@ -36,7 +36,7 @@ import type { DaemonOptions } from "./flags.js";
 import { memoryFolderOf, openPayloadFolder } from "./storage/payload-folder.js";
 import { folders } from "./storage/state.js";
 
-type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks" | "logFolder">;
+type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks" | "logFolder" | "retainedLogFolder">;
 
 /** No module is optional, so a daemon that lacks a module does not compile. */
 type HostModules = Shared &
@@ -70,6 +70,7 @@ export async function openHostModules(
       files: openDisk(dataDir),
     },
     logFolder: { disk: openDisk(dataDir), path: folders.failedLogs },
+    retainedLogFolder: { disk: openDisk(dataDir), path: folders.retainedLogs },
     restic: new HostRestic({
       scratch: [
         { open: () => Promise.resolve(`${dataDir}/${folders.restic}`), isMemory: false },

@@ -118,6 +118,8 @@ export interface SiteLog {
   readonly Truncated: boolean;
   /** The nodes that gave no entries. */
   readonly Missing: readonly { readonly Node: string; readonly Reason: string }[];
+  /** The nodes that lack a part of the period after `since`. Present whenever the request had a filter. */
+  readonly Incomplete?: readonly { readonly Node: string; readonly Reason: string }[];
 }
 
 /** One request. The client's texts are ASCII, with `%XX` for other bytes. */

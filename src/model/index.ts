@@ -124,6 +124,7 @@ export * from "./sites/closed-routes.js";
 export * from "./sites/path-redirects.js";
 export * from "./sites/protection.js";
 export type * from "./sites/proxy-facts.js";
+export * from "./sites/request-filter.js";
 export * from "./sites/routes.js";
 export * from "./sites/rules.js";
 export * from "./sites/sealed.js";
@@ -150,7 +151,7 @@ export * from "./tasks/errors.js";
 export * from "./tasks/exec.js";
 export { crashesEngine, validateHealthTest } from "./tasks/health.js";
 export * from "./tasks/identity.js";
-export { byTimestamp, LogSearch, withoutFilter } from "./tasks/log-search.js";
+export { byTimestamp, LogSearch, timestampOf, withoutFilter } from "./tasks/log-search.js";
 export {
   type LogPart,
   type LogSelector,

@@ -19,6 +19,7 @@ export const firstLevels = {
   emulation: 9,
   snapshotPaths: 10,
   usageCopies: 10,
+  retainedLogs: 10,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;

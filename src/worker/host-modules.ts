@@ -25,6 +25,8 @@ export interface WorkerHost extends HostNetwork {
   readonly disks: HostDisks;
   /** For the last lines of failed tasks. */
   readonly logFolder: LogFolder;
+  /** For what `--log-retention` keeps. */
+  readonly retainedLogFolder: LogFolder;
   readonly readHostCounters: ReadHostCounters;
   readonly readRebootRequest: ReadRebootRequest;
   /** Without them, no task waits for a missing volume. */

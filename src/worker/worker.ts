@@ -17,7 +17,7 @@ import { DiskWatch } from "./disks.js";
 import { EngineWatch } from "./engine-watch.js";
 import { type AwaitingClient, ExecRun } from "./exec.js";
 import { ImageCollector } from "./images/collector.js";
-import { FailedLogs, LogReaders } from "./logs/index.js";
+import { FailedLogs, LogReaders, RetainedLogs } from "./logs/index.js";
 import { Attachments, Networks, NodeLocalNetworks, PortListeners, Warnings } from "./network/index.js";
 import { ProjectFiles } from "./project-files/project-files.js";
 import { RebootWatch } from "./reboot-watch.js";
@@ -54,6 +54,7 @@ export class Worker {
   readonly #sites: Sites;
   readonly #logs: LogReaders;
   readonly #failedLogs: FailedLogs | undefined;
+  readonly #retainedLogs: RetainedLogs | undefined;
   readonly #transfers: TransferJobs;
   readonly #anonymous: AnonymousKeeper | undefined;
   readonly #newerCopies: NewerCopies;
@@ -96,6 +97,8 @@ export class Worker {
     this.#anonymous = anonymous;
     this.#newerCopies = new NewerCopies(options.nodeId, modules);
     this.#failedLogs = modules.logFolder && new FailedLogs(modules.logFolder, modules);
+    const retainedLogs = modules.retainedLogFolder && new RetainedLogs(modules.retainedLogFolder, modules);
+    this.#retainedLogs = retainedLogs;
     const node = () => this.#tasks.nodeFacts();
     const projectFiles = modules.sentCopies && new ProjectFiles({ ...modules, copies: modules.sentCopies, node });
     const visitors =
@@ -113,6 +116,7 @@ export class Worker {
         engineWatch: this.#engineWatch,
         imageCollector: this.#imageCollector,
         failedLogs: this.#failedLogs,
+        retainedLogs,
         awaitingClient: this.#awaitingClient,
         outsideWriters: {
           list: (signal) => this.#dockerGuard.list(signal),
@@ -188,7 +192,7 @@ export class Worker {
       report: (report) => this.#agent.reportSites(report),
     });
     const adoptionOf = (taskId: string) => this.#tasks.find(taskId)?.memo.adoption;
-    this.#logs = new LogReaders(options, { ...modules, adoptionOf, failedLogs: this.#failedLogs });
+    this.#logs = new LogReaders(options, { ...modules, adoptionOf, failedLogs: this.#failedLogs, retainedLogs });
     const { payloads } = this.#tasks;
     const loader = new DumpLoader({
       ...modules,
@@ -214,6 +218,7 @@ export class Worker {
         {
           ...modules,
           anonymous,
+          retainedLogs,
           imageTags: this.#imageCollector?.tags,
           running: () => this.#tasks.running,
           paths: () => this.#networks.paths,
@@ -238,6 +243,7 @@ export class Worker {
         this.#reporter.setLevel(state.level ?? 0);
         this.#imageCollector?.setLimit(state.diskLimit);
         this.#newerCopies.set(state);
+        retainedLogs?.set(state);
         this.#setMigration(state.moveIn);
         modules.stateChanged(state);
       },
@@ -354,6 +360,7 @@ export class Worker {
       this.#tasks.run(signal),
       this.#serve(signal),
       this.#failedLogs?.run(signal),
+      this.#retainedLogs?.run(signal),
       this.#usage.run(signal),
       this.#transfers.run(signal),
       this.#anonymous?.run(signal),
@@ -383,7 +390,7 @@ export class Worker {
   /** Removes every container and network of this node. Call it after `leaving`, when the node is no longer a member. */
   async removeAll(signal: AbortSignal): Promise<void> {
     // The keys of the sites leave the node even if its engine hangs.
-    await Promise.all([this.#sites.removeAll(signal), this.#tasks.removeAll(signal)]);
+    await Promise.all([this.#retainedLogs?.removeAll(), this.#sites.removeAll(signal), this.#tasks.removeAll(signal)]);
     await this.#newerCopies.releaseAll(signal);
     await this.#attachments.releaseAll(signal);
     await this.#nodeLocal.prune(signal);
@@ -393,6 +400,7 @@ export class Worker {
   /** Resolves when all changes so far are in the local state. Call it after `run`, before that is closed. */
   async flushed(): Promise<void> {
     await this.#removal;
+    await this.#retainedLogs?.flushed();
     await this.#networks.flushed();
     await this.#tasks.flushed();
   }

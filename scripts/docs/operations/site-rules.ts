@@ -9,8 +9,21 @@ declare module "../operations.js" {
     "DELETE /sites/{id}/maintenance": { answer: { Name: string } };
     /**
      * Returns the latest access log entries from all nodes. `tail` defaults to 100, and `cursor` continues from an
-     * earlier response.
+     * earlier response. `since` and `until` are seconds since 1970. An entry passes if it has any `status`, such as
+     * `404` or `5xx`, or is `slow`. With a filter, the retained requests are searched too.
      */
-    "GET /sites/logs": { query: { site?: string; tail?: number; cursor?: string }; answer: SiteLog };
+    "GET /sites/logs": {
+      query: {
+        site?: string;
+        service?: string;
+        tail?: number;
+        cursor?: string;
+        since?: string;
+        until?: string;
+        status?: string[];
+        slow?: boolean;
+      };
+      answer: SiteLog;
+    };
   }
 }

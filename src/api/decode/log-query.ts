@@ -2,6 +2,8 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { LogFilter, LogReadOptions } from "../../gen/skep/v1/logs.js";
+import type { AccessLogFilter } from "../../gen/skep/v1/sites.js";
+import { isStatusPattern } from "../../model/index.js";
 import { invalid } from "../texts.js";
 import type { Query } from "./query.js";
 
@@ -9,6 +11,8 @@ import type { Query } from "./query.js";
 const textsMax = 10;
 /** @limit Logs and dashboards: characters in each `--grep` search string */
 const textLengthMax = 200;
+/** @limit Sites: values of `skep site logs --status` */
+const statusesMax = 20;
 
 export interface LogQuery {
   readonly read: LogReadOptions;
@@ -32,6 +36,21 @@ export function decodeLogQuery(query: Query): LogQuery {
     timestamps: query.looseFlag("timestamps"),
     details: query.looseFlag("details"),
   };
+}
+
+/** Reads the filter of a request for the access log. Undefined: it has none. */
+export function decodeRequestFilter(query: Query): AccessLogFilter | undefined {
+  const [sinceMs = 0, untilMs = 0] = ["since", "until"].map((name) => {
+    const text = query.get(name);
+    if (!/^(\d{1,11}(\.\d{1,9})?)?$/.test(text)) throw invalid(`${name} must be a time in seconds since 1970`);
+    return text === "" ? 0 : Math.max(1, Math.round(Number(text) * 1000));
+  });
+  const statuses = [...query.all("status")];
+  if (statuses.length > statusesMax) throw invalid(`status accepts at most ${statusesMax} values`);
+  if (!statuses.every(isStatusPattern))
+    throw invalid("status must be a code such as 404, a class such as 5xx, or 0 for requests without a response");
+  const slow = query.flag("slow");
+  return sinceMs || untilMs || slow || statuses.length > 0 ? { sinceMs, untilMs, statuses, slow } : undefined;
 }
 
 function parseFilter(query: Query): LogFilter | undefined {

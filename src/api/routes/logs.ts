@@ -2,7 +2,7 @@
 
 import { isBelow } from "../../docker/index.js";
 import { findService, findTask, revisionId, specOf } from "../../manager/control/index.js";
-import { type LogPart, type LogSelector, logFiltersHeader, logTimestamp } from "../../model/index.js";
+import { type LogPart, type LogSelector, logFiltersHeader, logTimestamp, settingOf } from "../../model/index.js";
 import { readsService, readsTask } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { decodeLogQuery } from "../decode/log-query.js";
@@ -61,8 +61,13 @@ function endingWithError(answer: ApiResponse): ApiResponse {
 /** Up to 1.41, streams with frames had the raw content type, too. */
 const framesSince = "1.42";
 
-function logs({ request, query, shared, version }: LeaderCall, selector: LogSelector, isTty: boolean): ApiResponse {
-  const { read, timestamps, details } = decodeLogQuery(query);
+function logs(call: LeaderCall, selector: LogSelector, isTty: boolean): ApiResponse {
+  const { request, query, shared, version, control } = call;
+  const { read: asked, timestamps, details } = decodeLogQuery(query);
+  const wantsRetained =
+    asked.since && !asked.filter?.failed && (query.get("retained") === "" || query.flag("retained"));
+  const isRetained = wantsRetained && settingOf("log-retention", control.view.cluster) !== "off";
+  const read = isRetained ? { ...asked, retained: true } : asked;
   const logBroker = leaderPart({ shared }, "logs");
   const format = { framed: !isTty, timestamps, details };
   const parts = logBroker.subscribe(selector, read, request.closed());

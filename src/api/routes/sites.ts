@@ -1,11 +1,13 @@
 // /skep/v1/sites: the states of all routes, the maintenance page and the access log. Docker has no such calls.
 
-import { SwarmError } from "../../base/index.js";
+import { millis, SwarmError } from "../../base/index.js";
 import { siteLogLinesMax, toJson } from "../../docker/index.js";
+import type { Service } from "../../gen/skep/v1/objects.js";
 import { findService, findSite, specOf } from "../../manager/control/index.js";
 import { managesStack, permissionDenied, stackOf } from "../../model/index.js";
 import { checkedInWrite, filteredByHandler } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
+import { decodeRequestFilter } from "../decode/log-query.js";
 import { type ApiResponse, jsonText } from "../http.js";
 import { pastRangeOf, pastService } from "../past-usage.js";
 import { atLeader, type Route } from "../route.js";
@@ -57,11 +59,25 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   if (!/^\d+$/.test(tail) || Number(tail) > siteLogLinesMax)
     throw new SwarmError("InvalidArgument", `tail must be a whole number from 0 to ${siteLogLinesMax}`);
   const site = query.get("site") === "" ? undefined : findSite(view, query.get("site"));
-  const all =
-    site?.claims.map(({ service }) => service) ?? [...view.table("service").all()].filter(({ hidden }) => hidden);
-  const own = all.filter((service) => managesStack(call.rights, stackOf(specOf(view, service))));
-  if (site && own.length === 0) throw permissionDenied(`the site ${site.name} is not in your stacks`, "outside-stacks");
-  const services = new Map(own.map(({ id, name }) => [id, name]));
-  const asked = { services, site: site?.name ?? "", tail: Number(tail), cursor: query.get("cursor") };
+  const filter = decodeRequestFilter(query);
+  const isOwn = (service: Service): boolean => managesStack(call.rights, stackOf(specOf(view, service)));
+  const claimants = site?.claims.map(({ service }) => service).filter(isOwn);
+  if (site && !claimants?.length)
+    throw permissionDenied(`the site ${site.name} is not in your stacks`, "outside-stacks");
+  const named = query.get("service") === "" ? undefined : findService(view, query.get("service"));
+  if (named && !isOwn(named)) throw permissionDenied(`service ${named.name} is not in your stacks`, "outside-stacks");
+  const all = named ? [named] : [...view.table("service").all()].filter(isOwn);
+  const serving = named ? all : (claimants ?? all.filter(({ hidden }) => hidden));
+  // Retained requests stay with their service when it loses its route. Their key is its ID, which is never reused.
+  const services = new Map((filter ? all : serving).map(({ id, name }) => [id, name]));
+  const createdMs = Math.min(...serving.map(({ meta }) => millis(meta?.createdAt)));
+  const asked = {
+    services,
+    site: site?.name ?? "",
+    tail: Number(tail),
+    cursor: query.get("cursor"),
+    filter,
+    createdMs,
+  };
   return jsonText(toJson(await leaderPart(call, "accessLogs").read(asked)));
 }

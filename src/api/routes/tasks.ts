@@ -1,6 +1,6 @@
 // /tasks
 
-import { SwarmError } from "../../base/index.js";
+import { isKind, SwarmError } from "../../base/index.js";
 import { shownDesiredState } from "../../docker/index.js";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { findNode, findService, findTask, isUpToDate, revisionId, type View } from "../../manager/control/index.js";
@@ -33,7 +33,15 @@ function list(call: LeaderCall): ApiResponse {
 }
 
 function inspect(call: LeaderCall): ApiResponse {
-  return objectResponse(taskJson(call, findTask(call.control.view, call.id)));
+  const { view } = call.control;
+  try {
+    return objectResponse(taskJson(call, findTask(view, call.id)));
+  } catch (error) {
+    // The Docker CLI looks up the task of each log line, also of a retained one.
+    const deleted = isKind(error, "NotFound") && call.shared.modules.node.leading()?.logs?.deletedTasks?.get(call.id);
+    if (!deleted) throw error;
+    return objectResponse(taskJson(call, deleted));
+  }
 }
 
 function taskJson({ control: { view }, rights, shared }: LeaderCall, task: Task): Pieces {

@@ -83,6 +83,7 @@ export const folders = {
   /** The copies of the files that deploys have sent. Tasks have mounted them. */
   sentFiles: "sent-files",
   failedLogs: "failed-logs",
+  retainedLogs: "retained-logs",
   transfers: "transfers",
   restic: "restic",
   /** The processes of running dumps. */
@@ -98,6 +99,7 @@ const workerFolders: readonly string[] = [
   folders.resolv,
   folders.sentFiles,
   folders.failedLogs,
+  folders.retainedLogs,
   folders.transfers,
   folders.restic,
   folders.dumps,

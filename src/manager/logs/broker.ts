@@ -17,6 +17,7 @@ import type { LogBatch, LogReadOptions, LogSubscriptions } from "../../gen/skep/
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { LogPart, LogSelector } from "../../model/index.js";
 import { type RowChange, runControlLoop, type Store, type TableName } from "../../store/index.js";
+import { DeletedTasks } from "./deleted-tasks.js";
 import { nextWithin } from "./lines.js";
 import { Subscription } from "./subscription.js";
 import { texts } from "./texts.js";
@@ -38,6 +39,7 @@ export interface LogBrokerModules extends Environment {
 const nothing: LogSubscriptions = { subscriptions: [] };
 
 export class LogBroker {
+  readonly deletedTasks: DeletedTasks;
   readonly #modules: LogBrokerModules;
   readonly #subscriptions = new Map<string, Subscription>();
   /** Requests by node, made when needed and dropped when one changes. */
@@ -53,6 +55,7 @@ export class LogBroker {
 
   constructor(modules: LogBrokerModules) {
     this.#modules = modules;
+    this.deletedTasks = new DeletedTasks(modules.clock);
     this.#count = modules.metrics.gauge("skep_log_subscriptions", "Requests for logs that this leader serves.");
   }
 
@@ -70,7 +73,12 @@ export class LogBroker {
     const id = newId(this.#modules.random);
     const subscription = new Subscription(
       { id, selector, read },
-      { ...this.#modules, touched: (nodeId) => this.#touched(nodeId), onEnd: () => this.#ended(id) },
+      {
+        ...this.#modules,
+        deletedTasks: this.deletedTasks,
+        touched: (nodeId) => this.#touched(nodeId),
+        onEnd: () => this.#ended(id),
+      },
     );
     this.#subscriptions.set(id, subscription);
     this.#count.set(this.#subscriptions.size);

@@ -1,12 +1,13 @@
 // One request for logs: the nodes that are asked, how far each has come, their lines in one order, and what is missing.
 
 import { type Clock, MergedStream, SwarmError, secondsAfter, type Timer } from "../../base/index.js";
-import type { LogBatch, LogFailure, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.js";
+import type { LogBatch, LogFailure, LogSubscription } from "../../gen/skep/v1/logs.js";
 import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
-import { type LogPart, type LogSelector, type SwarmLine } from "../../model/index.js";
-import { type Store } from "../../store/index.js";
+import { type LogPart, nodeName, type SwarmLine, slotDetail } from "../../model/index.js";
+import { agentCan, type Store } from "../../store/index.js";
+import type { DeletedTasks } from "./deleted-tasks.js";
 import { type PublishedOptions, publishedLines } from "./lines.js";
-import { isSelected, type LogOwner, targetsOf } from "./targets.js";
+import { isSelected, type LogOwner, type LogSubject, lostTasks, mayLackLines, targetsOf } from "./targets.js";
 import { incomplete, texts } from "./texts.js";
 
 /**
@@ -31,16 +32,16 @@ const bufferedBytesMax = 2 * 1024 * 1024;
 const reasonsMax = 1_000;
 /** Memory that a line takes besides its bytes. */
 const lineOverheadBytes = 200;
+const slotPattern = new RegExp(`(?:^|,)${slotDetail}=(\\d{1,9})$`);
 
-export interface SubscriptionOptions {
+export interface SubscriptionOptions extends LogSubject {
   readonly id: string;
-  readonly selector: LogSelector;
-  readonly read: LogReadOptions;
 }
 
 export interface SubscriptionModules {
   readonly store: Store;
   readonly clock: Clock;
+  readonly deletedTasks: DeletedTasks;
   /** Called when the request to this node changed. */
   readonly touched: (nodeId: string) => void;
   readonly onEnd: () => void;
@@ -73,7 +74,8 @@ export class Subscription {
   constructor(options: SubscriptionOptions, modules: SubscriptionModules) {
     this.#options = options;
     this.#modules = modules;
-    const windowMs = options.read.follow ? followWindowMs : options.read.filter ? searchWindowMs : historyWindowMs;
+    const { follow, filter, retained } = options.read;
+    const windowMs = follow ? followWindowMs : filter || retained ? searchWindowMs : historyWindowMs;
     this.#stream = new MergedStream<SwarmLine>(
       { windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf },
       modules.clock,
@@ -92,6 +94,7 @@ export class Subscription {
   begin(): void {
     const { nodes, unscheduled } = this.#targets();
     for (const nodeId of nodes.keys()) this.#stream.expect(nodeId);
+    if (this.#options.read.retained) this.#reportUnretained(nodes);
     for (const [nodeId, task] of nodes) this.#requestFrom(nodeId, task);
     if (this.follows) return;
     for (const taskId of unscheduled) this.#addReason(texts.unscheduled(taskId));
@@ -249,9 +252,11 @@ export class Subscription {
       signal,
       silentMs: this.follows ? undefined : idleTimeoutMs,
       taskOf: (taskId) => this.#taskOf(taskId, nodeId),
-      failed: (failure) => this.#reportMissing(reasonOf(failure), nodeId, node.task, failure.taskId),
+      failed: (failure) => this.#reportFailure(failure, nodeId, node.task),
     });
+    const seen = new Set<string>();
     for await (const some of lines) {
+      if (this.#options.read.retained) for (const line of some) this.#noteTask(line, seen);
       for (const { timestamp } of some) if (node.last === undefined || timestamp > node.last) node.last = timestamp;
       yield some;
     }
@@ -261,9 +266,41 @@ export class Subscription {
     const { selector, read } = this.#options;
     const task = this.#modules.store.table("task").get(taskId);
     if (task && !this.concerns(task)) return undefined;
-    if (!read.filter?.failed || selector.kind === "task") return task;
+    if (!(read.filter?.failed || read.retained) || selector.kind === "task") return task;
     if (!/^[\w-]{1,64}$/.test(taskId)) return undefined;
     return { nodeId: task?.nodeId ?? nodeId, serviceId: selector.id, desiredState: TaskState.SHUTDOWN };
+  }
+
+  /** Keeps a deleted task known for the client's lookup. */
+  #noteTask({ taskId: id, serviceId, nodeId, content }: SwarmLine, seen: Set<string>): void {
+    if (seen.has(id) || content.$case !== "line") return;
+    seen.add(id);
+    const task = this.#modules.store.table("task").get(id);
+    if (task && task.desiredState !== TaskState.REMOVE) return;
+    const slot = task?.slot ?? Number(slotPattern.exec(content.line.details)?.[1] ?? 0);
+    this.#modules.deletedTasks.add({ id, serviceId, nodeId, slot });
+  }
+
+  /** Reports the nodes that cannot tell what they lack. */
+  #reportUnretained(nodes: ReadonlyMap<string, LogOwner>): void {
+    const { store, clock } = this.#modules;
+    if (this.#options.selector.kind === "service")
+      for (const task of lostTasks(store, this.#options))
+        this.#reportMissing(texts.removedNode(task.nodeId), task.nodeId, task);
+    for (const [nodeId, task] of nodes) {
+      const node = store.table("node").get(nodeId);
+      if (node && !agentCan(node, "retainedLogs"))
+        this.#reportFailure({ taskId: "", message: texts.olderAgent, retainedSinceMs: clock.now() }, nodeId, task);
+    }
+  }
+
+  #reportFailure(failure: LogFailure, nodeId: string, task: LogOwner): void {
+    const { store } = this.#modules;
+    const { taskId, message, retainedSinceMs } = failure;
+    const node = this.#options.read.retained ? store.table("node").get(nodeId) : undefined;
+    if (retainedSinceMs !== undefined && !(node && mayLackLines(store, this.#options, node, retainedSinceMs))) return;
+    const reason = node && taskId === "" ? `node ${nodeName(node)}: ${message}` : reasonOf(failure);
+    this.#reportMissing(reason, nodeId, task, taskId);
   }
 
   /** Tells the client that lines are missing: among the lines while following, otherwise at the end. */
@@ -271,7 +308,11 @@ export class Subscription {
     if (!this.follows) return this.#addReason(reason);
     this.#warnings += 1;
     const content = { $case: "warning", text: incomplete([reason]) } as const;
-    const warning = { timestamp: "", nodeId, serviceId: task.serviceId, taskId: taskId || task.id, content };
+    const { serviceId } = task;
+    const warning = { timestamp: "", nodeId, serviceId, taskId: taskId || task.id || serviceId, content };
+    // A service without tasks lends its ID to the warning.
+    if (this.#options.read.retained && !this.#modules.store.table("task").get(warning.taskId))
+      this.#modules.deletedTasks.add({ id: warning.taskId, serviceId, nodeId, slot: 0 });
     async function* once(): AsyncGenerator<readonly SwarmLine[], void, void> {
       yield [warning];
     }

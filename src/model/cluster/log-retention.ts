@@ -20,3 +20,6 @@ export function validateLogRetention(setting: string | undefined): void {
   const asked = JSON.stringify(truncate(setting, 64));
   throw rpcError("InvalidArgument", `LogRetention must be ${logRetentionValues}, not ${asked}`);
 }
+
+/** A new node begins to retain logs, and a new service gets its tasks, within this time. */
+export const firstSessionMs = 60_000;

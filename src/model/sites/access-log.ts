@@ -1,5 +1,7 @@
 // One line of a proxy's access log. worker/sites/access-log.ts has the format that HAProxy writes.
 
+import type { AccessLogFilter } from "../../gen/skep/v1/sites.js";
+
 export interface AccessLine {
   readonly serviceId: string;
   /** When the request came. */
@@ -42,4 +44,7 @@ export interface AccessLogQuery {
   readonly tail: number;
   /** Empty: from the oldest line. */
   readonly cursor: string;
+  readonly filter?: AccessLogFilter | undefined;
+  /** When the oldest of the services was created. No request can be missing before that. */
+  readonly createdMs?: number;
 }

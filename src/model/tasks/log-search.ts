@@ -83,7 +83,8 @@ function matcherOf({ since, stdout, stderr, filter }: LogReadOptions): (line: Lo
   };
 }
 
-function timestampOf(seconds: string): string {
+/** Writes seconds since 1970 as the timestamp of a line. */
+export function timestampOf(seconds: string): string {
   const [whole, fraction = ""] = seconds.split(".");
   const time = new Date(1000 * Math.min(Number(whole), secondsMax));
   return `${time.toISOString().slice(0, 20)}${fraction.padEnd(9, "0")}Z`;

@@ -25,7 +25,7 @@ export interface SwarmLine {
 /** The answers of a leader that filters logs have this header. An older leader ignores the filters. */
 export const logFiltersHeader = "skep-log-filters";
 
-/** The kept lines of a failed task have its slot in this detail, because the task may be deleted. */
+/** The kept lines of a failed task or a removed container have the slot in this detail, because the task may be deleted. */
 export const slotDetail = "skep.slot";
 
 /** Writes a wall time as the timestamp of a line. */

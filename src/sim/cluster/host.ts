@@ -351,7 +351,7 @@ export class SimHost {
     this.#isPowered = true;
     this.#boots += 1;
     this.payloads.files.clear();
-    this.proxy.served = undefined;
+    this.proxy.reboot();
     this.#killContainers();
     this.recoverEngine();
     this.link.reset();
@@ -436,6 +436,7 @@ export class SimHost {
         ...(this.marks && { marks: this.marks }),
         ...this.projectFiles,
         ...(this.logDisk && { logFolder: { disk: this.logDisk, path: "logs" } }),
+        ...(this.logDisk && { retainedLogFolder: { disk: this.logDisk.mount(), path: "retained" } }),
         pauseGuard: timerPauseGuard(this.engine, this.clock),
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),

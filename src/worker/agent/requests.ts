@@ -11,6 +11,7 @@ import {
   type RequestOf,
 } from "../../model/index.js";
 import { findImage } from "../images/find.js";
+import type { RetainedLogs } from "../logs/index.js";
 import { AccessLog } from "../sites/access-log.js";
 import { type SitesModules } from "../sites/sites.js";
 import { listLayers, signalTasks, type TaskRequestModules } from "../tasks/requests.js";
@@ -39,6 +40,7 @@ type Modules = Parameters<typeof listCopies>[1] &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
     readonly usageCopy?: () => LocalUsageCopy | undefined;
+    readonly retainedLogs?: RetainedLogs | undefined;
     readonly paths?: () => readonly NodePath[];
     readonly latency?: (request: LatencyRequest, signal: AbortSignal) => Promise<Latency | undefined>;
   };
@@ -71,7 +73,11 @@ export function requestHandlers(
       latency: await latency?.(request, signal),
     })),
     pruneVolumes: once(pruneVolumes),
-    readAccessLog: (request, { answer }) => answer((modules.proxy?.accessLog ?? new AccessLog()).read(request)),
+    readAccessLog: (request, { answer }) => {
+      const log = modules.proxy?.accessLog ?? new AccessLog();
+      if (modules.retainedLogs && request.filter) void modules.retainedLogs.requests.read(log, request).then(answer);
+      else answer(log.read(request));
+    },
     signalTasks: once(signalTasks),
     transfer: (order, { answer, pipe }) => transfers.ordered(order, { report: answer, pipe }),
   };

@@ -7,7 +7,9 @@
  * - Nothing is read without a session, and each new session resends its subscriptions.
  *
  * Start at readers.ts (which subscriptions to read). reader.ts reads one subscription, and batches.ts batches its
- * lines. failed-logs.ts retains the last lines of failed tasks, within the limits in retention.ts.
+ * lines. failed-logs.ts retains the last lines of failed tasks, within the limits in retention.ts. retained/ keeps
+ * whole logs and failed requests under `--log-retention`: start at its retained.ts.
  */
 export { FailedLogs } from "./failed-logs.js";
 export { LogReaders } from "./readers.js";
+export { RetainedLogs } from "./retained/retained.js";

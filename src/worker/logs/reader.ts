@@ -10,11 +10,15 @@ import type { Adoption } from "../state.js";
 import { ContainerWatch } from "../tasks/container-watch.js";
 import { itemBytes, type LogItem, toBatches } from "./batches.js";
 import type { FailedLogs } from "./failed-logs.js";
+import { RetainedLines } from "./retained/lines.js";
+import type { RetainedLogs } from "./retained/retained.js";
 
 /**
  * How long a line waits for older ones of other containers. That is short, because they share a clock and an engine.
  */
 const windowMs = 50;
+/** Retained lines are older than those of the containers, and their files may be slow to open. */
+const retainedWindowMs = 5_000;
 /** The maximum number of bytes of lines that wait for their order. */
 const bufferedBytesMax = 1024 * 1024;
 /**
@@ -32,6 +36,7 @@ export interface Readers {
 export interface LogReaderModules extends EngineModules {
   readonly random: Random;
   readonly failedLogs?: FailedLogs | undefined;
+  readonly retainedLogs?: RetainedLogs | undefined;
   /** The labels of this node's containers. */
   readonly labels: Readonly<Record<string, string>>;
   readonly readers: Readers;
@@ -51,14 +56,24 @@ export class LogReader {
   readonly #modules: LogReaderModules;
   readonly #stream: MergedStream<LogItem>;
   readonly #containers = new Map<string, Container>();
+  readonly #retained: RetainedLines | undefined;
   #hasScanned = false;
   #failures = 0;
 
   constructor(subscription: LogSubscription, modules: LogReaderModules) {
     this.#subscription = subscription;
     this.#modules = modules;
+    const { retained, follow, filter } = this.#options;
+    const files = retained ? modules.retainedLogs?.files : undefined;
+    const options = { ...withoutFilter(this.#options), since: this.#since };
+    this.#retained = files && new RetainedLines(files, { ...subscription, options }, filter?.until);
     this.#stream = new MergedStream<LogItem>(
-      { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: itemBytes },
+      {
+        windowMs: files && !follow ? retainedWindowMs : windowMs,
+        expectMs: 0,
+        bytesMax: bufferedBytesMax,
+        bytesOf: itemBytes,
+      },
       modules.clock,
     );
   }
@@ -79,6 +94,13 @@ export class LogReader {
 
   get #options(): LogReadOptions {
     return this.#subscription.options ?? { follow: false, since: "", stdout: true, stderr: true };
+  }
+
+  /** A task that has adopted its container owns only the later lines. */
+  get #since(): string {
+    const { since } = this.#options;
+    const adoptedAt = (this.#modules.adoptionOf?.(this.#subscription.taskId)?.atMs ?? 0) / 1_000;
+    return adoptedAt > Number(since) ? adoptedAt.toFixed(3) : since;
   }
 
   async #find(signal: AbortSignal): Promise<void> {
@@ -121,6 +143,8 @@ export class LogReader {
   #scanContainers(containers: readonly ContainerSummary[], signal: AbortSignal): void {
     const isFirst = !this.#hasScanned;
     this.#hasScanned = true;
+    // A container that still exists is read from the engine, so each line comes once.
+    if (isFirst && this.#retained) void this.#attachRetained(this.#retained, new Set(containers.map(({ id }) => id)));
     for (const { id, name, labels, state } of containers) {
       const known = this.#containers.get(id);
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
@@ -133,12 +157,21 @@ export class LogReader {
     }
   }
 
+  /** Never rejects. An open source holds back the containers' lines until the files are listed. */
+  async #attachRetained(retained: RetainedLines, present: ReadonlySet<string>): Promise<void> {
+    const attach = (items: AsyncIterable<readonly LogItem[]>, at: number) =>
+      void this.#stream.attach(`retained ${at}`, items);
+    async function* listing(): AsyncGenerator<readonly LogItem[], void, void> {
+      (await retained.sources((id) => !present.has(id))).forEach(attach);
+      yield retained.beginning();
+    }
+    await this.#stream.attach("retained", listing());
+  }
+
   /** Never rejects. For a container that came later, all lines are sent: `tail` does not cut them. */
   async #read(id: string, taskId: string, container: Container, isFirst: boolean, signal: AbortSignal): Promise<void> {
-    const { follow, tail, since } = withoutFilter(this.#options);
-    const adoptedAt = (this.#modules.adoptionOf?.(this.#subscription.taskId)?.atMs ?? 0) / 1_000;
-    const start = adoptedAt > Number(since) ? adoptedAt.toFixed(3) : since;
-    const from = container.last === undefined ? start : secondsAfter(container.last);
+    const { follow, tail } = withoutFilter(this.#options);
+    const from = container.last === undefined ? this.#since : secondsAfter(container.last);
     const options: LogOptions = {
       follow,
       details: true,
@@ -182,7 +215,12 @@ export class LogReader {
       const kind = error instanceof SwarmError ? error.kind : undefined;
       // A silent engine comes back. But an engine that cannot read these logs never will.
       container.isRead = kind !== "Unavailable" && kind !== "NotFound";
-      if (!signal.aborted && kind !== "NotFound")
+      // The container was removed after the list.
+      const isGone = kind === "NotFound" || kind === "FailedPrecondition";
+      if (isGone && this.#retained && container.last === undefined) {
+        container.isRead = true;
+        for (const items of await this.#retained.sources((each) => each === id)) yield* items;
+      } else if (!signal.aborted && kind !== "NotFound")
         yield [{ timestamp: "", failure: { taskId, message: messageOf(error) } }];
     }
   }

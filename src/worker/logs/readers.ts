@@ -20,7 +20,7 @@ export interface LogReadersOptions {
   readonly clusterId: string;
 }
 
-export interface LogReadersModules extends EngineModules, Pick<LogReaderModules, "adoptionOf"> {
+export interface LogReadersModules extends EngineModules, Pick<LogReaderModules, "adoptionOf" | "retainedLogs"> {
   readonly random: Random;
   readonly failedLogs?: FailedLogs | undefined;
 }

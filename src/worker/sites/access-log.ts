@@ -3,7 +3,7 @@
 
 import { getOrInsert } from "../../base/index.js";
 import type { AccessLogAnswer, AccessLogRequest } from "../../gen/skep/v1/sites.js";
-import { holdSeconds } from "../../model/index.js";
+import { holdSeconds, outlineOf, requestMatcher } from "../../model/index.js";
 import { isServiceIn } from "./rules/part.js";
 import { has } from "./syntax.js";
 
@@ -63,6 +63,8 @@ interface Share {
   bytes: number;
   /** The position of the newest line that has gone. */
   droppedAt: number;
+  /** When that request came. */
+  droppedMs: number;
 }
 
 export class AccessLog {
@@ -72,6 +74,7 @@ export class AccessLog {
   #bytes = 0;
   #position = 0;
   #lostAt = 0;
+  #lostMs = 0;
 
   /** Adds the lines of requests that ended after `afterMs`. */
   add(lines: readonly string[], afterMs = 0): void {
@@ -80,10 +83,11 @@ export class AccessLog {
       if (serviceId === undefined && line.endsWith(" dropped")) this.#lostAt = this.#position += 1;
       const endMs = Number(began) + Number(took);
       if (serviceId === undefined || endMs <= afterMs) continue;
+      if (this.#lostAt > 0 && this.#lostAt === this.#position) this.#lostMs = Number(began);
       this.newestMs = Math.max(this.newestMs, endMs);
       // Positions follow the time, so a reader's position stays right across a restart.
       this.#position = Math.max(this.#position + 1, endMs * 1_000);
-      const share = getOrInsert(this.#shares, serviceId, () => ({ lines: [], bytes: 0, droppedAt: 0 }));
+      const share = getOrInsert(this.#shares, serviceId, () => ({ lines: [], bytes: 0, droppedAt: 0, droppedMs: 0 }));
       // The join makes a copy. A slice would keep the whole chunk of its line in memory.
       const kept = [this.#position, line].join(" ");
       share.lines.push(kept);
@@ -100,33 +104,66 @@ export class AccessLog {
     return inOrder([...this.#shares.values()].flatMap(({ lines }) => lines));
   }
 
-  read({ number, serviceIds, site, after, linesMax, bytesMax }: AccessLogRequest): AccessLogAnswer {
+  read(request: AccessLogRequest): AccessLogAnswer {
+    const { number, serviceIds, site, after, linesMax, filter } = request;
     const shares = serviceIds.flatMap((id) => this.#shares.get(id) ?? []);
-    const newOf = ({ lines }: Share) =>
-      lines
-        .slice(lines.findLastIndex((line) => positionOf(line) <= after) + 1)
-        .filter((line) => site === "" || line.split(" ", 3)[2] === site)
+    const matches = requestMatcher(filter, site);
+    const newOf = (share: Share) =>
+      linesAfter(share, after)
+        .filter((line) => (!filter && site === "") || matches(withoutPosition(line)))
         .slice(-linesMax - 1);
-    const found = inOrder(shares.flatMap(newOf));
-    let bytes = 0;
-    const first =
-      1 + found.findLastIndex((line, at) => found.length - at > linesMax || (bytes += line.length) > bytesMax);
-    const isCut = first > 0 || this.#lostAt > after || shares.some(({ droppedAt }) => droppedAt > after);
-    return { number, lines: found.slice(first), position: Math.max(after, this.#position), isCut };
+    const { lines, isCut } = newestWithin(inOrder(shares.flatMap(newOf)), request);
+    // The first answer to a filter has gaps for that.
+    const hasLost =
+      !(filter && after === 0) && [this.#lostAt, ...shares.map(({ droppedAt }) => droppedAt)].some((at) => at > after);
+    return { number, lines, position: Math.max(after, this.#position), isCut: isCut || hasLost, gaps: [] };
+  }
+
+  /** The lines after a position, by service. `isCut`: some of them are gone already. */
+  after(position: number) {
+    const shares = [...(position === this.#position ? [] : this.#shares)].map(([serviceId, share]) => ({
+      serviceId,
+      lines: linesAfter(share, position).map(withoutPosition),
+      isCut: Math.max(share.droppedAt, this.#lostAt) > position,
+    }));
+    return { shares, position: this.#position };
+  }
+
+  /** The time from which the log has every request of these services. It has collected them since `startedMs`. */
+  completeSinceMs(serviceIds: readonly string[], startedMs: number): number {
+    // An earlier daemon may have dropped the lines before the oldest one.
+    const oldestMs = ({ lines: [first] }: Share): number =>
+      Math.min(startedMs, first ? outlineOf(withoutPosition(first)).timeMs : startedMs);
+    const own = serviceIds.flatMap((id) => this.#shares.get(id) ?? []);
+    const beganMs = Math.min(startedMs, ...[...this.#shares.values()].map(oldestMs));
+    return Math.max(beganMs, this.#lostMs, ...own.flatMap((share) => [oldestMs(share), share.droppedMs]));
   }
 
   #halve(share: Share): void {
     const dropped = share.lines.splice(0, Math.ceil(share.lines.length / 2));
     const bytes = dropped.reduce((sum, { length }) => sum + length, 0);
     share.droppedAt = positionOf(dropped.at(-1) ?? "0");
+    share.droppedMs = outlineOf(withoutPosition(dropped.at(-1) ?? "")).timeMs || 0;
     share.bytes -= bytes;
     this.#bytes -= bytes;
   }
 }
 
+/** The last lines that fit an answer. */
+export function newestWithin(lines: readonly string[], { linesMax, bytesMax }: AccessLogRequest) {
+  let bytes = 0;
+  const first =
+    1 + lines.findLastIndex((line, at) => lines.length - at > linesMax || (bytes += line.length) > bytesMax);
+  return { lines: lines.slice(first), isCut: first > 0 };
+}
+
 const positionOf = (line: string): number => Number.parseInt(line, 10);
+const withoutPosition = (line: string): string => line.slice(line.indexOf(" ") + 1);
+
+const linesAfter = ({ lines }: Share, position: number): string[] =>
+  lines.slice(lines.findLastIndex((line) => positionOf(line) <= position) + 1);
 
 /** Sorts kept lines, and removes their positions. All positions have the same length. */
 function inOrder(lines: string[]): readonly string[] {
-  return lines.sort().map((line) => line.slice(line.indexOf(" ") + 1));
+  return lines.sort().map(withoutPosition);
 }

@@ -6,7 +6,7 @@ import { type ConnectOutcome, type LiveState, type Proxy, type SiteFaults, type 
 import { checkedSites } from "./site-checks.js";
 
 export class MemoryProxy implements Proxy {
-  readonly accessLog = new AccessLog();
+  accessLog = new AccessLog();
   live: LiveState | undefined;
   /** Undefined: the proxy does not run. */
   served: SiteSet | undefined;
@@ -22,6 +22,12 @@ export class MemoryProxy implements Proxy {
   count(serviceId: string, isCanary: boolean, requests: number, errors = 0, responseMs?: number): void {
     const times = responseMs === undefined ? undefined : { count: requests, totalMs: requests * responseMs };
     this.#requests.push({ serviceId, isCanary, requests, errors, ...(times && { times }) });
+  }
+
+  /** Forgets what a real proxy keeps only in memory. */
+  reboot(): void {
+    this.served = undefined;
+    this.accessLog = new AccessLog();
   }
 
   async recall(): Promise<SiteSet | undefined> {

@@ -26,6 +26,7 @@ import { probeStep } from "./probe.js";
 import { fetchedFilesStep, syncedFilesStep } from "./project-files.js";
 import { quiesceStep } from "./quiesce.js";
 import { requiredDataStep } from "./required-data.js";
+import { retainedLogsStep } from "./retained-logs.js";
 import { routedPortsStep } from "./routed-ports.js";
 import { runOverlaysStep } from "./run-overlays.js";
 import { sidecarStep } from "./sidecar.js";
@@ -80,4 +81,5 @@ export const taskSteps: readonly MakeTaskStep[] = [
   oomKillsStep,
   successorPullStep,
   failedLogsStep,
+  retainedLogsStep,
 ];

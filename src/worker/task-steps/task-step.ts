@@ -43,6 +43,8 @@ export interface TaskStep {
   restartsAfter?(end: TaskStatus): Promise<boolean>;
   /** Completes "the task …" in `system status` while this step keeps the container from running. */
   whyNotRunning?(): string | undefined;
+  /** Runs before each try to remove the container, and delays it. Never rejects. */
+  beforeRemove?(signal: AbortSignal): Promise<void>;
   /** Runs once, when the assignment and the container are gone. Never rejects. */
   release?(): Promise<void> | undefined;
 }

@@ -75,7 +75,7 @@ export class TaskActions {
       case "interrupt":
         return this.#interrupt(signal);
       case "remove":
-        return this.#task.container.remove(signal);
+        return this.#remove(signal);
       default:
         return next satisfies never;
     }
@@ -251,6 +251,11 @@ export class TaskActions {
     for (const step of this.#steps) if (step.beforeStop) await step.beforeStop(cause, signal);
     if (isUnhealthy) this.#task.markUnhealthy();
     await stopOnce(this.#task, this.#modules.clock, signal);
+  }
+
+  async #remove(signal: AbortSignal): Promise<void> {
+    for (const step of this.#steps) if (step.beforeRemove) await step.beforeRemove(signal);
+    await this.#task.container.remove(signal);
   }
 
   async #interrupt(signal: AbortSignal): Promise<void> {

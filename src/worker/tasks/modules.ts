@@ -12,6 +12,7 @@ import { type AwaitingClient } from "../exec.js";
 import type { Images } from "../images/pull.js";
 import type { ReadSockets } from "../listeners/sockets.js";
 import type { FailedLogs } from "../logs/failed-logs.js";
+import type { RetainedLogs } from "../logs/retained/retained.js";
 import type { Joining } from "../network/index.js";
 import type { ProbeResult, RunProbe } from "../probe/probe.js";
 import type { ProjectFiles } from "../project-files/project-files.js";
@@ -60,6 +61,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly restarted: (task: TaskAssignment) => void;
   /** Undefined: the lines of a failed task end with its container. */
   readonly failedLogs?: FailedLogs | undefined;
+  readonly retainedLogs?: RetainedLogs | undefined;
   /** Undefined: the engine has no real containers, so they need no real files. */
   readonly projectFiles?: ProjectFiles | undefined;
   readonly awaitingClient?: AwaitingClient | undefined;

@@ -5,8 +5,9 @@
 import { isKind, messageOf } from "../../base/index.js";
 import type { ContainerSummary } from "../../engine/index.js";
 import type { NodeStandings } from "../../gen/skep/v1/dispatcher.js";
-import { hasTaskName, nodeFromLabels, taskIdOf } from "../container/names.js";
+import { hasTaskName, nodeFromLabels, taskFromLabels, taskIdOf } from "../container/names.js";
 import type { RemovalModules } from "../engine-modules.js";
+import type { RetainedLogs } from "../logs/retained/retained.js";
 import { type Writer, type WriterState, writerOfContainer } from "../volumes/write-conflicts.js";
 import type { AbortFanOut } from "./abort-fan-out.js";
 import type { Semaphore } from "./semaphore.js";
@@ -18,6 +19,7 @@ const queriedNodesMax = 100;
 
 export interface OtherContainersModules extends RemovalModules {
   readonly stops: Semaphore;
+  readonly retainedLogs?: RetainedLogs | undefined;
   readonly abortFanOut: AbortFanOut;
   readonly hasTask: (taskId: string) => boolean;
   /** Lists the containers again. */
@@ -125,14 +127,15 @@ export class OtherContainers {
   }
 
   /** Never rejects: the next list leads to another try. */
-  async #remove({ id, name }: ContainerSummary, owner: "no task" | "a removed node"): Promise<void> {
+  async #remove(container: ContainerSummary, owner: "no task" | "a removed node"): Promise<void> {
+    const { id, name } = container;
     if (this.#removing.has(id)) return;
     this.#removing.add(id);
     const { log, abortFanOut } = this.#modules;
     const isFirst = !this.#removalFailed.has(id);
     if (isFirst) log.info(`container of ${owner} is removed`, { container: name });
     try {
-      await abortFanOut.withSignal((signal) => this.#stopAndRemove(name, signal));
+      await abortFanOut.withSignal((signal) => this.#stopAndRemove(container, signal));
       this.#listed?.delete(id);
       this.#removalFailed.delete(id);
     } catch (error) {
@@ -147,13 +150,16 @@ export class OtherContainers {
   }
 
   /** It goes by the name, because a task may have adopted the container since the list. */
-  async #stopAndRemove(name: string, signal: AbortSignal): Promise<void> {
-    const { engine, stops } = this.#modules;
+  async #stopAndRemove(container: ContainerSummary, signal: AbortSignal): Promise<void> {
+    const { engine, stops, retainedLogs, clock } = this.#modules;
+    const { id, name, labels } = container;
     try {
       await stops.run(0, () => engine.stop(name, undefined, signal), signal);
     } catch (error) {
       if (!isKind(error, "NotFound")) throw error;
     }
+    const task = { ...taskFromLabels(labels), taskId: taskIdOf(container), source: id, endedMs: clock.now() };
+    if (retainedLogs && this.isOwn(container)) await retainedLogs.copier.beforeRemoval(task, signal);
     if (this.#modules.anonymous) await this.#modules.anonymous.setAside(name, signal);
     await engine.remove(name, signal);
   }

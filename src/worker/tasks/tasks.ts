@@ -77,6 +77,7 @@ export interface TasksModules extends Environment {
   readonly payloadFolder?: PayloadFolder | undefined;
   readonly files?: TaskModules["files"];
   readonly failedLogs?: TaskModules["failedLogs"];
+  readonly retainedLogs?: TaskModules["retainedLogs"];
   readonly projectFiles?: TaskModules["projectFiles"];
   readonly marks?: TaskModules["marks"];
   readonly anonymous?: TaskModules["anonymous"];
@@ -289,6 +290,7 @@ export class Tasks {
       engine,
       files: this.#modules.files,
       failedLogs: this.#modules.failedLogs,
+      retainedLogs: this.#modules.retainedLogs,
       projectFiles: this.#modules.projectFiles,
       marks: this.#modules.marks,
       joining,

@@ -1,7 +1,7 @@
 // The first day on a server with 1 GB and no swap, and with a free bucket. One cgroup limits the engine, the daemon, the
 // proxy, restic and the containers together. The CLI runs outside of it, as on a laptop.
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
@@ -135,6 +135,33 @@ onRealHosts(...needed, () => {
       expect(await limit()).toBeGreaterThan(2_000);
       await skep("swarm update --defaults 0.10");
       await expect.poll(limit).toBe(568);
+    });
+
+    test("copies a full log while it serves, and finds its lines after the container is gone", async () => {
+      const script = "head -c 60000000 /dev/urandom | base64; echo last words; exec sleep 1d";
+      const create = "service create -d --no-resolve-image --stop-signal KILL --name loud nginx /bin/sh -c";
+      await host.skep([...create.split(" "), script]);
+      const patient = { timeout: 400_000, interval: 2_000 };
+      await expect.poll(async () => (await skep("service logs --raw -n 1 loud")).stdout, patient).toBe("last words\n");
+      const daemonStatus = () => readFileSync(`/proc/${host.daemon.pid}/status`, "utf8");
+      const anonMebibytes = () => Math.round(Number(/RssAnon:\s+(\d+)/.exec(daemonStatus())?.[1]) / 1024);
+      const before = anonMebibytes();
+      let most = before;
+      await skep("service scale -d loud=0");
+      const folder = `${host.daemon.dataFolder}/retained-logs`;
+      const names = () => readdirSync(folder).join(" ");
+      await expect.poll(names, patient).toContain("uncopied");
+      while (names().includes("uncopied")) {
+        most = Math.max(most, anonMebibytes());
+        expect(await pebble.fetch(name, host)).toBe("shop\n");
+      }
+      const bytes = readdirSync(folder).reduce((sum, file) => sum + statSync(join(folder, file)).size, 0);
+      console.log(`${Math.round(bytes / mebibyte)} MiB are retained; the daemon grew from ${before} to ${most} MiB`);
+      expect(bytes).toBeGreaterThan(15 * mebibyte);
+      await expect.poll(() => host.containers(["com.docker.swarm.service.name=loud"]), patient).toEqual([]);
+      expect((await skep("service logs --raw --since 1h --grep last --grep words -n 1 loud")).stdout).toBe(
+        "last words\n",
+      );
     });
 
     // Each group has a number of connections, and for HTTP/2 the streams on each.

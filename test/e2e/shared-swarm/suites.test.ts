@@ -10,6 +10,7 @@ import "./drain-wait.js";
 import "./front-door.js";
 import "./host-access.js";
 import "./link-local-firewall.js";
+import "./retained-logs.js";
 import { endSharedSwarm } from "./swarm.js";
 import "./viewer.js";
 

@@ -75,6 +75,7 @@ export class AttachedUp {
     });
     const call = { ...this.#call, flags: { ...flags, since: this.#since, follow: true } };
     const logsCode = await printProjectLogs(await this.#members(this.#keys.attached), call, {
+      isAttached: true,
       during: (signal, _, broken) => this.#watch(signal, () => isInterrupted || (broken.aborted && !this.#aborts)),
     }).finally(forget);
     this.#report();

@@ -22,9 +22,11 @@ export async function logs(call: LogsCall): Promise<number> {
   const services = [...chooseMembers(project, await listMembers(project.name, client), args)];
   if (index) await findContainers(project, args[0] ?? "", { index, mayHaveExited: true }, client);
   const shown = new Map<string, Promise<boolean>>();
-  const hasIndex = async (id: string): Promise<boolean> =>
+  const hasIndex = async (id: string, slot: string | undefined): Promise<boolean> =>
     (await listContainers(project, [], client)).some(
-      ({ number, task, earlier }) => number === index && [task, ...earlier].some(({ ID }) => ID === id),
+      ({ number, key, task, earlier }) =>
+        number === index &&
+        ([task, ...earlier].some(({ ID }) => ID === id) || (key === args[0] && slot === `${task.Slot ?? 0}`)),
     );
   async function addLater(signal: AbortSignal, add: (service: Service) => void, broken: AbortSignal): Promise<void> {
     for (let present: readonly Service[] = services; present.length > 0 && !broken.aborted; ) {
@@ -43,7 +45,7 @@ export async function logs(call: LogsCall): Promise<number> {
   }
   return printProjectLogs(services, call, {
     during: flags.follow && !flags.until ? addLater : undefined,
-    showsTask: index ? (id) => getOrInsert(shown, id, () => hasIndex(id)) : undefined,
+    showsTask: index ? (id, slot) => getOrInsert(shown, id, () => hasIndex(id, slot)) : undefined,
   });
 }
 

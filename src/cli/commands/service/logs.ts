@@ -141,7 +141,8 @@ export function sinceStamp(since: string, nowMs: number, flag = "since"): string
       `invalid value for "${flag}": failed to parse value as time or duration: ${JSON.stringify(since)}`,
     );
   }
-  return (at / 1000).toFixed(9);
+  // Further digits would be rounding errors, and could exclude the line from which the time was copied.
+  return `${(at / 1000).toFixed(6)}000`;
 }
 
 /** Go's durations have no days, so these come first: `7d`, `1d12h`. */

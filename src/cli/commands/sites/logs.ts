@@ -2,10 +2,11 @@
 import { escapeControls } from "../../../base/index.js";
 import { type SiteLog, type SiteLogEntry, siteLogLinesMax } from "../../../docker/index.js";
 import { verb } from "../../command.js";
-import { needsNewerManagers } from "../../errors.js";
-import { oneOf, toggle, uint } from "../../flags/basic.js";
+import { CliError, needsNewerManagers } from "../../errors.js";
+import { list, oneOf, toggle, uint } from "../../flags/basic.js";
 import { type Listing, renderListing } from "../../format.js";
 import { untilInterrupted } from "../../interrupt.js";
+import { logFlags, logQuery } from "../service/logs.js";
 
 const pollMs = 1_000;
 const line =
@@ -26,34 +27,56 @@ export const logs = verb({
   name: "logs",
   use: "[OPTIONS] [NAME]",
   about: "Show the HTTP access log of one or all sites, collected from every node",
+  examples: [{ about: "Show the last day's server errors", command: "skep site logs --since 24h --status 5xx" }],
   args: { min: 0, max: 1 },
   offers: { names: ["site"] },
   flags: {
     follow: toggle("Follow log output", { short: "f" }),
     format: oneOf(["json"], "Format each request as 'json', or with a Go template"),
-    tail: uint("Number of requests to show from the end of the log", { short: "n", shown: "100" }),
+    since: logFlags.since,
+    slow: toggle("Only show requests that took 1 s or more, and those that --status selects"),
+    status: list('Only show requests with this status, such as "404" or "5xx" ("0": no response)'),
+    tail: uint("Number of requests to show from the end of the log (5000 with --since)", { short: "n", shown: "100" }),
+    until: logFlags.until,
   },
-  async run({ args: [site], flags: { follow, format = line, tail }, client, io }) {
+  async run({ args: [site], flags, client, io }) {
+    const { format = line, slow, status, tail, ...period } = flags;
+    const { follow } = period;
+    const { since, until } = logQuery(period, io.now());
+    const filter = { since, until, status: status?.flatMap((each) => each.split(",")), slow: slow || undefined };
+    const isFiltered = Object.values(filter).some(Boolean);
+    const wantsAll = since !== undefined && tail === undefined;
+    let isIncomplete = false;
     await untilInterrupted(io, async (signal) => {
       for (let last: SiteLog | undefined; ; await io.sleep(pollMs, signal)) {
-        const query = { site, cursor: last?.Cursor, tail: last ? siteLogLinesMax : tail };
+        const query = { ...filter, site, cursor: last?.Cursor, tail: last || wantsAll ? siteLogLinesMax : tail };
         const log: SiteLog = await client
           .get<SiteLog>("/skep/v1/sites/logs", { query, signal })
           .catch(needsNewerManagers("site logs"));
-        for (const gap of gapsOf(log, last)) io.stderr.write(`${escapeControls(gap)}\n`);
+        // @compat 0.9
+        if (isFiltered && !log.Incomplete)
+          throw new CliError("--since, --until, --status and --slow need a newer Skep on the leader");
         io.stdout.write(renderListing(listing, log.Entries, { format, quiet: false }));
+        const gaps = gapsOf(log, last, wantsAll);
+        for (const gap of gaps) io.stderr.write(`${escapeControls(gap)}\n`);
+        isIncomplete = gaps.length > 0 && since !== undefined && !follow;
         if (!follow) return;
         last = log;
       }
     });
+    return Number(isIncomplete);
   },
 });
 
 /** Says what the output lacks. It names a silent node once. */
-function gapsOf({ Missing, Truncated }: SiteLog, last: SiteLog | undefined): readonly string[] {
+function gapsOf(log: SiteLog, last: SiteLog | undefined, wantsAll: boolean): readonly string[] {
+  const { Entries, Missing, Incomplete = [], Truncated } = log;
   const fresh = Missing.filter(({ Node }) => !last?.Missing.some((each) => each.Node === Node));
+  const earlier = `Only the last ${Entries.length} requests are shown. Add --until ${Entries[0]?.Time} for earlier ones.`;
   return [
     ...fresh.map(({ Node, Reason }) => `The access log of node ${Node} is unavailable: ${Reason}`),
+    ...Incomplete.map(({ Node, Reason }) => `The access log of node ${Node} is incomplete: ${Reason}`),
     ...(last && Truncated ? ["Some requests are not shown, because the request rate is too high."] : []),
+    ...(!last && Truncated && wantsAll ? [earlier] : []),
   ];
 }

@@ -54,8 +54,10 @@ interface LogStyle extends Pick<LineOptions, "prefixOf"> {
   readonly during?:
     | ((signal: AbortSignal, add: (service: Service) => void, broken: AbortSignal) => Promise<void>)
     | undefined;
-  /** Chooses lines by the ID of their task. */
-  readonly showsTask?: ((id: string) => Promise<boolean>) | undefined;
+  /** The command has started the containers itself, so a gap in the retained logs must not fail it. */
+  readonly isAttached?: boolean;
+  /** Chooses lines by the ID of their task. A retained line also has its slot, because its task may be deleted. */
+  readonly showsTask?: ((id: string, slot: string | undefined) => Promise<boolean>) | undefined;
 }
 
 /** Resolves with the exit code. */
@@ -66,7 +68,8 @@ export async function printLogs(
   style: LogStyle = {},
 ): Promise<number> {
   warnOfPatterns(flags, io);
-  const query = logQuery({ ...flags, timestamps: true }, io.now());
+  const retained = flags.since === undefined || style.isAttached ? "false" : undefined;
+  const query = { ...logQuery({ ...flags, timestamps: true }, io.now()), ...(style.during && { retained }) };
   const windowMs = flags.follow ? followWindowMs : isSearch(query) ? searchWindowMs : historyWindowMs;
   const merged = new MergedStream<Line>(
     { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: ({ text }) => text.length },
@@ -100,7 +103,7 @@ export async function printLogs(
     const lines = new LogLines({ ...lineOptions(flags, 1), prefixOf: style.prefixOf }, client);
     for await (const batch of merged.read(signal)) {
       for (const { stream, timestamp, text } of batch) {
-        if (style.showsTask && !(await style.showsTask(taskIdIn(text)))) continue;
+        if (style.showsTask && !(await style.showsTask(taskIdIn(text), slotIn(text)))) continue;
         const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
         io[style.stream ?? stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
       }
@@ -122,6 +125,7 @@ async function chosenServices(stack: string, names: readonly string[], client: C
 }
 
 const taskIdIn = (text: string): string => /com\.docker\.swarm\.task\.id=(\w+)/.exec(text)?.[1] ?? "";
+const slotIn = (text: string): string | undefined => /^\S*,skep\.slot=(\d+)/.exec(text)?.[1];
 
 /** A followed log has no end. So once `ended` aborts, a second request fetches the lines that were still under way. */
 async function* linesUntil(

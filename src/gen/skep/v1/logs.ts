@@ -41,7 +41,14 @@ export interface LogReadOptions {
     | boolean
     | undefined;
   /** Absent: all lines pass. An agent before 0.5 ignores it. */
-  readonly filter?: LogFilter | undefined;
+  readonly filter?:
+    | LogFilter
+    | undefined;
+  /**
+   * Adds the retained lines of removed containers, and reports those that are missing. Only with `since`. An agent
+   * before 0.10 ignores it.
+   */
+  readonly retained?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -87,6 +94,8 @@ export interface LogFailure {
   readonly taskId: string;
   /** The engine's text. */
   readonly message: string;
+  /** Present: the node retains logs only since this time. That is a failure only if the service had tasks before. */
+  readonly retainedSinceMs?: number | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -236,6 +245,7 @@ function createBaseLogReadOptions(): LogReadOptions {
     stderr: false,
     healthcheck: undefined,
     filter: undefined,
+    retained: undefined,
   };
 }
 
@@ -261,6 +271,9 @@ export const LogReadOptions = {
     }
     if (message.filter !== undefined) {
       LogFilter.encode(message.filter, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.retained !== undefined) {
+      writer.uint32(64).bool(message.retained);
     }
     writeUnknown(message, writer);
     return writer;
@@ -322,6 +335,13 @@ export const LogReadOptions = {
 
           message.filter = LogFilter.decode(reader, reader.uint32());
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.retained = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -346,6 +366,7 @@ export const LogReadOptions = {
     message.filter = (object.filter !== undefined && object.filter !== null)
       ? LogFilter.fromPartial(object.filter)
       : undefined;
+    message.retained = object.retained ?? undefined;
     return message;
   },
 };
@@ -609,7 +630,7 @@ export const LogLine = {
 };
 
 function createBaseLogFailure(): LogFailure {
-  return { taskId: "", message: "" };
+  return { taskId: "", message: "", retainedSinceMs: undefined };
 }
 
 export const LogFailure = {
@@ -619,6 +640,9 @@ export const LogFailure = {
     }
     if (message.message !== "") {
       writer.uint32(18).string(message.message);
+    }
+    if (message.retainedSinceMs !== undefined) {
+      writer.uint32(24).uint64(message.retainedSinceMs);
     }
     writeUnknown(message, writer);
     return writer;
@@ -645,6 +669,13 @@ export const LogFailure = {
 
           message.message = reader.string();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.retainedSinceMs = longToNumber(reader.uint64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -662,6 +693,7 @@ export const LogFailure = {
     copyUnknown(object, message);
     message.taskId = object.taskId ?? "";
     message.message = object.message ?? "";
+    message.retainedSinceMs = object.retainedSinceMs ?? undefined;
     return message;
   },
 };

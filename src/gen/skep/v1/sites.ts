@@ -183,6 +183,26 @@ export interface AccessLogRequest {
   readonly after: number;
   readonly linesMax: number;
   readonly bytesMax: number;
+  /** With it and without `after`, the node also reads its retained requests. An agent before 0.10 ignores it. */
+  readonly filter?: AccessLogFilter | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface AccessLogFilter {
+  /** Bounds on the time at which a request came. 0: no bound. */
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  /** A request must have one of these statuses, such as 404 or 5xx, or be slow, unless neither is asked for. */
+  readonly statuses: readonly string[];
+  readonly slow: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Requests of the period that the node no longer has. */
+export interface AccessLogGap {
+  readonly message: string;
+  /** Not 0: the node knows nothing of the time before, so the gap counts only if there could be requests then. */
+  readonly untilMs: number;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -193,6 +213,7 @@ export interface AccessLogAnswer {
   readonly position: number;
   /** Older lines that the request asked for are left out. */
   readonly isCut: boolean;
+  readonly gaps: readonly AccessLogGap[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1280,7 +1301,15 @@ export const ProxyProtocol = {
 };
 
 function createBaseAccessLogRequest(): AccessLogRequest {
-  return { number: 0, serviceIds: [], site: "", after: 0, linesMax: 0, bytesMax: 0 };
+  return {
+    number: 0,
+    serviceIds: [],
+    site: "",
+    after: 0,
+    linesMax: 0,
+    bytesMax: 0,
+    filter: undefined,
+  };
 }
 
 export const AccessLogRequest = {
@@ -1302,6 +1331,9 @@ export const AccessLogRequest = {
     }
     if (message.bytesMax !== 0) {
       writer.uint32(48).uint32(message.bytesMax);
+    }
+    if (message.filter !== undefined) {
+      AccessLogFilter.encode(message.filter, writer.uint32(58).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1356,6 +1388,13 @@ export const AccessLogRequest = {
 
           message.bytesMax = reader.uint32();
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.filter = AccessLogFilter.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1377,12 +1416,153 @@ export const AccessLogRequest = {
     message.after = object.after ?? 0;
     message.linesMax = object.linesMax ?? 0;
     message.bytesMax = object.bytesMax ?? 0;
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? AccessLogFilter.fromPartial(object.filter)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseAccessLogFilter(): AccessLogFilter {
+  return { sinceMs: 0, untilMs: 0, statuses: [], slow: false };
+}
+
+export const AccessLogFilter = {
+  encode(message: AccessLogFilter, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.sinceMs !== 0) {
+      writer.uint32(8).uint64(message.sinceMs);
+    }
+    if (message.untilMs !== 0) {
+      writer.uint32(16).uint64(message.untilMs);
+    }
+    for (const v of message.statuses) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.slow !== false) {
+      writer.uint32(32).bool(message.slow);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AccessLogFilter {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAccessLogFilter() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.sinceMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.untilMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.statuses.push(reader.string());
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.slow = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AccessLogFilter>): AccessLogFilter {
+    return AccessLogFilter.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AccessLogFilter>): AccessLogFilter {
+    const message = createBaseAccessLogFilter() as any;
+    copyUnknown(object, message);
+    message.sinceMs = object.sinceMs ?? 0;
+    message.untilMs = object.untilMs ?? 0;
+    message.statuses = object.statuses?.map((e) => e) || [];
+    message.slow = object.slow ?? false;
+    return message;
+  },
+};
+
+function createBaseAccessLogGap(): AccessLogGap {
+  return { message: "", untilMs: 0 };
+}
+
+export const AccessLogGap = {
+  encode(message: AccessLogGap, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.message !== "") {
+      writer.uint32(10).string(message.message);
+    }
+    if (message.untilMs !== 0) {
+      writer.uint32(16).uint64(message.untilMs);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AccessLogGap {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAccessLogGap() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.message = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.untilMs = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AccessLogGap>): AccessLogGap {
+    return AccessLogGap.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AccessLogGap>): AccessLogGap {
+    const message = createBaseAccessLogGap() as any;
+    copyUnknown(object, message);
+    message.message = object.message ?? "";
+    message.untilMs = object.untilMs ?? 0;
     return message;
   },
 };
 
 function createBaseAccessLogAnswer(): AccessLogAnswer {
-  return { number: 0, lines: [], position: 0, isCut: false };
+  return { number: 0, lines: [], position: 0, isCut: false, gaps: [] };
 }
 
 export const AccessLogAnswer = {
@@ -1398,6 +1578,9 @@ export const AccessLogAnswer = {
     }
     if (message.isCut !== false) {
       writer.uint32(32).bool(message.isCut);
+    }
+    for (const v of message.gaps) {
+      AccessLogGap.encode(v!, writer.uint32(42).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1438,6 +1621,13 @@ export const AccessLogAnswer = {
 
           message.isCut = reader.bool();
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.gaps.push(AccessLogGap.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1457,6 +1647,7 @@ export const AccessLogAnswer = {
     message.lines = object.lines?.map((e) => e) || [];
     message.position = object.position ?? 0;
     message.isCut = object.isCut ?? false;
+    message.gaps = object.gaps?.map((e) => AccessLogGap.fromPartial(e)) || [];
     return message;
   },
 };

@@ -1,0 +1,108 @@
+// Decides which retained lines a node gives up, and tells a reader what is missing. Pure.
+//
+// - Whatever is deleted leaves a gap, so a read never looks complete when it is not.
+// - The largest service loses its oldest file first, so a noisy service displaces no other.
+// - The files shrink before their disk counts as nearly full.
+
+import { groupBy } from "../../../base/index.js";
+import { diskBounds, diskUse } from "../../../model/index.js";
+import type { DiskFacts } from "../../disks.js";
+import { type Loss, losses, requestsSource, type Segment } from "./segment.js";
+
+/** @limit Logs and dashboards: disk space for retained logs and requests on a node, or 2% of a smaller disk */
+const bytesMax = 1024 * 1024 * 1024;
+const diskShareMax = 0.02;
+/** @limit Logs and dashboards: compressed size of one service's retained requests on a node */
+export const requestBytesMax = 8 * 1024 * 1024;
+/** @limit Logs and dashboards: files of retained logs and requests on a node; each container has at least one */
+const filesMax = 5_000;
+/** Beyond these, the oldest gaps of a service are joined, and the oldest gaps of the node are forgotten. */
+const serviceGapsMax = 10;
+export const gapsMax = 2_000;
+/** The used percent of a disk at which no lines are retained, with `--disk-limit off`. */
+const fullPercent = 97;
+
+/** The space that a file takes on a disk. */
+export const costOf = ({ bytes }: Pick<Segment, "bytes">): number => Math.ceil(bytes / 4096) * 4096;
+
+export const sum = (segments: readonly Segment[], of: (each: Segment) => number): number =>
+  segments.reduce((total, each) => total + of(each), 0);
+
+/** The percent of the disk that the files may fill it to. */
+export function fillPercentOf(diskLimit: string | undefined): number {
+  return Math.floor(diskBounds(diskLimit)?.pressureAbove ?? fullPercent) - 1;
+}
+
+/** The space that the files may take, of which they take `ownBytes` now. */
+export function spaceFor(ownBytes: number, disk: DiskFacts | undefined, fillPercent: number): number {
+  if (!disk) return bytesMax;
+  const { totalBytes, freeBytes, totalInodes, freeInodes } = disk;
+  if (diskUse({ use: "", path: "", totalBytes: totalInodes, freeBytes: freeInodes }).percent > fillPercent) return 0;
+  const spareBytes = freeBytes - (totalBytes * (100 - fillPercent)) / 100;
+  return Math.max(0, Math.min(bytesMax, totalBytes * diskShareMax, ownBytes + spareBytes));
+}
+
+const ownerOf = ({ serviceId, source }: Segment): string => `${serviceId} ${source === requestsSource}`;
+
+/** Returns the segments that remain within the bounds, with gaps for the others. Both lists are ordered by number. */
+export function withinBounds(all: readonly Segment[], space: number, isExpired: (each: Segment) => boolean): Segment[] {
+  const lost = new Map<Segment, Loss>(all.flatMap((each) => (!each.loss && isExpired(each) ? [[each, "age"]] : [])));
+  const files = all.filter((each) => !each.loss && !lost.has(each));
+  const owners = [...groupBy(files, ownerOf).values()].map((own) => ({ own, bytes: sum(own, costOf) }));
+  let bytes = sum(files, costOf);
+  let count = files.length;
+  const dropOldest = (owner: (typeof owners)[number]): void => {
+    for (const oldest of owner.own.splice(0, 1)) {
+      lost.set(oldest, "space");
+      owner.bytes -= costOf(oldest);
+      bytes -= costOf(oldest);
+      count -= 1;
+    }
+  };
+  for (const owner of owners)
+    while (owner.own[0]?.source === requestsSource && owner.bytes > requestBytesMax) dropOldest(owner);
+  while (bytes > space) dropOldest(owners.reduce((a, b) => (b.bytes > a.bytes ? b : a)));
+  while (count > filesMax) dropOldest(owners.reduce((a, b) => (b.own.length > a.own.length ? b : a)));
+  const gaps = all.flatMap((each) => {
+    const loss = each.lines > 0 ? lost.get(each) : undefined;
+    return each.loss ? each : loss ? { ...each, lines: 0, bytes: 0, loss } : [];
+  });
+  const joined = [...groupBy(gaps, (gap) => `${ownerOf(gap)} ${gap.loss}`).values()].flatMap(fewerGaps);
+  return [...owners.flatMap(({ own }) => own), ...joined].sort((a, b) => a.number - b.number);
+}
+
+/** A container keeps one gap of its own while it can, because that gap does not count while the container exists. */
+function fewerGaps(gaps: readonly Segment[]): readonly Segment[] {
+  const sources = groupBy(gaps, ({ source, number }) => (source === requestsSource ? number : source));
+  const each = [...sources.values()].map((own) => own.reduce(spanning));
+  const oldest = each.splice(0, Math.max(0, each.length - serviceGapsMax + 1));
+  return oldest.length > 0 ? [oldest.reduce(spanning), ...each] : each;
+}
+
+function spanning(a: Segment, b: Segment): Segment {
+  const origin = a.source === b.source ? {} : { source: "", taskId: "" };
+  return { ...a, ...origin, fromMs: Math.min(a.fromMs, b.fromMs), toMs: Math.max(a.toMs, b.toMs) };
+}
+
+export interface Period {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+export const overlaps = ({ fromMs, toMs }: Segment, { sinceMs, untilMs }: Period): boolean =>
+  toMs >= Math.floor(sinceMs) && fromMs <= untilMs;
+
+/** One sentence for each cause of the gaps in the period. `what` names the lines. */
+export function gapTexts(segments: readonly Segment[], period: Period, what: string): string[] {
+  const gaps = segments.filter((each) => each.loss && overlaps(each, period));
+  return [...groupBy(gaps, ({ loss }) => loss).values()].map((own) => {
+    const { fromMs, toMs, loss = "corrupt" } = own.reduce(spanning);
+    const [from, to] = [Math.max(fromMs, period.sinceMs), Math.min(toMs, period.untilMs)].map(timeText);
+    return `${what} between ${from} and ${to} are missing, because ${losses[loss]}`;
+  });
+}
+
+/** The last second of the year 9999. */
+const timeMaxMs = 253_402_300_799_000;
+
+export const timeText = (atMs: number): string => `${new Date(Math.min(atMs, timeMaxMs)).toISOString().slice(0, 19)}Z`;

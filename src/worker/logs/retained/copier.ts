@@ -1,0 +1,150 @@
+// Copies the log of each container that has stopped for good, in the background.
+//
+// - A copy begins with a gap, which its last step removes. So a copy that fails or is interrupted shows as incomplete.
+// - A container that a later task takes over is copied when that task ends.
+// - A deploy removes only containers that stopped long ago. Any other removal waits for the copy, but not for long.
+
+import { asBuffer, type Clock, isKind, settledWithin, sleep, Wake, within } from "../../../base/index.js";
+import type { Engine } from "../../../engine/index.js";
+import type { LogLine } from "../../../gen/skep/v1/logs.js";
+import { taskIdOf } from "../../container/names.js";
+import { Semaphore } from "../../tasks/semaphore.js";
+import { isRunning } from "../../tasks/step.js";
+import type { RetainedFiles } from "./files.js";
+import { blockBytes, bytesOfLine, type Origin, type Segment } from "./segment.js";
+
+/** @limit Logs and dashboards: time that the removal of a container waits for the copy of its log */
+const removalWaitMs = 5_000;
+/** @limit Logs and dashboards: retained lines of one container */
+const linesMax = 1_000_000;
+const copyTimeoutMs = 600_000;
+/** Each removal starts its copy at once, up to this number. Other copies run one at a time. */
+const copiesMax = 4;
+/** The pause after each block, unless a removal waits. The new tasks of a deploy need the processor more. */
+const pauseMs = 10;
+const pollMs = 5_000;
+const retryMs = 60_000;
+
+export interface EndedTask extends Origin {
+  readonly endedMs: number;
+  /** Whether the container may run again as another task's. */
+  readonly mayRunAgain?: () => boolean;
+}
+
+export class LogCopier {
+  readonly #files: RetainedFiles;
+  readonly #engine: Engine;
+  readonly #clock: Clock;
+  /** By the ID of the task. The times are monotonic. */
+  readonly #pending = new Map<string, { readonly task: EndedTask; dueMs: number }>();
+  readonly #copies = new Map<string, Promise<void>>();
+  readonly #slots = new Semaphore(() => copiesMax);
+  readonly wake = new Wake();
+  #waitingRemovals = 0;
+
+  constructor(files: RetainedFiles, { engine, clock }: { engine: Engine; clock: Clock }) {
+    this.#files = files;
+    this.#engine = engine;
+    this.#clock = clock;
+  }
+
+  /** Queues a copy. It also waits while retention is off. */
+  ended(task: EndedTask): void {
+    this.#pending.set(task.taskId, { task, dueMs: 0 });
+    this.wake.notify();
+  }
+
+  /** The task and its container are gone. A queued copy still has to record its gap. */
+  released(taskId: string): void {
+    if (!this.#files.isOn) this.#pending.delete(taskId);
+  }
+
+  /** Never rejects. */
+  async beforeRemoval(task: EndedTask, signal: AbortSignal): Promise<void> {
+    if (!this.#files.isOn) return;
+    this.#pending.set(task.taskId, { task, dueMs: 0 });
+    this.#waitingRemovals += 1;
+    await settledWithin(this.#clock, removalWaitMs, this.#start(task, signal));
+    this.#waitingRemovals -= 1;
+    this.wake.notify();
+  }
+
+  /** Rejects only with the signal's reason. */
+  async run(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      for (const { task, dueMs } of this.#pending.values())
+        if (this.#files.isOn && dueMs <= this.#clock.monotonic() && !task.mayRunAgain?.())
+          await this.#start(task, signal);
+      if (this.#files.isOn && this.#pending.size > 0) await this.wake.waitAtMost(this.#clock, pollMs, signal);
+      else await this.wake.wait(signal);
+    }
+  }
+
+  /** Never rejects. */
+  #start(task: EndedTask, signal: AbortSignal): Promise<void> {
+    const { taskId } = task;
+    const copy = () => within(this.#clock, copyTimeoutMs, (limited) => this.#copy(task, limited), signal);
+    const running =
+      this.#copies.get(taskId) ??
+      this.#slots
+        .run(0, copy, signal)
+        // An engine that cannot read this log never will.
+        .catch((error: unknown) => isKind(error, "Unknown") || isKind(error, "DeadlineExceeded"))
+        .then((isDone) => {
+          this.#copies.delete(taskId);
+          if (isDone) this.#pending.delete(taskId);
+          else this.#pending.set(taskId, { task, dueMs: this.#clock.monotonic() + retryMs });
+        });
+    this.#copies.set(taskId, running);
+    return running;
+  }
+
+  /** Returns false if it must be tried again. */
+  async #copy(task: EndedTask, signal: AbortSignal): Promise<boolean> {
+    const files = this.#files;
+    const isOwn = ({ source }: Segment): boolean => source === task.source;
+    const isUncopied = (each: Segment): boolean => isOwn(each) && each.loss === "uncopied";
+    const stored = (await files.list()).filter(isOwn);
+    if (stored.some(({ taskId }) => taskId === task.taskId) && !stored.some(isUncopied)) return true;
+    if (stored.length === 0) await files.addGap(task, 0, task.endedMs, "uncopied");
+    const container = await this.#engine.inspect(task.source, signal);
+    if (!container) return true;
+    if (taskIdOf(container) !== task.taskId) {
+      if (stored.length === 0) await files.forget((each) => isOwn(each) && each.taskId === task.taskId);
+      return true;
+    }
+    if (stored.length > 0) await files.addGap(task, 0, task.endedMs, "uncopied");
+    if (isRunning(container) || !files.hasSpace) return false;
+    await files.forget((each) => isOwn(each) && !isUncopied(each));
+    await this.#copyLines(task, signal);
+    await files.forget(isUncopied);
+    return true;
+  }
+
+  async #copyLines(task: EndedTask, signal: AbortSignal): Promise<void> {
+    const options = { follow: false, details: true, tail: linesMax };
+    const block: LogLine[] = [];
+    let bytes = 0;
+    let count = 0;
+    let firstMs = 0;
+    try {
+      for await (const { stream, timestamp, line, details = "" } of this.#engine.logs(task.source, options, signal)) {
+        const stored = { taskId: "", timestamp, isStderr: stream === "stderr", data: asBuffer(line), details };
+        if (count++ === 0) firstMs = Date.parse(timestamp) || task.endedMs;
+        block.push(stored);
+        bytes += bytesOfLine(stored);
+        if (bytes < blockBytes) continue;
+        bytes = 0;
+        await this.#files.append(task, block.splice(0), task.endedMs);
+        if (!this.#files.isOn) return;
+        if (this.#waitingRemovals === 0) await sleep(this.#clock, pauseMs, signal);
+      }
+    } finally {
+      // A log that is corrupt in the engine keeps its lines before the damage.
+      if (block.length > 0) await this.#files.append(task, block, task.endedMs);
+    }
+    // An empty log gets a file too, which records that it was copied.
+    if (count === 0) await this.#files.append(task, [], task.endedMs);
+    if (count >= linesMax) await this.#files.addGap(task, 0, firstMs, "length");
+  }
+}

@@ -1,0 +1,237 @@
+// The directory with a node's retained lines. The list in memory is the truth, and `sweep` makes the directory match it.
+//
+// - Operations run one at a time, and no task or session waits for them.
+// - Nothing is synced, because Raft shares the disk. A name has the number of lines, so a reader notices what is lost.
+// - An empty file records the setting, so that a node also retains requests after a reboot without a leader.
+// - Ages run on the monotonic clock, so a step of the wall clock deletes nothing.
+
+import { Ages, type Clock } from "../../../base/index.js";
+import type { LogLine } from "../../../gen/skep/v1/logs.js";
+import type { HostDisks } from "../../disks.js";
+import type { LogFolder } from "../failed-logs.js";
+import { costOf, gapsMax, requestBytesMax, spaceFor, sum, withinBounds } from "./bounds.js";
+import { decodeBlocks, encodeBlock, type Loss, nameOf, type Origin, parseName, type Segment } from "./segment.js";
+
+/** A reader holds one segment of each replica in memory. */
+const segmentBytes = requestBytesMax / 16;
+/** A segment expires with its newest line, so it gets no further block once it spans this share of the retention. */
+const spanShare = 1 / 8;
+
+export interface Setting {
+  /** 0: off. */
+  readonly retentionMs: number;
+  readonly fillPercent: number;
+}
+
+export class RetainedFiles {
+  readonly #folder: LogFolder;
+  readonly #clock: Clock;
+  readonly #disks: HostDisks | undefined;
+  readonly #ages: Ages;
+  #setting: Setting | undefined;
+  /** Since when nothing is missing without a gap. Undefined while retention is off. */
+  #beganMs: number | undefined;
+  /** Ordered by number. */
+  #segments: Segment[] = [];
+  /** The names in the directory. Undefined until it has been listed. */
+  #names: Set<string> | undefined;
+  #firstOwnNumber = 0;
+  #nextNumber = 0;
+  #space = 0;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(folder: LogFolder, { clock, disks }: { clock: Clock; disks?: HostDisks | undefined }) {
+    this.#folder = folder;
+    this.#clock = clock;
+    this.#disks = disks;
+    this.#ages = new Ages(clock);
+  }
+
+  get isOn(): boolean {
+    return Boolean(this.#setting?.retentionMs);
+  }
+
+  get hasSpace(): boolean {
+    return this.#space > 0;
+  }
+
+  get beganMs(): number {
+    return this.#beganMs ?? this.#clock.now();
+  }
+
+  get bytes(): number {
+    return sum(this.#segments, costOf);
+  }
+
+  /** Whether an earlier daemon wrote the segment. */
+  isInherited({ number }: Segment): boolean {
+    return number < this.#firstOwnNumber;
+  }
+
+  set(setting: Setting): void {
+    this.#setting = setting;
+  }
+
+  list(): Promise<readonly Segment[]> {
+    return this.#inTurn(async () => [...this.#segments]);
+  }
+
+  /** Applies the setting and the bounds. */
+  async sweep(): Promise<void> {
+    await this.#inTurn(() => this.#sweep());
+  }
+
+  /** Stores lines as one block. `atMs` is the time of a block without lines. */
+  append(origin: Origin, lines: readonly LogLine[], atMs = 0): Promise<void> {
+    return this.#inTurn(async () => {
+      if (!this.isOn) return;
+      const block = encodeBlock(lines);
+      const times = lines.map(({ timestamp }) => timestamp).sort();
+      const [fromMs = 0, toMs = 0] = [times[0], times.at(-1)].map((time) => Date.parse(time ?? "") || atMs).map(whole);
+      const before = this.#openSegmentOf(origin, toMs) ?? this.#newSegment(origin, fromMs, toMs);
+      const after = {
+        ...before,
+        fromMs: Math.min(before.fromMs, fromMs),
+        toMs: Math.max(before.toMs, toMs),
+        lines: before.lines + lines.length,
+        bytes: before.bytes + block.length,
+      };
+      // Space is freed before the write, so the files never exceed their bound.
+      const needsSweep = before.bytes === 0 || this.bytes - costOf(before) + costOf(after) > this.#space;
+      if (!needsSweep || (await this.#sweep(after))) await this.#write(before, after, block);
+    });
+  }
+
+  /** Records that lines are missing. If the disk is full, a later sweep stores the gap. */
+  addGap(origin: Origin, fromMs: number, toMs: number, loss: Loss): Promise<void> {
+    return this.#change((all) => [...all, { ...this.#newSegment(origin, whole(fromMs), whole(toMs)), loss }]);
+  }
+
+  /** Deletes files and gaps, and leaves no gap for them. */
+  forget(isUnwanted: (each: Segment) => boolean): Promise<void> {
+    return this.#change((all) => all.filter((each) => !isUnwanted(each)));
+  }
+
+  /** Yields the lines of a segment block by block, and then a gap if some are missing. Never throws. */
+  async *read(segment: Segment): AsyncGenerator<readonly LogLine[] | Segment, void, void> {
+    let loss: Loss = "corrupt";
+    const content = await this.#inTurn(async () => {
+      const now = this.#segments.find(({ number }) => number === segment.number);
+      if (now && !now.loss) return this.#folder.disk.readFile(this.#pathOf(nameOf(now)));
+      loss = now?.loss ?? "space";
+      return undefined;
+    }).catch(() => undefined);
+    let count = 0;
+    for (const lines of content ? decodeBlocks(content.subarray(0, segment.bytes)) : []) {
+      count += lines.length;
+      yield lines;
+    }
+    if (count !== segment.lines) yield { ...segment, loss };
+  }
+
+  #change(edit: (all: readonly Segment[]) => Segment[]): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#segments = edit(this.#segments);
+      await this.#sweep();
+    }).catch(() => undefined);
+  }
+
+  #newSegment({ serviceId, source, taskId, slot }: Origin, fromMs: number, toMs: number): Segment {
+    return { number: this.#nextNumber++, serviceId, source, taskId, slot, fromMs, toMs, lines: 0, bytes: 0 };
+  }
+
+  #openSegmentOf({ serviceId, source }: Origin, atMs: number): Segment | undefined {
+    const last = this.#segments.findLast((each) => each.source === source && each.serviceId === serviceId);
+    // An inherited segment may have a torn end.
+    if (!last || last.loss || this.isInherited(last) || last.bytes >= segmentBytes) return undefined;
+    return Math.abs(atMs - last.fromMs) < (this.#setting?.retentionMs ?? 0) * spanShare ? last : undefined;
+  }
+
+  async #write(before: Segment, after: Segment, block: Uint8Array): Promise<void> {
+    const { disk } = this.#folder;
+    const oldName = nameOf(before);
+    const newName = nameOf(after);
+    // If a step fails, the next sweep removes whichever name is not in the list.
+    this.#names?.add(oldName).add(newName);
+    const file = await disk.open(this.#pathOf(oldName), { create: true });
+    await file.write(block, before.bytes).finally(() => file.close());
+    await disk.rename(this.#pathOf(oldName), this.#pathOf(newName));
+    this.#names?.delete(oldName);
+    const at = this.#segments.indexOf(before);
+    this.#segments.splice(at < 0 ? this.#segments.length : at, 1, after);
+  }
+
+  /** `growing` is a segment as it will be after a write. Returns whether the bounds keep it. */
+  async #sweep(growing?: Segment): Promise<boolean> {
+    const { retentionMs = 0, fillPercent = 0 } = this.#setting ?? {};
+    if (retentionMs === 0) {
+      [this.#segments, this.#beganMs, this.#space] = [[], undefined, 0];
+      await this.#matchDirectory([]);
+      return false;
+    }
+    this.#beganMs ??= this.#clock.now();
+    this.#space = spaceFor(this.bytes, await this.#disks?.measure(this.#disks.dataDir), fillPercent);
+    const stored = this.#segments.find(({ number }) => number === growing?.number);
+    const planned = this.#segments.map((each) => (growing && each === stored ? growing : each));
+    if (growing && !stored) planned.push(growing);
+    const isExpired = ({ number, toMs }: Segment): boolean => this.#ages.of(`${number}`, toMs) > retentionMs;
+    const kept = withinBounds(planned, this.#space, isExpired);
+    const forgotten = new Set(kept.filter(({ loss }) => loss).slice(0, -gapsMax));
+    for (const { toMs } of forgotten) this.#beganMs = Math.max(this.#beganMs, Math.min(toMs, this.#clock.now()));
+    this.#segments = kept.flatMap((each) => (each === growing ? (stored ?? []) : forgotten.has(each) ? [] : each));
+    const numbers = new Set(kept.map(({ number }) => `${number}`));
+    for (const key of this.#ages.keys()) if (!numbers.has(key)) this.#ages.forget(key);
+    const setting = ["setting", whole(this.#beganMs), retentionMs, fillPercent].join(".");
+    await this.#matchDirectory([setting, ...this.#segments.map(nameOf)]);
+    return growing !== undefined && kept.includes(growing);
+  }
+
+  /** Creates the empty files first, so that a crash loses no gap. A failure of that must not keep space from being freed. */
+  async #matchDirectory(wantedNames: readonly string[]): Promise<void> {
+    const wanted = new Set(wantedNames);
+    const { disk, path } = this.#folder;
+    const names = this.#names ?? new Set();
+    try {
+      for (const name of [...wanted].filter((each) => !names.has(each))) {
+        await disk.makeFolder(path);
+        await (await disk.open(this.#pathOf(name), { create: true })).close();
+        names.add(name);
+      }
+    } finally {
+      for (const name of [...names].filter((each) => !wanted.has(each))) {
+        await disk.remove(this.#pathOf(name));
+        names.delete(name);
+      }
+    }
+  }
+
+  async #load(): Promise<void> {
+    const names = await this.#folder.disk.list(this.#folder.path);
+    for (const name of names) {
+      const [, beganMs, retentionMs, fillPercent] = /^setting\.(\d{1,15})\.(\d{1,10})\.(\d\d)$/.exec(name) ?? [];
+      if (beganMs === undefined) continue;
+      this.#beganMs = Number(beganMs);
+      this.#setting ??= { retentionMs: Number(retentionMs), fillPercent: Number(fillPercent) };
+    }
+    const all = names.flatMap((name) => parseName(name) ?? []).sort((a, b) => a.number - b.number);
+    // A file without bytes in its name is left from a first write that did not finish.
+    this.#segments = all.filter(({ bytes, loss }) => bytes > 0 || loss);
+    this.#nextNumber = this.#firstOwnNumber = (all.at(-1)?.number ?? 0) + 1;
+    this.#names = new Set(names);
+  }
+
+  #inTurn<T>(operation: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(async () => {
+      if (!this.#names) await this.#load();
+      return operation();
+    });
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  #pathOf(name: string): string {
+    return `${this.#folder.path}/${name}`;
+  }
+}
+
+const whole = (ms: number): number => Math.max(0, Math.floor(ms));

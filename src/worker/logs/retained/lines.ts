@@ -1,0 +1,103 @@
+// Reads the retained lines of removed containers, as the engine would have given them.
+
+import { groupBy, messageOf } from "../../../base/index.js";
+import type { LogReadOptions, LogSubscription } from "../../../gen/skep/v1/logs.js";
+import { slotDetail, timestampOf } from "../../../model/index.js";
+import type { LogItem } from "../batches.js";
+import { gapTexts, overlaps, type Period, sum, timeText } from "./bounds.js";
+import type { RetainedFiles } from "./files.js";
+import { requestsSource, type Segment } from "./segment.js";
+
+/** Sources that are read at once. Each holds one segment in memory. */
+const lanesMax = 32;
+
+type Items = AsyncGenerator<readonly LogItem[], void, void>;
+type Wanted = LogSubscription & { readonly options: LogReadOptions };
+
+export class RetainedLines {
+  readonly #files: RetainedFiles;
+  readonly #options: LogReadOptions;
+  readonly #period: Period;
+  readonly #isWanted: (each: Segment) => boolean;
+
+  /** `options.tail` counts for each container. */
+  constructor(files: RetainedFiles, { serviceId, taskId, options }: Wanted, until: string | undefined) {
+    this.#isWanted = (each) =>
+      each.source !== requestsSource && (serviceId ? each.serviceId === serviceId : each.taskId === taskId);
+    this.#files = files;
+    this.#options = options;
+    this.#period = { sinceMs: Number(options.since) * 1000, untilMs: Number(until || "Infinity") * 1000 };
+  }
+
+  /**
+   * Returns sources that are each in the order of time. Containers that ran one after another share a source, so
+   * thousands of files need little memory. Never rejects.
+   */
+  async sources(isChosen: (containerId: string) => boolean): Promise<readonly Items[]> {
+    try {
+      return this.#sourcesOf(
+        (await this.#files.list()).filter((each) => this.#isWanted(each) && isChosen(each.source)),
+      );
+    } catch (error) {
+      return [failures([`its retained logs cannot be read: ${messageOf(error)}`])];
+    }
+  }
+
+  #sourcesOf(segments: readonly Segment[]): readonly Items[] {
+    const stored = segments.filter(({ loss }) => !loss);
+    const containers = [...groupBy(stored, ({ source }) => source).values()]
+      .filter((own) => own.some((each) => overlaps(each, this.#period)))
+      .sort((a, b) => (a[0]?.fromMs ?? 0) - (b[0]?.fromMs ?? 0));
+    const lanes: { toMs: number; readonly containers: (readonly Segment[])[] }[] = [];
+    for (const own of containers) {
+      let [lane] = lanes.sort((a, b) => a.toMs - b.toMs);
+      if (!lane || (lane.toMs >= (own[0]?.fromMs ?? 0) && lanes.length < lanesMax))
+        lanes.push((lane = { toMs: 0, containers: [] }));
+      lane.containers.push(own);
+      lane.toMs = Math.max(lane.toMs, own.at(-1)?.toMs ?? 0);
+    }
+    return [this.#gaps(segments), ...lanes.map((lane) => this.#linesOf(lane.containers))];
+  }
+
+  /** Tells the leader if retention began within the period. Only the leader knows whether that can matter. */
+  beginning(): readonly LogItem[] {
+    const retainedSinceMs = Math.floor(this.#files.beganMs);
+    const message = `it has retained logs only since ${timeText(retainedSinceMs)}`;
+    if (retainedSinceMs <= this.#period.sinceMs) return [];
+    return [{ timestamp: "", failure: { taskId: "", message, retainedSinceMs } }];
+  }
+
+  #gaps(segments: readonly Segment[]): Items {
+    return failures(gapTexts(segments, this.#period, "some lines"));
+  }
+
+  async *#linesOf(containers: readonly (readonly Segment[])[]): Items {
+    const { since, tail = Number.POSITIVE_INFINITY, stdout, stderr } = this.#options;
+    const first = timestampOf(since);
+    for (const own of containers) {
+      let skipped = sum(own, ({ lines }) => lines) - tail;
+      for (const segment of own) {
+        let skip = skipped;
+        skipped -= segment.lines;
+        if (skipped >= 0 || !overlaps(segment, this.#period)) continue;
+        const { taskId, slot } = segment;
+        for await (const part of this.#files.read(segment)) {
+          if ("number" in part) {
+            yield* this.#gaps([part]);
+            continue;
+          }
+          yield part
+            .filter((line) => skip-- <= 0 && line.timestamp >= first && (line.isStderr ? stderr : stdout))
+            .map((line) => {
+              const details = `${line.details}${line.details && ","}${slotDetail}=${slot}`;
+              return { timestamp: line.timestamp, line: { ...line, taskId, details } };
+            });
+        }
+      }
+    }
+  }
+}
+
+async function* failures(messages: readonly string[]): Items {
+  yield messages.map((message) => ({ timestamp: "", failure: { taskId: "", message } }));
+}

@@ -1,0 +1,140 @@
+// Retains the failed and slow requests of the access log, and answers from both.
+//
+// The access log in memory has every recent request, and the files have only the failed and slow ones. A request can be
+// in both, and two requests can have equal lines. So the lists are combined by counting equal lines.
+
+import { type Clock, groupBy } from "../../../base/index.js";
+import type { LogLine } from "../../../gen/skep/v1/logs.js";
+import type { AccessLogAnswer, AccessLogGap, AccessLogRequest } from "../../../gen/skep/v1/sites.js";
+import {
+  asksOnlyRetained,
+  isRetainedRequest,
+  logTimestamp,
+  outlineOf,
+  requestMatcher,
+  serviceOfAlias,
+} from "../../../model/index.js";
+import { type AccessLog, newestWithin } from "../../sites/access-log.js";
+import { gapTexts, overlaps, type Period, timeText } from "./bounds.js";
+import type { RetainedFiles } from "./files.js";
+import { type Origin, requestsSource, type Segment } from "./segment.js";
+
+/** Lines in one block, so that it stays far below the size that a reader accepts. */
+const blockLines = 500;
+
+export class RetainedRequests {
+  readonly #files: RetainedFiles;
+  readonly #clock: Clock;
+  readonly #startedMs: number;
+  /** How far the access log is stored, and the wall time of that. */
+  #position = 0;
+  #storedMs: number;
+
+  constructor(files: RetainedFiles, clock: Clock) {
+    this.#files = files;
+    this.#clock = clock;
+    this.#startedMs = this.#storedMs = clock.now();
+  }
+
+  /** Stores the new requests of the log. Never rejects: what cannot be stored becomes a gap. */
+  async store(log: AccessLog): Promise<void> {
+    const { shares, position } = log.after(this.#position);
+    const fromMs = this.#storedMs;
+    const toMs = this.#clock.now();
+    [this.#position, this.#storedMs] = [position, toMs];
+    for (const [serviceId, own] of groupBy(shares, (share) => serviceOfAlias(share.serviceId))) {
+      const origin = { serviceId, source: requestsSource, taskId: "", slot: 0 };
+      if (fromMs >= this.#files.beganMs && own.some(({ isCut }) => isCut))
+        await this.#files.addGap(origin, Math.min(fromMs, toMs), toMs, "rate");
+      const lines = own.flatMap((share) => share.lines).filter((line) => isRetainedRequest(outlineOf(line)));
+      if (lines.length === 0) continue;
+      const times = lines.map((line) => outlineOf(line).timeMs).sort((a, b) => a - b);
+      const period = { sinceMs: times[0] ?? 0, untilMs: times.at(-1) ?? 0 };
+      const failed = () => this.#files.addGap(origin, period.sinceMs, period.untilMs, "unwritten");
+      await this.#append(origin, lines, period).catch(failed);
+    }
+  }
+
+  /** Answers a request that has a filter. Never rejects. */
+  async read(log: AccessLog, request: AccessLogRequest): Promise<AccessLogAnswer> {
+    const { filter, serviceIds, site, linesMax } = request;
+    const recent = log.read(request);
+    if (!filter || request.after > 0) return recent;
+    const period = { sinceMs: filter.sinceMs, untilMs: filter.untilMs || Number.POSITIVE_INFINITY };
+    const matches = requestMatcher(filter, site);
+    const segments = await this.#segmentsOf(serviceIds, period).catch(() => undefined);
+    const gaps = segments?.filter(({ loss }) => loss) ?? [];
+    const files = segments?.filter(({ loss }) => !loss).sort((a, b) => b.toMs - a.toMs) ?? [];
+    let stored: string[] = [];
+    for (const segment of files) {
+      // The other files have only older lines than those that fill the answer.
+      if (stored.length > linesMax && segment.toMs < outlineOf(stored[0] ?? "").timeMs) break;
+      stored = inOrder([...stored, ...(await this.#linesOf(segment, gaps, matches))]).slice(-linesMax - 1);
+    }
+    const { lines, isCut } = newestWithin(inOrder([...recent.lines, ...without(stored, recent.lines)]), request);
+    const texts = [
+      ...gapTexts(gaps, period, "some failed or slow requests"),
+      ...(segments ? [] : ["its retained requests cannot be read"]),
+    ];
+    const known = [...this.#beginning(log, request), ...texts.map((message) => ({ message, untilMs: 0 }))];
+    return { ...recent, lines, isCut: isCut || recent.isCut, gaps: filter.sinceMs > 0 ? known : [] };
+  }
+
+  /** Says since when the node has the requests that are asked for, if that is within the period. */
+  #beginning(log: AccessLog, { filter, serviceIds }: AccessLogRequest): readonly AccessLogGap[] {
+    const allMs = log.completeSinceMs(serviceIds, this.#startedMs);
+    const retainedMs = this.#files.isOn ? Math.min(allMs, this.#files.beganMs) : allMs;
+    const gap = (untilMs: number, text: string): AccessLogGap[] =>
+      untilMs > (filter?.sinceMs ?? 0) ? [{ untilMs: Math.floor(untilMs), message: text + timeText(untilMs) }] : [];
+    const hasOthers = retainedMs < allMs && !(filter && asksOnlyRetained(filter));
+    return [
+      ...gap(retainedMs, "it has no requests from before "),
+      ...(hasOthers ? gap(allMs, "it has only failed and slow requests from before ") : []),
+    ];
+  }
+
+  async #append(origin: Origin, lines: readonly string[], period: Period): Promise<void> {
+    // The proxy outlives a daemon, and gives the next one its recent requests again.
+    const earlier = (await this.#segmentsOf([origin.serviceId], period)).filter((each) =>
+      this.#files.isInherited(each),
+    );
+    const wanted = new Set(lines);
+    const stored: string[] = [];
+    for (const segment of earlier.filter(({ loss }) => !loss))
+      for (const line of await this.#linesOf(segment, [], (each) => wanted.has(each))) stored.push(line);
+    const fresh = without(lines, stored);
+    while (fresh.length > 0) await this.#files.append(origin, fresh.splice(0, blockLines).map(asLogLine));
+  }
+
+  async #segmentsOf(serviceIds: readonly string[], period: Period): Promise<readonly Segment[]> {
+    const ids = new Set(serviceIds);
+    const all = await this.#files.list();
+    return all.filter((each) => each.source === requestsSource && ids.has(each.serviceId) && overlaps(each, period));
+  }
+
+  /** Adds to `gaps` if the file is damaged. */
+  async #linesOf(segment: Segment, gaps: Segment[], matches: (line: string) => boolean): Promise<readonly string[]> {
+    const found: string[] = [];
+    for await (const part of this.#files.read(segment)) {
+      if ("number" in part) gaps.push(part);
+      else found.push(...part.map(({ data }) => data.toString("latin1")).filter(matches));
+    }
+    return found;
+  }
+}
+
+function asLogLine(line: string): LogLine {
+  const timestamp = logTimestamp(outlineOf(line).timeMs);
+  return { taskId: "", timestamp, isStderr: false, data: Buffer.from(line, "latin1"), details: "" };
+}
+
+function inOrder(lines: readonly string[]): string[] {
+  const timed = lines.map((line) => ({ line, atMs: outlineOf(line).timeMs }));
+  return timed.sort((a, b) => a.atMs - b.atMs).map(({ line }) => line);
+}
+
+/** Removes one equal line for each of the others. */
+function without(lines: readonly string[], others: readonly string[]): string[] {
+  const equal = groupBy(others, (line) => line);
+  return lines.filter((line) => equal.get(line)?.pop() === undefined);
+}

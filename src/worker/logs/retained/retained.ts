@@ -1,0 +1,96 @@
+// What a node keeps under `--log-retention`: the logs of stopped containers, and the failed and slow requests of sites.
+
+import { type Environment, messageOf, ProblemLog, settledWithin, sleep, Wake } from "../../../base/index.js";
+import type { Engine } from "../../../engine/index.js";
+import type { SessionState } from "../../../gen/skep/v1/dispatcher.js";
+import type { HostDisks } from "../../disks.js";
+import type { Proxy } from "../../sites/proxy.js";
+import type { LogFolder } from "../failed-logs.js";
+import { fillPercentOf } from "./bounds.js";
+import { LogCopier } from "./copier.js";
+import { RetainedFiles } from "./files.js";
+import { RetainedRequests } from "./requests.js";
+
+/** Between two checks of the free space. */
+const sweepMs = 10_000;
+const offSweepMs = 600_000;
+/** The access log of a busy site lasts about two seconds. */
+const requestsMs = 1_000;
+/** The longest that a disk which hangs delays the end of the daemon or of its membership. */
+const diskWaitMs = 2_000;
+
+export interface RetainedLogsModules extends Environment {
+  readonly engine: Engine;
+  readonly disks?: HostDisks | undefined;
+  readonly proxy?: Proxy | undefined;
+}
+
+export class RetainedLogs {
+  readonly files: RetainedFiles;
+  readonly copier: LogCopier;
+  readonly requests: RetainedRequests;
+  readonly #settingChanged = new Wake();
+  readonly #switchedOn = new Wake();
+  readonly #modules: RetainedLogsModules;
+  #isRemoved = false;
+
+  constructor(folder: LogFolder, modules: RetainedLogsModules) {
+    this.#modules = modules;
+    this.files = new RetainedFiles(folder, modules);
+    this.copier = new LogCopier(this.files, modules);
+    this.requests = new RetainedRequests(this.files, modules.clock);
+  }
+
+  set({ logRetentionMs = 0, diskLimit }: Pick<SessionState, "logRetentionMs" | "diskLimit">): void {
+    this.files.set({ retentionMs: this.#isRemoved ? 0 : logRetentionMs, fillPercent: fillPercentOf(diskLimit) });
+    this.#settingChanged.notify();
+  }
+
+  /** Deletes all files, and retains nothing from now on. If that fails, `run` tries again. */
+  async removeAll(): Promise<void> {
+    this.#isRemoved = true;
+    this.set({});
+    await settledWithin(this.#modules.clock, diskWaitMs, this.files.sweep());
+  }
+
+  /** Stores the last requests. Call it after `run`. */
+  async flushed(): Promise<void> {
+    if (this.files.isOn) await settledWithin(this.#modules.clock, diskWaitMs, this.#flush());
+  }
+
+  async #flush(): Promise<void> {
+    const { proxy } = this.#modules;
+    if (proxy && this.files.isOn) await this.requests.store(proxy.accessLog);
+  }
+
+  /** Rejects only with the signal's reason. */
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#keepSweeping(signal), this.#keepFlushing(signal), this.copier.run(signal)]);
+  }
+
+  async #keepSweeping(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#modules;
+    const texts = {
+      // @log The disk is full or broken. The log commands report what is missing.
+      failureMessage: "storing retained logs failed",
+      recoveryMessage: "storing retained logs recovered",
+    };
+    const problemLog = new ProblemLog(texts, log);
+    for (;;) {
+      await this.files.sweep().then(
+        () => problemLog.recovered(),
+        (error: unknown) => problemLog.failed({ error: messageOf(error) }),
+      );
+      if (this.files.isOn) for (const wake of [this.#switchedOn, this.copier.wake]) wake.notify();
+      await this.#settingChanged.waitAtMost(clock, this.files.isOn ? sweepMs : offSweepMs, signal);
+    }
+  }
+
+  async #keepFlushing(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      if (!this.files.isOn) await this.#switchedOn.wait(signal);
+      await sleep(this.#modules.clock, requestsMs, signal);
+      await this.#flush();
+    }
+  }
+}

@@ -1,0 +1,43 @@
+// Has the log of a task's container copied when it has stopped for good, and at the latest before it is removed.
+
+import { millis } from "../../base/index.js";
+import { TaskState } from "../../gen/skep/v1/objects.js";
+import { isTerminal } from "../../model/index.js";
+import type { MakeTaskStep } from "./task-step.js";
+
+/** The time in which the replacement of a failed task decides whether it takes over the container. */
+const adoptionMs = 10_000;
+
+export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours, clock }) => {
+  const { id: taskId, serviceId, slot, spec, logDriver } = task.assignment;
+  // The output of a one-off run belongs to its client, and is often a dump or a secret.
+  if (!retainedLogs || spec?.isOneOff || (spec?.logDriver ?? logDriver)?.name === "none") return undefined;
+  const { copier } = retainedLogs;
+  let isQueued = false;
+  const endedTask = (source: string) => {
+    const endedMs = (isTerminal(task.status.state) && millis(task.status.timestamp)) || clock.now();
+    return { serviceId, source, taskId, slot, endedMs };
+  };
+  return {
+    follow() {
+      const { state, container } = task.status;
+      if (isQueued || !isTerminal(state) || state === TaskState.REJECTED || !container?.containerId) return undefined;
+      isQueued = true;
+      const dueMs = clock.monotonic() + (state === TaskState.FAILED ? adoptionMs : 0);
+      const mayRunAgain = (): boolean =>
+        clock.monotonic() < dueMs ||
+        neighbours
+          .ofService(serviceId)
+          .some(
+            ({ memo, status }) => memo.adoption?.containerId === container.containerId && !isTerminal(status.state),
+          );
+      copier.ended({ ...endedTask(container.containerId), mayRunAgain });
+      return undefined;
+    },
+    async beforeRemove(signal) {
+      const { observed, isFresh } = task.container;
+      if ("id" in observed && !isFresh) await copier.beforeRemoval(endedTask(observed.id), signal);
+    },
+    release: () => void copier.released(taskId),
+  };
+};

@@ -1,0 +1,257 @@
+// `--log-retention` from the command line to the nodes' files: whole clusters on virtual time.
+
+import { describe, expect, test } from "vitest";
+import { Client } from "../../src/cli/client.js";
+import { AccessRole } from "../../src/gen/skep/v1/access.js";
+import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
+import { SimDisk } from "../../src/sim/disk.js";
+import { commandLineOf, transportOf } from "./support/cluster.js";
+import { fakeIo } from "./support/io.js";
+
+async function start(options: SimClusterOptions = {}) {
+  const cluster = await SimCluster.start({ hosts: 2, areManagersHosts: true, defaults: "0.10", ...options });
+  const skep = commandLineOf(cluster);
+  const restart = async () => {
+    for (const host of cluster.hosts) host.killDaemon();
+    for (const host of cluster.hosts) host.startDaemon();
+    await cluster.advance(10_000);
+  };
+  const disks = cluster.hosts.map((host) => {
+    host.diskUsedPercent = 50;
+    return (host.logDisk = new SimDisk({ clock: cluster.clock }));
+  });
+  await restart();
+  await skep("swarm update --task-history-limit 1");
+  await skep("node update --availability pause m1");
+  const filesOf = (version: number, more: object = {}) => {
+    const command = ["sh", "-c", `echo start ${version}; echo order ${version} >&2; sleep 9999999`];
+    const web = {
+      image: "a",
+      command,
+      stop_grace_period: "1s",
+      deploy: { labels: { "skep.http": "http://a.test:80" }, ...more },
+    };
+    return { files: { "compose.yaml": JSON.stringify({ services: { web } }) } };
+  };
+  const deploy = async (versions: readonly number[], more: object = {}, stack = "shop") => {
+    for (const version of versions) {
+      const deployed = await skep(`stack deploy --resolve-image=never ${stack}`, filesOf(version, more));
+      expect(deployed, deployed.err).toMatchObject({ exit: 0 });
+      await cluster.advance(20_000);
+    }
+  };
+  const retained = () => disks.flatMap((disk) => disk.files().filter((name) => name.startsWith("retained/")));
+  return { cluster, skep, deploy, restart, disks, retained };
+}
+
+const linesOf = (...versions: number[]) => versions.flatMap((version) => [`start ${version}`, `order ${version}`]);
+const texts = ({ out }: { out: string }) => out.match(/(start|order) \d+/g) ?? [];
+const merged = { isMerged: true };
+
+describe("the logs of replaced containers", () => {
+  test("are found by every log command with --since, each line once and in order", async () => {
+    const { cluster, skep, deploy, restart } = await start();
+    await deploy([1, 2, 3, 4]);
+    await restart();
+    expect(texts(await skep("service logs shop_web", merged))).not.toContain("order 1");
+    for (const command of ["service logs --since 1h shop_web", "stack logs --since 7d shop"]) {
+      const read = await skep(command, merged);
+      expect([read.exit, texts(read)], command).toEqual([0, linesOf(1, 2, 3, 4)]);
+      expect(read.out).toMatch(/^shop_web\.1\.\w+@w\d +\| start 1\n/);
+    }
+    const compose = await skep("compose -p shop logs --since 1h --index 1 --grep order web");
+    expect(compose.out).toBe([1, 2, 3, 4].map((version) => `web-1  | order ${version}\n`).join(""));
+    const last = await skep("service logs --since 1h --tail 1 shop_web", merged);
+    expect(texts(last)).toEqual(["order 1", "order 2", "order 3", "order 4"]);
+    const followed = await skep("service logs -f --since 1h shop_web", { ...merged, interruptAtMs: 5_000 });
+    expect(texts(followed)).toEqual(linesOf(1, 2, 3, 4));
+    const [, from, to] = (await skep("service logs -t --since 1h shop_web")).out.match(/^\S+/gm) ?? [];
+    const period = await skep(`service logs --since ${from} --until ${to} shop_web`, merged);
+    expect(texts(period).slice(0, 3)).toEqual([...linesOf(2), "start 3"]);
+    expect(texts(period)).not.toContain("start 4");
+
+    // The Docker CLI ends if it cannot inspect the task of a line.
+    const [, taskId] = /\.1\.(\w+)@/.exec((await skep("service logs --no-trunc --since 1h shop_web")).out) ?? [];
+    expect(cluster.store.table("task").get(taskId ?? "")).toBeUndefined();
+    const io = fakeIo({ transport: transportOf(cluster, false) });
+    const client = new Client({ address: { kind: "unix", path: "/skep.sock" }, host: "unix:///skep.sock" }, io);
+    expect(await cluster.do(client.get(`/tasks/${taskId}`))).toMatchObject({ Slot: 1, Status: { State: "remove" } });
+  });
+
+  test("come once from a container that several tasks ran in, and survive a prune and a scale to zero", async () => {
+    const { cluster, skep, deploy } = await start();
+    await deploy([1]);
+    await skep("swarm update --task-history-limit 5");
+    for (const _ of [1, 2]) await skep("compose -p shop restart");
+    await deploy([2]);
+    const read = async () => texts(await skep("service logs --since 1h shop_web", merged));
+    expect(await read()).toEqual(linesOf(1, 1, 1, 2));
+    for (const { engine } of cluster.hosts)
+      for (const { id } of engine.containers.filter(
+        (each) => !cluster.running("shop_web").some((r) => r.containerId === each.id),
+      ))
+        await cluster.do(engine.remove(id, new AbortController().signal));
+    expect(await read()).toEqual(linesOf(1, 1, 1, 2));
+    await skep("service scale shop_web=0");
+    await cluster.advance(20_000);
+    expect([cluster.containers(), await read()]).toEqual([[], linesOf(1, 1, 1, 2)]);
+  });
+
+  test("go first on a full disk, and the command says so", async () => {
+    const { cluster, skep, deploy, restart, retained } = await start({ hosts: 1 });
+    await deploy([1, 2, 3]);
+    cluster.host("w1").diskUsedPercent = 89.5;
+    await cluster.advance(11_000);
+    expect(retained().filter((name) => name.endsWith(".gz"))).toEqual([]);
+    expect(cluster.node("w1").status?.diskPressure).toBeUndefined();
+    await deploy([4, 5]);
+    cluster.host("w1").diskUsedPercent = 50;
+    await restart();
+    const { exit, err, out } = await skep("service logs --since 1h shop_web");
+    expect([exit, out]).toEqual([1, expect.stringContaining("start 5")]);
+    expect(err).toMatch(/incomplete log stream.*node w1: some lines between \S+ and \S+ are missing.*free disk space/);
+    expect(err).toContain("could not be copied before their container was removed");
+    await cluster.advance(60_000);
+    expect((await skep("service logs --since 30s shop_web")).exit).toBe(0);
+  });
+
+  test("delay no deploy on a disk that hangs", async () => {
+    const durations = [];
+    for (const hangMs of [0, 3_600_000]) {
+      const { cluster, deploy, disks } = await start({ hosts: 1 });
+      await deploy([1]);
+      for (const disk of disks) disk.delayMs.open = hangMs;
+      const beganMs = cluster.clock.monotonic();
+      await deploy([2, 3, 4]);
+      durations.push(Math.round((cluster.clock.monotonic() - beganMs) / 1000));
+      expect(cluster.containers().length).toBeLessThan(3);
+    }
+    expect(durations[1]).toBe(durations[0]);
+  });
+
+  test("are incomplete before retention began, and are deleted when it ends or their node is removed", async () => {
+    const { cluster, skep, deploy, retained } = await start({ hosts: 1, defaults: "0.9" });
+    await deploy([1, 2, 3, 4, 5]);
+    expect([retained(), await skep("service logs --since 1h shop_web")]).toMatchObject([[], { exit: 0 }]);
+    await skep("swarm update --log-retention 1h");
+    await deploy([6, 7]);
+    const read = await skep("service logs --since 1h shop_web", merged);
+    expect([read.exit, read.out]).toEqual([1, expect.stringContaining("node w1: it has retained logs only since 20")]);
+    expect(texts(read).slice(-6)).toEqual(linesOf(5, 6, 7));
+    await skep("swarm update --log-retention off");
+    await cluster.advance(2_000);
+    expect(retained()).toEqual([]);
+    await skep("swarm update --log-retention 1h");
+    await deploy([8]);
+    expect(retained().length).toBeGreaterThan(1);
+    await cluster.do(cluster.leave(cluster.host("w1")));
+    expect(cluster.host("w1").logDisk?.files()).toEqual([]);
+  });
+
+  test("need no node that was down before the period, and name one that went down in it", async () => {
+    const { cluster, skep, deploy } = await start();
+    await deploy([1], { placement: { constraints: ["node.hostname==w1"] } });
+    cluster.host("w2").powerOff();
+    await cluster.advance(120_000);
+    expect((await skep("service logs --since 1h shop_web")).err).toContain(`${cluster.node("w2").id} is not available`);
+    expect((await skep("service logs --since 10s shop_web")).exit).toBe(0);
+  });
+});
+
+describe("the requests of a site", () => {
+  async function startSite() {
+    const swarm = await start();
+    const { cluster, deploy } = swarm;
+    await deploy([1]);
+    await cluster.advance(120_000);
+    const request = (host: string, path: string, status: number, tookMs = 3, service = "shop_web") => {
+      const { id } = [...cluster.store.table("service").all()].find(({ name }) => name === service) ?? {};
+      const began = Math.floor(cluster.clock.now()) - tookMs;
+      const line = `${id} a.test ${began} ${tookMs} a.test 192.0.2.1 ${status} 99 R0VU ${btoa(path)} -`;
+      cluster.host(host).proxy.accessLog.add([line]);
+    };
+    const paths = async (flags: string) => {
+      const { exit, out, err } = await swarm.skep(`site logs --format {{.Path}} ${flags}`);
+      return { exit, paths: out.split("\n").filter(Boolean).join(" "), err };
+    };
+    return { ...swarm, request, paths };
+  }
+
+  test("that failed or were slow survive a reboot, each once, and can be filtered", async () => {
+    const { cluster, skep, restart, request, paths } = await startSite();
+    const requests = [
+      ["w1", "/ok", 200, 3],
+      ["w1", "/order", 502, 3],
+      ["w2", "/slow", 200, 1_500],
+      ["w2", "/missing", 404, 3],
+      ["w2", "/left", -1, 3],
+      ["w1", "/socket", 101, 1_500],
+    ] as const;
+    for (const [host, path, status, tookMs] of requests) {
+      request(host, path, status, tookMs);
+      if (path === "/order") request(host, path, status, tookMs);
+      await cluster.advance(5_000);
+    }
+    const all = "/ok /order /order /slow /missing /left /socket";
+    expect(await paths("--since 1m")).toEqual({ exit: 0, paths: all, err: "" });
+    expect((await paths("--status 404,0 --status 5xx a.test")).paths).toBe("/order /order /missing /left");
+    expect((await paths("--since 27s --until 12s")).paths).toBe("/order /order /slow /missing");
+    // The proxy gives a restarted daemon its requests again.
+    await restart();
+    for (const host of cluster.hosts) host.powerOff();
+    for (const host of cluster.hosts) host.powerOn();
+    await cluster.advance(30_000);
+    expect((await paths("-n 9")).paths).toBe("");
+    expect(await paths("--since 1h --status 5xx --slow")).toEqual({ exit: 0, paths: "/order /order /slow", err: "" });
+    expect((await paths("--since 1h --status 5xx --slow -n 1")).paths).toBe("/slow");
+    expect(await paths("--since 1h a.test")).toEqual({
+      exit: 1,
+      paths: "/order /order /slow /left",
+      err: expect.stringContaining("node w1 is incomplete: it has only failed and slow requests from before 20"),
+    });
+    cluster.clock.after(2_500, () => request("w1", "/new", 500));
+    const followed = await skep("site logs -f --since 1h --status 5xx --format {{.Path}}", { interruptAtMs: 6_000 });
+    expect(followed.out).toBe("/order\n/order\n/new\n");
+    expect((await paths("--status 6xx")).err).toContain("status must be a code such as 404, a class such as 5xx");
+  });
+
+  test("and the logs are closed to a viewer and to other stacks' deployers, also after a name is reused", async () => {
+    const { cluster, skep, deploy, request } = await startSite();
+    const as = async (stack?: string) => {
+      const { control } = cluster.leading ?? expect.unreachable();
+      const rights = {
+        role: stack ? AccessRole.DEPLOYER : AccessRole.VIEWER,
+        stacks: stack ? [stack] : [],
+        grants: [],
+      };
+      const request = { name: stack ?? "guest", rights, publicKey: stack ?? "guest", validMs: 1e9, serverNames: [] };
+      const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
+      return commandLineOf(cluster, { caller: { kind: "remote", address: "10.0.0.9", credentialId: credential.id } });
+    };
+    const viewer = await as();
+    const shop = await as("shop");
+    const blog = await as("blog");
+    await deploy([2, 3]);
+    request("w1", "/secret", 500);
+    await cluster.advance(2_000);
+    const commands = ["service logs --since 1h shop_web", "site logs --since 1h --status 5xx a.test"];
+    const readAll = async (run: typeof skep, lines = commands) => {
+      const outputs = [];
+      for (const line of lines) outputs.push((await run(line, merged)).out);
+      return outputs.join("");
+    };
+    expect(await readAll(shop)).toMatch(/order 1.*\/secret/s);
+    const wide = [...commands, "site logs --since 1h", "stack logs --since 1h shop"];
+    expect(await readAll(viewer, wide)).toMatch(/^(.*viewer.*\n){4}$/);
+    expect(await readAll(blog, wide)).not.toMatch(/order|secret/);
+
+    await skep("stack rm shop");
+    await cluster.advance(30_000);
+    const flags = "--label com.docker.stack.namespace=blog --http http://a.test:80 --no-resolve-image";
+    expect(await skep(`service create --name shop_web ${flags} a`)).toMatchObject({ exit: 0 });
+    request("w1", "/mine", 500);
+    const reused = await readAll(blog, wide);
+    expect(reused).toContain("/mine");
+    expect(reused).not.toMatch(/order|secret/);
+  });
+});

@@ -1,0 +1,120 @@
+// `--log-retention` on a manager and a worker that begins with 0.9. The tests build on each other.
+
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { needs } from "../../support/programs.js";
+import { skepProgram } from "../support/daemon.js";
+import { busybox, dockerClis, type Host, type Hosts, startHosts } from "../support/index.js";
+import { onRealHosts } from "../support/on-real-hosts.js";
+import { hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
+import { setHeartbeat, startSwarm } from "../support/swarm.js";
+
+const slowly = { timeout: 180_000, interval: 1_000 };
+let hosts: Hosts;
+let h1: Host;
+let h2: Host;
+
+const skep = (line: string) => h1.skep(line.split(" "), { mayFail: true, timeoutMs: 180_000 });
+const orders = ({ stdout }: { stdout: string }) => stdout.match(/order \d+/g)?.join(", ");
+const files = (host: Host) => readdirSync(`${host.daemon.dataFolder}/retained-logs`);
+const failed = () => skep("site logs --since 1h --status 501 --format {{.Node}}{{.Path}} shop.test");
+
+async function up(version: number): Promise<void> {
+  const web = {
+    image: "busybox",
+    user: "1000",
+    stop_signal: "SIGKILL",
+    command: ["sh", "-c", `echo order ${version}; exec httpd -f -p 8080`],
+    deploy: { labels: { "skep.http": "http://shop.test:8080" }, placement: { constraints: ["node.role==worker"] } },
+  };
+  writeFileSync(`${h1.folder}/compose.yaml`, JSON.stringify({ name: "shop", services: { web } }));
+  expect(await skep(`compose -f ${h1.folder}/compose.yaml up -d --wait --pull never`)).toMatchObject({ code: 0 });
+}
+
+/** busybox's server answers PUT with 501. */
+async function failRequest(host: Host, path: string): Promise<void> {
+  const curl = `curl -s --noproxy * -o /dev/null -w %{http_code} -X PUT -H Host:shop.test http://127.0.0.1${path}`;
+  await expect.poll(async () => (await host.exec(curl.split(" "), { mayFail: true })).stdout, slowly).toBe("501");
+}
+
+onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
+  describe.skipIf(!hasRelease(ninthRelease))("on two hosts", { timeout: 400_000 }, () => {
+    beforeAll(async () => {
+      hosts = await startHosts(2, { images: [busybox] });
+      h1 = hosts.host(1);
+      h2 = hosts.host(2);
+      h2.daemon.program = releasedProgram(ninthRelease);
+      await startSwarm(hosts);
+      await setHeartbeat(h1, "4s");
+      await skep("swarm update --log-retention 7d --task-history-limit 2");
+    }, 600_000);
+    afterAll(() => hosts?.end());
+
+    test("a node of 0.9 gives what it has, and site logs says that it may have more", async () => {
+      await up(1);
+      await failRequest(h2, "/old");
+      expect(orders(await skep("service logs --since 1h shop_web"))).toBe("order 1");
+      await expect
+        .poll(failed, slowly)
+        .toMatchObject({ code: 1, stdout: "h2/old\n", stderr: expect.stringMatching(/h2 is incomplete.*upgraded/) });
+      h2.daemon.program = skepProgram;
+      await h2.killDaemon("SIGTERM");
+      await h2.startDaemon();
+    });
+
+    test("every log command finds the lines of pruned containers and deleted tasks, each once", async () => {
+      for (const version of [2, 3, 4]) await up(version);
+      await h2.docker(["container", "prune", "-f"], { to: "engine" });
+      expect(orders(await skep("service logs shop_web"))).toBe("order 4");
+      const all = "order 1, order 2, order 3, order 4";
+      for (const command of [
+        "service logs --since 1h shop_web",
+        "stack logs --since 1d shop",
+        "compose -p shop logs --since 1h",
+      ])
+        expect(orders(await skep(command)), command).toBe(all);
+      for (const { path: cli } of await dockerClis()) {
+        const read = await h1.docker(["service", "logs", "--since", "1h", "shop_web"], {
+          to: "skep",
+          cli,
+          mayFail: true,
+        });
+        expect([orders(read), read.stdout], read.stderr).toEqual([all, expect.stringMatching(/^shop_web\.1\.\w+@h2 /)]);
+      }
+    });
+
+    test("failed requests and logs survive a killed daemon and a reboot of all hosts, each once", async () => {
+      await failRequest(h1, "/a");
+      await failRequest(h2, "/b");
+      const all = "h2/old\nh1/a\nh2/b\n";
+      await expect.poll(async () => (await failed()).stdout, slowly).toBe(all);
+      await h2.killDaemon();
+      await h2.startDaemon();
+      await expect.poll(async () => (await failed()).stdout, slowly).toBe(all);
+      await Promise.all([h1.reboot("orderly"), h2.reboot("power cut")]);
+      await expect.poll(async () => (await failed()).stdout, slowly).toBe(all);
+      expect((await skep("site logs shop.test")).stdout).not.toContain("PUT");
+      const read = async () => orders(await skep("service logs --since 1h shop_web"));
+      await expect.poll(read, slowly).toBe("order 1, order 2, order 3, order 4, order 4");
+    });
+
+    test("a damaged file costs only its own lines, and the Docker CLI says so", async () => {
+      const [first] = files(h2)
+        .filter((name) => /\.gz$/.test(name) && !name.includes("requests"))
+        .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
+      const path = `${h2.daemon.dataFolder}/retained-logs/${first}`;
+      writeFileSync(path, readFileSync(path).subarray(0, 20));
+      const read = await h1.docker(["service", "logs", "--since", "1h", "shop_web"], { to: "skep", mayFail: true });
+      expect([orders(read), read.code]).toEqual(["order 2, order 3, order 4, order 4", 1]);
+      expect(read.stderr).toMatch(/node h2: some lines between .* are missing, because their file is corrupt/);
+    });
+
+    test("the files go when their node is removed, and when the setting is turned off", async () => {
+      await skep("node rm --force h2");
+      await expect.poll(() => files(h2), slowly).toEqual([]);
+      expect(files(h1)).not.toEqual([]);
+      await skep("swarm update --log-retention off");
+      await expect.poll(() => files(h1), slowly).toEqual([]);
+    });
+  });
+});
