@@ -170,6 +170,9 @@ function stateIntent(situation: Situation): Intent | undefined {
   const keys = isWhole
     ? members
     : chosenMembers(situation, verb === "start" ? withDependencies(project, names) : names);
+  // As in Compose, a service that only `run` has created has no container to start.
+  if (command.verb === "start" && names.some((key) => before.placeholders[`${project.name}_${key}`]))
+    return { verdict: "is refused", fates: {} };
   const hasOwner = keys.includes("vpn") || isRunning(find("vpn"));
   const lacksOwner = verb !== "stop" && keys.some(isSidecar) && !hasOwner;
   // Only a rollback or a deploy can bring back an owner that was removed.

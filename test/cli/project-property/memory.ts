@@ -18,6 +18,8 @@ export class Memory {
   /** The files that the last release may have come from. */
   #declared: readonly Project[] = [];
   readonly #everDeclared: Project[] = [];
+  /** The files that the spec of `web` may have come from. Its mount keeps a volume external until it is deployed again. */
+  #ofWeb: readonly Project[] = [];
 
   /** `target`: what a rollback restores. `build`: the registry's newest. */
   *check(transition: Transition, target: Services | undefined, build: number): Iterable<Violation> {
@@ -123,7 +125,7 @@ export class Memory {
       const isExternal = (file: Project) => `${file.name}_${file.external}` === volume;
       const isProtected = this.#declared.length > 0 && this.#declared.every(isExternal);
       const mayGo = command.deletesVolumes && files.some(isOwn) && !isProtected;
-      const mustGo = mayGo && files.every(isOwn) && !this.#declared.some(isExternal);
+      const mustGo = mayGo && files.every(isOwn) && ![...this.#declared, ...this.#ofWeb].some(isExternal);
       const isGone = !after.volumes.includes(volume);
       // After `down -v`, nothing is left to say what the project declares.
       const isOpen = command.deletesVolumes && files.length === 0 && volume.startsWith(`${project.name}_`);
@@ -142,6 +144,8 @@ export class Memory {
     if (verb === "up" || verb === "deploy" || verb === "create" || verb === "scale") this.#declared = [project];
     if (verb === "run") this.#declared = [...this.#declared, project];
     if (verb === "rollback") this.#declared = [...this.#everDeclared];
+    if (verb.includes("rollback")) this.#ofWeb = [...this.#everDeclared];
+    if (transition.intent.fates[`${project.name}_web`]?.isDeployed) this.#ofWeb = [project];
     if (verb === "pull")
       for (const key of names.length > 0 ? names : activeKeys(transition))
         for (const map of [this.#images, this.#pulled])
@@ -154,6 +158,7 @@ export class Memory {
     if (!command.deletesVolumes) return;
     for (const map of [this.#files, this.#images, this.#pulled, this.#addresses]) map.clear();
     this.#declared = [];
+    this.#ofWeb = [];
     this.#everDeclared.length = 0;
   }
 }
