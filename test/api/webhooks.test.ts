@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../src/base/host/index.js";
 import { AccessRole, Rights } from "../../src/gen/skep/v1/access.js";
-import { Webhooks } from "../../src/manager/control/webhooks.js";
+import { Webhooks } from "../../src/manager/control/cluster/webhooks.js";
 import { publicProblems } from "../../src/manager/insight/index.js";
 import { callWebhook } from "../../src/manager/notifier/host/index.js";
 import { stackLabel } from "../../src/model/index.js";

@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { Service, type Task, TaskState } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec, UpdateConfig, UpdateOrder } from "../../src/gen/skep/v1/specs.js";
-import { countTasks } from "../../src/manager/control/status.js";
-import { updateService } from "../../src/manager/control/update.js";
+import { countTasks } from "../../src/manager/control/services/status.js";
+import { updateService } from "../../src/manager/control/updates/update.js";
 import { mayUpdate, reconcileAllNodes, reconcileNode } from "../../src/manager/orchestrator/global/nodes.js";
 import { type JobLimits, runJob } from "../../src/manager/orchestrator/jobs/replicated.js";
 import { excessHistory } from "../../src/manager/orchestrator/reaper/history.js";

@@ -25,8 +25,8 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.js";
-import { checkSentFiles } from "./project-files.js";
-import type { PartModules } from "./write.js";
+import { checkSentFiles } from "./projects/project-files.js";
+import type { PartModules } from "./requests/write.js";
 
 /** @limit Images: images that the managers store */
 const imagesMax = 10_000;

@@ -1,6 +1,6 @@
 /**
- * Control executes user requests, with one file per object type. It validates a request, applies defaults, and writes
- * the result in a single store transaction.
+ * Control executes user requests, with a directory or a file per object type. It validates a request, applies defaults,
+ * and writes the result in a single store transaction.
  *
  * Invariants:
  * C1  A request is validated against the current rows, inside the transaction that executes it.
@@ -12,7 +12,8 @@
  * C6  A deployer writes only rows of its own stacks, and needs a grant for any spec with host access. confinement/
  *     checks each row inside the transaction.
  *
- * Start at control.ts; services.ts and update.ts contain most of the rules.
+ * Start at control.ts. services/services.ts and updates/update.ts contain most of the rules, and requests/ has what
+ * every request needs: finding its object, checking its version, and writing once.
  */
 export type { Happening, RowChange, Transaction, View } from "../../store/index.js";
 export {
@@ -48,34 +49,31 @@ export { requireStackOrNewName } from "./access/confinement/previews.js";
 export { copyNeeds, volumesOf } from "./access/confinement/volumes.js";
 export { findCredential, serverNamesIn } from "./access/credentials.js";
 export { changesKeptSinceMs, lastRecordNumber, type Ring, recordsAfter } from "./audit/rings.js";
-export { type CertificateAuthority } from "./cluster.js";
+export { type CertificateAuthority } from "./cluster/cluster.js";
+export { latestDefaultsOf } from "./cluster/defaults.js";
+export { refuseInDrill } from "./cluster/drill.js";
+export type { CallWebhook, Webhooks } from "./cluster/webhooks.js";
 export { Control } from "./control.js";
-export { latestDefaultsOf } from "./defaults.js";
-export { demotionError } from "./demotion.js";
-export { refuseInDrill } from "./drill.js";
-export { findNetwork, findNode, findService, findTask } from "./find.js";
-export { type HistoryEntry, historyOf } from "./history.js";
-export type { RequestHooks } from "./hooks.js";
 export { requireRoomForImage } from "./images.js";
-export { defaultIngress } from "./ingress.js";
 export { findScheduledJob } from "./jobs.js";
 export type { LoginRequest } from "./logins/logins.js";
 export { LoginRefresher } from "./logins/refresher.js";
-export { findSite } from "./maintenance.js";
-export type { ManagerStatus, ManagerStatuses } from "./manager-statuses.js";
-export { predefinedNetworks } from "./networks.js";
-export { readOnlyPathsOf, runSpecOf } from "./one-offs.js";
+export { defaultIngress } from "./networks/ingress.js";
+export { predefinedNetworks } from "./networks/networks.js";
+export { realNetworkWarning, realNetworkWarnings } from "./networks/real-networks.js";
+export { zoneNote, zoneScalingWarnings } from "./networks/zone-notices.js";
+export { demotionError } from "./nodes/demotion.js";
+export type { ManagerStatus, ManagerStatuses } from "./nodes/manager-statuses.js";
 export { VersionReaper } from "./payloads/reaper.js";
 export type { RotationResult } from "./payloads/rotations.js";
 export { servicesKeeping, servicesUsing } from "./payloads/users.js";
 export { currentPayloads, findCurrent, findPayload, versionsOf } from "./payloads/versions.js";
 export { previewHostWarnings } from "./previews/host-network.js";
 export { PreviewLoop } from "./previews/loop.js";
-export { countPath, stacksMounting, tooOldForIndexedFiles } from "./project-files.js";
 export { buildsByTag } from "./projects/builds.js";
+export { countPath, stacksMounting, tooOldForIndexedFiles } from "./projects/project-files.js";
 export { formerProjectsOf, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
 export { livingProjects } from "./projects/removed.js";
-export { realNetworkWarning, realNetworkWarnings } from "./real-networks.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";
 export { holderText } from "./releases/lock.js";
@@ -86,18 +84,24 @@ export { lockedStackWarning, underLock } from "./releases/releases.js";
 export { Stack } from "./releases/stack.js";
 export { stackStateOf, stackStates } from "./releases/state.js";
 export { staysOnRollback, stayWarning } from "./releases/unsent.js";
-export { previousSpecOf } from "./revisions.js";
-export type { ServiceRequest, StackRequest } from "./services.js";
+export { findNetwork, findNode, findService, findTask } from "./requests/find.js";
+export type { RequestHooks } from "./requests/hooks.js";
+export { lostLeadership, noLeaderMessage, Writes } from "./requests/write.js";
+export { readOnlyPathsOf, runSpecOf } from "./services/one-offs.js";
+export type { ServiceRequest, StackRequest } from "./services/services.js";
+export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./services/status.js";
+export type { StopOptions } from "./services/stop-options.js";
+export { commonLevel, hasOlderManagers, requireStorableSpec } from "./services/storable.js";
+export { unpairedWarning } from "./services/unpairing.js";
+export { findSite } from "./sites/maintenance.js";
 export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/protection.js";
 export { fillProtection } from "./sites/protection-filler.js";
 export { overlapWarnings } from "./sites/sites.js";
 export { checkProtectionKept, lostProtectionWarning } from "./sites/traefik.js";
-export { specChanges } from "./spec-changes.js";
-export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./status.js";
-export type { StopOptions } from "./stop-options.js";
-export { commonLevel, hasOlderManagers, requireStorableSpec } from "./storable.js";
-export { unpairedWarning } from "./unpairing.js";
-export type { UpdateOptions } from "./update.js";
+export { type HistoryEntry, historyOf } from "./updates/history.js";
+export { previousSpecOf } from "./updates/revisions.js";
+export { specChanges } from "./updates/spec-changes.js";
+export type { UpdateOptions } from "./updates/update.js";
 export { adoptDirectories, findUnhomedDirectories } from "./volumes/adoption.js";
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
@@ -119,6 +123,3 @@ export {
   validateRunData,
 } from "./volumes/validation.js";
 export { SharedFolderWatcher, searchNewSettings } from "./volumes/watcher.js";
-export type { CallWebhook, Webhooks } from "./webhooks.js";
-export { lostLeadership, noLeaderMessage, Writes } from "./write.js";
-export { zoneNote, zoneScalingWarnings } from "./zone-notices.js";

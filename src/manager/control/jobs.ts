@@ -21,8 +21,8 @@ import {
   withSchedule,
 } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
-import { findService } from "./find.js";
-import type { PartModules } from "./write.js";
+import { findService } from "./requests/find.js";
+import type { PartModules } from "./requests/write.js";
 
 export class Jobs {
   readonly #modules: PartModules;

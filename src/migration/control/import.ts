@@ -3,8 +3,8 @@
 import { invariant, SwarmError, type WallTime } from "../../base/index.js";
 import { ImportedPorts, type Service, type SlotHome, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability, type PortConfig, type ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { findNode } from "../../manager/control/find.js";
-import { createService } from "../../manager/control/services.js";
+import { findNode } from "../../manager/control/requests/find.js";
+import { createService } from "../../manager/control/services/services.js";
 import {
   checkPortConflicts,
   ingressPortsOf,

@@ -6,7 +6,7 @@
 
 import { listSome, newId, SwarmError, wallTime } from "../../base/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
-import type { PartModules } from "../../manager/control/write.js";
+import type { PartModules } from "../../manager/control/requests/write.js";
 import { isStaged, nodeName, validateHealthTest, validateService } from "../../model/index.js";
 import { type Transaction, type View } from "../../store/index.js";
 import { type ImportRequest, importService } from "./import.js";

@@ -13,7 +13,7 @@ import {
   type Task,
   TaskState,
 } from "../../gen/skep/v1/objects.js";
-import { findService } from "../../manager/control/find.js";
+import { findService } from "../../manager/control/requests/find.js";
 import { createdAtMs, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.js";
 import { slotKeyOf, type Transaction } from "../../store/index.js";
 

@@ -4,7 +4,7 @@ import { problemIn } from "../../../src/manager/certificates/answers.js";
 import { AuthorityError, CertificateIssuer } from "../../../src/manager/certificates/index.js";
 import { Certificates } from "../../../src/manager/control/certificates/certificates.js";
 import { lookAgainAtSites } from "../../../src/manager/control/certificates/look-again.js";
-import { Writes } from "../../../src/manager/control/write.js";
+import { Writes } from "../../../src/manager/control/requests/write.js";
 import { letsEncryptDirectory } from "../../../src/model/index.js";
 import { SimAuthority } from "../../../src/sim/cluster/authority.js";
 import { OwnClock } from "../../../src/sim/own-clock.js";

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type AskCredentialHelper, silentLog, silentMetrics, sleep } from "../../../src/base/index.js";
 import { LoginRefresher } from "../../../src/manager/control/index.js";
 import { Logins } from "../../../src/manager/control/logins/logins.js";
-import { Writes } from "../../../src/manager/control/write.js";
+import { Writes } from "../../../src/manager/control/requests/write.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import type { Store } from "../../../src/store/index.js";
 import { memoryStore } from "../../support/memory.js";

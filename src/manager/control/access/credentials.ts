@@ -11,7 +11,7 @@ import {
   validateCredential,
 } from "../../../model/index.js";
 import { nameKey, serviceConfinement, type Transaction, type View } from "../../../store/index.js";
-import type { PartModules } from "../write.js";
+import type { PartModules } from "../requests/write.js";
 
 /** @limit Access: credentials of a swarm, including expired ones */
 const credentialsMax = 1_000;

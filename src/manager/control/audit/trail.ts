@@ -2,7 +2,7 @@
 
 import type { AuditRecord } from "../../../gen/skep/v1/audit.js";
 import { type Transaction } from "../../../store/index.js";
-import type { PartModules } from "../write.js";
+import type { PartModules } from "../requests/write.js";
 import { appendRecord, isRing, type Ring } from "./rings.js";
 
 /**

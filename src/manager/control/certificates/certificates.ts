@@ -3,8 +3,8 @@
 import { millis, SwarmError, wallTime } from "../../../base/index.js";
 import { SiteCertificate } from "../../../gen/skep/v1/certificates.js";
 import { certificateStateOf, orderedNameOf, sitesOf, type View } from "../../../store/index.js";
-import { refuseInDrill } from "../drill.js";
-import type { PartModules } from "../write.js";
+import { refuseInDrill } from "../cluster/drill.js";
+import type { PartModules } from "../requests/write.js";
 
 export interface RetryRequest {
   /** Skips the leader's check of the name, and the wait that a rate limit asks for. */

@@ -4,7 +4,7 @@ import { type AskCredentialHelper, type RegistryCredentials, SwarmError } from "
 import type { Login } from "../../../gen/skep/v1/login.js";
 import { isRejectedUnstarted, isWanted, loginAuthFor, loginServer } from "../../../model/index.js";
 import { specOf, type Transaction } from "../../../store/index.js";
-import type { Writes } from "../write.js";
+import type { Writes } from "../requests/write.js";
 
 /** @limit Images: registry logins */
 const loginsMax = 100;

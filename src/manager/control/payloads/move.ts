@@ -4,7 +4,7 @@ import type { Service, UpdateStatus } from "../../../gen/skep/v1/objects.js";
 import { type ContainerSpec, ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { isJob, type PayloadKind, referencesOf } from "../../../model/index.js";
 import { specOf, type Transaction, type View } from "../../../store/index.js";
-import { putSpec } from "../update.js";
+import { putSpec } from "../updates/update.js";
 import { servicesUsing } from "./users.js";
 import { findCurrent, versionsOf } from "./versions.js";
 

@@ -17,9 +17,9 @@ import { certificateUsers } from "../certificates/users.js";
 import { checkPreviewObject } from "../previews/rules.js";
 import { keptTwinOf, staysForReleases } from "../projects/payloads.js";
 import { recordConfig } from "../projects/record.js";
+import { outOfSequence } from "../requests/version.js";
+import type { PartModules } from "../requests/write.js";
 import { sitePayloadUsers } from "../sites/sites.js";
-import { outOfSequence } from "../version.js";
-import type { PartModules } from "../write.js";
 import { servicesKeeping, servicesNeeding, unusedAmong } from "./users.js";
 import { findPayload, versionsOf } from "./versions.js";
 

@@ -6,12 +6,12 @@ import { PayloadSpec, type TemplateDriver } from "../../../gen/skep/v1/specs.js"
 import { deepEqual, type PayloadKind, payloadName, stackOf, validatePayload } from "../../../model/index.js";
 import { checkAccountBinding, checkDnsToken, type Transaction, type View } from "../../../store/index.js";
 import { checkCertificateUsers } from "../certificates/users.js";
+import { checkWebhookSecrets } from "../cluster/webhooks.js";
 import { checkPreviewObject } from "../previews/rules.js";
 import { manualAuthor } from "../releases/manual.js";
+import type { PartModules } from "../requests/write.js";
 import { checkSitePayloads, sitePayloadUsers } from "../sites/sites.js";
-import { rollbackStarted } from "../update.js";
-import { checkWebhookSecrets } from "../webhooks.js";
-import type { PartModules } from "../write.js";
+import { rollbackStarted } from "../updates/update.js";
 import { outdatedServices, updateServices, type VersionRollout } from "./move.js";
 import { hasData, putVersion } from "./payloads.js";
 import { servicesUsing } from "./users.js";

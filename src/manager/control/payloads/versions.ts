@@ -4,7 +4,7 @@
 import type { Payload } from "../../../gen/skep/v1/objects.js";
 import { type PayloadKind, payloadName } from "../../../model/index.js";
 import { nameKey, type View } from "../../../store/index.js";
-import { find } from "../find.js";
+import { find } from "../requests/find.js";
 
 /** Lists a name's versions. The current version comes first. Names that differ only in case count as one name. */
 export function versionsOf(view: View, kind: PayloadKind, name: string): readonly Payload[] {

@@ -17,8 +17,8 @@ import {
 import { releasesOf, revisionsByImage, specOf, type Transaction, type WriterModules } from "../../../store/index.js";
 import type { Control } from "../control.js";
 import { currentPayloads } from "../payloads/versions.js";
+import { lostLeadership } from "../requests/write.js";
 import { volumeUsers } from "../volumes/users.js";
-import { lostLeadership } from "../write.js";
 import { freePreviewName } from "./open.js";
 import { clearNode } from "./volumes.js";
 

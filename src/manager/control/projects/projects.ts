@@ -17,8 +17,8 @@ import {
 import { projectConfigOf, projectOf, type Transaction, type View } from "../../../store/index.js";
 import { createPayload } from "../payloads/payloads.js";
 import { Stack } from "../releases/stack.js";
+import type { PartModules } from "../requests/write.js";
 import type { NodeFacts } from "../volumes/facts.js";
-import type { PartModules } from "../write.js";
 import {
   type Builds,
   buildOf,

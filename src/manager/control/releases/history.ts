@@ -6,7 +6,7 @@ import type { Release } from "../../../gen/skep/v1/releases.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { isWanted } from "../../../model/index.js";
 import { taskSpecOf } from "../../../store/index.js";
-import { isTaskRunning, isUpToDate } from "../status.js";
+import { isTaskRunning, isUpToDate } from "../services/status.js";
 import { isMinor, type Stack } from "./stack.js";
 
 export function currentRelease(stack: Stack): Release | undefined {

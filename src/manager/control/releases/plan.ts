@@ -21,7 +21,7 @@ import {
 import { revisionId, specOf, type View } from "../../../store/index.js";
 import { servicesUsing } from "../payloads/users.js";
 import { versionsOf } from "../payloads/versions.js";
-import { isTaskRunning } from "../status.js";
+import { isTaskRunning } from "../services/status.js";
 import type { NodeFacts } from "../volumes/facts.js";
 import { validateDataChange } from "../volumes/validation.js";
 import { databaseOf, mayHaveWritten } from "./data.js";

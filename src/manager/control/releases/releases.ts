@@ -14,8 +14,8 @@ import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.j
 import { withCurrentFiles } from "../projects/files.js";
 import { updateProject } from "../projects/record.js";
 import { withDeclaration } from "../projects/volumes.js";
+import type { PartModules } from "../requests/write.js";
 import type { NodeFacts } from "../volumes/facts.js";
-import type { PartModules } from "../write.js";
 import { heldText, needsRelease, otherManualCommit } from "./hold.js";
 import { type Denial, heldError, holderText, type LockRequest, requireUnlocked, takeLock } from "./lock.js";
 import { setHoldReason, setRemovedBy } from "./manual.js";

@@ -6,8 +6,8 @@ import type { Mount, ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import { deepEqual, isJob, isMetadataLabel, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.js";
 import { releasesOf, revisionOf, type View } from "../../../store/index.js";
 import { withCurrentNetworks } from "../projects/networks.js";
-import { specChanges } from "../spec-changes.js";
-import { isPaired, isUnpaired, unpaired } from "../unpairing.js";
+import { isPaired, isUnpaired, unpaired } from "../services/unpairing.js";
+import { specChanges } from "../updates/spec-changes.js";
 import { restoredSpec } from "./specs.js";
 
 export interface Difference {

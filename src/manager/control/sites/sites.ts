@@ -51,7 +51,7 @@ import {
   type View,
 } from "../../../store/index.js";
 import { checkWildcards } from "../certificates/wildcards.js";
-import { checkPorts } from "../ingress.js";
+import { checkPorts } from "../networks/ingress.js";
 import { versionsOf } from "../payloads/versions.js";
 import { checkProtectionKept } from "./traefik.js";
 

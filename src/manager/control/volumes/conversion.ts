@@ -23,7 +23,7 @@ import {
   stackOf,
 } from "../../../model/index.js";
 import { nodeNameById, specOf, type Transaction, type View } from "../../../store/index.js";
-import { putSpec } from "../update.js";
+import { putSpec } from "../updates/update.js";
 import { composeLinesFor } from "./mounts.js";
 import { nodesWriting, volumeUsers } from "./users.js";
 

@@ -14,7 +14,7 @@ import {
   writtenDataOf,
 } from "../../../model/index.js";
 import { specOf, type Transaction, type View, writtenBy } from "../../../store/index.js";
-import { makeRoom } from "../make-room.js";
+import { makeRoom } from "../services/make-room.js";
 
 /** @limit Volumes: removed services whose directories Skep remembers */
 const servicesMax = 1_000;

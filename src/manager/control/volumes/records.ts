@@ -15,7 +15,7 @@ import {
   replicaTransitions,
 } from "../../../model/index.js";
 import { nameKey, type Transaction, type View } from "../../../store/index.js";
-import type { Writes } from "../write.js";
+import type { Writes } from "../requests/write.js";
 import { type Converted, finishConversion } from "./conversion.js";
 import { nodesWriting, volumeUsers } from "./users.js";
 

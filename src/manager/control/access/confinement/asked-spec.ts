@@ -4,7 +4,7 @@ import { isKind } from "../../../../base/index.js";
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import { requestedSocket } from "../../../../model/index.js";
 import type { View } from "../../../../store/index.js";
-import { findNetwork } from "../../find.js";
+import { findNetwork } from "../../requests/find.js";
 import { withAskedSites } from "../../sites/sites.js";
 
 /** Adds what the rules read of a stored spec: the sites, the task's socket, and the ids of the networks that exist. */

@@ -1,0 +1,20 @@
+// The managers of a replaced swarm start no task that writes data, so a change must not stop one that still runs.
+
+import { SwarmError } from "../../../base/index.js";
+import { type Service, TaskState } from "../../../gen/skep/v1/objects.js";
+import { NodeRole, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { replacesAllTasks, stateOf, writtenDataOf } from "../../../model/index.js";
+import { specOf, type View } from "../../../store/index.js";
+
+export function checkReplacementsCanStart(view: View, service: Service, spec: ServiceSpec): void {
+  const replacedBy = view.cluster?.backups?.replacedBy;
+  if (replacedBy === undefined || writtenDataOf(spec).length === 0) return;
+  const runsOnManager = [...view.table("task").by("service", service.id)].some(
+    (task) => stateOf(task) === TaskState.RUNNING && view.table("node").get(task.nodeId)?.role === NodeRole.MANAGER,
+  );
+  if (runsOnManager && replacesAllTasks(specOf(view, service), spec))
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the new tasks of ${service.name} could not start, because this swarm was restored on ${replacedBy}: see 'skep system status'`,
+    );
+}

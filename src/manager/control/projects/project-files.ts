@@ -1,0 +1,116 @@
+// Checks the sent files that a spec names, and tells a deploy which nodes have a path of its project.
+
+import { rpcError, truncate } from "../../../base/index.js";
+import type { Node } from "../../../gen/skep/v1/objects.js";
+import { MountType, NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  type Constraint,
+  holdsSentFiles,
+  isBlankFolder,
+  isFolderPath,
+  isOrBecomesManager,
+  isWithin,
+  mountsSentFiles,
+  type NodeCopies,
+  nodeName,
+  satisfiesAll,
+  sentFilesOf,
+  stackOf,
+  writtenDataOf,
+} from "../../../model/index.js";
+import { imageIdsOf, nodeLevel, requireWritable, specOf, type View } from "../../../store/index.js";
+
+/** Refuses files that no node could fetch. `current`: the spec that this spec replaces. */
+export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSpec | undefined): void {
+  for (const mount of spec.task?.container?.mounts.filter((each) => each.files || mountsSentFiles(each)) ?? []) {
+    const refusal = (kind: "InvalidArgument" | "NotFound" | "FailedPrecondition", fault: string) =>
+      rpcError(kind, `mount ${truncate(mount.target, 300)}: ${fault}`);
+    if (mount.files && (mount.type !== MountType.BIND || !isFolderPath(mount.source) || mount.source.includes("{{")))
+      throw refusal("InvalidArgument", "Files needs a bind mount of a plain path");
+    if (mount.replaceChanged)
+      requireWritable(view, "revision.spec.task.container.mounts.replaceChanged", "--replace-changed");
+    const id = sentFilesOf(mount);
+    const image = id === undefined ? undefined : view.table("image").get(id);
+    if (id === undefined || (image && !holdsSentFiles(image)))
+      throw refusal("InvalidArgument", "a stored image cannot be mounted");
+    if (mount.image?.subpath)
+      throw refusal("InvalidArgument", "project files cannot be mounted with a subpath: remove the subpath");
+    const remedy = "deploy the stack from the project directory";
+    if (image === undefined) throw refusal("NotFound", `the managers do not have its files: ${remedy}`);
+    if (!imageIdsOf(current).includes(id) && !(image.isReady && image.holders.length > 0))
+      throw refusal("FailedPrecondition", `its files are not on a majority of the managers: ${remedy}`);
+  }
+}
+
+/** The managers and eligible nodes whose last report came from a version that cannot read a large mount. */
+export function tooOldForIndexedFiles(view: View, eligible: readonly Node[]): readonly string[] {
+  const nodes = new Set([...[...view.table("node").all()].filter(isOrBecomesManager), ...eligible]);
+  return [...nodes].filter((node) => node.description?.engine && nodeLevel(node) < 8).map(nodeName);
+}
+
+export interface PathCounts {
+  readonly having: number;
+  readonly lacking: number;
+  readonly unknown: number;
+  readonly isSynced: boolean;
+  readonly isWritten: boolean;
+  readonly marks: readonly string[];
+  readonly entries: readonly string[];
+  readonly stacks: readonly string[];
+}
+
+/** `answers`: undefined if the caller may not learn what the nodes have. Pure. */
+export function countPath(
+  view: View,
+  { path, constraints }: { readonly path: string; readonly constraints: readonly Constraint[] },
+  answers: readonly NodeCopies[] | undefined,
+): PathCounts {
+  const eligible = eligibleNodes(view, constraints);
+  const undrained = eligible.filter(({ spec }) => spec?.availability !== NodeAvailability.DRAIN);
+  const active = undrained.length > 0 ? undrained : eligible;
+  const copiesOn = ({ id }: Node) =>
+    (answers ? answers.find(({ node }) => node.id === id)?.copies : [])?.filter(({ name }) => name === path);
+  const stateOf = (node: Node): "having" | "lacking" | "unknown" => {
+    const copies = copiesOn(node);
+    if (copies === undefined) return "unknown";
+    return copies.some((copy) => !isBlankFolder(copy) && !copy.laid?.isUnchanged) ? "having" : "lacking";
+  };
+  const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
+    nodes.filter((node) => stateOf(node) === state).length;
+  const having = count(eligible, "having");
+  const written = having > 0 && isWritten(view, path);
+  return {
+    having,
+    // A reader of data follows its writer.
+    lacking: written ? 0 : count(active, "lacking"),
+    unknown: count(eligible, "unknown"),
+    isWritten: written,
+    marks: eligible.flatMap((node) => copiesOn(node)?.[0]?.mark ?? []),
+    entries: [...new Set(eligible.flatMap((node) => copiesOn(node)?.[0]?.listing?.names ?? []))],
+    isSynced: eligible.some((node) => copiesOn(node)?.[0]?.laid),
+    stacks: answers ? stacksMounting(view, path, true) : [],
+  };
+}
+
+/** If no node satisfies the constraints yet, a later node will resemble the others. */
+function eligibleNodes(view: View, constraints: readonly Constraint[]): readonly Node[] {
+  const all = [...view.table("node").all()].filter(({ description }) => description?.engine);
+  const eligible = all.filter((node) => satisfiesAll(node, constraints));
+  return eligible.length > 0 ? eligible : all;
+}
+
+export function stacksMounting(view: View, path: string, onlySynced = false): readonly string[] {
+  const specs = [...view.table("service").all()].map((service) => specOf(view, service));
+  const mounting = specs.filter(({ task }) =>
+    task?.container?.mounts.some(
+      ({ type, source, files }) => type === MountType.BIND && source === path && (!onlySynced || files),
+    ),
+  );
+  return [...new Set(mounting.flatMap((spec) => stackOf(spec) ?? []))];
+}
+
+function isWritten(view: View, path: string): boolean {
+  return [...view.table("service").all()].some((service) =>
+    writtenDataOf(specOf(view, service), service.id).some(({ id }) => isWithin(id, path) || isWithin(path, id)),
+  );
+}

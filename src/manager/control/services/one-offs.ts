@@ -1,0 +1,103 @@
+// Checks and describes the job of a `service run`.
+
+import { SwarmError } from "../../../base/index.js";
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  containerNameLabel,
+  containerNameOf,
+  isJob,
+  isResponsive,
+  isStaged,
+  isStopped,
+  isWanted,
+  localDataOf,
+  type OneOffCommand,
+  oneOffSpec,
+  placementConstraints,
+  replicasOf,
+  satisfiesAll,
+  stableRevisionOf,
+  stackOf,
+  stagedWarning,
+  withPlainSlashes,
+  writtenDataOf,
+} from "../../../model/index.js";
+import { isEndedRun, revisionOf, specOf, type Transaction, taskSpecOf, type View } from "../../../store/index.js";
+
+/** @limit Requests: concurrent `service run` commands */
+const oneOffsMax = 50;
+
+/** The spec of the job. */
+export function specOfRun(
+  view: View,
+  service: Service,
+  jobId: string,
+  command: OneOffCommand,
+  given?: ServiceSpec,
+): ServiceSpec {
+  if (isStaged(service)) throw new SwarmError("FailedPrecondition", stagedWarning(service.name));
+  if ([...view.table("service").all()].filter((each) => each.oneOffOf && !isEndedRun(view, each)).length >= oneOffsMax)
+    throw new SwarmError("ResourceExhausted", `${oneOffsMax} runs are in progress: try again later`);
+  const own = runSpecOf(view, service);
+  if (given && (given.annotations?.name !== service.name || stackOf(given) !== stackOf(own)))
+    throw new SwarmError("InvalidArgument", `Spec must have the name and the stack of service ${service.name}`);
+  const spec = given ?? own;
+  const nodeId = nodeWithMounts(view, service, spec);
+  return oneOffSpec(spec, command, { jobId, serviceId: service.id, nodeId, busyData: busyData(view) });
+}
+
+/** Refuses a name that a container has. A run of the same stack that has ended gives it up. */
+export function claimContainerName(tx: Transaction, spec: ServiceSpec): void {
+  const name = spec.task?.container?.labels[containerNameLabel] ?? "";
+  const slots = [1, Number(/\d+$/.exec(name)?.[0] ?? 1)];
+  for (const service of [...tx.table("service").all()]) {
+    const other = specOf(tx, service);
+    if (!slots.some((slot) => containerNameOf(other.task?.container?.labels, slot) === name)) continue;
+    if (!isEndedRun(tx, service) || stackOf(other) !== stackOf(spec))
+      throw new SwarmError(
+        "AlreadyExists",
+        `Conflict. The container name "/${name}" is already in use by service ${service.name}`,
+      );
+    tx.delete("service", service.id);
+  }
+}
+
+/** The spec that a run copies. Beside canaries, it has the settings of the old tasks. */
+export function runSpecOf(view: View, service: Service): ServiceSpec {
+  return revisionOf(view, service.id, stableRevisionOf(service) ?? service.revision).spec;
+}
+
+/** The paths in a run's container that its service may write, and the run may not. */
+export function readOnlyPathsOf(view: View, jobId: string): readonly string[] {
+  const job = view.table("service").get(jobId);
+  const service = view.table("service").get(job?.oneOffOf ?? "");
+  if (job === undefined || service === undefined) return [];
+  const writable = (each: Service) => writtenDataOf(specOf(view, each), service.id).map(({ mount }) => mount.target);
+  return writable(service).filter((target) => !writable(job).includes(target));
+}
+
+/** Lists the data of the services that run or may restart. A job ends by itself, so a run waits for it instead. */
+function busyData(view: View): ReadonlySet<string> {
+  const sources = [...view.table("service").all()].flatMap((service) => {
+    const spec = specOf(view, service);
+    if (isJob(spec) || isStopped(service) || replicasOf(spec) === 0) return [];
+    // Beside canaries and in a paused update, the old tasks may have other mounts.
+    const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
+    const specs = new Set([spec, ...tasks.map((task) => taskSpecOf(view, task))]);
+    return [...specs].flatMap((each) => writtenDataOf(each, service.id).map(({ id }) => id));
+  });
+  return new Set(sources.map(withPlainSlashes));
+}
+
+/** A node on which the service has had its local mounts. Undefined: a home decides, or any node will do. */
+function nodeWithMounts(view: View, { id }: Service, spec: ServiceSpec): string | undefined {
+  const data = localDataOf(spec, id, 1);
+  if (data.length === 0 || data.some((each) => view.table("volume").get(each.id)?.home)) return undefined;
+  const usable = [...view.table("task").by("service", id)].filter(({ nodeId, status }) => {
+    const node = view.table("node").get(nodeId);
+    if (node?.spec?.availability !== NodeAvailability.ACTIVE || !status?.container?.containerId) return false;
+    return isResponsive(node) && satisfiesAll(node, placementConstraints(spec));
+  });
+  return usable.sort((a, b) => Number(isWanted(b)) - Number(isWanted(a)) || a.slot - b.slot)[0]?.nodeId;
+}

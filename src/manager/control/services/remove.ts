@@ -1,0 +1,26 @@
+// Removes a service, and keeps the facts that protect its successor.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import { oneOffLifetimeOf, stackOf } from "../../../model/index.js";
+import { keptVolumesOf, specOf, type Transaction } from "../../../store/index.js";
+import { recordRemoval } from "../projects/services.js";
+import { noteRemoval } from "../releases/manual.js";
+import { recordFolders, recordLeftFolders } from "../volumes/mounted-folders.js";
+import { recordStackVolumes } from "../volumes/stack-volumes.js";
+
+/** `isDown`: `compose down` or `compose rm` asks. */
+export function removeService(tx: Transaction, service: Service, isDown = false): void {
+  const spec = specOf(tx, service);
+  recordFolders(tx, { before: spec }, 0);
+  recordStackVolumes(tx, service, spec);
+  recordRemoval(tx, service, isDown);
+  tx.delete("service", service.id);
+  // No client will remove these runs.
+  for (const run of [...tx.table("service").all()])
+    if (run.oneOffOf === service.id && oneOffLifetimeOf(specOf(tx, run)) !== "client") tx.delete("service", run.id);
+  if (!service.oneOffOf) noteRemoval(tx, stackOf(spec));
+  // Outside a stack, the next service of this name has nothing to do with this service.
+  if (stackOf(spec) === undefined)
+    for (const row of keptVolumesOf(tx, spec)) tx.put("volume", { ...row, keptAt: undefined });
+  recordLeftFolders(tx, service.name, spec);
+}

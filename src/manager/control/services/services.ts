@@ -1,0 +1,280 @@
+// Services: create, update, remove.
+
+import { millis, newId, rpcError, type WallTime, wallTime } from "../../../base/index.js";
+import { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import {
+  acceptFindings,
+  checkServiceLimits,
+  generatedName,
+  isStaged,
+  type OneOffCommand,
+  stagedText,
+  validateHealthTest,
+  validateService,
+  withPin,
+  withStop,
+} from "../../../model/index.js";
+import { heldSpecOf, nameKey, serviceConfinement, specOf, type Transaction, type View } from "../../../store/index.js";
+import { deployerOf } from "../access/confinement/guard.js";
+import { withTaskSocket } from "../access/task-socket.js";
+import { lookAgainAtSites } from "../certificates/look-again.js";
+import { withStoredImage } from "../images.js";
+import { withJobState } from "../jobs.js";
+import { checkFixedAddresses, withNetworkIds } from "../networks/networks.js";
+import { checkPayloadsExist } from "../payloads/users.js";
+import { checkPreviewSpec } from "../previews/rules.js";
+import { recordSpec } from "../projects/services.js";
+import { findService } from "../requests/find.js";
+import type { PartModules } from "../requests/write.js";
+import { recordRoutes } from "../sites/protection.js";
+import { checkSignIn } from "../sites/sign-in.js";
+import { withCheckedEndpoint } from "../sites/sites.js";
+import { restartService } from "../updates/restart.js";
+import { putRevision } from "../updates/revisions.js";
+import { type UpdateOptions, updateService } from "../updates/update.js";
+import { recordFolders } from "../volumes/mounted-folders.js";
+import { requireNoSuccessorAfterUpdate } from "../volumes/stopped-writers.js";
+import { keepUnnamedVolumes, releaseUnnamedVolumes, renewUnnamedVolumes } from "../volumes/unnamed.js";
+import { type DataValidation, validateMountedData } from "../volumes/validation.js";
+import { checkTaskCapacity } from "./capacity.js";
+import { claimContainerName, specOfRun } from "./one-offs.js";
+import { removeService } from "./remove.js";
+import { overrideStops, type StopOptions } from "./stop-options.js";
+
+/** How often a free name is looked for; after that the name gets a number. */
+const generatedNameTries = 10;
+
+/** A create or an update that is only tried. */
+export interface ServiceRequest {
+  /** Id, name or id prefix of the service to change; undefined: a new service. */
+  readonly service: string | undefined;
+  /** The version the caller saw; undefined accepts any. */
+  readonly version: number | undefined;
+  readonly spec: ServiceSpec;
+  readonly options: UpdateOptions;
+  /** Who asks, which may decide the target of a rollback. */
+  readonly author?: string;
+  /** The labels that the deploy will send. `spec` lacks those of sites until the deploy has freed the proxy's ports. */
+  readonly finalLabels?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface StackRequest {
+  /** The services that go before any change is made. */
+  readonly removals: readonly string[];
+  /** `after`: the names of the services that must run before this change is made. */
+  readonly changes: readonly (ServiceRequest & { readonly after: readonly string[] })[];
+  /** A change may take the ports that an earlier one gives up, as the steps of a rollback do. */
+  readonly handsOverPorts?: boolean;
+}
+
+export class Services {
+  readonly #modules: PartModules;
+
+  constructor(modules: PartModules) {
+    this.#modules = modules;
+  }
+
+  /** Returns the new service's id. A service without a name gets one. */
+  async create(requestId: string, asked: ServiceSpec, options: CreateOptions = {}): Promise<string> {
+    const named = this.#named(asked);
+    validateService(named);
+    validateHealthTest(named);
+    const id = newId(this.#modules.random);
+    return this.#modules.writes.once(requestId, (tx) => {
+      createService(tx, id, named, this.#now(), options);
+      if (options.renewsVolumes) renewUnnamedVolumes(tx, named, this.#now());
+      if (options.isStopped) this.#stop(tx, id);
+      lookAgainAtSites(tx, id, this.#modules.clock.now());
+      return id;
+    });
+  }
+
+  /** `version`: the one the caller saw (C2). */
+  async update(
+    requestId: string,
+    input: string,
+    version: number,
+    asked: ServiceSpec,
+    options: UpdateOptions,
+  ): Promise<void> {
+    const { id } = findService(this.#modules.store, input);
+    const named = this.#named(asked);
+    // A rollback does not use the request's spec, so a wrong one must not prevent it.
+    if (!options.rollback) validateService(named);
+    await this.#modules.writes.once(requestId, (tx) => {
+      const before = tx.table("service").get(id);
+      updateService(tx, id, version, named, options);
+      if (options.isStopped) this.#stop(tx, id);
+      // A deploy may bring an orphan back into the file, or remove the other writer later.
+      if (before && !options.hasFileReplicas) requireNoSuccessorAfterUpdate(tx, before);
+      overrideStops(tx, id, options.stop);
+      lookAgainAtSites(tx, id, this.#modules.clock.now());
+      return "";
+    });
+  }
+
+  /**
+   * Calls `inspect` with the rows as `create` or `update` would leave them. It fails with the same errors as they do.
+   * Nothing is written.
+   */
+  dryRun<T>(request: ServiceRequest, inspect: (draft: Transaction, id: string) => T): T {
+    return this.#modules.store.dryRun((tx) => inspect(tx, this.#tryOn(tx, request)));
+  }
+
+  /** The same for removals and then several changes, on one draft. `ids` are in the order of the changes. */
+  dryRunAll({ removals, changes, handsOverPorts }: StackRequest) {
+    return this.#modules.store.dryRun((draft) => {
+      const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
+      for (const id of removedIds) removeService(this.#modules.writes.guard(draft), findService(draft, id));
+      const ids = changes.map((request) => {
+        const id = this.#tryOn(draft, request);
+        if (handsOverPorts) draft.put("service", { ...findService(draft, id), endpoint: undefined });
+        return id;
+      });
+      if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is listed twice");
+      for (const id of ids) {
+        const before = this.#modules.store.table("service").get(id);
+        const after = specOf(draft, findService(draft, id));
+        checkSignIn(draft, id, after, before && heldSpecOf(this.#modules.store, before));
+      }
+      return { draft, ids, removedIds };
+    });
+  }
+
+  /** Returns the service's id. */
+  #tryOn(draft: Transaction, request: ServiceRequest): string {
+    const named = this.#named(request.spec);
+    const known = request.service === undefined ? undefined : findService(draft, request.service);
+    if (!request.options.rollback) validateService(named);
+    if (known === undefined) validateHealthTest(named);
+    const id = known?.id ?? newId(this.#modules.random);
+    if (request.options.rollback) draft.author = request.author;
+    const guarded = this.#modules.writes.guard(draft);
+    // All changes on one draft belong to one deploy.
+    const options = { ...request.options, deploySince: this.#modules.store.version, hasFileReplicas: true };
+    if (known === undefined) createService(guarded, id, named, this.#now(), options);
+    else updateService(guarded, id, request.version ?? known.meta?.version ?? 0, named, options);
+    return id;
+  }
+
+  /** Makes the job of a `service run`, and returns its id. `given` replaces the service's spec. */
+  run(
+    requestId: string,
+    input: string,
+    command: OneOffCommand,
+    oneOffOwner: string,
+    given?: ServiceSpec,
+  ): Promise<string> {
+    const id = newId(this.#modules.random);
+    return this.#modules.writes.once(requestId, (tx) => {
+      const service = findService(tx, input);
+      deployerOf(tx)?.requireService(service);
+      const spec = specOfRun(tx, service, id, command, given);
+      validateService(spec);
+      if (command.container) claimContainerName(tx, spec);
+      const job = findService(tx, createService(tx, id, spec, this.#now()));
+      // The nodes check a deployer's mounts, also when an admin runs the command.
+      const confinement = job.confinement ?? serviceConfinement(tx, service.id);
+      tx.put("service", { ...job, confinement, oneOffOf: service.id, oneOffOwner });
+      return id;
+    });
+  }
+
+  async restart(requestId: string, input: string, isInPlace = false, stop?: StopOptions): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      const service = findService(tx, input);
+      restartService(tx, service, isInPlace);
+      overrideStops(tx, service.id, stop);
+      return "";
+    });
+  }
+
+  /** Deletes the service's row at once. The orchestrator then ends its tasks and deletes its revisions. */
+  async remove(requestId: string, input: string, releasesVolumes = false, stop?: StopOptions): Promise<void> {
+    await this.#modules.writes.once(requestId, (tx) => {
+      const service = findService(tx, input);
+      const spec = specOf(tx, service);
+      removeService(tx, service, releasesVolumes);
+      overrideStops(tx, service.id, stop);
+      if (releasesVolumes) releaseUnnamedVolumes(tx, spec, this.#now());
+      return "";
+    });
+  }
+
+  #stop(tx: Transaction, id: string): void {
+    const service = findService(tx, id);
+    if (isStaged(service)) throw rpcError("FailedPrecondition", `service ${service.name} is ${stagedText}`);
+    tx.put("service", withStop(service, specOf(tx, service), this.#modules.clock.now()));
+  }
+
+  #now(): WallTime {
+    return wallTime(this.#modules.clock.now());
+  }
+
+  #named(spec: ServiceSpec): ServiceSpec {
+    if (spec.annotations?.name) return spec;
+    return { ...spec, annotations: { labels: {}, ...spec.annotations, name: this.#freeName() } };
+  }
+
+  #freeName(): string {
+    for (let attempt = 0; attempt < generatedNameTries; attempt++) {
+      const name = generatedName(this.#modules.random);
+      if (!isTaken(this.#modules.store, name)) return name;
+    }
+    return `${generatedName(this.#modules.random)}${Math.floor(this.#modules.random.next() * 1e6)}`;
+  }
+}
+
+interface CreateOptions {
+  /** The spec with which the service already runs in Docker's swarm. */
+  readonly running?: ServiceSpec;
+  readonly data?: DataValidation | undefined;
+  /** The spec is that of an earlier release, so its labels are no user's request. */
+  readonly isRollback?: boolean;
+  readonly isStopped?: boolean;
+  readonly renewsVolumes?: boolean;
+  /** As for an update. */
+  readonly deploySince?: number | undefined;
+}
+
+export function createService(
+  tx: Transaction,
+  id: string,
+  asked: ServiceSpec,
+  now: WallTime,
+  { running, data, isRollback, deploySince }: CreateOptions = {},
+): string {
+  const name = asked.annotations?.name ?? "";
+  checkServiceLimits(asked);
+  deployerOf(tx)?.requireAsked(asked);
+  checkPreviewSpec(tx, asked, isRollback ? asked : undefined);
+  if (isTaken(tx, name)) {
+    throw rpcError("AlreadyExists", `name conflicts with an existing object: service ${name} already exists`);
+  }
+  checkTaskCapacity(tx, asked);
+  checkPayloadsExist(tx, asked);
+  acceptFindings(validateMountedData(tx, asked, running));
+  const spec = withCheckedEndpoint(
+    tx,
+    id,
+    withTaskSocket(withNetworkIds(tx, withStoredImage(tx, withPin(asked)))),
+    millis(now),
+  );
+  if (!isRollback) checkFixedAddresses(tx, id, spec);
+  if (!isRollback) recordRoutes(tx, { serviceId: id, after: spec, deploySince });
+  // Docker's tasks may have written at any time.
+  recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
+  putRevision(tx, id, 1, spec);
+  keepUnnamedVolumes(tx, id, spec);
+  if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);
+  const row = { id, name, specVersion: tx.version + 1, revision: 1, lastRevision: 1 };
+  tx.put("service", withJobState(tx, Service.fromPartial(row), spec, millis(now)));
+  recordSpec(tx, { after: spec, isRollback }, millis(now));
+  return id;
+}
+
+function isTaken(view: View, name: string): boolean {
+  for (const _ of view.table("service").by("name", nameKey(name))) return true;
+  return false;
+}

@@ -1,0 +1,50 @@
+// A service with `volumes_from` and the replicas of its source is deployed as a sidecar, in case the source's image has
+// a VOLUME. If it has none, a user may still scale the service on its own, which unpairs the two.
+
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { replicasOf, sidecarLabel, stackOf, unpairedLabel, volumesFrom } from "../../../model/index.js";
+import { hasAnonymousVolumes, ownersOf, specOf, stackServiceNamed, type View } from "../../../store/index.js";
+
+/**
+ * Returns the spec to store. Later deploys leave the service unpaired while its sources have no anonymous volumes,
+ * because its tasks may have data on other nodes by then.
+ */
+export function withPairing(view: View, spec: ServiceSpec, current: ServiceSpec, isDeploy: boolean): ServiceSpec {
+  const [owner] = isPaired(spec) ? ownersOf(view, spec) : [];
+  if (owner === undefined) return spec;
+  const sources = volumesFrom.of(spec)?.flatMap(({ service }) => stackServiceNamed(view, spec, service) ?? []) ?? [];
+  if (sources.some((source) => hasAnonymousVolumes(view, source))) return spec;
+  if (isDeploy) return isUnpaired(current) ? unpaired(spec) : spec;
+  const isScaled = isPaired(current) && ![current, specOf(view, owner)].map(replicasOf).includes(replicasOf(spec));
+  const areKnown = sources.every(({ id }) =>
+    [...view.table("task").by("service", id)].some(({ status }) => status?.container?.containerId),
+  );
+  return isScaled && areKnown ? unpaired(spec) : spec;
+}
+
+/** Whether the service is a sidecar only because of its `volumes_from`. */
+export function isPaired(spec: ServiceSpec): boolean {
+  const sidecar = sidecarLabel.of(spec);
+  const isSource = volumesFrom.of(spec)?.some(({ service }) => service === sidecar?.owner) ?? false;
+  return isSource && sidecar?.options.length === 0 && stackOf(spec) !== undefined;
+}
+
+export function isUnpaired({ annotations }: ServiceSpec): boolean {
+  return annotations?.labels[unpairedLabel] !== undefined;
+}
+
+export function unpaired(spec: ServiceSpec): ServiceSpec {
+  const { annotations, task } = spec;
+  if (annotations === undefined || task?.container === undefined) return spec;
+  const { [sidecarLabel.name]: _, [volumesFrom.name]: __, ...labels } = task.container.labels;
+  return {
+    ...spec,
+    annotations: { ...annotations, labels: { ...annotations.labels, [unpairedLabel]: "true" } },
+    task: { ...task, container: { ...task.container, labels } },
+  };
+}
+
+export function unpairedWarning(before: ServiceSpec, after: ServiceSpec): string | undefined {
+  if (!isPaired(before) || !isUnpaired(after)) return undefined;
+  return `${after.annotations?.name} no longer runs beside each task of ${sidecarLabel.of(before)?.owner}, so its tasks are replaced. Tasks share their data only when they run on the same node.`;
+}

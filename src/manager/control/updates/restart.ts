@@ -1,0 +1,54 @@
+// A rolling restart: an update that changes nothing, and replaces every task.
+
+import { SwarmError } from "../../../base/index.js";
+import { type Service, UpdateState } from "../../../gen/skep/v1/objects.js";
+import { UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import {
+  effectiveUpdateConfig,
+  fallbackRevisionOf,
+  isJob,
+  isScheduled,
+  isStaged,
+  isStopped,
+  isUpdating,
+  isWanted,
+  nextForceUpdate,
+  stagedText,
+  stoppedText,
+} from "../../../model/index.js";
+import { canRollBack, revisionOf, specOf, type Transaction, type View } from "../../../store/index.js";
+import { isMinor, releaseChanges } from "../releases/stack.js";
+import { putSpec } from "./update.js";
+
+/** `isInPlace`: a Compose project keeps its containers even if it starts first by default, as a site does. */
+export function restartService(tx: Transaction, service: Service, isInPlace = false): void {
+  const refusal = refusalOf(tx, service);
+  if (refusal) throw new SwarmError("FailedPrecondition", refusal);
+  const spec = specOf(tx, service);
+  const task = spec.task && { ...spec.task, forceUpdate: nextForceUpdate(spec.task.forceUpdate) };
+  const isRestart = isInPlace || effectiveUpdateConfig(spec, false).order !== UpdateOrder.START_FIRST;
+  // The same spec needs no trial.
+  putSpec(tx, service, spec, { ...spec, task }, undefined, { hasCanaries: false, isRestart });
+}
+
+function refusalOf(view: View, service: Service): string | undefined {
+  const { name } = service;
+  const spec = specOf(view, service);
+  if (isStopped(service)) return stoppedText(spec);
+  if (isStaged(service)) return `service ${name} is ${stagedText}`;
+  if (isJob(spec))
+    return `service ${name} is a job: 'skep ${isScheduled(service) ? "job run" : "service update --force"} ${name}' runs it again`;
+  if (!hasOpenChange(view, service)) return undefined;
+  const back = canRollBack(view, service) ? `, or use 'skep service rollback ${name}'` : "";
+  return `service ${name} has an unfinished update, which a restart would roll out to all tasks: finish it${back}`;
+}
+
+/** Whether an update still keeps tasks of the spec before it. An earlier restart does not count. */
+function hasOpenChange(view: View, service: Service): boolean {
+  const { id, updateStatus } = service;
+  if (updateStatus?.canary) return true;
+  const good = fallbackRevisionOf(service);
+  if (good === undefined || !(isUpdating(service) || updateStatus?.state === UpdateState.PAUSED)) return false;
+  if (isMinor(releaseChanges(revisionOf(view, id, good).spec, specOf(view, service)))) return false;
+  return [...view.table("task").by("service", id)].some((task) => isWanted(task) && task.revision !== service.revision);
+}

@@ -1,0 +1,25 @@
+// Stores specs as revisions: one row for each spec a service had. The orchestrator's reaper deletes those that are not
+// needed.
+
+import type { Service } from "../../../gen/skep/v1/objects.js";
+import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
+import { withKeptMounts } from "../../../model/index.js";
+import { revisionId, revisionOf, type Transaction, type View } from "../../../store/index.js";
+import { checkSidecar } from "../services/sidecars.js";
+import { requireStorableSpec } from "../services/storable.js";
+
+/** Writes `spec` as a new revision of the service; the caller points to it. */
+export function putRevision(tx: Transaction, serviceId: string, number: number, given: ServiceSpec): void {
+  const spec = withKeptMounts(given, []);
+  const revision = { id: revisionId(serviceId, number), meta: undefined, serviceId, number, spec, author: tx.author };
+  requireStorableSpec(tx, spec);
+  checkSidecar(tx, spec);
+  tx.put("revision", revision);
+}
+
+/** The spec before the current one, if it is still stored. */
+export function previousSpecOf(view: View, service: Service): ServiceSpec | undefined {
+  return service.previousRevision === undefined
+    ? undefined
+    : revisionOf(view, service.id, service.previousRevision).spec;
+}

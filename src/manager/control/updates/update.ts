@@ -1,0 +1,249 @@
+// Decides what `service update` writes: a new revision, the old one again, or nothing new.
+
+import { millis, parseImage, rpcError, SwarmError, type WallTime, wallTime } from "../../../base/index.js";
+import { type Service, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.js";
+import { type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
+import {
+  acceptFindings,
+  checkServiceLimits,
+  deepEqual,
+  effectiveUpdateConfig,
+  hasDerivedReplicas,
+  isJob,
+  isUpdating,
+  keepingStoredReplicas,
+  keepsContainers,
+  newUpdateStatus,
+  notesAfterUpdate,
+  replacesAllTasks,
+  validateHealthTest,
+  withCanariesRolledBack,
+  withoutStop,
+  withPin,
+} from "../../../model/index.js";
+import {
+  autoscaledReplicasAfterRollback,
+  heldSpecOf,
+  revisionOf,
+  specOf,
+  type Transaction,
+} from "../../../store/index.js";
+import { deployerOf } from "../access/confinement/guard.js";
+import { withTaskSocket } from "../access/task-socket.js";
+import { checkReplacementsCanStart } from "../cluster/replaced-swarm.js";
+import { checkRollbackImage, withStoredImage } from "../images.js";
+import { withJobState } from "../jobs.js";
+import { checkFixedAddresses, checkNetworksExist, withNetworkIds } from "../networks/networks.js";
+import { withStoredOrder } from "../payloads/order.js";
+import { checkPayloadsExist, checkRollbackPayloads } from "../payloads/users.js";
+import { checkPreviewSpec } from "../previews/rules.js";
+import { recordSpec } from "../projects/services.js";
+import { withManualScale } from "../releases/manual.js";
+import { staysOnRollback } from "../releases/unsent.js";
+import { checkVersion } from "../requests/version.js";
+import { checkTaskCapacity } from "../services/capacity.js";
+import { type StopOptions } from "../services/stop-options.js";
+import { withPairing } from "../services/unpairing.js";
+import { recordRoutes } from "../sites/protection.js";
+import { checkEndpoint, withCheckedEndpoint } from "../sites/sites.js";
+import { recordFolders } from "../volumes/mounted-folders.js";
+import { keepUnnamedVolumes } from "../volumes/unnamed.js";
+import { type DataValidation, validateMountedData } from "../volumes/validation.js";
+import { withRollout } from "./canaries.js";
+import { withLastGood, withRunningUpdate } from "./last-good.js";
+import { previousSpecOf, putRevision } from "./revisions.js";
+
+export interface UpdateOptions {
+  /** Whether to go back to the spec before this one. Then the spec in the request does not count. */
+  readonly rollback: boolean;
+  /** The spec whose registry credentials are used if the new one brings none. */
+  readonly registryAuthFrom: "spec" | "previous-spec";
+  /** True: stored credentials stay only with their registry. A deployer could read them at a registry of its own. */
+  readonly bindsAuthToRegistry?: boolean;
+  /** The version of the store at which the stack's deploy began. Absent: the update is not part of a deploy. */
+  readonly deploySince?: number | undefined;
+  /** Whether the replicas come from the Compose file of a deploy that has the stack's lock. */
+  readonly hasFileReplicas?: boolean;
+  /** Whether the same transaction stops the service, so that no task starts. */
+  readonly isStopped?: boolean;
+  /** Whether a forced update only restarts the tasks, so that a Compose project keeps its containers. */
+  readonly isRestart?: boolean;
+  readonly stop?: StopOptions | undefined;
+  /** The time of the request. */
+  readonly nowMs: number;
+  readonly data?: DataValidation | undefined;
+}
+
+export function updateService(
+  tx: Transaction,
+  id: string,
+  version: number,
+  requested: ServiceSpec,
+  options: UpdateOptions,
+): void {
+  const service = tx.table("service").get(id);
+  if (service === undefined) throw new SwarmError("NotFound", `service ${id} not found`);
+  const current = heldSpecOf(tx, service);
+  if (service.oneOffOf)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `service ${service.name} belongs to a 'service run', and cannot be updated`,
+    );
+  checkImmutableFields(current, requested);
+  checkVersion(service, version);
+  if (options.rollback) return rollBack(tx, withOverlap(tx, service, options.data), wallTime(options.nowMs));
+  const isDeploy = options.hasFileReplicas === true;
+  const { spec: scaled, scaledFrom } = withManualScale(tx, service, current, requested, isDeploy);
+  const asked = withPairing(tx, scaled, current, isDeploy);
+  checkServiceLimits(asked, current);
+  deployerOf(tx)?.requireAsked(asked, current);
+  checkPreviewSpec(tx, asked, current);
+  checkTaskCapacity(tx, asked, current);
+  checkPayloadsExist(tx, asked, current);
+  acceptFindings(validateMountedData(tx, asked, current));
+  validateHealthTest(asked, current);
+  const resolved = withNetworkIds(tx, withStoredImage(tx, withStoredOrder(asked, current), current));
+  const completed = withRegistryAuth(tx, service, resolved, options);
+  const spec = withCheckedEndpoint(tx, id, completed, options.nowMs, current);
+  checkFixedAddresses(tx, id, spec, current);
+  // A service is sent once in a deploy.
+  const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
+  recordRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });
+  recordFolders(tx, { before: current, after: spec, searched: options.data?.searched }, options.nowMs);
+  // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
+  const started = withoutStop(
+    withOverlap(tx, service, replacesAllTasks(current, spec) ? options.data : undefined),
+    current,
+    options.nowMs,
+  );
+  putSpec(
+    tx,
+    withJobState(tx, { ...started, scaledFrom, isPlaceholder: undefined }, spec, options.nowMs),
+    current,
+    spec,
+    undefined,
+    { isRestart: options.isRestart === true },
+  );
+  recordSpec(tx, { before: service.isPlaceholder ? undefined : current, after: spec }, options.nowMs);
+}
+
+/** Lets the update of this transaction start first, if the validator allows it. */
+export function withOverlap(tx: Transaction, service: Service, data: DataValidation | undefined): Service {
+  return { ...service, onlyReadVersion: data?.mayOverlap ? tx.version + 1 : undefined };
+}
+
+function checkImmutableFields(current: ServiceSpec, asked: ServiceSpec): void {
+  if (current.mode?.$case !== asked.mode?.$case) {
+    throw rpcError("Unimplemented", "service mode change is not allowed");
+  }
+  if (current.annotations?.name !== asked.annotations?.name) {
+    throw rpcError("Unimplemented", "renaming services is not supported");
+  }
+}
+
+/**
+ * Stores a new spec. An equal spec makes no new revision, so history and rollback stay as they were. It is still an
+ * update, so a paused update continues. A job has no earlier spec to go back to.
+ */
+export function putSpec(
+  tx: Transaction,
+  service: Service,
+  current: ServiceSpec,
+  asked: ServiceSpec,
+  updateStatus?: UpdateStatus,
+  { hasCanaries = true, isRestart = false } = {},
+): void {
+  const stored = revisionOf(tx, service.id, service.revision).spec;
+  const spec = withTaskSocket(keepingStoredReplicas(withPin(asked, stored), stored), stored);
+  checkReplacementsCanStart(tx, service, spec);
+  const autoscaledReplicas = hasDerivedReplicas(spec) ? service.autoscaledReplicas : undefined;
+  const restarts = restartsAfter(service, stored, spec, isRestart);
+  const touched = { ...service, ...restarts, specVersion: tx.version + 1, updateStatus, autoscaledReplicas };
+  const put = (row: Service): void =>
+    tx.put("service", withRunningUpdate(tx, service, hasCanaries ? withRollout(tx, service, row) : row));
+  keepUnnamedVolumes(tx, service.id, spec);
+  if (deepEqual(stored, spec)) return put(touched);
+  const revision = service.lastRevision + 1;
+  putRevision(tx, service.id, revision, spec);
+  const previous = isJob(spec) ? {} : { previousRevision: service.revision };
+  const notes = notesAfterUpdate(service, current, spec);
+  const revised = { ...touched, ...previous, notes, revision, lastRevision: revision, rolledBack: undefined };
+  put(withLastGood(tx, service, revised));
+}
+
+/** The range of `ForceUpdate` that only restarts have covered. Other clients may set the token to any value. */
+function restartsAfter(
+  { restartedFrom, restartedTo }: Service,
+  before: ServiceSpec,
+  after: ServiceSpec,
+  isRestart: boolean,
+): Pick<Service, "restartedFrom" | "restartedTo"> {
+  const count = before.task?.forceUpdate ?? 0;
+  const next = after.task?.forceUpdate ?? 0;
+  if (next === count) return { restartedFrom, restartedTo };
+  // A file that asks for start-first wants no downtime, which takes a second container.
+  const { order, isDefaultOrder } = effectiveUpdateConfig(after, false);
+  return isRestart && keepsContainers(after) && (isDefaultOrder || order !== UpdateOrder.START_FIRST)
+    ? { restartedFrom: Math.min(count, restartedFrom ?? count), restartedTo: Math.max(next, restartedTo ?? next) }
+    : { restartedFrom: undefined, restartedTo: undefined };
+}
+
+function rollBack(tx: Transaction, service: Service, now: WallTime): void {
+  if (staysOnRollback(tx, service, tx.author, millis(now))) {
+    // This counts as a change, so the next rollback goes further.
+    // The status of a manual rollback may be what holds the stack.
+    const updateStatus = isUpdating(service) || service.rolledBack?.user ? service.updateStatus : undefined;
+    return tx.put("service", { ...service, specVersion: tx.version + 1, updateStatus });
+  }
+  const { previousRevision } = service;
+  if (previousRevision === undefined) {
+    throw rpcError("FailedPrecondition", `service ${service.id} does not have a previous spec`);
+  }
+  returnToRevision(tx, service, previousRevision, now);
+}
+
+export function returnToRevision(tx: Transaction, service: Service, revision: number, now: WallTime): void {
+  const { spec } = revisionOf(tx, service.id, revision);
+  deployerOf(tx)?.requireSpec(spec, specOf(tx, service));
+  checkReplacementsCanStart(tx, service, spec);
+  checkRollbackPayloads(tx, spec);
+  checkRollbackImage(tx, spec, specOf(tx, service));
+  checkNetworksExist(tx, spec);
+  acceptFindings(validateMountedData(tx, spec, specOf(tx, service)));
+  checkEndpoint(tx, service.id, spec);
+  recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));
+  keepUnnamedVolumes(tx, service.id, spec);
+  const returned = withLastGood(tx, service, {
+    ...service,
+    specVersion: tx.version + 1,
+    revision,
+    previousRevision: service.revision,
+    notes: notesAfterUpdate(service, specOf(tx, service), spec),
+    updateStatus: rollbackStarted(now),
+    rolledBack: { isAutomatic: false, user: tx.author ?? "" },
+    autoscaledReplicas: autoscaledReplicasAfterRollback(tx, service, spec),
+  });
+  tx.put("service", service.updateStatus?.canary ? withCanariesRolledBack(returned, millis(now)) : returned);
+  recordSpec(tx, { before: specOf(tx, service), after: spec, isRollback: true }, millis(now));
+}
+
+/** The status of a rollback that a user asked for. */
+export function rollbackStarted(now: WallTime): UpdateStatus {
+  return newUpdateStatus(UpdateState.ROLLBACK_STARTED, now, "manually requested rollback");
+}
+
+/** Keeps the stored credentials in an update without any. Clients never see them, so they cannot resend them. */
+function withRegistryAuth(
+  tx: Transaction,
+  service: Service,
+  spec: ServiceSpec,
+  { registryAuthFrom, bindsAuthToRegistry }: UpdateOptions,
+): ServiceSpec {
+  const { task } = spec;
+  if (task?.container === undefined || task.container.registryAuth !== "") return spec;
+  const authSource = registryAuthFrom === "spec" ? specOf(tx, service) : previousSpecOf(tx, service);
+  if (authSource === undefined) throw new SwarmError("Unknown", "service does not have a previous spec");
+  const { registryAuth = "", image = "" } = authSource.task?.container ?? {};
+  if (bindsAuthToRegistry && parseImage(image)?.domain !== parseImage(task.container.image)?.domain) return spec;
+  return { ...spec, task: { ...task, container: { ...task.container, registryAuth } } };
+}
