@@ -1,0 +1,140 @@
+// The history of usage under faults, at its limits, and on arbitrary bytes.
+
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { figuresIn, periodsOf } from "../../../src/manager/usage/past/periods.js";
+import { fileSlots, Slots } from "../../../src/manager/usage/past/rings.js";
+import { freshSeed } from "../../support/seeds.js";
+import { runFortyDays } from "./forty-days.js";
+import { HistoryManager, HistoryManagers } from "./managers.js";
+
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
+const sum = (MemoryBytes: number) => ({ NanoCPUs: 0, MemoryBytes, RxBytesPerSecond: 0, TxBytesPerSecond: 0, Tasks: 1 });
+const lastHour = (nowMs: number) => ({ sinceMs: nowMs - hourMs, untilMs: nowMs, stepMs: minuteMs });
+
+async function alone(measure: ConstructorParameters<typeof HistoryManagers>[1]) {
+  const swarm = new HistoryManagers(1, measure);
+  const manager = swarm.all[0] ?? expect.unreachable();
+  return { swarm, clock: swarm.clock, manager, history: await swarm.elect(manager) };
+}
+
+/** A leader then samples nearly all the time, which takes minutes. Otherwise it works for a part of each term. */
+const isBusy = process.env["SIM_BUSY"] !== undefined;
+
+test("forty days have no wrong value, and lose nothing that a manager had", { timeout: 1_800_000 }, async () => {
+  const { checked, files, messageBytesMax } = await runFortyDays(freshSeed(1), isBusy ? 120 : 30, isBusy);
+  expect(checked).toBeGreaterThan(isBusy ? 600_000 : 1_000);
+  expect(files).toEqual(Array(3).fill(["usage/service.web"]));
+  expect(messageBytesMax).toBeLessThan(64_000);
+});
+
+test("a new manager gets a month in small messages", async () => {
+  const { swarm, clock, manager } = await alone(() => ({ Services: { web: sum(1) } }));
+  for (let day = 0; day < 30; day++) {
+    await swarm.depose();
+    await clock.advance(24 * hourMs - 20_000);
+    await swarm.elect(manager);
+    await clock.advance(20_000);
+  }
+  const range = { sinceMs: 0, untilMs: clock.now(), points: 32 };
+  const added = new HistoryManager("new", clock);
+  swarm.all.push(added);
+  const history = await swarm.elect(added);
+  expect((await history.service("web", range)).MemoryBytes).toEqual(Array(30).fill(1));
+  expect(swarm.messageBytesMax).toBeLessThan(64_000);
+});
+
+test("a single host's clock that is set back replaces the past, and mixes nothing", async () => {
+  let bytes = 100;
+  const { clock, manager, history } = await alone(() => ({ Services: { web: sum(bytes) } }));
+  await clock.advance(20 * minuteMs);
+  manager.clock.wallOffsetMs = -15 * minuteMs - 30_000;
+  bytes = 300;
+  await clock.advance(5 * minuteMs);
+  const { MemoryBytes } = await history.service("web", lastHour(manager.clock.now()));
+  expect(MemoryBytes.filter((each) => each !== null)).toEqual([...Array(6).fill(100), ...Array(5).fill(300)]);
+});
+
+test("two leaders whose clocks differ a little keep each other's samples", async () => {
+  const { swarm, clock, manager } = await alone(() => ({ Services: { web: sum(1) } }));
+  await clock.advance(55_000);
+  manager.clock.wallOffsetMs = -20_000;
+  const history = await swarm.elect(manager);
+  await clock.advance(minuteMs);
+  expect((await history.service("web", lastHour(clock.now()))).MeasuredSeconds.at(-2)).toBe(60);
+});
+
+test("a disk that hangs holds back no sample of the other managers", async () => {
+  const swarm = new HistoryManagers(2, () => ({ Services: { web: sum(1) } }));
+  const [stuck = expect.unreachable(), other = expect.unreachable()] = swarm.all;
+  stuck.disk.open = () => new Promise(() => {});
+  await swarm.elect(stuck);
+  await swarm.clock.advance(30 * minuteMs);
+  stuck.copy = undefined;
+  const { MeasuredSeconds } = await (await swarm.elect(other)).service("web", lastHour(swarm.clock.now()));
+  expect(MeasuredSeconds.reduce((all, each) => all + each)).toBeGreaterThan(29 * 60);
+});
+
+test("a nearly full disk keeps 100 series, the hosts' among them, and admits a new one for an idle one", async () => {
+  let names = Array.from({ length: 120 }, (_, at) => `s${at}`);
+  const { swarm, clock, manager } = await alone(() => ({
+    Hosts: { n1: { CPUShare: 1, MemoryShare: 1 } },
+    Services: Object.fromEntries(names.map((name) => [name, sum(1)])),
+  }));
+  await clock.advance(40_000);
+  manager.setFree(1e6);
+  await clock.advance(40_000);
+  expect(manager.disk.files()).toHaveLength(100);
+  names = ["new"];
+  await swarm.depose();
+  await clock.advance(hourMs);
+  await swarm.elect(manager);
+  await clock.advance(20_000);
+  expect(manager.disk.files()).toHaveLength(100);
+  expect(manager.disk.files()).toEqual(expect.arrayContaining(["usage/host.n1", "usage/service.new"]));
+  expect(manager.disk.counts.sync).toBe(0);
+});
+
+test("a node's odd figures and paths reach no file", async () => {
+  const disk = { Use: "data", Path: `/../${"ü/".repeat(200)}db`, TotalBytes: 10, FreeBytes: 4 } as const;
+  const { clock, manager, history } = await alone(() => ({
+    Services: { "../raft": sum(1), nan: sum(Number.NaN), huge: sum(1e300) },
+    Disks: { n1: [disk, { ...disk, Path: "/negative", FreeBytes: 11 }] },
+  }));
+  await clock.advance(minuteMs);
+  expect(manager.disk.files()).toEqual([expect.stringMatching(/^usage\/disk\.n1\.data\.[\w-]{1,200}$/)]);
+  const { Disks } = await history.disks("n1", lastHour(clock.now()));
+  expect(Disks).toMatchObject([{ Path: expect.stringMatching(/ü\/db$/), UsedBytes: expect.arrayContaining([6]) }]);
+});
+
+test("arbitrary bytes are gaps, in a file and from another manager", () => {
+  const nowMs = 1.8e12;
+  const bytes = fc.uint8Array({ maxLength: 20_000, size: "max" });
+  fc.assert(
+    fc.property(bytes, fc.nat(50), (content, index) => {
+      const file = new Slots("site.web", "site", fileSlots, content);
+      expect(file.merge([{ index, slots: Buffer.from(content) }], nowMs / 10_000)).toEqual([]);
+      const { figures } = figuresIn(file, "site", periodsOf({ sinceMs: 0, untilMs: nowMs }, nowMs), nowMs);
+      expect(figures.MeasuredSeconds.filter(Boolean)).toEqual([]);
+    }),
+    { numRuns: 20 },
+  );
+});
+
+test("the periods cover the range, and are never more than were asked for", () => {
+  const nowMs = 1.8e12 + 1_234;
+  const ago = fc.oneof(fc.nat(26 * hourMs), fc.nat(900 * hourMs));
+  fc.assert(
+    fc.property(ago, ago, fc.integer({ min: 32, max: 1_500 }), (a, b, points) => {
+      const sinceMs = nowMs - Math.max(a, b) - 1;
+      const untilMs = nowMs - Math.min(a, b);
+      const { Times, StepSeconds } = periodsOf({ sinceMs, untilMs, points }, nowMs);
+      const fromMs = Math.max(sinceMs, nowMs - 720 * hourMs);
+      expect(Times.length).toBeLessThanOrEqual(points);
+      if (untilMs <= fromMs) return void expect(Times).toEqual([]);
+      expect(1000 * (Times[0] ?? Infinity)).toBeLessThanOrEqual(fromMs);
+      expect(1000 * ((Times.at(-1) ?? 0) + StepSeconds)).toBeGreaterThanOrEqual(untilMs);
+    }),
+  );
+});
