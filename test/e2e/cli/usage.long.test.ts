@@ -1,5 +1,7 @@
 // Usage of real containers: the stats commands, the history and the metrics. h2 is a manager that does not lead.
 
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { UsageHistory, UsageSample } from "../../../src/docker/index.js";
 import { asRoot, busybox, type Hosts, startHosts } from "../support/index.js";
@@ -8,12 +10,13 @@ import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
 const mib = 2 ** 20;
 const patiently = { timeout: 90_000, interval: 1_000 };
+const metricsFlags = ["--metrics-addr", "127.0.0.1:9323"];
 let hosts: Hosts;
 
 onRealHosts("usage", () => {
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [asRoot(busybox)] });
-    await startSwarm(hosts, { managers: 2, flags: ["--metrics-addr", "127.0.0.1:9323"] });
+    await startSwarm(hosts, { managers: 2, flags: metricsFlags });
     await setHeartbeat(hosts.host(1), "4s");
     await create("busy", "h2", "while :; do :; done", "--limit-cpu=0.05");
     await create(
@@ -50,10 +53,25 @@ onRealHosts("usage", () => {
     await expect.poll(async () => (await history()).MemoryBytes.at(-1), patiently).toBeGreaterThan(32 * mib);
   });
 
+  test("the history outlives a killed leader that has lost its copy", async () => {
+    const peak = ["--since", "1h", "--until", String(Date.now() / 1000), "--format", "{{.PeakMemoryBytes}}", "large"];
+    const peakOf = async () => Math.max(...((await skep("service", "stats", ...peak)).match(/\d+/g) ?? []).map(Number));
+    await expect.poll(peakOf, patiently).toBeGreaterThan(32 * mib);
+    const first = hosts.host(1);
+    await first.daemon.end("SIGKILL");
+    rmSync(join(first.daemon.dataFolder, "usage"), { recursive: true });
+    await first.daemon.start(metricsFlags);
+    await expect.poll(peakOf, patiently).toBeGreaterThan(32 * mib);
+    await expect.poll(() => existsSync(join(first.daemon.dataFolder, "usage/service.large")), patiently).toBe(true);
+    expect(await skep("node", "stats", "--since", "1h")).toMatch(/^h2 +\S+ +\dm +\w+ +(\d+% \/ \d+% +){3}/m);
+  });
+
   test("a node offers metrics of its own tasks, until they end", async () => {
     const metrics = async () =>
       (await hosts.host(2).exec(["busybox", "wget", "-Y", "off", "-qO-", "http://127.0.0.1:9323/metrics"])).stdout;
     expect(await metrics()).toMatch(/^skep_task_memory_bytes\{node="h2",service="large",slot="1",task="\w+"\} \d{8}$/m);
+    for (const name of ["cpu", "memory"])
+      expect(await metrics()).toMatch(new RegExp(`^skep_node_${name}_used_ratio\\{node="h2"\\} [01]`, "m"));
     expect(await metrics()).toContain("# TYPE skep_task_cpu_seconds_total counter");
     await skep("service", "rm", "large");
     await expect.poll(metrics, patiently).not.toContain('service="large"');

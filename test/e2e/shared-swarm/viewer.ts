@@ -38,7 +38,14 @@ const ofBoth = [
   "info",
   "version",
 ];
-const ofSkep = ["service history web", "service explain broken", "service stats", "job ls", "system status"];
+const ofSkep = [
+  "service history web",
+  "service explain broken",
+  "service stats",
+  "node stats --since 1h",
+  "job ls",
+  "system status",
+];
 const ofDocker = [
   "ps -a --no-trunc",
   "inspect CONTAINER",

@@ -2,8 +2,10 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { RequestHistory } from "../../../src/manager/dispatcher/sites/history.js";
 import { figuresIn, periodsOf } from "../../../src/manager/usage/past/periods.js";
 import { fileSlots, Slots } from "../../../src/manager/usage/past/rings.js";
+import { VirtualClock } from "../../../src/sim/index.js";
 import { freshSeed } from "../../support/seeds.js";
 import { runFortyDays } from "./forty-days.js";
 import { HistoryManager, HistoryManagers } from "./managers.js";
@@ -54,6 +56,29 @@ test("a single host's clock that is set back replaces the past, and mixes nothin
   await clock.advance(5 * minuteMs);
   const { MemoryBytes } = await history.service("web", lastHour(manager.clock.now()));
   expect(MemoryBytes.filter((each) => each !== null)).toEqual([...Array(6).fill(100), ...Array(5).fill(300)]);
+});
+
+test("a period is not shown before its first sample is due", async () => {
+  const { clock, history } = await alone(() => ({ Services: { web: sum(1) } }));
+  for (let second = 0; second < 130; second += 5) {
+    await clock.advance(5_000);
+    expect((await history.service("web", lastHour(clock.now()))).MemoryBytes.at(-1), `at ${second} s`).toBe(1);
+  }
+});
+
+test("the requests that a slow node reports too late are counted once", async () => {
+  const clock = new VirtualClock();
+  const requests = new RequestHistory(clock);
+  const report = async (periodMs: number, errors: number) => {
+    await clock.advance(periodMs);
+    requests.add([{ serviceId: "web", isCanary: false, requests: errors, errors }], periodMs);
+  };
+  await report(18_000, 0);
+  expect(requests.sumsIn(1, "web")?.errors).toBe(0);
+  await report(8_000, 4);
+  expect(requests.sumsIn(2, "web")?.errors).toBe(4);
+  await report(10_000, 0);
+  expect(requests.sumsIn(3, "web")?.errors).toBe(0);
 });
 
 test("two leaders whose clocks differ a little keep each other's samples", async () => {

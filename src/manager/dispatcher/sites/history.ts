@@ -8,12 +8,18 @@ import { type RequestPoint, type RequestSums, requestsSettleMs, usagePeriodMs } 
 const historyMs = 3_600_000;
 const stepMs = usagePeriodMs;
 
-const noSums = { requests: 0, errors: 0, timed: 0, totalMs: 0 };
+const noSums: RequestSums = { requests: 0, errors: 0, timed: 0, totalMs: 0 };
 
 export class RequestHistory {
   readonly #clock: Clock;
   /** By the number of the step on the monotonic clock, and then by service. */
-  readonly #steps = new Map<number, Map<string, typeof noSums>>();
+  readonly #steps = new Map<number, Map<string, RequestSums>>();
+
+  /** The step that `sumsIn` was last asked for. */
+  #readStep = -Infinity;
+  /** What was reported afterwards for that step, and for the one before it, by service. */
+  #late = new Map<string, RequestSums>();
+  #carried = new Map<string, RequestSums>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -25,22 +31,30 @@ export class RequestHistory {
     const startMs = endMs - Math.min(periodMs, historyMs);
     for (let step = Math.floor(startMs / stepMs); step * stepMs < endMs; step++) {
       const share = (Math.min(endMs, (step + 1) * stepMs) - Math.max(startMs, step * stepMs)) / periodMs;
-      const services = getOrInsert(this.#steps, step, () => new Map<string, typeof noSums>());
+      const services = getOrInsert(this.#steps, step, () => new Map<string, RequestSums>());
       for (const { serviceId, requests, errors, times } of counts) {
-        const sums = getOrInsert(services, serviceId, () => ({ ...noSums }));
-        sums.requests += share * requests;
-        sums.errors += share * Math.min(errors, requests);
-        sums.timed += share * (times?.count ?? 0);
-        sums.totalMs += share * (times?.totalMs ?? 0);
+        const count = {
+          requests,
+          errors: Math.min(errors, requests),
+          timed: times?.count ?? 0,
+          totalMs: times?.totalMs ?? 0,
+        };
+        for (const each of step === this.#readStep ? [services, this.#late] : [services])
+          each.set(serviceId, plus(each.get(serviceId) ?? noSums, count, share));
       }
     }
     for (const step of this.#steps.keys()) if ((step + 2) * stepMs < endMs - historyMs) this.#steps.delete(step);
   }
 
-  /** A step after one without reports is incomplete. */
+  /** A step after one without reports is incomplete. What a slow node reports too late counts in the next step. */
   sumsIn(step: number, serviceId: string): RequestSums | undefined {
+    if (step !== this.#readStep) {
+      this.#carried = step === this.#readStep + 1 ? this.#late : new Map();
+      this.#late = new Map();
+      this.#readStep = step;
+    }
     const services = this.#steps.has(step - 1) ? this.#steps.get(step) : undefined;
-    return services && (services.get(serviceId) ?? noSums);
+    return services && plus(services.get(serviceId) ?? noSums, this.#carried.get(serviceId) ?? noSums, 1);
   }
 
   /** Leaves out the first and the last step, which are incomplete. */
@@ -59,4 +73,13 @@ export class RequestHistory {
       };
     });
   }
+}
+
+function plus(sums: RequestSums, other: RequestSums, share: number): RequestSums {
+  return {
+    requests: sums.requests + share * other.requests,
+    errors: sums.errors + share * other.errors,
+    timed: sums.timed + share * other.timed,
+    totalMs: sums.totalMs + share * other.totalMs,
+  };
 }

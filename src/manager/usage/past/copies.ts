@@ -37,13 +37,21 @@ export class Copies {
   /** The managers that have missed nothing since their copy was compared, with the monotonic time of that. */
   readonly #comparedMs = new Map<string, number>();
 
+  #addedTick: number | undefined;
+
   constructor(modules: CopiesModules) {
     this.#modules = modules;
+  }
+
+  /** The newest tick that this leader has handed to the copies. */
+  get addedTick(): number | undefined {
+    return this.#addedTick;
   }
 
   /** Waits for no disk and no manager. */
   add(tick: number, all: readonly UsageSamples[]): void {
     const { own, peers } = this.#modules;
+    this.#addedTick = tick;
     for (let at = 0; at < all.length; at += seriesPerRequest) {
       const request = { ...nothing, tick, samples: all.slice(at, at + seriesPerRequest) };
       void own.answer(request).then(({ isIncomplete }) => isIncomplete && this.#comparedMs.clear());

@@ -17,6 +17,8 @@ import { SwarmTime } from "./time.js";
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
+/** A working leader has written all samples that are older. */
+const lagMaxMs = 80_000;
 
 export interface PastUsageModules extends Omit<CopiesModules, "nowTick">, Pick<RecorderModules, "measure"> {
   /** The clock of each node that is not down, minus the leader's. Undefined: it is not measured yet. */
@@ -104,7 +106,10 @@ export class PastUsageReader {
   }
 
   #periodsOf(range: PastRange): PastPeriods {
-    return periodsOf(range, this.#time.nowMs);
+    const { nowMs } = this.#time;
+    // A period whose first sample is still to come would look like an outage.
+    const endMs = Math.max(nowMs - lagMaxMs, ((this.#copies.addedTick ?? Infinity) + 1) * usagePeriodMs);
+    return periodsOf({ ...range, untilMs: Math.min(range.untilMs, endMs) }, nowMs);
   }
 
   async #read<K extends Kind>(
