@@ -86,7 +86,7 @@ async function month(): Promise<readonly Figure[]> {
   const names = Array.from({ length: 100 }, (_, at) => `web${at}`);
   for (const Name of names) {
     const spec = { Name, TaskTemplate: { ContainerSpec: { Image: "busybox" } }, Mode: { Replicated: { Replicas: 0 } } };
-    await hosts.host(1).daemon.http.ok("POST", "/services/create", spec);
+    await hosts.host(1).daemon.http.ok("POST", "/services/create", { body: spec });
   }
   await Promise.all(hosts.all.map(({ daemon }) => daemon.end("SIGTERM")));
   for (const name of names) {

@@ -44,6 +44,15 @@ test("a new manager gets a month in small messages", async () => {
   swarm.all.push(added);
   const history = await swarm.elect(added);
   expect((await history.service("web", range)).MemoryBytes).toEqual(Array(30).fill(1));
+  for (const days of [1, 2]) {
+    const local = {
+      sinceMs: clock.now() - days * 24 * hourMs,
+      untilMs: clock.now(),
+      stepMs: 24 * hourMs,
+      isLocal: true,
+    };
+    expect((await history.service("web", local)).MemoryBytes).toEqual(Array(days).fill(1));
+  }
   expect(swarm.messageBytesMax).toBeLessThan(64_000);
 });
 

@@ -77,7 +77,9 @@ export class HistoryManagers {
       clock: leader.clock,
       signal,
       own: leader.copy,
-      calls: { call: ((node, { value }) => this.#call(node, value as UsageCopyRequest)) as NodeCaller["call"] },
+      calls: {
+        call: ((node, { value }) => this.#call(node, value as unknown as UsageCopyRequest)) as NodeCaller["call"],
+      },
       peers: () => this.all.flatMap((each) => (each === leader ? [] : each.node)),
       clockOffsets: () => this.all.filter(({ copy }) => copy).map(offsetOf),
       disksOf: () => [],

@@ -68,10 +68,10 @@ export class UsageCopy implements LocalUsageCopy {
     return (await this.#inTurn(async (files) => [...files.keys()])) ?? [];
   }
 
-  /** A file that is missing or cannot be read is empty. */
-  async read(name: string, kind: Kind): Promise<Slots> {
-    const file = await this.#inTurn(async (files) => (files.has(name) ? this.#read(name, kind) : undefined));
-    return file ?? new Slots(name, kind, fileSlots);
+  /** The first slots of a file. One that is missing or cannot be read is empty. */
+  async read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
+    const file = await this.#inTurn(async (files) => (files.has(name) ? this.#read(name, kind, slots) : undefined));
+    return file ?? new Slots(name, kind, slots);
   }
 
   async answer({ tick, samples, series, blocks, digests, wantsNames }: CopyRequest): Promise<CopyAnswer> {
@@ -131,9 +131,9 @@ export class UsageCopy implements LocalUsageCopy {
     return new Map(names.filter(kindOf).map((name) => [name, -Infinity]));
   }
 
-  #read(name: string, kind: Kind): Promise<Slots> {
+  #read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
     return this.#withFile(name, false, async (file) => {
-      return new Slots(name, kind, fileSlots, await file.read(fileSlots * slotBytesOf(kind), 0));
+      return new Slots(name, kind, slots, await file.read(slots * slotBytesOf(kind), 0));
     });
   }
 

@@ -10,7 +10,7 @@ import type {
 } from "../../../docker/index.js";
 import { type PastRange, usagePeriodMs } from "../../../model/index.js";
 import { Copies, type CopiesModules } from "./copies.js";
-import { figuresIn, periodsOf, shortened } from "./periods.js";
+import { figuresIn, periodsOf, shortened, slotsFor } from "./periods.js";
 import { type RecorderModules, record } from "./recorder.js";
 import { diskKey, diskOf, type FigureOf, type Kind, seriesName } from "./series.js";
 import { SwarmTime } from "./time.js";
@@ -119,9 +119,11 @@ export class PastUsageReader {
     { isLocal = false }: PastRange,
   ): Promise<PastFigures<FigureOf<K>>> {
     const name = seriesName(kind, key);
-    const file = await this.#modules.own.read(name, kind);
-    const { figures, hasGap } = figuresIn(file, kind, periods, this.#time.nowMs);
+    const { nowMs } = this.#time;
+    // A comparison with the other copies needs the whole file.
+    const file = await this.#modules.own.read(name, kind, isLocal ? slotsFor(periods, nowMs) : undefined);
+    const { figures, hasGap } = figuresIn(file, kind, periods, nowMs);
     if (isLocal || !hasGap || !(await this.#copies.fill(name, file, this.#nowTick))) return figures;
-    return figuresIn(file, kind, periods, this.#time.nowMs).figures;
+    return figuresIn(file, kind, periods, nowMs).figures;
   }
 }

@@ -2,7 +2,7 @@
 
 import type { PastFigures, PastPeriods } from "../../../docker/index.js";
 import { type PastRange, usagePeriodMs } from "../../../model/index.js";
-import { keptMs, minuteRing, minutesKeptMs, monthRing, positionOf, type Slots } from "./rings.js";
+import { fileSlots, keptMs, minuteRing, minutesKeptMs, monthRing, positionOf, type Slots } from "./rings.js";
 import { type FigureOf, figuresOf, type Kind } from "./series.js";
 
 const stepsMs = [1, 2, 5, 10, 15, 30, 60, 120, 180, 240, 360, 720, 1440].map((minutes) => minutes * 60_000);
@@ -67,6 +67,11 @@ export function figuresIn<K extends Kind>(
   const MeasuredSeconds = ticks.map((count) => (count * usagePeriodMs) / 1000);
   const figures = { ...columns(sums, true), Peaks: columns(peaks, false), MeasuredSeconds };
   return { figures: figures as unknown as PastFigures<FigureOf<K>>, hasGap };
+}
+
+/** How many of a file's first slots `figuresIn` needs. */
+export function slotsFor({ Times: [first = Infinity] }: PastPeriods, nowMs: number): number {
+  return first * 1000 >= minutesSinceMs(nowMs) ? minuteRing.slots : fileSlots;
 }
 
 /** Drops the digits that a 32-bit float does not have. */
