@@ -575,6 +575,24 @@ export interface Operations {
   };
   /** Downloads a volume's database dump from the backup target. The response is a progress stream. */
   "POST /backups/{id}/dump": { query: SnapshotChoice; answer: Bytes };
+  /** Lists the files in a volume's backup. The response is a progress stream, whose bytes are a line of JSON for each. */
+  "GET /backups/{id}/files": {
+    query: SnapshotChoice & {
+      /** A path from the root of the volume. */
+      path?: string;
+      /** What to list of a directory: `none`, `children` (the default) or `all`. */
+      depth?: string;
+    };
+    answer: Bytes;
+  };
+  /** Downloads a file from a volume's backup, or a directory as a tar archive. The response is a progress stream. */
+  "POST /backups/{id}/download": {
+    query: SnapshotChoice & {
+      /** A path from the root of the volume. */
+      path?: string;
+    };
+    answer: Bytes;
+  };
   /** Lists the retained backup generations, which never expire. The response is a progress stream. */
   "GET /kept-backups": {
     query: {

@@ -8,6 +8,7 @@ import {
   type DrainPlan,
   type DrainStatus,
   type Explanation,
+  type FoundFile,
   type KeptGeneration,
   type LostVolume,
   type OverviewChange,
@@ -23,6 +24,7 @@ import {
   type SiteHistory,
   type SiteLog,
   type SiteRoute,
+  type SnapshotInfo,
   type SnapshotList,
   type SystemStatus,
   type TaskOutput,
@@ -42,9 +44,11 @@ import {
   type BackupSnapshot,
   type BackupTarget,
   type Execs,
+  type FileRequest,
   type ImageIntake,
   type ImagePresence,
   type LentLogin,
+  type ListingDepth,
   type LogPart,
   type LogSelector,
   type NetworkAttacher,
@@ -270,6 +274,10 @@ interface KeptBackups {
 
 /** The work begins when the events are read, and ends with the signal. */
 export interface BackupRestores {
+  readonly files: {
+    list(request: FileRequest, depth: ListingDepth, signal: AbortSignal): AsyncIterable<ArchiveEvent<FoundFile>>;
+    download(request: FileRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotInfo>>;
+  };
   /** `id`: a volume's name, or `stateId`. */
   snapshots(id: string, signal: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>>;
   plan(request: SnapshotRestoreRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>>;

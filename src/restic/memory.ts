@@ -8,9 +8,11 @@ import {
   type CreatedRepository,
   type DraftPass,
   isVolumeRepository,
+  type ListCall,
   type Restic,
   type ResticCall,
   type SavedDraft,
+  type SavedFile,
   type SnapshotFacts,
 } from "../model/index.js";
 import { placeOf, ResticFailure } from "./failures.js";
@@ -34,6 +36,8 @@ interface Storage {
   snapshotCount: number;
 }
 
+/** A saved folder appears as one file of this name, which has the folder's bytes. */
+const fileName = "content";
 const noFolders: MemoryFolders = { read: () => new Uint8Array(), write: () => {} };
 
 export class MemoryRestic implements Restic {
@@ -120,6 +124,19 @@ export class MemoryRestic implements Restic {
 
   async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     yield contentOf(await this.#open("readStream", repository, signal), repository, snapshotId);
+  }
+
+  async *listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile> {
+    const { length } = contentOf(await this.#open("listFiles", repository, call.signal), repository, snapshotId);
+    const common = { uid: 0, gid: 0, modifiedMs: 0 };
+    if (path === "") yield { ...common, path, type: "directory", bytes: 0, mode: 0o755 };
+    if (path === "" || path === fileName) yield { ...common, path: fileName, type: "file", bytes: length, mode: 0o644 };
+  }
+
+  async *readFile(repository: Repository, id: string, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const content = contentOf(await this.#open("readFile", repository, signal), repository, id);
+    if (path !== fileName) throw new SwarmError("NotFound", `only the file ${fileName} can be read from memory`);
+    yield content;
   }
 
   async forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void> {

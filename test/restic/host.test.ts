@@ -16,8 +16,10 @@ import {
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { extractContent } from "../../src/cli/commands/compose/cp-archive.js";
 import type { Repository } from "../../src/gen/skep/v1/transfer.js";
 import { managerRepository, nodeRepository, type SnapshotFacts } from "../../src/model/index.js";
 import { HostRestic } from "../../src/restic/host/index.js";
@@ -83,6 +85,29 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     expect(list("b")).toBe(list("a"));
     expect(statSync(join(folder, "b/tree/holes")).blocks).toBeLessThan(100);
     expect(await restic.snapshots(volume, signal)).toContainEqual({ ...facts, id, bytes });
+  });
+
+  test("lists and reads single paths, whatever their names", async () => {
+    const top = "-a:[b]* ü";
+    sh(
+      `mkdir -p "c/tree/${top}/.hidden/empty" "c/tree/${top}2" got; cd "c/tree/${top}"; echo x >.hidden/f; ln -s /etc link`,
+    );
+    const { id } = await restic.saveFolder(node, join(folder, "c/tree"), facts, call);
+    const list = async (path: string, recurses = false) => {
+      const lines: string[] = [];
+      for await (const file of restic.listFiles(volume, id, path, { signal, recurses }))
+        lines.push(`${file.type} ${file.path.replace(top, "TOP")}`);
+      return lines.join(", ");
+    };
+    expect(await list("")).toBe("directory , directory TOP, directory TOP2");
+    expect(await list(top, true)).toBe(
+      "directory TOP, directory TOP/.hidden, directory TOP/.hidden/empty, file TOP/.hidden/f, symlink TOP/link",
+    );
+    expect(await list(`${top}/link/passwd`)).toBe("");
+    expect(String(await buffer(restic.readFile(volume, id, `${top}/.hidden/f`, signal)))).toBe("x\n");
+    await extractContent(Readable.from(restic.readFile(volume, id, "", signal)), join(folder, "got"), () => {});
+    const tree = (root: string): string => sh(`cd ${root}; find . -mindepth 1 -printf '%p %y %m %l\\n' | sort`);
+    expect(tree("got")).toBe(tree("c/tree"));
   });
 
   test("opens only one repository with a node's password, and adds that password once", async () => {

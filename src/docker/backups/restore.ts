@@ -1,6 +1,6 @@
 // The results of the routes that read the backup target. They come in the frames of docker/volumes/archive.ts.
 
-import type { BackupSnapshot } from "../../model/index.js";
+import type { BackupSnapshot, SavedFile } from "../../model/index.js";
 import type { VolumeNode } from "../volumes/volume.js";
 
 export interface SnapshotInfo {
@@ -21,6 +21,24 @@ export interface SnapshotList {
   readonly Snapshots: readonly SnapshotInfo[];
   /** The id of the snapshot that a restore takes by default. */
   readonly Latest?: string;
+}
+
+export interface SavedFileInfo {
+  /** From the root of the volume, which is "". */
+  readonly Path: string;
+  /** `file`, `directory`, `symlink` or `other`. */
+  readonly Type: string;
+  readonly Size: number;
+  /** The permission bits. */
+  readonly Mode: number;
+  readonly UID: number;
+  readonly GID: number;
+  readonly ModifiedAt: string;
+}
+
+export interface FoundFile {
+  readonly Snapshot: SnapshotInfo;
+  readonly File: SavedFileInfo;
 }
 
 /** Snapshots that never expire, because the volume is gone or has other data now. */
@@ -87,4 +105,9 @@ export function encodeSnapshot(snapshot: BackupSnapshot): SnapshotInfo {
     Hostname: snapshot.hostname,
     Unconfirmed: snapshot.isUnconfirmed,
   };
+}
+
+export function encodeSavedFile({ path, type, bytes, mode, uid, gid, modifiedMs }: SavedFile): SavedFileInfo {
+  const ModifiedAt = new Date(modifiedMs).toISOString();
+  return { Path: path, Type: type, Size: bytes, Mode: mode, UID: uid, GID: gid, ModifiedAt };
 }

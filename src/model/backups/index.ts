@@ -1,6 +1,7 @@
 // Scheduled backups. Start at layout.ts; manager/backups starts the runs.
 
 export * from "./choice.js";
+export * from "./files.js";
 export * from "./layout.js";
 export * from "./pipefail.js";
 export * from "./recovery-key.js";

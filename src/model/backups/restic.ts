@@ -6,6 +6,7 @@
 import type { Repository, SavedTree, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import { isBindFolder } from "../volumes/data.js";
 import { folderKey } from "../volumes/folders.js";
+import type { SavedFile } from "./files.js";
 import type { BackupTarget } from "./target.js";
 
 /** The first release with `--stdin-from-command`, and with exit codes that tell failures apart. */
@@ -56,6 +57,13 @@ export interface Restic {
   restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void>;
   /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
   readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Yields a path of a saved folder first, and then what it contains. Yields nothing if the snapshot lacks it. */
+  listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile>;
+  /**
+   * A saved file's bytes, or a tar archive of what a directory contains, below the directory's name. Downloads only
+   * their own data, and throws at the end unless they were complete.
+   */
+  readFile(repository: Repository, snapshotId: string, path: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Fails while a snapshot is being saved. */
   forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void>;
   /** Frees the space of forgotten snapshots and of drafts. No snapshot can be saved meanwhile. */
@@ -72,6 +80,11 @@ export interface ResticCall {
   readonly signal: AbortSignal;
   /** `totalBytes` is 0 for a stream. */
   readonly onProgress?: ((progress: { doneBytes: number; totalBytes: number }) => void) | undefined;
+}
+
+export interface ListCall {
+  readonly signal: AbortSignal;
+  readonly recurses: boolean;
 }
 
 export interface SaveCall extends ResticCall {

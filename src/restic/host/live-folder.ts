@@ -1,7 +1,6 @@
 // Shows restic a folder that containers write to. They control its links, and may change them while restic reads.
 
-/** The top folder of each snapshot of a volume. */
-export const treeName = "tree";
+import { treeName } from "../files.js";
 
 /** /sys exists also on a full disk, and has no volume below it. An older kernel would follow links in the mount. */
 const mount = `mount -n -t tmpfs -o size=4k skep /sys

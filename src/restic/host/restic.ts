@@ -14,16 +14,19 @@ import {
   type CreatedRepository,
   type DraftPass,
   isVolumeRepository,
+  type ListCall,
   nodeRepository,
   type Restic,
   type ResticCall,
   type RestoreCall,
   type SaveCall,
   type SavedDraft,
+  type SavedFile,
   type SnapshotFacts,
   stateRepositoryName,
 } from "../../model/index.js";
 import { hasFailedWith, ResticFailure } from "../failures.js";
+import { parseSavedFile, snapshotPathOf, treeName } from "../files.js";
 import {
   countOf,
   draftTag,
@@ -38,7 +41,7 @@ import {
 import { type Patience, usualPatience } from "../watchdog.js";
 import { requireMounted } from "./folder-target.js";
 import { restoreHoles } from "./holes.js";
-import { treeName, withLiveFolder } from "./live-folder.js";
+import { withLiveFolder } from "./live-folder.js";
 import { type Invocation, runRestic, sourceCommand } from "./process.js";
 import { findRestic, requireSsh, usualFolders } from "./program.js";
 import { Scratch, type ScratchPlace } from "./scratch.js";
@@ -187,6 +190,22 @@ export class HostRestic implements Restic {
 
   async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     yield* this.#run({ repository, args: ["dump", checkedId(snapshotId), `/${streamName}`], isReadOnly: true, signal });
+  }
+
+  async *listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile> {
+    const flags = ["--json", ...(call.recurses ? ["--recursive"] : [])];
+    const args = ["ls", ...flags, checkedId(snapshotId), snapshotPathOf(path)];
+    for await (const message of this.#messages({ repository, args, isReadOnly: true, signal: call.signal })) {
+      const file = parseSavedFile(message, path);
+      if (file) yield file;
+    }
+  }
+
+  /** `ID:PARENT` makes the names in an archive start at the directory, instead of at the snapshot's root. */
+  readFile(repository: Repository, snapshotId: string, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const whole = snapshotPathOf(path);
+    const args = ["dump", `${checkedId(snapshotId)}:${dirname(whole)}`, `/${basename(whole)}`];
+    return this.#run({ repository, args, isReadOnly: true, signal });
   }
 
   /** Lists the snapshots afterwards, because restic's exit code does not tell of a refused deletion. */

@@ -142,7 +142,7 @@ const withoutRow: Readonly<Record<string, string>> = {
   "changes nothing":
     "ls, ps, inspect, history, logs, stats, plan, explain, info, status, version, audit, doctor, whoami, bash, fish, zsh, " +
     "compose events, compose export, compose images, compose port, compose volumes, " +
-    "port-forward, config, stack services, backup kept, backup snapshots, system backup, volume backup, notify test",
+    "port-forward, config, stack services, backup files, backup kept, backup snapshots, system backup, volume backup, notify test",
   "sends the requests of other commands": "top, ui, compose run, compose wait",
   "changes the swarm, its nodes or its backups, which no deploy writes":
     "daemon, access create, access revoke, access update, backup forget, backup init, backup off, backup run, " +

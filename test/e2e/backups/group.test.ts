@@ -49,6 +49,9 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
     const ofGroup = (await listed()).flatMap((row) => (row.startsWith("@") ? [] : row.replace(/^[^,]*,/, "")));
     expect([...new Set(ofGroup)]).toEqual([expect.stringMatching(/^h1,ok,none,/)]);
 
+    await skep(`backup files -q /srv/app/uploads / -o ${host.folder}/got`);
+    expect(await sh(`cat ${host.folder}/got/f`)).toBe("saved\n");
+
     await skep("service scale shop_db=0 shop_app=0");
     await until("the volume is gone", () => host.engine.http.ok("DELETE", "/volumes/shop_rows"));
     await sh("rm -r /srv/app /srv/shop");

@@ -9,6 +9,7 @@ import {
   isVolumeName,
   parseCopyName,
   type SnapshotRestoreRequest,
+  savedPathOf,
   stateId,
 } from "../../../model/index.js";
 import { archiveAnswer, encodeArchiveResult } from "../../archive-answer.js";
@@ -28,6 +29,8 @@ export const backupRestoreRoutes: readonly Route[] = [
   streamAtLeader("POST", "/skep/v1/backups/{id}/plan", ["plan", "volume", "admin"], plan),
   streamAtLeader("POST", "/skep/v1/backups/{id}/restore", ["restore", "volume", "admin"], restore),
   streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "admin"], dump),
+  streamAtLeader("GET", "/skep/v1/backups/{id}/files", ["read", "volume", "admin"], files),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/download", ["reveal", "volume", "admin"], download),
   streamAtLeader("GET", "/skep/v1/lost-volumes", ["read", "volume", "admin"], lostVolumes),
   streamAtLeader("GET", "/skep/v1/kept-backups", ["read", "volume", "admin"], kept),
   streamAtLeader("POST", "/skep/v1/backups/{id}/forget", ["remove", "backups", "admin"], forget),
@@ -57,6 +60,22 @@ function dump(call: LeaderCall): ApiResponse {
     call,
     leaderPart(call, "recovery").dump(checkedId(id), decodeSnapshotChoice(query), request.closed()),
   );
+}
+
+function files(call: LeaderCall): ApiResponse {
+  const depth = call.query.get("depth") || "children";
+  if (depth !== "none" && depth !== "children" && depth !== "all") throw invalid("depth must be none, children or all");
+  const request = decodeFileRequest(call);
+  return archiveAnswer(call, leaderPart(call, "recovery").files.list(request, depth, call.request.closed()));
+}
+
+function download(call: LeaderCall): ApiResponse {
+  const request = decodeFileRequest(call);
+  return archiveAnswer(call, leaderPart(call, "recovery").files.download(request, call.request.closed()));
+}
+
+function decodeFileRequest({ id, query }: LeaderCall) {
+  return { volume: checkedId(id), choice: decodeSnapshotChoice(query), path: savedPathOf(query.get("path")) };
 }
 
 function lostVolumes(call: LeaderCall): ApiResponse {

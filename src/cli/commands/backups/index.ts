@@ -2,6 +2,7 @@
 
 import type { Noun } from "../../command.js";
 import { backupComparison } from "./comparison.js";
+import { files } from "./files.js";
 import { init, off } from "./init.js";
 import { forget, kept } from "./kept.js";
 import { ls } from "./ls.js";
@@ -14,5 +15,5 @@ export const backup: Noun = {
   name: "backup",
   about: "Manage scheduled backups of volumes and the swarm state",
   details: backupComparison,
-  verbs: [forget, init, kept, ls, off, restore, run, snapshots, update],
+  verbs: [files, forget, init, kept, ls, off, restore, run, snapshots, update],
 };

@@ -1,5 +1,6 @@
 // Sends a request that reads the backup target, and follows its progress.
 
+import { invariant } from "../../../base/index.js";
 import { type Query, segment } from "../../client.js";
 import type { CommandContext } from "../../command.js";
 import { needsNewerManagers } from "../../errors.js";
@@ -13,21 +14,40 @@ export interface TargetRequest {
   readonly path: string;
   readonly query?: Query;
   readonly quiet: boolean;
+  readonly signal?: AbortSignal;
 }
 
-/** The bytes of a dump go to standard output. */
-export async function askTarget<Result>(request: TargetRequest, { client, io }: CommandContext): Promise<Result> {
-  const { command, method, path, query = {}, quiet } = request;
-  const { body } = await client.stream(path, { query }, method).catch(needsNewerManagers(command));
-  const frames = followArchive<Result>(body, { io, quiet });
-  for (;;) {
-    const next = await frames.next();
-    if (next.done) return next.value;
-    io.stdout.write(next.value);
-    await io.stdout.drained?.();
+/** The bytes of a dump or a file go to standard output. */
+export async function askTarget<Result>(request: TargetRequest, context: CommandContext): Promise<Result> {
+  const { stdout } = context.io;
+  const { bytes, result } = streamFromTarget<Result>(request, context);
+  for await (const chunk of bytes) {
+    stdout.write(chunk);
+    await stdout.drained?.();
   }
+  return result();
 }
 
-export function backupPath(id: string, action: "snapshots" | "plan" | "restore" | "dump" | "forget"): string {
+/** `bytes` throws unless the answer was complete. The result is known after them. */
+export function streamFromTarget<Result>(
+  { command, method, path, query = {}, quiet, signal }: TargetRequest,
+  { client, io }: CommandContext,
+): { readonly bytes: AsyncIterable<Uint8Array>; readonly result: () => Result } {
+  let end: { readonly result: Result } | undefined;
+  async function* read(): AsyncIterable<Uint8Array> {
+    const options = { query, ...(signal && { signal }) };
+    const { body } = await client.stream(path, options, method).catch(needsNewerManagers(command));
+    end = { result: yield* followArchive<Result>(body, { io, quiet }) };
+  }
+  const result = (): Result => {
+    invariant(end, "the bytes are read before the result");
+    return end.result;
+  };
+  return { bytes: read(), result };
+}
+
+type Action = "snapshots" | "plan" | "restore" | "dump" | "files" | "download" | "forget";
+
+export function backupPath(id: string, action: Action): string {
   return `/skep/v1/backups/${segment(dataIdOf(id))}/${action}`;
 }

@@ -1,5 +1,5 @@
-// Streams a local tree into a tar archive, and back. A container chooses the names in its archive, so nothing may land
-// outside the destination.
+// Streams a local tree into a tar archive, and back. A container or a snapshot chooses the names in its archive, so nothing
+// may land outside the destination.
 import { randomUUID } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { chmod, link, lstat, lutimes, mkdir, readdir, readlink, rename, rm, symlink } from "node:fs/promises";
@@ -53,8 +53,19 @@ function addFile(pack: tar.Pack, path: string, header: tar.Headers & { readonly 
 }
 
 /** The archive's first entry becomes `root`. Devices and pipes go to `onSkip`. */
-export async function extractTree(archive: Readable, root: string, onSkip: (name: string) => void): Promise<void> {
-  const tree = new TreeWriter(resolve(root), onSkip);
+export function extractTree(archive: Readable, root: string, onSkip: (name: string) => void): Promise<void> {
+  return extractWith(new TreeWriter(resolve(root), onSkip), archive);
+}
+
+/**
+ * Fills the empty directory `root`. The archive has no entry for that directory, but all its names start with one name
+ * for it. It fails if two names would be one file here, as on a file system that ignores case.
+ */
+export function extractContent(archive: Readable, root: string, onSkip: (name: string) => void): Promise<void> {
+  return extractWith(new TreeWriter(resolve(root), onSkip, true), archive);
+}
+
+async function extractWith(tree: TreeWriter, archive: Readable): Promise<void> {
   const extract = tar.extract();
   let writing = Promise.resolve();
   let content: PassThrough | undefined;
@@ -83,20 +94,25 @@ class TreeWriter {
   readonly #onSkip: (name: string) => void;
   /** Real directories, which no later entry can replace. Only those that are new have a header. */
   readonly #directories = new Map<string, tar.Headers | undefined>();
+  readonly #isContent: boolean;
   #top: string | undefined;
 
-  constructor(root: string, onSkip: (name: string) => void) {
+  constructor(root: string, onSkip: (name: string) => void, isContent = false) {
     this.#root = root;
     this.#onSkip = onSkip;
+    this.#isContent = isContent;
+    if (isContent) this.#directories.set(root, undefined);
   }
 
   async add(header: tar.Headers, content: Readable): Promise<void> {
     const { name, type, size } = header;
+    if (this.#isContent) this.#top ??= posix.dirname(posix.resolve("/", name));
     const path = this.#top === undefined ? this.#root : this.#pathOf(name);
     this.#top ??= posix.resolve("/", name);
     if (type !== "file" && size !== 0) throw new Error(`the archive's entry ${name} has an invalid size`);
     if (!["file", "directory", "symlink", "link"].includes(type ?? "")) return this.#onSkip(name);
     const existing = await lstat(path).catch(() => undefined);
+    if (existing && this.#isContent) throw new Error(`two names in the archive are both ${name} on this machine`);
     const fits = type === "directory" ? existing?.isDirectory() : existing?.isFile() || existing?.isSymbolicLink();
     if (existing && !fits) throw new Error(`cannot overwrite ${path} with a ${type}`);
     if (type !== "directory") return this.#replace(path, header, content);

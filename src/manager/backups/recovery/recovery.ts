@@ -45,6 +45,7 @@ import {
 } from "../../volumes/transfer/index.js";
 import { type CheckoutModules, CheckoutRecovery } from "./checkouts.js";
 import { unmetConstraints } from "./constraints.js";
+import { SnapshotFiles } from "./files.js";
 import { laterJobWarnings } from "./later-jobs.js";
 import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.js";
 import { type Loss, lossOf, lossSince } from "./loss.js";
@@ -77,6 +78,7 @@ interface Plan {
 }
 
 export class Recovery {
+  readonly files: SnapshotFiles;
   readonly #modules: RecoveryModules;
   readonly #checkouts: CheckoutRecovery;
   /** The snapshots of the last plan, by volume. */
@@ -84,6 +86,11 @@ export class Recovery {
 
   constructor(modules: RecoveryModules) {
     this.#modules = modules;
+    this.files = new SnapshotFiles({
+      archives: modules.archives,
+      snapshotOf: async (id, choice, signal) => this.#choose(id, await this.#snapshotsOf(id, signal), choice),
+      open: (id) => this.#open(id),
+    });
     this.#checkouts = new CheckoutRecovery(modules, {
       snapshotOf: async (id, choice, signal) => this.#choose(id, await this.#snapshotsOf(id, signal), choice),
       repositoryOf: (id) => {

@@ -1,0 +1,131 @@
+// `backup files`: what the leader allows, and what a download may do to the user's disk.
+
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import fc from "fast-check";
+import tar from "tar-stream";
+import { describe, expect, test } from "vitest";
+import { frameOf } from "../../../src/base/index.js";
+import { runCli } from "../../../src/cli/index.js";
+import { archiveFrames } from "../../../src/docker/index.js";
+import { savedPathOf } from "../../../src/model/index.js";
+import { parseSavedFile } from "../../../src/restic/files.js";
+import { SeededRandom } from "../../../src/sim/index.js";
+import { startSwarm } from "../../scenarios/previews/support.js";
+import { newFolder, writeTree } from "../../support/project-files.js";
+import { freshSeed } from "../../support/seeds.js";
+import { commandLineOf } from "../support/cluster.js";
+import { answer, daemon, fakeIo } from "../support/io.js";
+
+test("only an admin reads a snapshot's files, and each download is audited", async () => {
+  const { cluster, ok, skep, deployed, deployer } = await startSwarm({ hosts: 1, hasData: true });
+  await deployed("shop", "services: {db: {image: db, volumes: [data:/data]}}\nvolumes: {data: {}}");
+  await ok("backup init /mnt/backups");
+  await ok("backup run -q shop_data");
+  const folder = newFolder();
+  expect((await ok("backup files shop_data")).out).toMatch(/^TYPE .*PATH\nfile +644 +0:0 .* content\n$/);
+  expect((await ok(`backup files -q shop_data /content -o ${folder}`)).out).toBe(`${folder}/content\n`);
+  expect((await ok("audit --filter action=reveal --format {{.Name}}")).out).toContain("shop_data");
+  const ci = await deployer("ci", ["shop"]);
+  for (const [run, line, text] of [
+    [ci.skep, "shop_data", "permission denied"],
+    [ci.skep, `shop_data content -o ${folder}/new`, "permission denied"],
+    [commandLineOf(cluster, { lacks: /files$/ }), "shop_data", "backup files needs a newer Skep"],
+    [skep, "shop_data data/content", 'has no "data/content": give a path from the root of the volume'],
+    [skep, "shop_data a/../../b", 'without ".."'],
+    [skep, "shop_data --at 9d", "the oldest snapshot"],
+    [skep, "@state", "invalid volume name"],
+    [skep, "shop_data -o .", "--output requires the PATH"],
+    [skep, `shop_data content -o ${folder}`, "content already exists"],
+    [skep, `shop_data content -o ${folder}/none/`, "no such file or directory"],
+  ] as const)
+    expect(await run(`backup files ${line}`), line).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
+  expect(readdirSync(folder)).toEqual(["content"]);
+});
+
+test("no path of a user or of restic leaves the volume", () => {
+  const path = fc.array(fc.constantFrom("/", "..", ".", "a", "tree", "\0", " ")).map((parts) => parts.join(""));
+  const isInside = (text: string, other: unknown): void => {
+    const outcome = (): string => {
+      try {
+        return `/${savedPathOf(text)}/`;
+      } catch (error) {
+        return String(error).replace(/.*invalid path.*/s, "refused");
+      }
+    };
+    expect(outcome()).toMatch(/^(refused|\/\/|(\/(?!\.\.?\/)[^/\0]+)+\/)$/);
+    const file = parseSavedFile({ path: `/tree/${text}`, type: other, mtime: other, mode: other }, "a");
+    expect(file?.path ?? "a").toMatch(/^a(\/|$)/);
+    expect(new Date(file?.modifiedMs ?? 0).toISOString()).toBeTruthy();
+  };
+  fc.assert(fc.property(path, fc.jsonValue(), isInside), { numRuns: 300 });
+});
+
+describe("the download of a directory", () => {
+  const Snapshot = { ID: "ab".repeat(32), Time: "2026-01-02T00:00:00Z" };
+  const File = { Path: "a/t", Type: "directory", Mode: 0o750, ModifiedAt: Snapshot.Time };
+  const frame = (kind: keyof typeof archiveFrames, text: string | Buffer) =>
+    frameOf(archiveFrames[kind], Buffer.from(text));
+
+  async function download(headers: readonly tar.Headers[], output: string, end = frame("result", "{}")) {
+    const pack = tar.pack();
+    for (const header of headers) pack.entry({ ...header }, header.type === "file" ? "new" : "");
+    pack.finalize();
+    const archive = frame("bytes", await buffer(pack));
+    async function* body(isListing: boolean) {
+      yield* isListing ? [frame("result", JSON.stringify({ Snapshot, File }))] : [archive, end];
+    }
+    const io = fakeIo({
+      transport: daemon((_, path) => ({ ...answer(200, {}), body: body(path.includes("/files")) })),
+    });
+    return { exit: await runCli(["backup", "files", "-q", "data", "a/t", "-o", output], io), err: io.err() };
+  }
+
+  const files = [
+    { name: "t/sub", type: "directory", mode: 0o500 },
+    { name: "t/sub/f", type: "file", mode: 0o4755 },
+  ] as const;
+
+  test("has the saved modes without setuid", async () => {
+    const folder = newFolder();
+    expect(await download(files, folder)).toEqual({ exit: 0, err: "" });
+    expect(["t", "t/sub/f"].map((name) => statSync(join(folder, name)).mode & 0o7777)).toEqual([0o750, 0o755]);
+  });
+
+  test.each([
+    ["fails after its last byte", files, frame("failure", "the repository is damaged"), "is damaged"],
+    ["loses its connection", files, new Uint8Array(), "the connection was lost"],
+    ["has one name twice", [...files, files[1]], undefined, "two names in the archive are both t/sub/f"],
+  ])("that %s leaves nothing", async (_, headers, end, text) => {
+    const folder = newFolder();
+    expect(await download(headers, folder, end)).toEqual({ exit: 1, err: expect.stringContaining(text) });
+    expect(readdirSync(folder)).toEqual([]);
+  });
+
+  test("changes nothing outside its destination, whatever its names and links", async () => {
+    const random = new SeededRandom(freshSeed(1));
+    const one = <T>(items: readonly T[]): T => random.pick(items) as T;
+    const base = writeTree(newFolder(), { "outside/a": "old" });
+    const outside = join(base, "outside");
+    const names = ["t", "t/a", "t/a", "t/b", "t/a/a", "t/b/a", "t/../outside/a", "../outside", "..", outside];
+    const entry = () => ({
+      name: one(names),
+      linkname: one([...names, `${outside}/a`]),
+      type: one(["file", "directory", "symlink", "link", "fifo"] as const),
+    });
+    const state = () => [
+      readdirSync(base).filter((name) => !/^\d+$/.test(name)),
+      [outside, join(outside, "a")].map((path) => statSync(path).ctimeMs),
+      readFileSync(join(outside, "a"), "utf8"),
+    ];
+    const before = state();
+    const exits = new Set<number>();
+    for (let round = 0; round < 100; round++) {
+      const headers = [entry(), entry(), entry()].slice(round % 3);
+      exits.add((await download(headers, join(base, String(round)))).exit);
+      expect(state(), JSON.stringify(headers)).toEqual(before);
+    }
+    expect([...exits].sort()).toEqual([0, 1]);
+  });
+});
