@@ -184,6 +184,14 @@ describe("backup restore", () => {
     expect(w.cluster.running("db")).toEqual(before);
   });
 
+  test("puts a new volume where a task can start, although paused nodes are emptier", async () => {
+    const w = await start();
+    for (const { name } of w.cluster.members.filter((each) => each !== w.home))
+      await w.skep(`node update --availability pause ${name}`);
+    expect(await w.skep("backup restore data --as drill")).toMatchObject({ exit: 0 });
+    expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:drill`]);
+  });
+
   test("brings back a volume that the swarm no longer knows", async () => {
     const w = await start();
     await w.cluster.do(w.cluster.user.remove("db"));

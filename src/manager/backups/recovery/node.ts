@@ -2,6 +2,7 @@
 
 import { listSome, SwarmError } from "../../../base/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
+import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   type BackupSnapshot,
@@ -44,7 +45,10 @@ export function chooseNode(view: View, query: NodeQuery): Node {
   const reasons: string[] = [];
   const tied = nodeOfOtherMembers(view, group);
   const live = tied ? [tied] : [...(home ? [home] : []), ...rankedNodes(view, group)].filter((each) => !isDown(each));
-  for (const node of live.sort((a, b) => Number(mayLackRoom(a, query)) - Number(mayLackRoom(b, query)))) {
+  // Without users, no task rules a paused node out. But the first task that wants the data would wait there.
+  const isPaused = ({ spec }: Node) => group.users.length === 0 && spec?.availability === NodeAvailability.PAUSE;
+  const rankOf = (node: Node): number => 2 * Number(isPaused(node)) + Number(mayLackRoom(node, query));
+  for (const node of live.sort((a, b) => rankOf(a) - rankOf(b))) {
     const reason = nodeBlocker(view, group, node) ?? blockerForDownload(node, query) ?? crowding(node, query);
     if (reason === undefined) return node;
     reasons.push(`${nodeName(node)}: ${reason}`);
