@@ -28,6 +28,8 @@ export interface SiteWait {
   readonly withinMs?: number | undefined;
   /** The lines that `printEarlyUrls` has printed. */
   readonly printed?: ReadonlySet<string>;
+  /** The caller prints the lines of the sites that work. */
+  readonly holdsUrls?: boolean | undefined;
   readonly view: ProgressView;
   readonly io: Io;
   readonly signal: AbortSignal;
@@ -57,7 +59,7 @@ export async function waitForSites(wait: SiteWait): Promise<void> {
     ({ State, Fault }) => State !== "ready" && State !== "stopped" && Fault?.Kind !== "unconfirmed",
   );
   for (const line of routes.filter((each) => !broken.includes(each)).map(readyLine))
-    if (!wait.printed?.has(line)) view.note(line);
+    if (!wait.holdsUrls && !wait.printed?.has(line)) view.note(line);
   for (const line of routes.flatMap((route) => exceptionLine(route, routes))) io.stderr.write(`${line}\n`);
   if (broken.length === 0) return;
   const groups = [...groupBy(broken, ({ Fault }) => Fault?.Reason).values()];
@@ -83,7 +85,7 @@ export function printEarlyUrls({ State, Sites = [] }: Convergence, view: Progres
   }
 }
 
-function readyLine(route: SiteRoute): string {
+export function readyLine(route: SiteRoute): string {
   const { URL, RedirectTo, ServiceName, Nodes, Fault } = route;
   const line = RedirectTo ? `${URL} redirects to ${RedirectTo}` : `${URL} is served by ${ServiceName}`;
   if (Fault?.Kind !== "unconfirmed") return Fault ? faultLine(route) : line;

@@ -24,6 +24,8 @@ interface WaitOptions {
   readonly quiet: boolean;
   /** Absent: a rollback is no surprise. Otherwise its cause is printed. */
   readonly onRollback?: "explain" | "fail";
+  /** The caller prints the URLs of the service's sites. */
+  readonly holdsUrls?: boolean;
 }
 
 const backgroundNotice = "Operation continuing in background.";
@@ -39,7 +41,7 @@ const outageMaxMs = 30_000;
 
 /** Returns the exit code. @throws CliError when the service has failed or is stalled, or the daemon stays away */
 export async function waitOnService(
-  { id, name, quiet, onRollback }: WaitOptions,
+  { id, name, quiet, onRollback, holdsUrls }: WaitOptions,
   { client, io }: CommandContext,
 ): Promise<number> {
   const view = new ProgressView(quiet ? { ...io.stdout, write: () => undefined } : io.stdout);
@@ -74,7 +76,7 @@ export async function waitOnService(
     printHints(convergence, view, io);
     if (onRollback === undefined || !convergence.Update?.State?.startsWith("rollback")) {
       const poll = async () => [...(await retryDuringOutage(() => poller.poll(signal), io, signal)).values()];
-      await waitForSites({ convergences: [convergence], poll, view, io, signal });
+      await waitForSites({ convergences: [convergence], poll, holdsUrls, view, io, signal });
       return true;
     }
     await explainFailure(signal);

@@ -5,9 +5,11 @@ import { type Invocation, oneArgument, type Verb, verb } from "../../command.js"
 import { CliError } from "../../errors.js";
 import { toggle } from "../../flags/basic.js";
 import { quietProgress } from "../../flags/shared.js";
+import { warn } from "../../io.js";
 import { waitOnService } from "../../progress/wait.js";
 import { readContent } from "./content.js";
 import { fetchVersions } from "./history.js";
+import { watchSites } from "./site-watch.js";
 
 const flags = {
   detach: toggle("Exit immediately instead of waiting for the services to converge", { short: "d" }),
@@ -37,11 +39,12 @@ export function rotate(kind: PayloadKind): Verb {
       } = invocation;
       const body = { Data: await readContent(file, io) };
       const rotation = await client.post<Rotation>(`/skep/v1/${kind}s/${segment(name)}/rotate`, { body });
-      const failures = await waitForServices(kind, rotation, invocation);
-      if (failures.length === 0) return;
-      throw new CliError(
-        `${failures.join("\n")}\nUse \`skep ${kind} rollback ${name}\` to restore the previous version.`,
-      );
+      const advice = [
+        ...(kind === "secret" ? [passwordAdvice] : []),
+        `Use \`skep ${kind} rollback ${name}\` to restore the previous version.`,
+      ];
+      const failures = await waitForServices(kind, rotation, invocation, advice);
+      if (failures.length > 0) throw new CliError([...failures, ...advice].join("\n"));
     },
   });
 }
@@ -62,11 +65,16 @@ export function rollback(kind: PayloadKind): Verb {
   });
 }
 
-/** Returns a line for each service that did not reach the version. */
+const passwordAdvice =
+  "If the secret is a database's password, the database still has the old one: " +
+  'see "Change a database password" in docs/guides/secrets.md.';
+
+/** Returns a line for each service that did not reach the version. A site that fails later gets only a warning. */
 async function waitForServices(
   kind: PayloadKind,
   rotation: Rotation,
   invocation: Invocation<typeof flags>,
+  advice: readonly string[] = [],
 ): Promise<readonly string[]> {
   const {
     flags: { detach = false, quiet = false },
@@ -91,7 +99,7 @@ async function waitForServices(
           : `updating ${Name} to version ${rotation.Number}`,
       );
       if (Job) continue;
-      await waitOnService({ id: ID, name: Name, quiet }, invocation).catch((error: unknown) => {
+      await waitOnService({ id: ID, name: Name, quiet, holdsUrls: true }, invocation).catch((error: unknown) => {
         if (!(error instanceof CliError)) throw error;
         failures.push(`${Name}: ${error.message}`);
       });
@@ -104,5 +112,12 @@ async function waitForServices(
   const behind = old.flatMap((version) =>
     version.Services.map((user) => `${user}: rolled back to version ${version.Number}`),
   );
-  return [...failures, ...behind];
+  const unfinished = [...failures, ...behind];
+  const updated = new Set(rotation.Services.flatMap(({ ID, Job }) => (Job ? [] : ID)));
+  if (unfinished.length > 0 || updated.size === 0) return unfinished;
+  await watchSites(updated, { print, advice }, invocation).catch((error: unknown) => {
+    if (!(error instanceof CliError)) throw error;
+    warn([`cannot check the sites: ${error.message}`], io);
+  });
+  return [];
 }
