@@ -54,6 +54,11 @@ export function otherManagers(meta: unknown, host: string): readonly string[] {
   return hosts.includes(host) ? hosts.filter((each) => each !== host) : [];
 }
 
+/** Whether a context's meta.json is that of a credential. */
+export function isCredentialContext(meta: unknown): boolean {
+  return isRecord(meta) && isRecord(meta["Metadata"]) && Array.isArray(meta["Metadata"][managersField]);
+}
+
 function isTcpHost(value: unknown): value is string {
   return typeof value === "string" && value.startsWith("tcp://");
 }

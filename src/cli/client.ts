@@ -1,6 +1,6 @@
 // Calls the daemon: the handshake, Docker's paths, and errors. Each command has one instance.
 import { compareVersions, errorMessageIn, readAll } from "../base/index.js";
-import { CliError, DaemonError, isNotFound } from "./errors.js";
+import { CliError, ConnectionError, DaemonError, isNotFound } from "./errors.js";
 import { apiVersionMax, cannotConnect } from "./host.js";
 import { type Address, type HttpResponse, type Io } from "./io.js";
 
@@ -10,6 +10,8 @@ export interface ClientOptions {
   readonly host: string;
   /** The kind of daemon, for the same error. Skep by default. */
   readonly daemon?: "Docker" | "Skep";
+  /** A further line for that error. */
+  readonly connectHint?: string;
   /** Parameters for each request that may write. */
   readonly writeQuery?: Query;
 }
@@ -168,7 +170,10 @@ export class Client {
       });
     } catch (error) {
       if (options.signal?.aborted === true) throw options.signal.reason;
-      throw cannotConnect(this.options.host, error, this.options.daemon);
+      const { host, daemon, connectHint } = this.options;
+      const failure = cannotConnect(host, error, daemon);
+      const isUnanswered = connectHint && path === "/_ping" && failure instanceof ConnectionError;
+      throw isUnanswered ? new ConnectionError(`${failure.message}\n${connectHint}`, 1, error) : failure;
     }
   }
 }

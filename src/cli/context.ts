@@ -1,13 +1,13 @@
 // Chooses the daemon for a command, also from Docker's contexts. It only reads the files that `docker context` writes.
 
 import { createHash } from "node:crypto";
-import { decodeLeniently, isRecord, messageOf, tryParseJson } from "../base/index.js";
-import { otherManagers, readAccessVariable } from "./access.js";
+import { decodeLeniently, isRecord, messageOf, splitHostPort, tryParseJson } from "../base/index.js";
+import { isCredentialContext, otherManagers, readAccessVariable } from "./access.js";
 import { Client } from "./client.js";
 import { CliError, ConnectionError, ignoreCliError } from "./errors.js";
 import { failingOver } from "./fail-over.js";
 import { defaultHost, namedHost, parseHost, skepSocket } from "./host.js";
-import type { Io, TlsFiles } from "./io.js";
+import type { Address, Io, TlsFiles } from "./io.js";
 import { hasNoSwarm, readSavedHost, savedHostClient } from "./saved-host.js";
 import { fileErrorText, readTextFile } from "./text-file.js";
 import { type TlsFlags, tlsFiles } from "./tls.js";
@@ -22,6 +22,8 @@ interface Endpoint {
   readonly tls: TlsFiles | undefined;
   /** The managers that are asked when `host` does not answer. */
   readonly others?: readonly string[];
+  /** It is from `skep access create`. */
+  readonly isCredential?: boolean;
 }
 
 /** Whether a command falls back to the saved host, and what takes precedence: Skep, or also a Docker swarm. */
@@ -30,7 +32,7 @@ type SavedHostUse = "never" | "unless Skep" | "unless any swarm";
 /**
  * Chooses the daemon to talk to. The order is Docker's: `--context` or `-H`, SKEP_ACCESS, SKEP_HOST, DOCKER_HOST,
  * DOCKER_CONTEXT, the current context, then this machine's daemon. But a machine that has a daemon keeps using it,
- * whichever context is current. The saved host comes last.
+ * whichever context is current. The saved host comes last. With a credential, SKEP_HOST only adds an address.
  */
 export async function chooseClient(
   flags: HostFlags,
@@ -90,17 +92,35 @@ function accessClient(value: string, io: Io): Client {
       hosts: [host = "", ...others],
       texts,
     } = readAccessVariable(value);
-    return clientOf({ host, others, tls: { verify: true, texts } }, io);
+    return clientOf({ host, others, tls: { verify: true, texts }, isCredential: true }, io);
   } catch (error) {
     return failingClient(error, io);
   }
 }
 
-function clientOf({ host, tls, others = [] }: Endpoint, io: Io): Client {
+function clientOf({ host, tls, others = [], isCredential }: Endpoint, io: Io): Client {
   const address = parseHost(host, tls);
-  if (others.length === 0) return new Client({ host, address }, io);
-  const transport = failingOver([address, ...others.map((other) => parseHost(other, tls))], io.transport);
-  return new Client({ host: [host, ...others].join(", "), address }, { ...io, transport });
+  const moved = isCredential ? movedManager(address, io.env) : undefined;
+  const addresses = [...(moved ? [moved.address] : []), address, ...others.map((other) => parseHost(other, tls))];
+  const transport = addresses.length > 1 ? failingOver(addresses, io.transport) : io.transport;
+  const hosts = [...(moved ? [moved.host] : []), host, ...others].join(", ");
+  const hint = isCredential && !moved ? { connectHint: movedHint } : {};
+  return new Client({ host: hosts, address, ...hint }, { ...io, transport });
+}
+
+const movedHint = "If the managers have moved, set SKEP_HOST=tcp://ADDRESS to use this credential with a new address.";
+
+/**
+ * The address in SKEP_HOST, which a credential tries before its own. Only a manager of the credential's swarm passes the
+ * TLS handshake, so a variable that is meant for another daemon changes nothing.
+ */
+function movedManager(own: Address, env: Io["env"]): { readonly host: string; readonly address: Address } | undefined {
+  const host = env["SKEP_HOST"] ?? "";
+  if (own.kind !== "tcp" || !host.startsWith("tcp://")) return undefined;
+  if (!own.tls?.verify || (own.tls.texts ?? own.tls.ca) === undefined) return undefined;
+  const named = splitHostPort(host.slice("tcp://".length).replace(/\/$/, ""), own.port);
+  if (!named?.host || !named.port) return undefined;
+  return { host, address: { kind: "tcp", ...named, tls: { ...own.tls, acceptsAnyManager: true } } };
 }
 
 export function dockerConfigFolder(env: Io["env"]): string {
@@ -135,7 +155,7 @@ export async function readContext(name: string, io: Io): Promise<Endpoint> {
   }
   const verify = field(endpoint, "SkipTLSVerify") !== true;
   const tls = verify && Object.keys(files).length === 0 ? undefined : { verify, ...files };
-  return { host, tls, others: otherManagers(meta, host) };
+  return { host, tls, others: otherManagers(meta, host), isCredential: isCredentialContext(meta) };
 }
 
 function field(value: unknown, name: string): unknown {

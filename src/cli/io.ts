@@ -58,6 +58,8 @@ export interface TlsFiles {
   readonly key?: string;
   /** The contents, in place of the files. */
   readonly texts?: PemTexts;
+  /** Accepts each manager that a credential's CA has signed, whichever names its certificate has. */
+  readonly acceptsAnyManager?: boolean;
 }
 
 export type PemTexts = Readonly<Record<"ca" | "cert" | "key", string>>;

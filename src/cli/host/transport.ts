@@ -1,7 +1,9 @@
 // HTTP to a daemon over a unix socket, TCP or ssh, with Node's own client.
+
 import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
 import { request as tlsRequest } from "node:https";
 import { pipeline, Readable } from "node:stream";
+import type { PeerCertificate } from "node:tls";
 import { decodeLeniently, decodePemWith } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../io.js";
@@ -41,7 +43,14 @@ async function connectionOptions(address: Direct): Promise<RequestOptions> {
     host: address.host,
     port: address.port,
     ...(address.tls === undefined ? {} : await tlsOptions(address.tls)),
+    ...(address.tls?.acceptsAnyManager && { checkServerIdentity: requireManager }),
   };
+}
+
+/** Node has verified the chain and its purpose, so a credential's own certificate does not get here. */
+function requireManager(host: string, { subject, issuer }: PeerCertificate): Error | undefined {
+  const isManager = subject.CN === "skep-manager" && issuer.CN === "skep-access-ca";
+  return isManager ? undefined : new Error(`${host} is not a manager of the credential's swarm`);
 }
 
 async function tlsOptions({ verify, ca, cert, key, texts }: TlsFiles): Promise<Record<string, unknown>> {

@@ -4,7 +4,8 @@ import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
-import { Agent, request } from "node:https";
+import { Agent, createServer as createTlsServer, request } from "node:https";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect } from "node:tls";
@@ -31,8 +32,9 @@ beforeEach(async () => {
 afterEach(() => nodes.close());
 
 /** Runs a command at a node's socket, or with a value of SKEP_ACCESS. */
-async function skep(at: TestNode | string, line: string) {
-  const env = typeof at === "string" ? { SKEP_ACCESS: at } : { SKEP_HOST: `unix://${at.folder}/api.sock` };
+async function skep(at: TestNode | string, line: string, host = "") {
+  const env =
+    typeof at === "string" ? { SKEP_ACCESS: at, SKEP_HOST: host } : { SKEP_HOST: `unix://${at.folder}/api.sock` };
   const io = fakeIo({ env: { ...env, SKEP_ALLOW_ENGINE: "" }, transport: httpTransport(), nowMs: Date.now() });
   const exit = await runCli(line.split(" "), { ...io, exists, openFile, createSecretFile, writeSecretFile });
   return { exit, out: io.out(), err: io.err() };
@@ -128,6 +130,29 @@ describe("access create", () => {
     ] as const)
       expect((await skep(first, `access create --env ${line}`)).err, line).toContain(sentence);
     expect(viewOf(first)?.table("credential").size).toBe(1);
+  });
+
+  test("works at a new address in SKEP_HOST, where it accepts only a manager of its swarm", async () => {
+    const { variable, ca, cert, key } = await credential("--role viewer --address 127.0.0.1:1 skep-manager");
+    const whoami = (host: string) => skep(variable, "access whoami", host);
+    expect((await whoami("")).err).toContain("set SKEP_HOST=tcp://ADDRESS");
+    // The manager's certificate lacks this spelling of its address, as it lacks a public address behind NAT.
+    const { port } = splitAddress(first.addr);
+    expect(await whoami(`tcp://[::ffff:127.0.0.1]:${port}`)).toMatchObject({ exit: 0, err: "" });
+
+    const other = await nodes.start();
+    await other.init();
+    const own = await skep(other, "access create --env --role admin ci");
+    const requests: unknown[] = [];
+    const client = createTlsServer({ ca, cert, key }, ({ url }, response) => response.end(String(requests.push(url))));
+    await once(client.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void client.close());
+    for (const address of [other.addr, `127.0.0.1:${(client.address() as AddressInfo).port}`])
+      expect((await whoami(`tcp://${address}`)).exit).toBe(1);
+    expect(requests).toEqual([]);
+    // A variable that names another daemon leaves a working credential as it was.
+    expect((await skep(own.out, "access create --env --role viewer b", `tcp://${first.addr}`)).exit).toBe(0);
+    expect([first, other].map((each) => viewOf(each)?.table("credential").size)).toEqual([1, 2]);
   });
 
   test("bounds the addresses of all credentials", async () => {
