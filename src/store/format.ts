@@ -35,6 +35,7 @@ export const additions = {
   "cluster.rootCa.rotation": 2,
   "cluster.moveIn": 3,
   "cluster.accessCa": 3,
+  "credential.creators": 10,
   "cluster.isDrill": 5,
   "cluster.backups": 4,
   "cluster.backups.verify": 5,

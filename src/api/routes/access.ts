@@ -9,8 +9,8 @@ import {
   timeText,
 } from "../../docker/index.js";
 import type { Credential, Rights } from "../../gen/skep/v1/access.js";
-import { credentialValidDefaultMs, roleName, roleNamed } from "../../model/index.js";
-import { authOf } from "../audit/record.js";
+import { creatorsOf, credentialValidDefaultMs, roleName, roleNamed } from "../../model/index.js";
+import { authOf, userOf } from "../audit/record.js";
 import type { Call, LeaderCall } from "../call.js";
 import { readBody } from "../decode/body.js";
 import { type ApiResponse, done, jsonText } from "../http.js";
@@ -54,12 +54,15 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const expiresIn = body.optionalDuration("ExpiresIn");
   const managers = managerAddresses(call);
   const addresses = parseAddresses(body.texts("Addresses"), splitHostPort(managers[0] ?? "", 0)?.port ?? 0);
+  const { caller } = request;
+  const own = control.view.table("credential").get((caller.kind === "remote" && caller.credentialId) || "");
   const { credential, certificate, authority } = await control.credentials.create(request.id, {
     name: body.text("Name"),
     rights: { role, stacks: [...new Set(body.texts("Stacks"))], grants: [...new Set(body.texts("Grants"))] },
     validMs: expiresIn === undefined ? credentialValidDefaultMs : millis(expiresIn),
     publicKey: body.text("PublicKey"),
     serverNames: addresses.map(({ host }) => host),
+    creators: creatorsOf(userOf(caller), own?.creators),
   });
   const hosts = addresses.length > 0 ? addresses.map(({ host, port }) => joinAddress(host, port)) : managers;
   const created: CreatedCredential = {
@@ -107,12 +110,13 @@ function parseAddresses(texts: readonly string[], defaultPort: number): readonly
   });
 }
 
-function encode({ id, name, meta, rights, expiresAt }: Credential, nowMs: number): AccessCredential {
+function encode({ id, name, meta, rights, expiresAt, creators }: Credential, nowMs: number): AccessCredential {
   return {
     ID: id,
     Name: name,
     ...encodeRights(rights),
     CreatedAt: timeText(meta?.createdAt),
+    ...(creators.length > 0 && { CreatedBy: creators }),
     ExpiresAt: timeText(expiresAt),
     Expired: nowMs >= millis(expiresAt),
   };

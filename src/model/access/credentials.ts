@@ -14,6 +14,8 @@ export interface CredentialRequest {
   readonly publicKey: string;
   /** The names and addresses under which the client reaches managers, beyond their own. */
   readonly serverNames: readonly string[];
+  /** From `creatorsOf`. Absent: unknown. */
+  readonly creators?: readonly string[];
 }
 
 export interface AccessPki {
@@ -37,6 +39,9 @@ const credentialValidMaxMs = 3_650 * 24 * 3_600_000;
 /** @limit Access: stacks of one credential */
 const credentialStacksMax = 100;
 
+/** @limit Access: creators that a credential records: the earliest, and the last */
+const creatorsMax = 16;
+
 const credentialName = /^[a-zA-Z0-9][\w.@-]{0,62}$/;
 const stackName = /^[a-zA-Z0-9](?:[\w.-]{0,62}|[\w-]{0,60}-\*)$/;
 const hostName = /^(?=.{1,253}$)\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$/;
@@ -49,6 +54,11 @@ export function validateCredential({ name, rights, validMs, serverNames }: Crede
   validateRights(rights);
   const wrong = serverNames.find((each) => !isServerName(each));
   if (wrong !== undefined) throw invalid(`${goQuote(wrong)} is not a host name or an IP address`);
+}
+
+/** The creators of a credential that `user` makes. The list outlives the credentials in it, so none hides another. */
+export function creatorsOf(user: string, usersCreators: readonly string[] = []): readonly string[] {
+  return [...usersCreators.filter((each) => each !== user).slice(0, creatorsMax - 1), user];
 }
 
 /** Whether a certificate can hold the text as the name of its server. */

@@ -90,6 +90,17 @@ onRealHosts("a viewer", () => {
     expect(`${stdout}${stderr}`).not.toMatch(planted);
   });
 
+  test("reaches a manager that its credential does not name, and its revocation, unlike a deployer's, names no secret", async () => {
+    const manager = hosts.host(1);
+    const moved = await createCredential(manager, "moved", ["--role", "viewer", "--address", "127.0.0.1:1"]);
+    const env = { SKEP_HOST: `tcp://${manager.address}:2377` };
+    expect((await moved.skep(["service", "ls"], { env })).stdout).toContain("web");
+    await createCredential(manager, "shop", ["--role", "deployer", "--stack", "shop"]);
+    const { stderr } = await manager.skep(["access", "revoke", "moved", "shop"]);
+    expect(stderr).toMatch(/^shop could have read .*\n +secret key +skep secret rotate key FILE\n/);
+    expect(stderr).not.toMatch(planted);
+  });
+
   test("sees the names of variables and the kind of an error, and gets no join token", async () => {
     const format = "{{json .Spec.TaskTemplate.ContainerSpec.Env}}";
     const { stdout } = await viewer.docker(["service", "inspect", "web", "--format", format]);

@@ -31,6 +31,7 @@ function listing(nowMs: number): Listing<AccessCredential> {
       Stacks: "STACKS",
       Grants: "GRANTS",
       CreatedAt: "CREATED",
+      CreatedBy: "CREATED BY",
       Expires: "EXPIRES",
       ExpiresAt: "EXPIRES AT",
     },
@@ -43,6 +44,7 @@ function listing(nowMs: number): Listing<AccessCredential> {
       Stacks: () => stacksText(each),
       Grants: () => each.Grants.join(", "),
       CreatedAt: () => `${humanDuration(nowMs - parseTimeMs(each.CreatedAt))} ago`,
+      CreatedBy: () => each.CreatedBy?.at(-1) ?? "",
       Expires: () =>
         each.Expired ? "expired" : `in ${humanDuration(parseTimeMs(each.ExpiresAt) - nowMs).toLowerCase()}`,
       ExpiresAt: () => each.ExpiresAt,

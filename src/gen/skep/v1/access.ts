@@ -50,6 +50,8 @@ export interface Credential {
   readonly keyHash: string;
   /** The names and addresses under which the client reaches managers. Each manager's certificate holds them. */
   readonly serverNames: readonly string[];
+  /** Who created it, as the audit trail names them. The creators of a creator's credential come first. Empty: unknown. */
+  readonly creators: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -131,6 +133,7 @@ function createBaseCredential(): Credential {
     expiresAt: undefined,
     keyHash: "",
     serverNames: [],
+    creators: [],
   };
 }
 
@@ -156,6 +159,9 @@ export const Credential = {
     }
     for (const v of message.serverNames) {
       writer.uint32(58).string(v!);
+    }
+    for (const v of message.creators) {
+      writer.uint32(66).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -217,6 +223,13 @@ export const Credential = {
 
           message.serverNames.push(reader.string());
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.creators.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -243,6 +256,7 @@ export const Credential = {
       : undefined;
     message.keyHash = object.keyHash ?? "";
     message.serverNames = object.serverNames?.map((e) => e) || [];
+    message.creators = object.creators?.map((e) => e) || [];
     return message;
   },
 };

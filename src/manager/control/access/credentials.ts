@@ -88,7 +88,8 @@ export class Credentials {
   }
 
   /** Replaces an expired credential with the same name. */
-  #insert(tx: Transaction, { name, rights, validMs, serverNames }: CredentialRequest, keyHash: string): string {
+  #insert(tx: Transaction, request: CredentialRequest, keyHash: string): string {
+    const { name, rights, validMs, serverNames, creators = [] } = request;
     const { clock, random } = this.#modules;
     const before = named(tx, name);
     if (before && millis(before.expiresAt) > clock.now())
@@ -109,7 +110,16 @@ export class Credentials {
       );
     const id = newId(random);
     const expiresAt = wallTime(clock.now() + validMs);
-    tx.put("credential", { id, meta: undefined, name, rights, expiresAt, keyHash, serverNames: [...serverNames] });
+    tx.put("credential", {
+      id,
+      meta: undefined,
+      name,
+      rights,
+      expiresAt,
+      keyHash,
+      serverNames: [...serverNames],
+      creators: [...creators],
+    });
     return id;
   }
 }
