@@ -58,6 +58,24 @@ describe(...needs(["chromium"], "the website"), () => {
     expect(errors).toEqual([]);
   });
 
+  test.each([
+    ["413 payload too large", "troubleshooting.html#a-site-returns-an-http-error"],
+    ["504 gateway timeout", "troubleshooting.html#a-site-returns-an-http-error"],
+    ["413", "troubleshooting.html#a-site-returns-an-http-error"],
+    ["504", "troubleshooting.html#a-site-returns-an-http-error"],
+    ["run a service on a specific node", "scaling.html#run-a-service-on-a-specific-node"],
+    ["set the timezone in a container", "services.html#set-the-time-zone-of-a-container"],
+    ["time zone", "services.html#set-the-time-zone-of-a-container"],
+  ])("answers %j within three results", async (question, section) => {
+    const { page } = await newPage(browser);
+    await page.goto(site, { waitUntil: "networkidle" });
+    await page.getByRole("button", { name: "Search" }).click();
+    await page.locator("#localsearch-input").fill(question);
+    const links = () =>
+      page.locator(".VPLocalSearchBox .result").evaluateAll((all) => all.map((each) => each.getAttribute("href")));
+    await expect.poll(async () => (await links()).slice(0, 3)).toContain(`/skep/docs/guides/${section}`);
+  });
+
   test("fits a phone, shows Go templates as written, and has the files that pages link to", async () => {
     const { page, errors } = await newPage(browser, { viewport: { width: 390, height: 844 } });
     await page.goto(`${site}docs/guides/monitoring.html`, { waitUntil: "networkidle" });

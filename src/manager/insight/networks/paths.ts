@@ -25,7 +25,7 @@ const withinMs = 3_000;
 const namesMax = 5;
 const allowFallback =
   "'skep swarm update --traffic-encryption auto' lets nodes that never had a tunnel send their traffic unencrypted";
-const guide = "docs/guides/networks.md#workers-behind-nat";
+const guide = "docs/reference/networking.md#workers-behind-nat";
 
 export async function listPaths(view: View, calls: NodeCaller, node: Node): Promise<readonly NodePath[]> {
   const answer = await calls.call(node, { $case: "listPaths", value: {} }, { withinMs });
