@@ -14,9 +14,10 @@ import { parseArgs } from "node:util";
 import { BackupSwarm } from "../test/e2e/support/backup-swarm.js";
 import type { Target } from "../test/e2e/support/bucket.js";
 import { busybox, realHosts } from "../test/e2e/support/index.js";
-import { besideOption, type Version, versionsOf } from "./support/beside.js";
+import { besideOption, versionsOf } from "./support/beside.js";
 import { median } from "./support/cluster.js";
 import { align } from "./support/report.js";
+import type { Version } from "./support/side.js";
 
 const { values: flags } = parseArgs({
   options: {

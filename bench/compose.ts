@@ -9,11 +9,12 @@ import { Project } from "../test/e2e/support/builds.js";
 import { skepNode } from "../test/e2e/support/daemon.js";
 import { busybox, eventually, type Host, realHosts, startHosts } from "../test/e2e/support/index.js";
 import { programPath } from "../test/support/programs.js";
-import { besideOption, type Version, versionsOf } from "./support/beside.js";
+import { besideOption, versionsOf } from "./support/beside.js";
 import { median } from "./support/cluster.js";
 import { image, plainFile, shopFile } from "./support/compose-files.js";
 import { align, type Measured, note } from "./support/report.js";
 import { countRoundTrips } from "./support/round-trips.js";
+import type { Version } from "./support/side.js";
 
 const { values: flags } = parseArgs({
   options: {

@@ -22,9 +22,10 @@ import {
   startHosts,
 } from "../test/e2e/support/index.js";
 import { join as joinSwarm } from "../test/e2e/support/swarm.js";
-import { besideOption, type Version, versionsOf } from "./support/beside.js";
+import { besideOption, versionsOf } from "./support/beside.js";
 import { useOf } from "./support/process-use.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
+import type { Version } from "./support/side.js";
 
 const { values: flags } = parseArgs({
   options: {

@@ -11,8 +11,9 @@ import { parseArgs } from "node:util";
 import { DataSwarm } from "../test/e2e/support/data-swarm.js";
 import { busybox, eventually } from "../test/e2e/support/index.js";
 import { serviceContainers } from "../test/e2e/support/swarm.js";
-import { besideOption, type Version, versionsOf } from "./support/beside.js";
+import { besideOption, versionsOf } from "./support/beside.js";
 import { type Bars, type Measured, missed, note, table } from "./support/report.js";
+import type { Version } from "./support/side.js";
 import { startSsh } from "./support/ssh.js";
 
 const { values: flags } = parseArgs({

@@ -8,12 +8,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { eventually, type Host, type Hosts, startHosts } from "../test/e2e/support/index.js";
 import { nameServerPid } from "../test/e2e/support/names/index.js";
-import { besideOption, type Version, versionsOf } from "./support/beside.js";
+import { besideOption, versionsOf } from "./support/beside.js";
 import { BenchCluster, median } from "./support/cluster.js";
 import { type Figure, figureRow, isMissed } from "./support/network/figure.js";
 import { treeMemory } from "./support/process-tree.js";
 import { align } from "./support/report.js";
-import { docker, type Side, skep } from "./support/side.js";
+import { docker, type Side, skep, type Version } from "./support/side.js";
 
 const { values: flags, positionals } = parseArgs({
   options: { rounds: { type: "string", default: "5" }, alone: { type: "boolean", default: false }, ...besideOption },

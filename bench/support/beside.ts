@@ -3,16 +3,10 @@
 import { skepProgram } from "../../test/e2e/support/daemon.js";
 import { releasedProgram } from "../../test/e2e/support/release.js";
 import { type Bars, type Measured, table } from "./report.js";
+import type { Version } from "./side.js";
 
 /** The flag, for the options of `parseArgs`. */
 export const besideOption = { beside: { type: "string" } } as const;
-
-export interface Version {
-  /** The name of its side in the results. */
-  readonly name: string;
-  /** Node, its flags and bin/skep.js. */
-  readonly program: readonly string[];
-}
 
 /** The checkout, named "skep", and then the commit, which is built on first use. */
 export function versionsOf(beside: string | undefined): readonly Version[] {

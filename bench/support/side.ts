@@ -3,7 +3,14 @@
 
 import { rmSync } from "node:fs";
 import type { DockerHttp, Host } from "../../test/e2e/support/index.js";
-import type { Version } from "./beside.js";
+
+/** A build of Skep that is measured. */
+export interface Version {
+  /** The name of its side in the results. */
+  readonly name: string;
+  /** Node, its flags and bin/skep.js. */
+  readonly program: readonly string[];
+}
 
 export interface Side {
   readonly name: string;

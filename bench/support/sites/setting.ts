@@ -9,7 +9,7 @@ import type { Host, Hosts, Image } from "../../../test/e2e/support/index.js";
 import { Visitor } from "../../../test/e2e/support/site-traffic/index.js";
 import { nginxImage, traefikImage } from "../../../test/e2e/support/stand-ins.js";
 import { programPath } from "../../../test/support/programs.js";
-import type { Version } from "../beside.js";
+import type { Version } from "../side.js";
 
 export const siteName = "app.sites.test";
 export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443, floors: 6443, direct: 7443 };
