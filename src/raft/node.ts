@@ -3,6 +3,17 @@
 // A single voter gathers proposals during a write, and puts them into the next one (group commit). With other members,
 // proposals enter the log at once. So a majority of followers need not wait for the disk of a slow leader, and the next
 // write takes what gathered in the log.
+//
+// - An input changes only the core, and schedules a *turn*. The turn does the resulting work, so inputs are batched.
+// - An error of the disk, the core or the state machine ends the member for good, and the `onFatal` listeners learn of
+//   it.
+// - A leader whose process has stalled must not answer reads from its state until a majority confirms it. Writes go on.
+//
+// For example, the leader's virtual machine is paused for a minute, and the others elect a successor:
+//
+// 1. The process resumes, and its first input is a read. Its core still believes that it leads.
+// 2. `leadingTerm` sees how late the ticker is, and asks the followers for a confirmation. It returns undefined.
+// 3. Their responses have a later term, so the member becomes a follower. It has served no outdated read.
 
 import { asError, invariant, messageOf } from "../base/index.js";
 import type { Message } from "../gen/skep/raft/v1/messages.js";
@@ -232,6 +243,7 @@ export class RaftMember implements RaftNode {
     this.#scheduleTurnNow();
   }
 
+  /** Replays the committed entries from the disk, and yields between batches. */
   async #applyLoaded(core: RaftCore): Promise<void> {
     for (let ready = core.ready(); ready; ready = core.ready()) {
       this.#apply(core, ready.committed);
@@ -272,19 +284,28 @@ export class RaftMember implements RaftNode {
     this.#failOnError(() => this.#handleReady(core, core.ready()));
   }
 
+  /**
+   * Does the core's work, and wakes those who wait for a read or a change of leadership. Work may cause more, so
+   * another turn follows.
+   */
   #handleReady(core: RaftCore, ready: Ready | undefined): void {
-    if (ready) this.#outgoing.send(ready.send);
-    if (ready?.persist) this.#persisting = this.#persist(core, ready.persist, ready.sendAfterPersist);
-    else if (ready) this.#outgoing.send(ready.sendAfterPersist);
-    if (ready?.install) this.#persisting = this.#install(core, ready.install);
-    if (ready) this.#apply(core, ready.committed);
-    if (ready?.probe !== undefined) this.#outgoing.probe(ready.probe);
+    if (ready) this.#carryOut(core, ready);
     this.#parts.reads.answered(ready?.reads ?? []);
     this.#parts.reads.release(core.applied);
     this.#parts.leadershipTracker.observe(core);
     if (core.role !== "leader") this.#parts.exchange.stopSending();
     this.#parts.snapshotter.maybeSnapshot();
     if (ready) this.#scheduleTurn();
+  }
+
+  /** Sends first, so that the followers write while this member does. */
+  #carryOut(core: RaftCore, { send, persist, sendAfterPersist, install, committed, probe }: Ready): void {
+    this.#outgoing.send(send);
+    if (persist) this.#persisting = this.#persist(core, persist, sendAfterPersist);
+    else this.#outgoing.send(sendAfterPersist);
+    if (install) this.#persisting = this.#install(core, install);
+    this.#apply(core, committed);
+    if (probe !== undefined) this.#outgoing.probe(probe);
   }
 
   /** Never rejects: a failure ends the member. */

@@ -2,6 +2,22 @@
 // (`Ready`). This file has the core's inputs and outputs. roles.ts has terms, roles and elections, leader.ts the work
 // of a leader, follower.ts that of a follower, and conf.ts the changes of the membership. References (§) are to the
 // Raft paper, "thesis" is Ongaro's.
+//
+// The caller feeds in ticks, messages and proposals, takes the resulting work from `ready`, and reports with `advance`
+// what it has done. The core relies on these rules:
+//
+// - One write is in progress at a time. What arrives meanwhile goes into the next one.
+// - `send` may leave at once. `sendAfterPersist` holds promises, such as votes, and leaves only after that write (S8).
+// - While a snapshot is being installed, nothing is written or applied.
+// - A change of the membership takes effect when it is applied, not when it is appended.
+//
+// For example, a proposal on the leader of three members:
+//
+// 1. `propose` appends the entry in memory.
+// 2. `ready` returns it in `persist`, and the appends for both followers in `send`. All three write at the same time.
+// 3. `advance("persisted")` counts the leader's own copy, and `step` takes a follower's acknowledgement. That is a
+//    majority.
+// 4. `ready` returns the entry in `committed`. The caller applies it, and reports that with `advance("applied")`.
 
 import { invariant, type Random } from "../../base/index.js";
 import type { Message } from "../../gen/skep/raft/v1/messages.js";
@@ -170,6 +186,7 @@ export class RaftCore {
     const { body, from, to, term } = message;
     invariant(to === this.#options.id, "a message for this member", { to });
     if (!body || from === to || this.#roles.shouldIgnore(message)) return;
+    // This comes before the terms are compared, because a committed entry is committed in every term.
     if (this.#snapshotInstall.isIdle) this.#roles.learnCommit(from, body);
     if (term > this.#state.term && !this.#roles.handleHigherTerm(message, body)) return;
     if (term < this.#state.term) return this.#roles.rejectLowerTerm(message, body);
@@ -272,7 +289,9 @@ export class RaftCore {
     const persist = this.#snapshotInstall.isRunning ? undefined : this.#takePersist();
     const { applyBytesMax, applyEntriesMax } = this.#options;
     const committed = this.#snapshotInstall.isRunning ? [] : this.#log.takeToApply(applyBytesMax, applyEntriesMax);
-    const sendAfterPersist = !this.#persistTracker.isRunning || persist ? this.#outbox.takeAfterPersist() : [];
+    // During an earlier write they stay in the outbox, because that write may hold what they promise.
+    const isEarlierWriteRunning = this.#persistTracker.isRunning && !persist;
+    const sendAfterPersist = isEarlierWriteRunning ? [] : this.#outbox.takeAfterPersist();
     const send = this.#outbox.take();
     const reads = this.#reads.splice(0);
     const probe = this.#roles.takeProbe();
@@ -281,6 +300,7 @@ export class RaftCore {
     return { persist, send, sendAfterPersist, committed, install, reads, probe };
   }
 
+  /** Takes the news that a part of a `Ready` is done. */
   advance(event: AdvanceEvent): void {
     switch (event.kind) {
       case "persisted":
@@ -333,6 +353,7 @@ export class RaftCore {
       case "voteAnswer":
         return kind === "candidate" ? this.#roles.countVote(from, body.value.isGranted) : undefined;
       case "preVoteAnswer": {
+        // A granted pre-vote has the term that was asked for, and a refusal has the term of its sender.
         const isCurrent = term === (body.value.isGranted ? this.#state.term + 1 : this.#state.term);
         return isCurrent && kind === "pre-candidate" ? this.#roles.countVote(from, body.value.isGranted) : undefined;
       }

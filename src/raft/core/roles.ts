@@ -1,5 +1,22 @@
 // The role of this member: its term, its vote, and the transitions between roles. It decides who campaigns
 // and who gets the vote. References (§) are to the Raft paper, "thesis" is Ongaro's.
+//
+// A member is a follower until its election timer expires. It then becomes a pre-candidate, with a majority of
+// pre-votes a candidate, and with a majority of votes the leader. A lost election or a later term makes it a follower
+// again.
+//
+// - A pre-vote changes no term, so a member that is cut off cannot depose a leader when it returns.
+// - A member that has heard from its leader recently refuses to vote for another, unless the leader is handing over.
+// - A candidate's own vote counts, and a vote is sent, only once it is on disk (S8).
+// - A leader steps down if it loses its quorum, and resigns if its disk hangs while others could lead.
+//
+// A crashed leader is replaced without waiting for the timer. For example, A leads B and C, and its process dies:
+//
+// 1. B's connection to A breaks. B probes A, and learns that the process is gone.
+// 2. B becomes a pre-candidate, and its requests name A as `gone`.
+// 3. C has heard from A a moment ago, and does not take B's word for it. It defers the request, and probes A itself.
+// 4. C's probe agrees, so C forgets A, grants the pre-vote, and does not campaign. Had it found A alive, it would have
+//    refused.
 
 import { invariant, type Random } from "../../base/index.js";
 import type { Message, Vote } from "../../gen/skep/raft/v1/messages.js";
@@ -190,6 +207,7 @@ export class Roles {
       else this.#rejectPreVotes([message]);
       return false;
     }
+    // These carry the term that the candidate would begin, which nobody has entered yet.
     if (body.$case === "preVote" || (body.$case === "preVoteAnswer" && body.value.isGranted)) return true;
     this.#enterTerm(message.term, isLeaderMessage(body) ? message.from : none);
     return true;
@@ -241,7 +259,8 @@ export class Roles {
   /** §5.2 and §5.4.1: one vote per term, for the first candidate whose log is at least as complete. */
   answerVote(from: number, request: Vote): void {
     const isFree = this.#state.vote === from || (this.#state.vote === none && this.leader === none);
-    const isGranted = isFree && !this.#hasEmptyState && compareLogs(lastLogPosition(request), this.#last.last) >= 0;
+    const isLogUpToDate = compareLogs(lastLogPosition(request), this.#last.last) >= 0;
+    const isGranted = isFree && isLogUpToDate && !this.#hasEmptyState;
     if (isGranted) {
       this.#state.voteFor(from);
       if (this.leader === none) this.becomeFollower(none);
@@ -287,6 +306,7 @@ export class Roles {
     if (this.#role.kind !== "follower" && this.#log.hasUnappliedChange) this.becomeFollower(none);
   }
 
+  /** Counts a vote or a pre-vote, and changes the role as soon as the result is certain. */
   countVote(from: number, isGranted: boolean): void {
     if (this.#role.kind !== "candidate" && this.#role.kind !== "pre-candidate") return;
     const { kind, ballot } = this.#role;
