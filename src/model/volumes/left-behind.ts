@@ -1,5 +1,20 @@
 // Finds the data that a change would take from its service. It compares a stack as a whole, so a service with a new
 // name is still that service. `./data` has another path in each checkout, and a deploy keeps the path with the data. Pure.
+//
+// For each volume or directory that a service writes before the change:
+//
+// 1. Its *successors* are the service of the same name, or else all new services.
+// 2. If a successor still mounts it, the only possible finding is a warning about a new target path.
+// 3. Otherwise a *swap* is sought: other data that takes its place. The kind of swap says how likely that is a mistake.
+// 4. `validate` decides. The same path in another checkout keeps the old directory, unless the new one has files.
+//    Written data is protected by a refusal in a stack's rollback, and in the swaps of `refusalOf`. Other cases get a
+//    warning, or nothing if no files are at stake.
+//
+// For example, `db` mounts `./data`, and was deployed from /srv/a. Now it is deployed from /srv/b:
+//
+// - /srv/b/data is missing or empty: the deploy goes on mounting /srv/a/data, and says so.
+// - /srv/b/data has files, and tasks have written /srv/a/data: the deploy is refused, because either could be meant.
+// - /srv/b/data has files, and nothing was written: the deploy switches silently, as for a directory of settings.
 
 import { shellQuote } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
@@ -106,9 +121,9 @@ export function validateLeftData(
       readerSwapOf(change, data, successors, facts);
     const covers = (spec: ServiceSpec) => dataUsesOf(spec).some(({ id }) => isWithin(data.id, id));
     const isSuccessor = successors.some((successor) => nameOf(successor) === data.service);
-    const isStillSeen = (
-      change.cause === "rollback" && isSuccessor ? successors : [...change.after, ...change.staying]
-    ).some(covers);
+    // In a rollback it does not help a service that another one still mounts its data.
+    const viewers = change.cause === "rollback" && isSuccessor ? successors : [...change.after, ...change.staying];
+    const isStillSeen = viewers.some(covers);
     if (swap === undefined && (isStillSeen || !data.writer)) return [];
     // Another service of the file goes on with the data, so the user has not lost sight of it.
     const isNamed = change.after.some((spec) => writtenDataOf(spec).some(({ id }) => id === data.id));
@@ -195,6 +210,9 @@ function readerSwapOf(
     .find(({ kind, to }) => kind === "checkout" && facts.contentOf(to) !== "files" && facts.isWritten(data.id));
 }
 
+/**
+ * Whether the data is the only copy of one slot in a stack. A removed service is assumed to have been such a writer.
+ */
 function writesAlone(writer: HeldData["writer"]): boolean {
   return (
     !writer ||
@@ -205,6 +223,12 @@ function writesAlone(writer: HeldData["writer"]): boolean {
   );
 }
 
+/**
+ * How two paths relate, given the part of each path that is the same in every checkout:
+ *
+ * - `checkout`: /srv/a/data and /srv/b/data, which both stand for `./data`.
+ * - `deeper`: `./data` has become `./data/db`, or `./data-shop` in the stack `shop`.
+ */
 function pathRelation(ends: ReadonlyMap<string, string>, stack: string, from: string, to: string) {
   if (!isBindFolder(from) || isWithin(from, to)) return undefined;
   const end = ends.get(to);
@@ -217,6 +241,7 @@ function pathRelation(ends: ReadonlyMap<string, string>, stack: string, from: st
   return isBelow || isWithin(to, from) ? "deeper" : undefined;
 }
 
+/** The finding for data that its service no longer mounts. Without a swap, nothing takes its place. */
 function validate(
   change: DataChange,
   data: HeldData,
@@ -237,7 +262,9 @@ function validate(
   }
   if (!mayHaveFiles || (to && facts.realPathOf(from) === facts.realPathOf(to))) return undefined;
   const isWritten = isTemplate || facts.isWritten(from);
-  if (!isWritten && (!to || next === "files" || !isBindFolder(from))) return undefined;
+  // Files that no task has written matter only if a directory gives way to something that may be empty.
+  const mayLoseFiles = !!to && next !== "files" && isBindFolder(from);
+  if (!isWritten && !mayLoseFiles) return undefined;
   const stays = change.after.some((spec) => nameOf(spec) === service);
   if (change.cause === "rollback" && isWritten && stays) {
     const instead = `${service === data.service ? "" : `${service} of `}release ${change.release} uses ${to ?? "the container's own files"}`;

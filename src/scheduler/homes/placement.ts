@@ -1,5 +1,24 @@
 // Decides where a task with local mounts goes: to the home of its data, to a node that it prefers, or anywhere.
 // Otherwise the task waits. Pure.
+//
+// The aim is that no task starts without its data unless a user has allowed that. The first rule that applies decides:
+//
+// 1. The task waits while a move of its data is switching nodes, and if its directory was converted to a volume.
+// 2. A global task keeps its node.
+// 3. It waits until the nodes have said where data without a certain home is, and until the homes have confirmed
+//    theirs.
+// 4. It goes to its home. If that node cannot take it, it waits. It leaves only under the policy `prefer`, or if the
+//    home is Down or removed and holds nothing but retained anonymous volumes. Even then it waits out a brief obstacle.
+// 5. It goes to the node that its slot requires, such as the one on which Docker ran it before a migration.
+// 6. After `volume forget`, it goes to a node without a stale copy, which it would take for its data.
+// 7. It prefers its slot's last node, and then a node that has a copy.
+// 8. It may go anywhere.
+//
+// directory-needs.ts adds the rules for bind mounts without a home, and can narrow any of these results.
+//
+// For example, the volume of `db` has its home on h1, which goes Down. Under `follow`, rule 4 keeps the new task
+// pending. Under `prefer`, the obstacle is noted in `inputs.blocker` and a later rule chooses a node. record.ts turns
+// that note into the row's warning.
 
 import { NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
@@ -77,8 +96,11 @@ function hasFailedToStart(task: Task | undefined): boolean {
 
 const anywhere: Choice = { kind: "anywhere" };
 
+/** One decision for one task. Its `#choose…` methods return undefined to leave the decision to the next rule. */
 class Decision {
+  /** The services, volumes and nodes whose change makes the scheduler decide again. */
   readonly watched: string[];
+  /** What the decision relied on, for the transaction that writes the placement. */
   readonly inputs: DecisionInputs;
   readonly directories: DirectoryNeeds;
   readonly #user: DataUser;
@@ -258,6 +280,7 @@ class Decision {
     return unasked.includes(home) && !hasChosenPrefer(this.#user.spec, this.#context.view.cluster);
   }
 
+  /** The home, if it can take the task, or else the obstacle. */
   #tryHome(row: Volume, forgotten: readonly Volume[]): NodeInfo | Blocker {
     const { nodes, group, view } = this.#context;
     const info = nodes.get(row.home);
@@ -275,7 +298,8 @@ class Decision {
     if (isResident) this.inputs.pausedHome = info.id;
     const isKept = this.#staysUntilMoved(row, info);
     if (isKept) this.inputs.keptHome = info.id;
-    const failed = failedFilter(this.#context, info, isKept ? ["ready", "constraint"] : isResident ? ["ready"] : []);
+    const waivedByPause = isResident ? (["ready"] as const) : [];
+    const failed = failedFilter(this.#context, info, isKept ? ["ready", "constraint"] : waivedByPause);
     return failed === undefined ? info : blockerAt(row, info, failed, group);
   }
 

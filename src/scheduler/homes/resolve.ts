@@ -1,5 +1,23 @@
 // Concludes from the nodes' answers where data is: its first home, its home after a restore or a rejoin, and its stale
 // copies. Pure.
+//
+// The row says which question is open:
+//
+// - No row: which node has the data? The slot's required node wins, and then its own node, if that uses the copy right
+//   now or is silent. Otherwise the copy that was written last wins. If there is none, the scheduler chooses.
+// - `isUnverified`: the row comes from a backup of the swarm, and the data may have moved since.
+// - No home: a user has forgotten the data, so the nodes are only asked which stale copies remain.
+// - A home: has its host rejoined under a new ID, or has a node responded that was silent when the home was chosen?
+//
+// A silent node may have the newest copy. It is awaited for up to 15 s, or 60 s after a restore, and then listed as
+// `unasked`. Unlike a volume, an existing directory gets a home only if `adoptsFolder` says so.
+//
+// For example, `db` is deployed while h2 is unreachable, and h1 has an old volume of that name:
+//
+// 1. After 15 s, h1 becomes the home. The row lists h2 as unasked, and warns of the guess.
+// 2. h2 returns with a copy that was written later.
+// 3. If no task is on h1 by then, h2 becomes the home, and h1's copy is examined. Otherwise h1 stays the home, and h2's
+//    copy is diverged.
 
 import { millis } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
@@ -107,6 +125,7 @@ function evidenceOf(view: View, { answers, nowMs }: HomeQuery): Evidence {
   return { ...answers, nodeCopies, silent, nowMs };
 }
 
+/** `isFinal`: false while the task should wait for silent nodes. */
 function resolution({ nodeCopies, silent }: Evidence, isFinal: boolean, next?: RowUpdate): HomeResolution {
   const isShared = nodeCopies.some(({ copy }) => copy.isShared || !isLocalVolume(copy.driver, copy.options));
   return {
@@ -124,7 +143,9 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   const isBriefWaitOver = waitedMs >= surveyTickMs || !silent.some(isResponsive);
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   const host = stateOf(task) === TaskState.RUNNING ? view.table("node").get(task.nodeId) : undefined;
-  if (isOnlyCopy && isBindFolder(id) && isBriefWaitOver && host && adoptsFolder(view, user, host, evidence.copies)) {
+  // A task that already runs on a directory can give it a home. A new task does so when it is placed (record.ts).
+  const mayAdopt = isOnlyCopy && isBindFolder(id) && isBriefWaitOver;
+  if (mayAdopt && host && adoptsFolder(view, user, host, evidence.copies)) {
     const row = withStale(view, newVolumeRow(view, user, { id, home: host, silent: [] }), nodeIdsOf(nodeCopies));
     return resolution(evidence, true, { row: withSplitCopies(view, row) });
   }
@@ -255,8 +276,10 @@ function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUp
   if (unasked.length === row.unasked.length || row.move !== undefined) return undefined;
   const late = nodeCopies.filter(({ node }) => row.unasked.includes(node.id));
   const next = withForeignCopies(view, withSilent(view, row, unasked), late);
+  // The newest of the late copies that the row did not know.
   const newcomer = lastWritten(late.filter(({ node }) => node.id !== row.home && !row.stale.includes(node.id)));
   const contenders = nodeCopies.filter(({ node }) => node.id === row.home || late.some((each) => each.node === node));
+  // Without the home's own response, nothing shows that another copy is newer.
   const best = copies.has(row.home) ? lastWritten(contenders, row.home) : undefined;
   if (best !== undefined && best.id !== row.home && !isUsedAtHome(view, row)) {
     // Tasks may have written the home's copy while the other node was away.

@@ -1,5 +1,22 @@
 // Asks each home whether it still has its data: before a task is placed there, when a task or a service comes or goes,
 // and once a minute. It also measures the older copies of data that is out of reach, or was given up.
+//
+// A row passes through `#due` (to be asked), `#open` (asked), `#answered` (to be written) and `#confirmed`. verify.ts
+// decides what a response means. This class decides when to ask, and whether a response still counts:
+//
+// - It counts only for the very row that was asked about. If the row has changed meanwhile, the node is asked again.
+// - It does not count if it was requested before a task first used the data, because the data did not have to exist
+//   then.
+// - A confirmation serves placements for 2 s. So does a timeout, because the node checks again before it starts the
+//   task, unless a first use has yet to reach the row.
+// - A move suspends the questions, except the one after a first use while the data is still being copied.
+//
+// For example, the first task of a new volume:
+//
+// 1. The scheduler writes a row that allows an empty start. The home is asked, perhaps by the audit.
+// 2. The task gets its container, so the engine has created the volume. `#used` notes that.
+// 3. The response to step 1 arrives, and says that there is no volume. It is dropped, and the home is asked again.
+// 4. The second response has the volume's mark. The row now requires it, so a later loss is noticed.
 
 import { groupBy, millis, type Timer, wallTime } from "../../base/index.js";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.js";
@@ -201,6 +218,10 @@ export class Verifier {
     this.#timer ??= this.#modules.clock.after(tickMs, () => this.#tick());
   }
 
+  /**
+   * Has the home asked after a task's first use of the data, and after a rejection, which may mean that the data is
+   * gone.
+   */
   #noteTask(task: Task, previous: Task | undefined): void {
     const hasNewContainer = !!task.status?.container?.containerId && !previous?.status?.container?.containerId;
     const isRejected = stateOf(task) === TaskState.REJECTED && previous?.status?.state !== TaskState.REJECTED;
@@ -211,7 +232,9 @@ export class Verifier {
       if (hasStarted && syncsOneFile(store, taskSpecOf(store, task), row.id)) this.#due.add(row.id);
       // The engine makes a volume with the container, but a bind folder only at its start.
       const isUsed = isBindFolder(row.id) ? hasStarted : hasNewContainer;
-      if (row.home !== task.nodeId || (isUsed ? row.copy && !mayStartEmpty(row) : !isRejected)) continue;
+      const isVerified = row.copy !== undefined && !mayStartEmpty(row);
+      const isNews = isUsed ? !isVerified : isRejected;
+      if (row.home !== task.nodeId || !isNews) continue;
       if (isUsed && mayStartEmpty(row)) this.#used.set(row.id, row.home);
       this.#confirmed.delete(row.id);
       this.#due.add(row.id);
@@ -252,6 +275,9 @@ export class Verifier {
       for (let at = 0; at < alike.length; at += batchMax) void this.#send(alike.slice(at, at + batchMax));
   }
 
+  /**
+   * The home, the nodes with an unexamined copy, and while the home is out of reach, those with an undated stale copy.
+   */
   #nodesToAsk(row: Volume): readonly string[] {
     if (row.move) return [row.home];
     const isDated = (id: string): boolean => row.staleWrites.some(({ nodeId }) => nodeId === id);
@@ -287,6 +313,10 @@ export class Verifier {
     this.#modules.onUpdate("");
   }
 
+  /**
+   * Stores one response. Silence changes nothing, and neither does a home whose engine keeps no volumes across
+   * restarts.
+   */
   #write(
     tx: Transaction,
     { row, nodeId, answer, wasUsed }: Answered,

@@ -1,4 +1,14 @@
 // The one validator of what a change does to data. Deploys, updates, rollbacks, runs, removals and plans ask it. Pure.
+//
+// A finding with `remedies` refuses the change, and one without is a warning. `validateDataChange` runs these checks:
+//
+// - Data that a service would lose sight of: `validateLeftData`, `readOnlyLeft`, `unnamedLeft` and `hiddenFiles`.
+// - Data that would get a second writer, or be split across nodes: `validateMountedData`, `secondWriters` and
+//   `splitTrees`.
+// - Data that may not be what the user expects: `firstUses`, `takeoverConflicts`, `olderImages` and `newFolders`.
+//
+// No check does I/O. `facts` notes each question that it cannot answer yet, and the caller asks the nodes and validates
+// again. A check should therefore ask all its questions in one pass, instead of stopping at the first answer.
 
 import { shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -56,6 +66,7 @@ export function validateDataChange(view: View, change: DataChange, facts: NodeFa
   const removed = added.length > 0 && cause !== "rollback" ? leftFoldersOf(view, stack, added.map(nameOf)) : [];
   const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);
   const kept = { ...change, before: before.map(withKept), after: after.map(withKept) };
+  const earlierKeptOf = (spec: ServiceSpec) => kept.before.find((old) => nameOf(old) === nameOf(spec));
   // The volumes without a name have findings of their own.
   const left = validateLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
   return [
@@ -64,13 +75,7 @@ export function validateDataChange(view: View, change: DataChange, facts: NodeFa
     ...after.flatMap((spec) => validateMountedData(view, spec, earlierOf(spec), facts)),
     ...after.flatMap((spec) => firstUses(view, spec, earlierOf(spec), facts)),
     ...unnamedLeft(view, kept),
-    ...kept.after.flatMap((spec) =>
-      hiddenFiles(
-        kept.before.find((old) => nameOf(old) === nameOf(spec)),
-        spec,
-        facts,
-      ),
-    ),
+    ...kept.after.flatMap((spec) => hiddenFiles(earlierKeptOf(spec), spec, facts)),
     ...after.flatMap((spec) => takeoverConflicts(view, spec, facts)),
     ...secondWriters(view, change, facts),
     ...splitTrees(view, change, facts),
@@ -101,6 +106,7 @@ export function validateMountedData(
 ): readonly ChangeFinding[] {
   const service = nameOf(spec);
   const links = facts?.linksOn(foldersToResolve(view, spec, before)) ?? [];
+  // Paths are compared as they are written, and then as each node resolves its symlinks.
   const conflicts = [undefined, ...links].flatMap((realPathOf) => newWriteConflictsOf(view, spec, before, realPathOf));
   const shared = conflicts.flatMap((conflict): ChangeFinding | readonly [] => {
     const { service: other, id, ids, target, hasHome, isSameService } = conflict;
@@ -221,6 +227,7 @@ function olderImages({ before, after }: DataChange, facts: NodeFacts): readonly 
     specs.some((each) => nameOf(each) === nameOf(spec));
   return after.flatMap((spec) =>
     before.flatMap((newer) => {
+      // The same service, or one that the rollback removes and one that it brings back, as after a rename.
       const isPair = nameOf(newer) === nameOf(spec) || !(isIn(before, spec) || isIn(after, newer));
       const isOlder = isPair && newer.task?.container?.image !== spec.task?.container?.image;
       const data = isOlder ? sharedSingleWriterData(newer, spec, facts) : undefined;
