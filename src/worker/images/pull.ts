@@ -3,6 +3,18 @@
 // Its failure counts only if the image is not here. Unlike Docker, a task does not wait long for a silent
 // registry while the image is here.
 // A task does not usually ask whether a tag is here, because the create tells. Engine 28 needs 15 ms for that question.
+//
+// Tasks share a pull if they have the same `pullKey`. One that has ended counts for another 10 s, so the replicas of an
+// update ask the registry once. At most three pulls run at a time, and one that no task waits for is aborted after 10
+// s.
+//
+// For example, a service restarts its task while the registry is unreachable, and the node has the image:
+//
+// 1. `#refresh` starts a pull. The registry sends nothing for 2 s.
+// 2. The engine confirms that it has the image, so the task is created from it.
+// 3. For a minute, tasks with images from that registry skip the pull, unless their image is missing.
+//
+// Without the image, the task waits for the pull in step 2, and fails with the registry's error.
 
 import {
   asError,
@@ -108,6 +120,7 @@ export class Images {
       return platform ? this.#createOrPull(user, create) : create();
     }
     const failure = await this.#refresh(image, user);
+    // The engine itself is unreachable. Any other failure counts only if the create then finds no image.
     if (isKind(failure, "Unavailable")) throw failure;
     return this.#createOrPull(user, create, failure);
   }
@@ -178,6 +191,7 @@ export class Images {
     if (earlier) throw duringBackoff(earlier);
     const pull = this.#getOrStartPull(user.wanted, user.order, 0);
     const error = await this.#withWaiter(pull, image, user, () => orAborted(pull.ended, user.signal));
+    // A pull that began before this task may have failed for a cause that has passed.
     if (error && pull.isAhead) return this.#pullIfMissing(image, user);
     if (error) throw error;
   }

@@ -1,5 +1,15 @@
 // The overlay networks of this node, as the rest of the worker sees them. It connects the rows, the reconciler and the
 // name server.
+//
+// The rows are the desired state. The leader sends them, and the node saves them, so a restarted daemon needs no
+// leader. A change only updates the rows and schedules a round, in which the reconciler programs the kernel. A caller
+// that needs the result waits for that round:
+//
+// - `joining`, so that no container starts before its network works.
+// - `apply`, if the leader wants an answer, as before it stops a task (DP7).
+//
+// `ability` says whether this host can have overlay networks. If it cannot, `run` ends, and tasks without such networks
+// still work. A node that already has networks, or has lost its address, keeps probing instead.
 
 import { deferred, groupBy, SwarmError, sleep } from "../../base/index.js";
 import type {
@@ -374,7 +384,8 @@ export class Networks {
       const ability = { ...this.#ability, dataPathAddr, mtu, own };
       // The way to another manager is no reason to leave an address that the host still has.
       const isKept = this.#dataPath.address === "" && own?.addresses.includes(this.#ability.dataPathAddr);
-      const next = isKept && dataPathAddr !== this.#ability.dataPathAddr ? { ...this.#ability, own } : ability;
+      const ignoresNewAddress = isKept && dataPathAddr !== this.#ability.dataPathAddr;
+      const next = ignoresNewAddress ? { ...this.#ability, own } : ability;
       if (deepEqual(next, this.#ability)) continue;
       this.#setAbility(next);
       this.#reconciler.schedule();
@@ -382,6 +393,7 @@ export class Networks {
     }
   }
 
+  /** Whether the saved rows list this node with other addresses, so that this host may be a clone. */
   get #hasMoved(): boolean {
     const nodes = [...this.rows.values()].flatMap(({ index }) => [...index.nodes]);
     const saved = nodes.find(({ peer }) => peer?.nodeId === this.#modules.nodeId)?.peer;

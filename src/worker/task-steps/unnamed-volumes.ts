@@ -1,5 +1,18 @@
 // The node's part in keeping the volumes that a spec does not name. It names them before the container exists, moves in
 // the files that the leader has promised, and reports the first write.
+//
+// Docker gives each container new anonymous volumes, so an update would start a database empty. Skep *retains* such a
+// volume for the service's next task, once a task has written to it:
+//
+// 1. `prepare` mounts a volume with a predictable name at each such path. It leaves out a path at which the image has
+//    files, unless the service's labels ask to retain those too, because an old volume would hide a new image's files.
+// 2. `follow` searches the container's volumes until each has a write, and once more when the container has ended.
+// 3. The task's status reports the write. The leader then gives the volume a home, and adds it to later assignments.
+// 4. If the files are still in other volumes on this node, the assignment lists those as *takeovers*. `beforeStart`
+//    moves their files in, and reports the volumes that it had to leave.
+//
+// `prepare` rejects the task rather than hide files: if the image now has files at a retained path, or declares a new
+// VOLUME over retained files. The label `skep.data=prefer` accepts both.
 
 import { millis, SwarmError, sleep } from "../../base/index.js";
 import type { Container, CreateContainer, EngineMount } from "../../engine/index.js";
@@ -72,6 +85,8 @@ class UnnamedVolumes implements TaskStep {
     const { serviceName, serviceLabels, keepsUnnamed, data } = assignment;
     const given = assignment.spec?.container?.mounts ?? [];
     const declared = keepsUnnamed ? await this.#modules.engine.imageVolumes?.(config.Image, calls) : undefined;
+    // `kept`: the paths that are retained already. `fresh`: other paths with an anonymous volume. `filled`: those of
+    // both at which the image has files.
     const kept = given.filter(isKeptMount).map(({ target }) => target);
     const fresh = declared ? unnamedPathsOf(given, declared) : [];
     const filled = retainsImageFiles(serviceLabels)
@@ -194,6 +209,7 @@ class UnnamedVolumes implements TaskStep {
       );
   }
 
+  /** Searches an ended container once, before its end is reported. Undefined: there is nothing to wait for. */
   searchAtEnd(signal: AbortSignal): Promise<void> | undefined {
     const { container, status } = this.#task;
     const { observed } = container;
@@ -221,6 +237,7 @@ class UnnamedVolumes implements TaskStep {
     return this.searchAtEnd(signal);
   }
 
+  /** Searches until every volume has a write or the task has ended. The leader can ask for a search in between. */
   async #watch(): Promise<void> {
     const { clock, anonymous } = this.#modules;
     const task = this.#task;

@@ -1,4 +1,18 @@
 // Syncs the directories of this host, starting from what its records know about them.
+//
+// A sync is a three-way merge of the project's new files, the files on the disk, and the *base*: what the last sync
+// wrote. Only the base tells a task's edit from an outdated project file. Where it comes from depends on the directory:
+//
+// - `known`: the record has this directory's birth time, so the record's base applies.
+// - `empty`: the directory is missing or was emptied, and starts again without a base.
+// - Carried: it has files, but no record describes it, as after a move or a restore. The base is rebuilt by recognizing
+//   earlier versions of the project's files in it.
+//
+// A path that is entirely new needs no merge, and takes the faster way of first-sync.ts. A merge saves what it is about
+// to change as `pending`, so that after a crash the next one does not take those files for a task's edits.
+//
+// For example, a deploy changes `a` and `b`, and a task has edited `b`. `a` still equals the base, and is replaced. `b`
+// stays, and is returned as a conflict. The record then names no `source`, so the next sync merges again.
 
 import { opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -41,6 +55,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     this.#log = log;
   }
 
+  /** Resolves with the paths of the conflicts: files that both a task and the project have changed. */
   async sync(request: SyncRequest): Promise<readonly string[]> {
     try {
       const path = (await onThread("realPath", request.path)) ?? request.path;
@@ -148,7 +163,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
     const carried = isKnown || isEmpty ? undefined : await this.#carried.of(path);
     const previous = carried?.owner ?? record?.owner;
     const isShared = record === undefined && previous === undefined && (await this.#isFromOtherMount(path));
-    const owner = (isEmpty && !isKnown) || isShared ? user : nextOwner(previous ?? root, user);
+    const startsAnew = (isEmpty && !isKnown) || isShared;
+    const owner = startsAnew ? user : nextOwner(previous ?? root, user);
     if (isEmpty) await this.#created.createParents(path);
     if (isShared) await this.#claimEntries(request);
     const isCurrent = isKnown && record.source === source && deepEqual(record.owner, owner);
@@ -214,7 +230,8 @@ export class HostSyncedDirectories implements SyncedDirectories {
       });
     };
     const previous = state === "empty" ? root : (carried?.owner ?? record?.owner ?? root);
-    if (!isSameOwner(previous, owner) && (state !== "empty" || (await birthOf(path)) !== ""))
+    const mayExist = async () => state !== "empty" || (await birthOf(path)) !== "";
+    if (!isSameOwner(previous, owner) && (await mayExist()))
       await visitByDirectory(new Set([sentRootName, ...base.keys()]).entries(), (name) =>
         tree.takeFrom(previous, name),
       );
@@ -224,6 +241,7 @@ export class HostSyncedDirectories implements SyncedDirectories {
     // The record identifies the directory by its birth, so it must exist.
     if (after?.content === directoryContent) await tree.makeDirectory(sentRootName);
     else if (before && after && isFileContent(before.content) && before.content !== after.content) {
+      // The path is a single file, and a container that has mounted it keeps its inode.
       if (request.hasOlderTasks) await holdInode(path, before);
       base.set(sentRootName, await restoreInode(path, before, after));
     }

@@ -1,4 +1,18 @@
 // The files of volumes on this host.
+//
+// A move, a backup and a restore all fill a *staging* volume, so that an interruption never leaves half of a copy under
+// the volume's name. Files are copied in *passes*. Each pass saves a listing of the tree in the transfer's *notes*, and
+// the next one copies only what differs from that *base*.
+//
+// For example, a move:
+//
+// 1. `prepare` on the target says which pass its staging volume already holds.
+// 2. `scan` on the source lists the tree, and says what has changed since that pass.
+// 3. `send` and `receive` copy those files. `commit` flushes them, and only then records the pass.
+// 4. Steps 2 and 3 repeat, for the last time with the tasks stopped. `digest` and `commit` then give digests to
+//    compare.
+// 5. `install` renames the target's older copy aside, and the staging tree into its place. It first writes a note, from
+//    which `installed` can tell after a crash whether the rename has happened.
 
 import { mkdirSync, renameSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
@@ -116,6 +130,11 @@ export class HostVolumeFiles implements VolumeFiles {
     });
   }
 
+  /**
+   * Makes one local pass from the volume into its staging copy, for a backup. `whileStill` runs the part for which the
+   * writers are paused or stopped. A live pass only shortens that pause. A quiesced pass is compared with the original
+   * by its digest.
+   */
   async snapshot(
     { mountpoint: volume }: EngineVolume,
     staging: EngineVolume,
@@ -427,6 +446,7 @@ async function freeBytesAt(path: string): Promise<TreeSize> {
 
 async function refuseFull({ mountpoint }: EngineVolume): Promise<void> {
   const { bytes, files } = await freeBytesAt(mountpoint);
+  // `freeBytesAt` reports no free inode as 1, because 0 means that the file system has no such limit.
   if (bytes < fullBytes || files === 1) throw new SwarmError("ResourceExhausted", "its volume disk is full");
 }
 
