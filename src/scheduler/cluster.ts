@@ -1,5 +1,17 @@
 // The scheduler's view of the cluster: the nodes with the tasks on them, and the tasks that wait. Committed changes
 // keep it up to date. A change only names a row: the scheduler then reads that row as it is now.
+//
+// `#syncTask` is the one place that files a task. It can run any number of times, in any order of changes:
+//
+// - A task on a node occupies that node's resources until it has ended (SC2).
+// - A task that waits goes to `pending`, or to `preassigned` if it was created with a node. If its node depends on
+//   data, an earlier container or a group, it goes to `localDataQueue` first.
+// - A task that was told to shut down while still PENDING goes to `stale`, for the scheduler to shut down.
+// - A task in `inFlight` is left alone, because its row is older than the scheduler's own decision.
+//
+// For example, the scheduler places a task on h1, and the write fails. The decision has already reserved h1's
+// resources, so no other task got them meanwhile. `finishWrite` reads the row, which still has no node. It releases the
+// resources, lists h1 in `freed`, and queues the task again.
 
 import { invariant } from "../base/index.js";
 import { type Service, type Task, TaskState } from "../gen/skep/v1/objects.js";
@@ -114,12 +126,7 @@ export class ClusterState {
 
   note(changes: readonly RowChange[]): void {
     for (const change of changes) {
-      if (
-        change.table === "service" &&
-        change.previous &&
-        !deepEqual(change.row?.confinement, change.previous.confinement)
-      )
-        this.#noteConfinement(change.id);
+      if (changesConfinement(change)) this.#noteConfinement(change.id);
       if (change.table === "node") this.#noteNode(change.id);
       else if (change.table === "task") this.#noteTask(change.id, change.row, change.previous);
       else if (change.table === "revision" && change.row === undefined) this.#forgetRevision(change.id);
@@ -204,6 +211,7 @@ export class ClusterState {
     this.#regroup(serviceId);
   }
 
+  /** Queues the service's waiting tasks anew, because their groups hold requirements that have changed. */
   #regroup(serviceId: string): void {
     const waiting = [...this.#view.table("task").by("service", serviceId)].filter(
       (task) => isSchedulable(task) && !this.inFlight.has(task.id),
@@ -241,6 +249,7 @@ export class ClusterState {
     const { serviceId = "" } = row ?? previous ?? {};
     const hasMoved = row?.status?.state !== previous?.status?.state || row?.desiredState !== previous?.desiredState;
     if (hasMoved && this.#grouped.has(serviceId)) this.localDataQueue.wake(tasksKey(serviceId));
+    // Whether the slot's serving task gives way depends on its delayed replacement, although its own row is unchanged.
     const delayed = [row, previous].find((task) => task?.desiredState === TaskState.READY);
     const old = delayed && servingTaskBeside(this.#view, delayed);
     if (old) this.#syncPlacement(old.id, old);
@@ -260,6 +269,10 @@ export class ClusterState {
     if (hasStarted(task) && this.#hasData(task)) this.#onStarted(taskId);
   }
 
+  /**
+   * Makes the task occupy the node that its row names, or none. A node that may have gained capacity is listed in
+   * `freed`.
+   */
   #syncPlacement(taskId: string, task: Task | undefined): void {
     const before = this.nodes.nodeOfTask(taskId);
     const info = task !== undefined && isOnNode(task) ? this.nodes.get(task.nodeId) : undefined;
@@ -363,6 +376,11 @@ const internedMax = 10_000;
 
 /** The maximum number of revisions remembered at once: far more than a cluster has. */
 const revisionsMax = 1_000_000;
+
+function changesConfinement(change: RowChange): boolean {
+  if (change.table !== "service" || change.previous === undefined) return false;
+  return !deepEqual(change.row?.confinement, change.previous.confinement);
+}
 
 function hasStarted(task: Task): boolean {
   const state = stateOf(task);

@@ -1,6 +1,20 @@
 // The loop between creation and scheduling of a task: NEW → PENDING, right after the commit that made the task. It also
 // gives networks their subnets, and services and nodes their addresses. It takes back the addresses of owners that are
 // gone.
+//
+// This file decides which rows to look at, and reconcile.ts what each one gets. A row that cannot get what it needs
+// leaves the queue for `#waiting`, under the ID of the network that it waits for. Only a change that may help wakes it,
+// so a full network costs no work. Two keys are no networks: `freePort` waits for a port, and "" for a network that
+// does not exist yet.
+//
+// Everything here can be rebuilt from the store, except the time that an address has spent in quarantine, which starts
+// again, and the rest of a freed hidden port, which a new leader does not know.
+//
+// For example, a task waits in a full network:
+//
+// 1. Another task of that network ends. Its address gets `endedAt`, and enters the quarantine (AL3).
+// 2. After 30 s the address is queued as `expired`, and its row is deleted.
+// 3. The deletion wakes the network's waiting rows. The task gets the address, and becomes PENDING.
 
 import { wallTime } from "../../base/index.js";
 import {
@@ -127,6 +141,7 @@ export class Allocator extends LeaderLoop {
     }
   }
 
+  /** Reconciles items until the transaction is full. The wait list changes only after its commit, in `#applyResult`. */
   #reconcileAll(tx: Transaction, items: readonly Item[], ipam: Ipam, now: ReturnType<typeof wallTime>): BatchResult {
     const waits: { networkId: string; item: Waiter }[] = [];
     const context = {
@@ -165,8 +180,10 @@ export class Allocator extends LeaderLoop {
   }
 
   #noteTask(id: string, row: Task | undefined, previous: Task | undefined): void {
-    if (row !== undefined && isNew(row) && !(previous && isNew(previous))) return this.#queue.add("task", id);
-    if (previous !== undefined && isNew(previous) && !(row && isNew(row))) this.#waiting.delete(id);
+    const isNewNow = row !== undefined && isNew(row);
+    const wasNew = previous !== undefined && isNew(previous);
+    if (isNewNow && !wasNew) return this.#queue.add("task", id);
+    if (wasNew && !isNewNow) this.#waiting.delete(id);
     const task = row ?? previous;
     if (task === undefined || task.networkIds.length === 0 || !this.#isInOverlay(task)) return;
     const isOver = (one: Task | undefined): boolean => one === undefined || isTerminal(stateOf(one));
@@ -179,6 +196,7 @@ export class Allocator extends LeaderLoop {
     for (const networkId of task.networkIds) this.#wake(networkId);
   }
 
+  /** The task gives up its addresses, and its node may no longer need its own in those networks. */
   #noteEnd({ id, nodeId }: Task): void {
     this.#queue.add("endedTask", id);
     if (nodeId === "") return;

@@ -1,5 +1,21 @@
 // The dispatcher on the leader. It sends changes of the store to sessions, tracks which nodes are alive, and stores
 // the agents' reports.
+//
+// Three activities run while this manager leads:
+//
+// - The control loop passes each change of the store to the sessions that it concerns. It only *touches* them: a
+//   session computes what its agent lacks when it can next send (DP2). The same loop writes nodes' rows and task
+//   statuses.
+// - The liveness check runs at least every 250 ms. It decides in memory, and marks the rows that no longer match as
+//   dirty.
+// - A scan once a minute finds the nodes that have been Down for a day, whose tasks are then orphaned.
+//
+// For example, a worker loses its power:
+//
+// 1. Its stream breaks or falls silent. That alone changes nothing (DP1).
+// 2. Its grace period ends. The check ends its session, and marks its row as dirty.
+// 3. The loop writes the node as Down, unless it has returned by the time of that transaction (DP5). The orchestrator
+//    takes over from there.
 
 import { Ages, childController, type Gauge, millis, type Random, sleep, Wake, wallTime } from "../../base/index.js";
 import type {
@@ -236,12 +252,8 @@ export class Dispatcher {
       else if (change.table === "service") this.#noteService(change.id, change.row, change.previous);
       else if (change.table === "node") this.#noteNode(change.id, change.row, change.previous);
       else if (change.table === "project") this.#noteProject(change.id, change.row, change.previous);
-      else if (change.table === "volume")
-        for (const row of [change.row, change.previous])
-          for (const nodeId of row ? [row.home, ...nodesToProtect(row)] : []) this.#sessions.of(nodeId)?.touchState();
-      else if (change.table === "replicaCopies")
-        for (const row of [change.row, change.previous])
-          for (const nodeId of row ? replicaNodesOf(row) : []) this.#sessions.of(nodeId)?.touchState();
+      else if (change.table === "volume") this.#noteCopies(change, (row) => [row.home, ...nodesToProtect(row)]);
+      else if (change.table === "replicaCopies") this.#noteCopies(change, replicaNodesOf);
       else if (change.table === "cluster" && change.row?.level !== change.previous?.level) this.#noteLevel();
     }
     if (changes.some(concernsDiskPressure)) this.#noteDiskLimit();
@@ -252,6 +264,15 @@ export class Dispatcher {
     if (this.sites.note(changes)) for (const session of this.#sessions.all()) session.touchSites();
     if (changes.some(concernsSessionState)) this.#refreshStates();
     this.#downCount.set(this.#down.size);
+  }
+
+  /** A node learns from its session's state which copies it must protect, and when it no longer has to. */
+  #noteCopies<Row>(
+    { row, previous }: { readonly row?: Row | undefined; readonly previous?: Row | undefined },
+    nodesOf: (row: Row) => readonly string[],
+  ): void {
+    for (const each of [row, previous])
+      for (const nodeId of each ? nodesOf(each) : []) this.#sessions.of(nodeId)?.touchState();
   }
 
   /** The swarm's format level rose: nodes whose description was cut are written again. */
@@ -342,6 +363,7 @@ export class Dispatcher {
     if (this.#dirtyNodes.size > 0 || this.#nodesToOrphan.size > 0 || !this.#reports.isEmpty) this.#wakeup.notify();
   }
 
+  /** Writes a bounded number of the dirty rows that really differ. The rest stay dirty for the next round. */
   async #storeNodes(signal: AbortSignal): Promise<void> {
     const { store } = this.#modules;
     const stale: string[] = [];

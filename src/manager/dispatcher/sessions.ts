@@ -1,4 +1,16 @@
 // The sessions of this leader: admits agents, and handles their messages.
+//
+// A stream goes through these steps, and a refusal ends it with a message that tells the agent why:
+//
+// 1. The agent's first message lists the tasks that it knows.
+// 2. It is refused if this manager no longer leads, if the node was removed or is too old, or if the host reports that
+//    it is a duplicate.
+// 3. If another host may hold the node's session, claims.ts tests that one first (DP4).
+// 4. The new session supersedes the node's earlier one. The node's row is written before anything is sent.
+// 5. Messages flow both ways until a goodbye, an error, or the end of this leadership.
+//
+// The end of a session does not mark its node Down (DP1): liveness.ts decides that. An error while handling an agent's
+// message ends only that session, and the agent's next one starts again from step 1.
 
 import {
   type Counter,
@@ -186,6 +198,7 @@ export class Sessions {
       throw error;
     } finally {
       session.finish();
+      // A newer session may have taken its place.
       if (this.#byNode.get(peer.nodeId) === session) this.#byNode.delete(peer.nodeId);
     }
   }
@@ -200,6 +213,7 @@ export class Sessions {
 
   async #refusalOfClaim(peer: SessionPeer, open: AgentOpen, signal: AbortSignal): Promise<Refusal | undefined> {
     const result = await this.#claims.decide(peer, open, signal);
+    // The decision took time, in which the node may have been removed or this leadership may have ended.
     if (result === "granted") return this.#refusalFor(peer, open);
     if (result === "undecided") return undecided;
     // The problem waits for the host's report, because this claim may be a late message of a daemon that has ended.

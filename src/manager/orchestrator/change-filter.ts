@@ -1,4 +1,18 @@
 // Decides which slots and services a committed change concerns. Only those are queued.
+//
+// Work comes in three sizes:
+//
+// - `addSlot`: one slot is supervised again, such as after its task has ended.
+// - `addRecount`: the service's own decisions are made again, such as its number of slots and the next step of its
+//   update.
+// - `addService`: the service and all its slots, such as after a new spec.
+//
+// Queuing too much only costs time, because a reconcile reads the current rows. Queuing too little leaves a slot stuck
+// until something else touches it. So when a rule of the orchestrator begins to read another field, its changes must be
+// noticed here.
+//
+// For example, outside an update, a task that goes from PREPARING to STARTING queues nothing. One that fails queues its
+// slot. During an update, both also queue a recount, because the update may now go on or pause.
 
 import { millis } from "../../base/index.js";
 import {
@@ -142,11 +156,7 @@ export class ChangeFilter {
         if (task.serviceId !== "" && isWanted(task) && hasOtherWantedTask(this.#view, task))
           queue.addSlot(slotOf(task));
     }
-    if (
-      row !== undefined &&
-      !(evictsTasks(row) && (previous === undefined || !evictsTasks(previous) || !sameEvictionState(row, previous)))
-    )
-      return;
+    if (!changesEviction(row, previous)) return;
     for (const task of this.#view.table("task").by("node", id)) {
       if (task.serviceId === "") continue;
       queue.addSlot(slotOf(task));
@@ -218,6 +228,7 @@ function mattersToSlot(view: View, row: Task, previous: Task | undefined): boole
   if (!isWanted(row)) return false;
   if (previous !== undefined && (isUnhealthy(row) !== isUnhealthy(previous) || hasPullEnded(row, previous)))
     return true;
+  // A starting task has reported news, such as a closed port.
   if (state === TaskState.STARTING && row.status !== previous?.status && before === state) return true;
   const placedNow = row.nodeId !== "" && previous?.nodeId !== row.nodeId;
   const allocatedNow = before === TaskState.NEW && state !== TaskState.NEW;
@@ -270,6 +281,12 @@ function evictsTasks(node: Node | undefined): boolean {
   return (
     node === undefined || node.status?.state === NodeState.DOWN || node.spec?.availability === NodeAvailability.DRAIN
   );
+}
+
+/** Whether the node has begun to evict its tasks, or now does so for another reason or with another timeout. */
+function changesEviction(row: Node | undefined, previous: Node | undefined): boolean {
+  if (row === undefined) return true;
+  return evictsTasks(row) && (previous === undefined || !sameEvictionState(row, previous));
 }
 
 function sameEvictionState(a: Node, b: Node): boolean {

@@ -1,4 +1,17 @@
 // The facts for the orchestrator's decisions: one service, the specs and nodes of its tasks, and the time.
+//
+// The rules are pure functions of a `ServiceContext`, and never read the store themselves. A context serves one step of
+// a reconcile. Most of its members are functions, so that a fact costs nothing unless a rule asks for it.
+//
+// Its members use these terms:
+//
+// - The *old* task is the one being replaced, and its *candidate* is the new task that has not taken over yet.
+// - The *last good* revision is the one to which a slot falls back after a failed update.
+// - A *visitor* is a node whose tasks or proxy connect to the task.
+//
+// While canaries wait, a service has two contexts. Say that revision 4 runs, and revision 5 has canaries. The outer
+// context pretends that the service is still at 4, so an old task that crashes is restarted with 4, and is not dirty.
+// Only the rules for canaries use `context.canary`, which is at 5.
 
 import { getOrInsert, millis, type WallTime, wallTime } from "../../base/index.js";
 import {
@@ -323,6 +336,7 @@ export function isCreatedByUpdate(context: ServiceContext, task: Task): boolean 
   const { service } = context;
   const restart = task.restart;
   if (context.canary || roleOf(task) === "canary" || !restart || !replacedIdOf(task)) return false;
+  // An earlier start or a backoff means that the task is a restart.
   if (restart.starts.length > 0 || restart.backoffMs > 0) return false;
   return createdAtMs(task) >= millis(service.updateStatus?.startedAt) && !isTaskDirty(context, task);
 }

@@ -1,4 +1,15 @@
 // The kinds of problems of a service. A service that starts or rolls out at its normal pace has none.
+//
+// Each `find` is a pure function of the service's facts, and returns nothing if its problem is absent. One cause should
+// give one problem, so the kinds yield to each other:
+//
+// - A job's failures are `job-failed`, and those of the new tasks of a paused update are `update-paused`. Other
+//   failures are `tasks-failing`.
+// - A blocked task is `tasks-unschedulable` or `data-unavailable`.
+// - `replicas-missing` is the last resort, for tasks that are late or absent without any of these causes.
+//
+// For most kinds, the severity is `failure` if no task of the service runs, and `warning` otherwise. For example, if
+// one of three replicas fits no node, `tasks-unschedulable` is a warning, and `replicas-missing` stays silent.
 
 import { listSome, millis, plural } from "../../../base/index.js";
 import {
@@ -6,7 +17,6 @@ import {
   type ExplainedFailure,
   type ExplainedNote,
   type ProblemSeverity,
-  stallLimitMs,
 } from "../../../docker/index.js";
 import { NodeState, type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
@@ -19,13 +29,10 @@ import {
   isJob,
   isLive,
   isNodeNetworkError,
-  isOnNode,
   isScheduled,
-  isStartingText,
   isUnhealthy,
   isWanted,
   pausedError,
-  pullProgressIn,
   replicasOf,
   runIn,
   servesUnhealthy,
@@ -35,7 +42,7 @@ import {
   trafficNoteOf,
   unhealthyError,
 } from "../../../model/index.js";
-import { canRollBack, predecessorOf, readinessOf, taskSpecOf, type View } from "../../../store/index.js";
+import { canRollBack, taskSpecOf } from "../../../store/index.js";
 import { isTaskRunning } from "../../control/index.js";
 import { adminSocketOf } from "../access.js";
 import { certificateKinds } from "../certificates/problems.js";
@@ -43,7 +50,6 @@ import { explain } from "../explain/explain.js";
 import { recreateCommand } from "../explain/failures.js";
 import { waitCauseOf } from "../explain/waits.js";
 import { uncheckedMountFindings } from "../former-deployers.js";
-import { awaitsPull, lastHandoverMs } from "../handover.js";
 import { loginHints } from "../images/login-hints.js";
 import { imageKinds } from "../images/problems.js";
 import { hostname, slotName } from "../names.js";
@@ -51,14 +57,10 @@ import { closedPortHints, listensElsewhere } from "../networks/closed-ports.js";
 import { projectFileKinds } from "../project-files.js";
 import { siteKinds } from "../sites/problems.js";
 import { dataStartOf } from "../slow-starts.js";
-import { dataWaitIn } from "../volumes/help.js";
 import { serviceDataKinds } from "../volumes/problems.js";
 import { type ProblemKinds, type ProblemReport, type SwarmFacts, startGraceMs } from "./kind.js";
 import type { ServiceFacts } from "./service-facts.js";
-
-/** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
-const refillMs = 5_000;
-const rescheduleMs = 2_000;
+import { blockOf, isLate, refillMs } from "./task-waits.js";
 
 export const serviceKinds = {
   "tasks-failing": {
@@ -160,6 +162,8 @@ export const serviceKinds = {
       if (late) return facts.convergence.State === "stalled" ? late : { ...late, severity: "warning" };
       if (facts.convergence.Reason === "unhealthy") return undefined;
       if (isJob(spec) || waiting.some((task) => blockOf(task, swarm))) return undefined;
+      // No task is late or blocked. What remains is a slot that is empty or stalled, or whose task is on an
+      // unresponsive node.
       const hasEnded = facts.tasks.some((task) => stateOf(task) === TaskState.COMPLETE);
       const isFull = isGlobal(spec) ? running > 0 && !hasEnded : running >= (replicasOf(spec) ?? 0);
       if (isFull && waiting.length === 0 && !hasEnded) return undefined;
@@ -421,46 +425,6 @@ function firstFailureMs({ failures }: ServiceFacts): number {
 
 function isAboutFailedRun({ Feature, Reason }: ExplainedNote): boolean {
   return Feature === "cron" && (Reason === "failed" || Reason === "timed-out");
-}
-
-/** What the allocator or the scheduler lacks for a task. Undefined: the task does not wait there, or its wait ends by itself. */
-function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | undefined {
-  const stage = task.wait && waitCauseOf(view, task).stage;
-  if (stage !== "scheduler") return stage === "allocator" ? "room" : undefined;
-  // The scheduler has yet to see that the old task has left its room.
-  const old = predecessorOf(view, task)?.task;
-  if (old && !isOnNode(old) && Math.abs(nowMs - lastHandoverMs([old])) < rescheduleMs) return undefined;
-  const cause = dataWaitIn(view, task, nowMs)?.cause;
-  if (cause === undefined) return "room";
-  return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data";
-}
-
-/** A wait with a known end, such as a restart delay, is as the user asked. */
-function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
-  if (task.status?.container?.health) return false;
-  const { sinceMs, untilMs = 0, reason } = waitCauseOf(view, task);
-  if (Math.abs(nowMs - sinceMs) <= graceMsOf(view, task, reason) || untilMs > nowMs) return false;
-  const old = predecessorOf(view, task)?.task;
-  const handoverMs = lastHandoverMs(old ? [old] : []);
-  const isStopping = old && !isWanted(old) && isOnNode(old);
-  const stepMs = isStopping ? stopTimeoutMs(taskSpecOf(view, old), old) : 0;
-  if (Math.abs(nowMs - handoverMs) <= stepMs + refillMs) return false;
-  // A task keeps its state for a moment after such a wait has ended.
-  const freedMs = Math.max(millis(task.meta?.updatedAt), millis(task.restart?.notBefore), old ? statusAtMs(old) : 0);
-  return Math.abs(nowMs - freedMs) > refillMs;
-}
-
-/** How long a task may wait without news. A pull and a start are work, and get more time than other waits. */
-function graceMsOf(view: View, task: Task, reason: string): number {
-  if (awaitsPull(view, task)) return Number.POSITIVE_INFINITY;
-  // Otherwise its node is away, or lacks something.
-  if (reason !== task.status?.message) return startGraceMs;
-  const spec = taskSpecOf(view, task);
-  const readiness = readinessOf(view, task);
-  // These starts have their own findings.
-  if (readiness.kind === "starting" && (readiness.closed || readiness.mayBeMigrating)) return Number.POSITIVE_INFINITY;
-  if (isStartingText(reason)) return stallLimitMs + millis(spec.task?.container?.healthcheck?.startPeriod);
-  return reason === "preparing" || pullProgressIn(reason) !== undefined ? stallLimitMs : startGraceMs;
 }
 
 function waitFinding(

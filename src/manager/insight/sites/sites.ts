@@ -1,4 +1,13 @@
 // Evaluates each route from its tasks, its certificate, the nodes' proxies and the answers that they counted.
+//
+// Each check of a route gives an assessment, or none if it finds no fault. The route gets the most urgent state among
+// them: stopped, failed, pending, degraded. Among equals the earlier check wins, so `#route` lists causes
+// before their effects. A route without an assessment is ready, or stopped if it shows the maintenance page.
+//
+// For example, a new site's certificate is pending, and its only task has crashed. The route is `failed` because of its
+// tasks. Once a task runs, it is `pending` because of its certificate, and then `ready`.
+//
+// A redirect has no tasks to check. It takes the state of the service's first route, which is its target.
 
 import { groupBy, listSome, plural } from "../../../base/index.js";
 import { type SiteFault, type SiteRoute, stallLimitMs } from "../../../docker/index.js";
@@ -203,6 +212,7 @@ export class SiteEvaluator {
     return [...this.#view.table("task").by("service", service.id)].some(isOnItsWay);
   }
 
+  /** Assesses the responses that the proxies have counted, which show a task that runs but does not work. */
   #answerAssessment({ id, name }: Service, serving: readonly Task[]): Assessment | undefined {
     const requests = this.#proxies?.requests;
     // Errors from before the newest task say nothing about the tasks that run now.
@@ -213,7 +223,9 @@ export class SiteEvaluator {
       return fault("failed", "answers", `the last requests to ${name} all got a 5xx or no response`, remedy);
     const withinMs = Math.min(recentMs, this.#nowMs - newestMs - handOverMs);
     const { errors = 0, requests: all = 0 } = requests?.recentOf(id, withinMs, newestMs) ?? {};
-    if (errors === 0 || (errors < all && (errors < recentErrorsMax || 2 * errors < all))) return undefined;
+    const haveAllFailed = errors > 0 && errors >= all;
+    const haveManyFailed = errors >= recentErrorsMax && 2 * errors >= all;
+    if (!haveAllFailed && !haveManyFailed) return undefined;
     return fault("degraded", "errors", `most requests to ${name} get a 5xx or no response`, remedy);
   }
 }
@@ -230,6 +242,7 @@ function maintenanceAssessment(name: string): Assessment {
   return fault("stopped", "maintenance", "it shows the maintenance page", `'skep site maintenance off ${name}'`);
 }
 
+/** Undefined: the route belongs to this service. Otherwise another service's claim shadows it. */
 function conflictOf({ claims }: Site, claim: ServiceClaim): Assessment | undefined {
   if (claims.includes(claim)) return undefined;
   const conflict = (claims.find(({ path }) => path === claim.path) ?? claims[0])?.service.name;
@@ -282,6 +295,7 @@ function reachAssessment(
   return fault("pending", "wait", `waiting for the proxy on ${namesOf(waiting)} to reach ${service}`);
 }
 
+/** Nodes that should run the proxy, but are silent or cannot run it. Clients may still be sent to them. */
 function absenceAssessment(absent: readonly AbsentProxy[], isGuarded: boolean): Assessment | undefined {
   const silent = absent.filter(({ cause }) => cause === "silent");
   const unable = absent.filter(({ cause }) => cause === "unable");

@@ -1,5 +1,21 @@
 // The supervisor reconciles one slot. It restarts tasks that ended, applies the rules of replacement/rules.ts, and starts
 // tasks that were delayed.
+//
+// It is pure, and returns the steps to write. After the canaries, and the return of a node from an outage, it makes
+// these passes over the slot's wanted tasks:
+//
+// 1. `endBackoff`: a deploy ends the backoff of a task that it does not replace.
+// 2. `handleEnd`: a task that has ended gets a replacement, if its restart policy allows that. After an outage the
+//    policy is not asked.
+// 3. `decideReplacement`: a live task may have to be replaced, or to make way for its replacement.
+// 4. `handleProgress`: a delayed task starts when its wait is over, and any other is watched for the update's deadline.
+//
+// A *delayed* task has the desired state READY. Its node can prepare it, but does not start it. For example, with a
+// restart delay of 5 s:
+//
+// 1. The task exits with 1. Pass 2 sets its desired state to SHUTDOWN, and creates a delayed replacement, in one step.
+// 2. The next reconcile finds the replacement in pass 4, and asks to be called again when the delay ends.
+// 3. That call sets its desired state to RUNNING.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
@@ -170,6 +186,7 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
   const isRetried = mayRestart(policy, task) || handoverIn(context, slot)?.candidate === task;
   const mayFollow = mayReplaceOn(context, task.nodeId) && isRetried;
   if (!mayFollow || hasSuccessor(context, task, slot)) return { step: stop };
+  // A replacement with another revision gets its own record, because the failures so far were not that revision's.
   const recordOf = task.revision === revisionFor(context, slot) ? restartRecordAfterExit : recordOfNewRevision;
   const record = { ...recordOf(policy, task, context.nowMs), specVersion: context.service.specVersion };
   const next = newSlotTask(context, slotOf(task), tasksAfter(slot, stop), record);

@@ -1,0 +1,56 @@
+// Tells a wait that is a problem from one that belongs to a normal start. A task is *blocked* if it lacks capacity or its
+// data, which counts at once. It is *late* if any other wait has lasted longer than such a wait should.
+
+import { millis } from "../../../base/index.js";
+import { stallLimitMs } from "../../../docker/index.js";
+import type { Task } from "../../../gen/skep/v1/objects.js";
+import { isOnNode, isStartingText, isWanted, pullProgressIn, statusAtMs, stopTimeoutMs } from "../../../model/index.js";
+import { predecessorOf, readinessOf, taskSpecOf, type View } from "../../../store/index.js";
+import { waitCauseOf } from "../explain/waits.js";
+import { awaitsPull, lastHandoverMs } from "../handover.js";
+import { dataWaitIn } from "../volumes/help.js";
+import { type SwarmFacts, startGraceMs } from "./kind.js";
+
+/** The orchestrator fills an empty slot, or starts a delayed task, within this time. */
+export const refillMs = 5_000;
+const rescheduleMs = 2_000;
+
+/** What the allocator or the scheduler lacks for a task. Undefined: the task does not wait there, or its wait ends by itself. */
+export function blockOf(task: Task, { view, nowMs }: SwarmFacts): "room" | "data" | undefined {
+  const stage = task.wait && waitCauseOf(view, task).stage;
+  if (stage !== "scheduler") return stage === "allocator" ? "room" : undefined;
+  // The scheduler has yet to see that the old task has left its room.
+  const old = predecessorOf(view, task)?.task;
+  if (old && !isOnNode(old) && Math.abs(nowMs - lastHandoverMs([old])) < rescheduleMs) return undefined;
+  const cause = dataWaitIn(view, task, nowMs)?.cause;
+  if (cause === undefined) return "room";
+  return cause === "asking" || cause === "moving" || cause === "unavailable" ? undefined : "data";
+}
+
+/** A wait with a known end, such as a restart delay, is as the user asked. */
+export function isLate(task: Task, { view, nowMs }: SwarmFacts): boolean {
+  if (task.status?.container?.health) return false;
+  const { sinceMs, untilMs = 0, reason } = waitCauseOf(view, task);
+  if (Math.abs(nowMs - sinceMs) <= graceMsOf(view, task, reason) || untilMs > nowMs) return false;
+  const old = predecessorOf(view, task)?.task;
+  const handoverMs = lastHandoverMs(old ? [old] : []);
+  const isStopping = old && !isWanted(old) && isOnNode(old);
+  const stepMs = isStopping ? stopTimeoutMs(taskSpecOf(view, old), old) : 0;
+  if (Math.abs(nowMs - handoverMs) <= stepMs + refillMs) return false;
+  // A task keeps its state for a moment after such a wait has ended.
+  const freedMs = Math.max(millis(task.meta?.updatedAt), millis(task.restart?.notBefore), old ? statusAtMs(old) : 0);
+  return Math.abs(nowMs - freedMs) > refillMs;
+}
+
+/** How long a task may wait without news. A pull and a start are work, and get more time than other waits. */
+function graceMsOf(view: View, task: Task, reason: string): number {
+  if (awaitsPull(view, task)) return Number.POSITIVE_INFINITY;
+  // Otherwise its node is away, or lacks something.
+  if (reason !== task.status?.message) return startGraceMs;
+  const spec = taskSpecOf(view, task);
+  const readiness = readinessOf(view, task);
+  // These starts have their own findings.
+  if (readiness.kind === "starting" && (readiness.closed || readiness.mayBeMigrating)) return Number.POSITIVE_INFINITY;
+  if (isStartingText(reason)) return stallLimitMs + millis(spec.task?.container?.healthcheck?.startPeriod);
+  return reason === "preparing" || pullProgressIn(reason) !== undefined ? stallLimitMs : startGraceMs;
+}
