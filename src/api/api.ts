@@ -1,4 +1,18 @@
 // Turns a request into an answer: decides who handles it and in which API version, and turns failures into answers.
+//
+// Each route says where it is served: `here` on this node, by the `leader`, or by this node's `engine`. A request
+// arrives in one of three ways:
+//
+// - `handle`: a client's request for the cluster. It is authorized, audited, and answered here or through to-leader.ts.
+// - `admit` and `passed`: a request for the engine. The server streams its bytes itself, so it asks before and reports
+//   after.
+// - `answer`: a request that another manager has forwarded. It is authorized again, for its original caller.
+//
+// The engine knows no roles. So for a caller who may not see the host, Skep makes the engine's reads itself, and
+// redacts them.
+//
+// A `SwarmError` becomes a refusal with its status. Any other error is a bug and becomes a 500, and a broken invariant
+// also ends the process.
 
 import { type Histogram, InvariantError, messageOf, SwarmError } from "../base/index.js";
 import { checkVersionSupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";
@@ -111,7 +125,8 @@ export class Api {
       /^(\/v[\d.]+)?\/(containers|exec)\/(\w[\w.-]{0,254})(?:\/(\w+))?$/.exec(path) ?? [];
     if (kind === "exec" && name.startsWith(remoteExecPrefix))
       return Promise.resolve((request) => this.#remote.exec(request, name, action));
-    if (kind !== "containers" || /^(json|create|prune)$/.test(name)) return undefined;
+    const isCollectionRoute = /^(json|create|prune)$/.test(name);
+    if (kind !== "containers" || isCollectionRoute) return undefined;
     const changesState = method === "POST" && heldActions.includes(action);
     return findNamedContainer(name, this.#modules, changesState).then((found) => {
       if (found === undefined) return path;
@@ -126,6 +141,7 @@ export class Api {
           );
       const { task, isLocal, containerId } = found;
       const { node, clock } = this.#modules;
+      // A start or a stop may have to change the container's service instead.
       const view = method === "POST" && (node.control() ?? node.localControl())?.view;
       const resolved = `${version}/containers/${containerId}${action && `/${action}`}`;
       const relay = isLocal
@@ -135,6 +151,7 @@ export class Api {
       const handler = state && stateHandler(action, found, state);
       if (handler) return handler;
       if (containerId === "") return path;
+      // The container is on another node, or the exec comes from a client that is not on this node's own socket.
       const needsSwarm = !isLocal || (method === "POST" && action === "exec" && caller.kind !== "local");
       if (task && needsSwarm) return (request) => this.#remote.container(request, name, action, task.id);
       return changesState && relay && node.setHold ? relay : resolved;

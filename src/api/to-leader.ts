@@ -5,6 +5,19 @@
 // A request is forwarded only one hop. The follower buffers answers of up to 1 MiB. If a longer answer breaks off, so
 // does the client's connection, so a list never looks shorter. Without `Skep-Consistency`, a deposed leader may serve a
 // state that is one election timeout old.
+//
+// A call waits 3 s for a leader, and again 3 s from its first failed attempt. A leader's refusal is final, and only a
+// lost connection or lost leadership is retried. If no leader responds in that time:
+//
+// - A read is answered from this manager's own store, with its age in `Skep-Stale`, unless it must be linearizable.
+// - A write fails as `outcome-unknown` if its last attempt may have had an effect. Otherwise it fails as `no-leader`,
+//   or with that attempt's error if a leader is known.
+//
+// For example, a follower forwards `service create` to A, which commits it and dies before it responds:
+//
+// 1. The connection breaks, which counts as a failed attempt.
+// 2. B is elected within the 3 s, and gets the request with the same ID.
+// 3. B finds that ID in the store, and returns the original response. The client sees one successful create.
 
 import { childController, exponentialMs, rpcError, SwarmError, within } from "../base/index.js";
 import { lostLeadership } from "../manager/control/index.js";
@@ -46,6 +59,7 @@ interface FailedAttempt {
   readonly count: number;
 }
 
+/** Resolves with the leader's response, or with this manager's own to a read that no leader has answered. */
 export async function callLeader(call: Call, route: LeaderRoute): Promise<HandlerResult> {
   const { node, clock } = call.shared.modules;
   const startedAtMs = clock.monotonic();
@@ -282,6 +296,7 @@ async function answerWithoutLeader(
   // The first manager of a new swarm has no rows until it leads.
   if (control?.view.cluster !== undefined) return answerFromOwnStore({ ...call, control }, route);
   if (failure === undefined) refuseNonManager(node);
+  // Present: the request is a write that may have happened.
   const outcome = failure === undefined || isReadOnly(call.request) ? undefined : outcomeText(failure);
   // A leader that is known and does not answer is a different problem from having none.
   if (failure !== undefined && currentLeader(node) !== undefined) {

@@ -1,5 +1,21 @@
 // Decides whether a service has converged or is stalled, and why. The leader calls this for progress bars,
 // `stack deploy`, `explain`, the boards and the metrics. The CLI calls it only for Docker's own swarm. Pure.
+//
+// One task stands for each slot. A service is *complete* when all its slots run, or, in a job, have completed. The
+// first rule that applies gives the state:
+//
+// 1. `failed`: the service is staged, so the tasks that it needs cannot start.
+// 2. A complete service with canaries is `waiting` for its promotion, or `progressing` towards an automatic one, which
+//    can stall. Rule 3 applies instead if a user has paused it.
+// 3. A paused update is `waiting` if a user has paused it, and `failed` if a failure has.
+// 4. A complete service is `verifying` until it has run for 5 s and its update has ended, and then `converged`. A job,
+//    and a service without replicas, converge at once.
+// 5. If all tasks have ended and none will be restarted, the service has `converged` or `failed`, as they did.
+// 6. It is `stalled` after five minutes without progress, plus its configured delays, and `progressing` until then.
+//
+// A restart is no progress until it has run for 5 s. So a task that crashes every second leaves its service
+// `progressing`, with a growing `IdleMs`. `CrashLoop` is set once its next try would end more than 50 s after the last
+// progress, which lets a deploy give up long before the service is `stalled`.
 
 import { sortableMs } from "../base/index.js";
 import { isUnhealthyError } from "../model/index.js";
@@ -196,6 +212,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   const isComplete = (isJob ? done >= total : done === total) && !(isGlobal && total === 0);
   const isUpdating = update?.State === "updating" || update?.State === "rollback_started";
   const isPaused = update?.State?.endsWith("paused");
+  // A paused update may have reached only some slots, so its completed tasks alone are no success.
   const expected = Math.max(1, total, (isPaused && update?.Total) || 0);
   const hasEnded = !isComplete && !isUpdating && tasks.every(({ state }) => isTerminal(state));
   const outcome = hasEnded && !restartsForever(spec) ? outcomeOf(spec, slots, expected) : undefined;
@@ -205,7 +222,8 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
     isPulling || ["preparing", "starting", isJob && "running"].includes(state);
   const advanced = tasks.filter((task) => !task.isRetry || (isRunning(task) && age(task.sinceMs) >= stableMs));
   const progressAtMs = Math.max(latest(advanced), service.handoverAtMs ?? 0);
-  const idleMs = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task)) ? 0 : age(progressAtMs);
+  const isFirstTryActive = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task));
+  const idleMs = isFirstTryActive ? 0 : age(progressAtMs);
 
   const status = (): Verdict => {
     const needsTasks = total > 0 && !(isJob && isComplete) && outcome !== "completed";
@@ -228,10 +246,11 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
     return { State: isStalled ? "stalled" : "progressing", Reason: convergenceReason(slots, isUpdating) };
   };
   const evaluated = status();
-  const isOpen = (evaluated.State === "progressing" || evaluated.State === "stalled") && !update?.Canary && idleMs > 0;
+  const isUndecided = evaluated.State === "progressing" || evaluated.State === "stalled";
+  const mayBeCrashLoop = isUndecided && !update?.Canary && idleMs > 0;
   const patienceMs = crashLoopMs + (isUpdating ? configuredDelaysMs(spec) : 0);
   const loop = { changedAtMs, nowMs, deadlineMs: nowMs - idleMs + patienceMs };
-  const failedAtMs = isOpen ? crashLoopFailureAtMs(slots, tasks, loop) : undefined;
+  const failedAtMs = mayBeCrashLoop ? crashLoopFailureAtMs(slots, tasks, loop) : undefined;
   const monitorMs = msOf(spec.UpdateConfig?.Monitor) || stableMs;
   const error = lastError(spec, tasks);
   const hasStarted = ({ state, sinceMs }: TaskFacts): boolean =>
