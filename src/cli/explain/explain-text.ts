@@ -1,4 +1,14 @@
 // Turns an explanation into sentences: how many tasks run, why others wait, what failed, and what would help.
+//
+// The leader supplies the facts, and this file only selects and words them. `explanationText` is the whole output of
+// `service explain`. `failureText`, `briefOf` and `healthcheckText` are excerpts, for commands that wait for a service.
+//
+// - These four escape every text first, because errors and logs come from containers. The helpers for single lines do
+//   not.
+// - A fact appears once. The leader may report it as a note, a hint and a problem, so duplicates are found by their
+//   text.
+// - Ages count from the explanation's own time, so this machine's clock does not matter.
+
 import { escapeControls, listSome, plural } from "../../base/index.js";
 import {
   countFailing,
@@ -155,6 +165,7 @@ function outputLines({ Task, Node, Healthcheck, Log, Missing }: TaskOutput): rea
   ];
 }
 
+/** `web: 1 of 3 tasks running, 2 waiting.` A scheduled job shows its schedule instead, unless a run is in progress. */
 export function headline({
   Name,
   Mode,
@@ -242,6 +253,7 @@ export function waitLines(wait: ExplainedWait, nowMs: number, paint: Paint): rea
   ];
 }
 
+/** `web.1 failed 3 times, last on h2 at TIME: ERROR, exit code 1. It will be restarted at TIME. 2 attempts left.` */
 export function failureLine(
   failure: ExplainedFailure,
   { Name, Job }: Pick<Explanation, "Name" | "Job">,
@@ -253,11 +265,8 @@ export function failureLine(
   const givenUp = Job?.Schedule
     ? `It will not be retried in this run. Use 'skep job run ${Name}' to start a new run.`
     : `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
-  const next = GivenUp
-    ? givenUp
-    : NextAt === undefined
-      ? "It was restarted."
-      : `It will be restarted at ${timeText(NextAt, nowMs)}.`;
+  const restart = NextAt === undefined ? "It was restarted." : `It will be restarted at ${timeText(NextAt, nowMs)}.`;
+  const next = GivenUp ? givenUp : restart;
   const words = State === "rejected" ? "was rejected" : State;
   const left = AttemptsLeft === undefined || GivenUp ? "" : ` ${plural(AttemptsLeft, "attempt")} left.`;
   return `${Task} ${words} ${where} at ${timeText(At, nowMs)}: ${Error}${code}. ${next}${left}`;

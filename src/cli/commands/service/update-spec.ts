@@ -1,4 +1,14 @@
 // Changes a service's spec according to the flags of update. All other fields stay as they are.
+//
+// A part of the spec that no flag names must come back exactly as it was, because even an empty object in place of a
+// missing one could count as a change. So each helper first asks whether any of its flags was given, written as `(a ??
+// b) === undefined`, and returns the old value if not.
+//
+// - A plain flag replaces its field.
+// - `--X-add` and `--X-rm` edit a list or a map. If both name one entry, a mount is removed, but a ulimit is added.
+// - In the container's fields, undefined means "keep", and null means "now empty".
+// - Mounts are the exception: they are sorted even if no flag names them.
+
 import { definedFields } from "../../../base/index.js";
 import type {
   ConfigReference,
@@ -177,6 +187,7 @@ function containerSpec(spec: ContainerSpec, flags: UpdateValues, resolved: Updat
   const { Init, StopGracePeriod, DNSConfig, ...rest } = edited;
   return inGoFieldOrder<ContainerSpec>("swarm.ContainerSpec", {
     ...withoutEmptyFields(rest),
+    // These three mean something even when they are false, 0 or empty.
     ...(Init === undefined || Init === null ? {} : { Init }),
     ...(StopGracePeriod === undefined || StopGracePeriod === null ? {} : { StopGracePeriod }),
     ...(DNSConfig === undefined || DNSConfig === null ? {} : { DNSConfig }),
@@ -199,6 +210,7 @@ function replacedFields(spec: ContainerSpec, flags: UpdateValues): Partial<Conta
 
 /** The lists that flags change entry by entry. */
 function updatedLists(spec: ContainerSpec, flags: UpdateValues): Partial<ContainerSpec> {
+  // The new value if one of its flags was given, and otherwise undefined, which keeps the field.
   const edit = <T>(given: unknown, value: () => T): T | undefined => (given === undefined ? undefined : value());
   const record = (before: ContainerSpec["Labels"], name: "container-label" | "sysctl") =>
     edit(

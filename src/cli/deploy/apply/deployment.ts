@@ -1,4 +1,24 @@
 // Sends the services of a stack as their dependencies allow, and waits until all of them run.
+//
+// The loop polls the leader, sends each service that has become ready, and ends in success or with a reason.
+//
+// - A service is sent once nothing holds it back: its `depends_on`, a service that must first free one of its ports, or
+//   a service that takes over its routes.
+// - `service_healthy` and `service_completed_successfully` hold it back until they are met. `service_started` and a
+//   dependency that is not required only order the start: if the dependency fails or is stuck, the service starts with
+//   a warning.
+// - A service that is unchanged and not stopped waits for no dependency.
+// - A detached command ends when the last service is sent. It therefore still waits for dependencies.
+// - The command fails when no service that was sent can make progress, or at its timeout. Only without a timeout does
+//   it also give up on crash loops and stalled services.
+//
+// For example, `web` depends on `db` with `service_healthy`:
+//
+// 1. `db` is sent. `web` shows "not created yet, waiting for db".
+// 2. A poll finds `db` verifying: its task runs and is healthy, but not yet for 5 s. `web` is sent.
+// 3. A later poll finds both converged. The command waits for their sites, and succeeds.
+//
+// If the update of `db` had rolled back before step 2, `db` would count as failed, and `web` would never be sent.
 
 import type { Dependency } from "../../../compose/index.js";
 import { type Convergence, stableMs, stallLimitMs } from "../../../docker/index.js";
@@ -175,6 +195,7 @@ export class Deployment<Change extends DeployedChange> {
     return [...this.#members.values()];
   }
 
+  /** Sends every service that nothing holds back. Sending one can release another, such as its sidecar. */
   async #sendReady(): Promise<void> {
     const { io } = this.#context;
     const isReady = ({ sent, change }: Member): boolean => !sent && this.#awaitedBy(change).length === 0;
@@ -211,6 +232,7 @@ export class Deployment<Change extends DeployedChange> {
       })?.service;
   }
 
+  /** What holds the service back, in words for its progress line. Empty: it may be sent. */
   #awaitedBy(change: DeployedChange): readonly string[] {
     // Sites need their ports for good, and the update that frees them may still roll back.
     const hasSites = change.spec.Labels?.[httpRoutes.name] !== undefined;
@@ -245,7 +267,9 @@ export class Deployment<Change extends DeployedChange> {
     });
   }
 
-  /** A rollback that this deploy caused is a failure of the deploy, although the service converges. */
+  /**
+   * Takes the results of a poll. It throws if another command has removed a service, or stopped one that is awaited.
+   */
   #record(convergences: ReadonlyMap<string, Convergence>): void {
     for (const member of this.#allMembers) {
       const { sent, change } = member;
@@ -259,16 +283,7 @@ export class Deployment<Change extends DeployedChange> {
       if (convergence.Reason === "stopped")
         throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
       member.wasClean ||= change.present === undefined || convergence.Error === undefined;
-      const update = convergence.Update?.State;
-      // A rollback does not wait for the tasks with which it refills empty slots.
-      const isRefilling = convergence.State === "progressing" && convergence.Reason === "starting";
-      if (update === "rollback_completed" && change.action !== "keep" && !isRefilling)
-        member.convergence = { ...convergence, State: "failed" };
-      else if (update === "rollback_started" && convergence.State === "verifying")
-        member.convergence = { ...convergence, State: "progressing" };
-      else if (update === "paused" && convergence.Update?.Canary && !convergence.Update.PausedByUser)
-        member.convergence = { ...convergence, State: "waiting", Reason: "canaries" };
-      else member.convergence = convergence;
+      member.convergence = asSeenByDeploy(convergence, change);
     }
   }
 
@@ -301,6 +316,7 @@ export class Deployment<Change extends DeployedChange> {
     return `not ${done} yet, waiting for ${this.#awaitedBy(change).join(", ")}`;
   }
 
+  /** Why the command gives up now, as the end of "the deploy of STACK …". Undefined: it keeps waiting. */
   #abortReason(startMs: number, nowMs: number): string | undefined {
     const { timeoutMs } = this.#options;
     const convergences = this.#allMembers
@@ -309,6 +325,7 @@ export class Deployment<Change extends DeployedChange> {
     const open = convergences.filter(
       (convergence) => !["converged", "failed", "waiting"].includes(convergence?.State ?? ""),
     );
+    // The caller has found no success, and nothing that was sent will change any more.
     if (open.length === 0) return "failed";
     if (timeoutMs !== undefined)
       return nowMs - startMs < timeoutMs ? undefined : `timed out after ${humanDuration(timeoutMs).toLowerCase()}`;
@@ -350,6 +367,18 @@ export class Deployment<Change extends DeployedChange> {
     const steps = { fix: this.#hints.hasTold(fix) ? undefined : fix, otherwise };
     return new DeployFailure([`the ${verb} of ${stack} ${reason}:`, ...lines], steps, exitCode);
   }
+}
+
+/** A rollback that this deploy caused is a failure of the deploy, although the service converges. */
+function asSeenByDeploy(convergence: Convergence, { action }: DeployedChange): Convergence {
+  const { State, Reason, Update } = convergence;
+  // A rollback does not wait for the tasks with which it refills empty slots.
+  const isRefilling = State === "progressing" && Reason === "starting";
+  if (Update?.State === "rollback_completed" && action !== "keep" && !isRefilling)
+    return { ...convergence, State: "failed" };
+  if (Update?.State === "rollback_started" && State === "verifying") return { ...convergence, State: "progressing" };
+  const awaitsPromotion = Update?.State === "paused" && Update.Canary && !Update.PausedByUser;
+  return awaitsPromotion ? { ...convergence, State: "waiting", Reason: "canaries" } : convergence;
 }
 
 /**
