@@ -1,4 +1,13 @@
 // The tasks of this node. It combines the leader's assignments, the local state and the engine's containers.
+//
+// Each task has a `TaskRun`, which drives its container. This class creates the runs, and passes assignments and events
+// on.
+//
+// - Containers outlive the daemon. A new daemon restores its runs from the local state, and needs no leader for that.
+// - A container without a task is a stray only once a leader has sent the complete set, or the node is leaving.
+// - After a reboot, the tasks that ran wait for a leader, which may have replaced them. They resume when it has sent
+//   the complete set, or after 5 s without one. They wait longer if a leader suspects a duplicate of this host.
+// - An error that escapes a run is a bug, and ends `run`.
 
 import { deferred, type Environment, type Gauge, SwarmError, sleep } from "../../base/index.js";
 import type { ContainerEvent, ContainerSummary, Engine, EngineInfo } from "../../engine/index.js";
@@ -354,6 +363,7 @@ export class Tasks {
   #restoreTask(task: LocalTask, isRebooted: boolean): void {
     const { assignment, status = assignment.status ?? noStatus } = task;
     const wasStarted = status.state >= TaskState.STARTING && status.state <= TaskState.RUNNING;
+    // The stored flag covers a daemon that ended after the reboot, before it had started the task again.
     const isInterrupted = wasStarted && (isRebooted || task.isInterrupted === true);
     const run = this.#createRun(assignment, status, { isConfirmed: false, isInterrupted, memo: task.memo });
     if (isInterrupted) this.#interrupted.push(run);
@@ -361,6 +371,7 @@ export class Tasks {
     this.#modules.reporter.report(run.task.id, status);
   }
 
+  /** Starts or updates a run. A task that is being removed is never revived. */
   #assign(assignment: TaskAssignment, delivered: PayloadsById): void {
     const run = this.#runs.get(assignment.id);
     if (run?.task.isRemoved) return;

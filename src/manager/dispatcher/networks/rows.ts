@@ -1,4 +1,15 @@
 // Makes the rows that nodes get for one address and for one service, from all rows they depend on. Pure.
+//
+// A node builds its routes, load balancer and DNS from these rows alone. An endpoint's state says what it may do:
+//
+// - `SERVING`: it gets new connections. A task serves while it is ready and wanted, and its pod is complete.
+// - `IDLE`: it is reachable, but gets no new connections through its service. That includes a task on a node that is
+//   shutting down, or whose tasks were interrupted. `isFallback` marks those that are still better than no task at all.
+// - `LOST`: its node is Down. `presumedState` is its state if that node is only cut off from the managers.
+// - `ENDED`: its owner is gone, and the address is in quarantine.
+//
+// For example, a new task has no row until it has a node. It is then IDLE until it is healthy, SERVING until it is told
+// to stop, IDLE while it stops, and ENDED until its address is released.
 
 import {
   EndpointState,
@@ -71,6 +82,7 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
   return { row: { $case: "service", value } };
 }
 
+/** The service's row in the ingress network, which has its published and hidden ports, and no aliases. */
 function meshRow(view: View, service: Service, networkId: string): NetworkRow | undefined {
   const { id, name, endpoint, hidden } = service;
   const [vip = ""] = virtualAddressesOf(view, id, networkId).map(ipOf);
@@ -112,7 +124,8 @@ export function endpointRow(view: View, address: Address): NetworkRow | undefine
 function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   const { owner, endedAt, endedOn } = address;
   const task = owner?.$case === "taskId" ? view.table("task").get(owner.value) : undefined;
-  const nodeId = owner?.$case === "nodeId" ? owner.value : endedAt ? endedOn : (task?.nodeId ?? "");
+  const taskNodeId = endedAt ? endedOn : (task?.nodeId ?? "");
+  const nodeId = owner?.$case === "nodeId" ? owner.value : taskNodeId;
   const node = view.table("node").get(nodeId);
   const host = node ? overlayHostOf(node) : "";
   if (owner === undefined || owner.$case === "serviceId" || node === undefined || host === "") return undefined;
