@@ -187,6 +187,8 @@ export interface Container {
   readonly volumes?: readonly string[];
   /** The ID of the container whose namespaces it joins. */
   readonly ownerId?: string | undefined;
+  /** The least that its log holds once rotation has deleted a file. Absent: unknown, or nothing is deleted. */
+  readonly fullLogBytes?: number;
 }
 
 /** The anonymous volumes of a container, with the container's times by the engine's clock. */

@@ -35,6 +35,8 @@ class Node {
   offsetMs = 0;
   /** What other programs have written to the disk. */
   usedBytes = 0;
+  /** The container whose log is at its `max-size`. */
+  fullId = "";
   /** The engine's logs are corrupt after this many lines. */
   readableLines = Number.POSITIVE_INFINITY;
   proxy = new MemoryProxy();
@@ -113,6 +115,7 @@ class Node {
         name: id,
         labels: { "com.docker.swarm.task.id": id },
         state: { kind: "exited" },
+        fullLogBytes: id === this.fullId ? 1_000 : undefined,
       }),
       async *logs(id: string) {
         for (const [at, { atMs, text }] of (containers.get(id) ?? []).entries()) {
@@ -211,7 +214,7 @@ test("a damaged block costs only its own lines, and a clock that is a year ahead
   expect([lines, gaps]).toEqual([whole.lines.slice(547), [expect.stringContaining("their file is corrupt")]]);
 });
 
-test("a log that is corrupt in the engine keeps its lines before the damage, and is reported", async () => {
+test("a log that is corrupt in the engine keeps its lines before the damage, and a rotated one its end", async () => {
   const node = new Node(1);
   await node.logs.files.sweep();
   node.elapsedMs += dayMs;
@@ -219,6 +222,10 @@ test("a log that is corrupt in the engine keeps its lines before the damage, and
   await node.replaceContainer("web", 5);
   const { lines, gaps } = await node.read("web", node.clock.now() - 2 * hourMs);
   expect([lines.length, gaps]).toEqual([3, [expect.stringContaining("could not be copied")]]);
+  node.fullId = "c1";
+  node.readableLines = 5;
+  await node.replaceContainer("busy", 5);
+  expect((await node.read("busy", node.clock.now() - 2 * hourMs)).gaps).toEqual([expect.stringContaining("rotated")]);
 });
 
 test("a noisy service, a job of each minute and a flood of failed requests displace nothing else", () => {

@@ -35,7 +35,16 @@ export function parseContainer(value: unknown): Container {
     networkMode: text(object(json["HostConfig"])["NetworkMode"]),
     volumes: items(json["Mounts"]).flatMap((mount) => text(object(mount)["Name"]) || []),
     ownerId: namespaceOwnerOf(json["HostConfig"]),
+    ...parseRotation(object(object(json["HostConfig"])["LogConfig"])),
   };
+}
+
+function parseRotation(config: ReturnType<typeof object>): Pick<Container, "fullLogBytes"> {
+  const options = textMap(config["Config"]);
+  // The driver's units are decimal.
+  const [, size, unit = ""] = /^([\d.]+) ?([kmg]?)/.exec(options["max-size"]?.toLowerCase() ?? "") ?? [];
+  const fullLogBytes = Number(size) * 1000 ** ["", "k", "m", "g"].indexOf(unit) * (Number(options["max-file"]) - 1);
+  return config["Type"] === "json-file" && fullLogBytes > 0 ? { fullLogBytes } : {};
 }
 
 /** Returns the container that a HostConfig names in a mode such as `container:ID`. */

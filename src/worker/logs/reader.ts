@@ -12,6 +12,7 @@ import { itemBytes, type LogItem, toBatches } from "./batches.js";
 import type { FailedLogs } from "./failed-logs.js";
 import { RetainedLines } from "./retained/lines.js";
 import type { RetainedLogs } from "./retained/retained.js";
+import { storedBytesOf } from "./retained/rotation.js";
 
 /**
  * How long a line waits for older ones of other containers. That is short, because they share a clock and an engine.
@@ -203,7 +204,10 @@ export class LogReader {
         const line = { taskId, timestamp: "", isStderr: true, data: Buffer.from(check.output), details: "" };
         yield [{ timestamp: "", line: { ...line, healthcheckExitCode: check.exitCode } }];
       }
-      for await (const { stream, timestamp, line: data, details = "" } of engine.logs(id, options, signal)) {
+      let readBytes = 0;
+      for await (const read of engine.logs(id, options, signal)) {
+        const { stream, timestamp, line: data, details = "" } = read;
+        readBytes += storedBytesOf(read);
         container.last = timestamp;
         const isStderr = stream === "stderr";
         if (isStderr ? !stderr : !stdout) continue;
@@ -211,6 +215,7 @@ export class LogReader {
         yield [{ timestamp, line: { taskId, timestamp, isStderr, data: bytes, details } }];
       }
       container.isRead = false;
+      if (this.#retained && !options.follow) yield* this.#retained.rotation(id, readBytes, engine, signal);
     } catch (error) {
       const kind = error instanceof SwarmError ? error.kind : undefined;
       // A silent engine comes back. But an engine that cannot read these logs never will.

@@ -9,7 +9,7 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
 import { setHeartbeat, startSwarm } from "../support/swarm.js";
 
-const slowly = { timeout: 180_000, interval: 1_000 };
+const slowly = { timeout: 120_000, interval: 1_000 };
 let hosts: Hosts;
 let h1: Host;
 let h2: Host;
@@ -85,8 +85,13 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
 
     test("failed requests and logs survive a killed daemon and a reboot of all hosts, each once", async () => {
       await failRequest(h1, "/a");
-      await failRequest(h2, "/b");
       const all = "h2/old\nh1/a\nh2/b\n";
+      // The eighth part of a name is its number of lines.
+      const stored = () =>
+        files(h2).reduce((sum, name) => sum + (/requests/.test(name) ? Number(name.split(".")[7]) : 0), 0);
+      const storedBefore = stored();
+      await failRequest(h2, "/b");
+      await expect.poll(stored, slowly).toBeGreaterThan(storedBefore);
       await expect.poll(async () => (await failed()).stdout, slowly).toBe(all);
       await h2.killDaemon();
       await h2.startDaemon();
@@ -107,6 +112,19 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
       const read = await h1.docker(["service", "logs", "--since", "1h", "shop_web"], { to: "skep", mayFail: true });
       expect([orders(read), read.code]).toEqual(["order 2, order 3, order 4, order 4", 1]);
       expect(read.stderr).toMatch(/node h2: some lines between .* are missing, because their file is corrupt/);
+    });
+
+    test("a range that the engine has rotated away is incomplete, in a container and in its copy", async () => {
+      const create =
+        "service create -d --no-resolve-image --stop-signal KILL --log-opt max-size=100k --log-opt max-file=2";
+      const script = "echo first; sleep 32; seq 20000; exec sleep 1d";
+      await h1.skep([...create.split(" "), "--name", "busy", "busybox", "sh", "-c", script]);
+      const read = () => skep("service logs --raw --since 1h --grep first --grep 20000 busy");
+      const rotated = { code: 1, stdout: "20000\n", stderr: expect.stringContaining("has probably rotated them away") };
+      await expect.poll(read, slowly).toMatchObject(rotated);
+      await skep("service scale -d busy=0");
+      await expect.poll(async () => (await skep("service ps -q busy")).stdout, slowly).toBe("");
+      await expect.poll(read, slowly).toMatchObject(rotated);
     });
 
     test("the files go when their node is removed, and when the setting is turned off", async () => {

@@ -84,20 +84,22 @@ function spanning(a: Segment, b: Segment): Segment {
   return { ...a, ...origin, fromMs: Math.min(a.fromMs, b.fromMs), toMs: Math.max(a.toMs, b.toMs) };
 }
 
+export type Span = Pick<Segment, "fromMs" | "toMs" | "loss">;
+
 export interface Period {
   readonly sinceMs: number;
   readonly untilMs: number;
 }
 
-export const overlaps = ({ fromMs, toMs }: Segment, { sinceMs, untilMs }: Period): boolean =>
+export const overlaps = ({ fromMs, toMs }: Span, { sinceMs, untilMs }: Period): boolean =>
   toMs >= Math.floor(sinceMs) && fromMs <= untilMs;
 
 /** One sentence for each cause of the gaps in the period. `what` names the lines. */
-export function gapTexts(segments: readonly Segment[], period: Period, what: string): string[] {
+export function gapTexts(segments: readonly Span[], period: Period, what: string): string[] {
   const gaps = segments.filter((each) => each.loss && overlaps(each, period));
-  return [...groupBy(gaps, ({ loss }) => loss).values()].map((own) => {
-    const { fromMs, toMs, loss = "corrupt" } = own.reduce(spanning);
-    const [from, to] = [Math.max(fromMs, period.sinceMs), Math.min(toMs, period.untilMs)].map(timeText);
+  return [...groupBy(gaps, ({ loss = "corrupt" }) => loss)].map(([loss, own]) => {
+    const from = timeText(Math.max(period.sinceMs, Math.min(...own.map(({ fromMs }) => fromMs))));
+    const to = timeText(Math.min(period.untilMs, Math.max(...own.map(({ toMs }) => toMs))));
     return `${what} between ${from} and ${to} are missing, because ${losses[loss]}`;
   });
 }

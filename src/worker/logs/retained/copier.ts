@@ -5,12 +5,13 @@
 // - A deploy removes only containers that stopped long ago. Any other removal waits for the copy, but not for long.
 
 import { asBuffer, type Clock, isKind, settledWithin, sleep, Wake, within } from "../../../base/index.js";
-import type { Engine } from "../../../engine/index.js";
+import type { Container, Engine } from "../../../engine/index.js";
 import type { LogLine } from "../../../gen/skep/v1/logs.js";
 import { taskIdOf } from "../../container/names.js";
 import { Semaphore } from "../../tasks/semaphore.js";
 import { isRunning } from "../../tasks/step.js";
 import type { RetainedFiles } from "./files.js";
+import { rotatedPeriod, storedBytesOf } from "./rotation.js";
 import { blockBytes, bytesOfLine, type Origin, type Segment } from "./segment.js";
 
 /** @limit Logs and dashboards: time that the removal of a container waits for the copy of its log */
@@ -116,19 +117,22 @@ export class LogCopier {
     if (stored.length > 0) await files.addGap(task, 0, task.endedMs, "uncopied");
     if (isRunning(container) || !files.hasSpace) return false;
     await files.forget((each) => isOwn(each) && !isUncopied(each));
-    await this.#copyLines(task, signal);
+    await this.#copyLines(task, container, signal);
     await files.forget(isUncopied);
     return true;
   }
 
-  async #copyLines(task: EndedTask, signal: AbortSignal): Promise<void> {
+  async #copyLines(task: EndedTask, container: Container, signal: AbortSignal): Promise<void> {
     const options = { follow: false, details: true, tail: linesMax };
     const block: LogLine[] = [];
     let bytes = 0;
     let count = 0;
     let firstMs = 0;
+    let readBytes = 0;
     try {
-      for await (const { stream, timestamp, line, details = "" } of this.#engine.logs(task.source, options, signal)) {
+      for await (const read of this.#engine.logs(task.source, options, signal)) {
+        const { stream, timestamp, line, details = "" } = read;
+        readBytes += storedBytesOf(read);
         const stored = { taskId: "", timestamp, isStderr: stream === "stderr", data: asBuffer(line), details };
         if (count++ === 0) firstMs = Date.parse(timestamp) || task.endedMs;
         block.push(stored);
@@ -146,5 +150,7 @@ export class LogCopier {
     // An empty log gets a file too, which records that it was copied.
     if (count === 0) await this.#files.append(task, [], task.endedMs);
     if (count >= linesMax) await this.#files.addGap(task, 0, firstMs, "length");
+    const rotated = await rotatedPeriod(container, readBytes, () => firstMs);
+    if (rotated) await this.#files.addGap(task, rotated.fromMs, rotated.toMs, "rotated");
   }
 }

@@ -1,11 +1,13 @@
 // Reads the retained lines of removed containers, as the engine would have given them.
 
 import { groupBy, messageOf } from "../../../base/index.js";
+import type { Engine } from "../../../engine/index.js";
 import type { LogReadOptions, LogSubscription } from "../../../gen/skep/v1/logs.js";
 import { slotDetail, timestampOf } from "../../../model/index.js";
 import type { LogItem } from "../batches.js";
-import { gapTexts, overlaps, type Period, sum, timeText } from "./bounds.js";
+import { gapTexts, overlaps, type Period, type Span, sum, timeText } from "./bounds.js";
 import type { RetainedFiles } from "./files.js";
+import { rotatedPeriod } from "./rotation.js";
 import { requestsSource, type Segment } from "./segment.js";
 
 /** Sources that are read at once. Each holds one segment in memory. */
@@ -67,7 +69,18 @@ export class RetainedLines {
     return [{ timestamp: "", failure: { taskId: "", message, retainedSinceMs } }];
   }
 
-  #gaps(segments: readonly Segment[]): Items {
+  /** Reports what rotation has taken from a container that still exists, after `readBytes` of its log were read. */
+  async *rotation(id: string, readBytes: number, engine: Engine, signal: AbortSignal): Items {
+    const container = readBytes > 0 ? await engine.inspect(id, signal) : undefined;
+    const firstMs = async (): Promise<number> => {
+      for await (const { timestamp } of engine.logs(id, { follow: false }, signal)) return Date.parse(timestamp);
+      return 0;
+    };
+    const period = container && (await rotatedPeriod(container, readBytes, firstMs));
+    if (period) yield* this.#gaps([{ ...period, loss: "rotated" }]);
+  }
+
+  #gaps(segments: readonly Span[]): Items {
     return failures(gapTexts(segments, this.#period, "some lines"));
   }
 

@@ -13,6 +13,7 @@ export const losses = {
   space: "they were deleted to free disk space",
   uncopied: "they could not be copied before their container was removed",
   length: "their container's log was too long to copy",
+  rotated: "their container's log is full, and the engine has probably rotated them away",
   unwritten: "the disk was not writable",
   rate: "the request rate was too high",
   corrupt: "their file is corrupt",
