@@ -12,9 +12,14 @@ export class Scope {
   readonly #abort = new AbortController();
   readonly #running = new Map<string, Promise<void>>();
   readonly #onFailure: (name: string, error: Error) => void;
+  readonly #isExpected: (error: Error) => boolean;
 
-  /** `onFailure` is called once, with the first component that ended before the scope was stopped. */
-  constructor(log: Log, onFailure: (name: string, error: Error) => void) {
+  /**
+   * `onFailure` is called once, with the first component that ended before the scope was stopped. An error for which
+   * `isExpected` holds is not logged.
+   */
+  constructor(log: Log, onFailure: (name: string, error: Error) => void, isExpected = (_: Error) => false) {
+    this.#isExpected = isExpected;
     this.#log = log;
     this.#onFailure = onFailure;
   }
@@ -43,7 +48,7 @@ export class Scope {
   #onComponentExit(name: string, error: Error): void {
     if (this.signal.aborted) return;
     // @log A daemon component failed. Either the component restarts or the daemon exits.
-    this.#log.error("component failed", { component: name, error: messageOf(error) });
+    if (!this.#isExpected(error)) this.#log.error("component failed", { component: name, error: messageOf(error) });
     this.#abort.abort(new Error(`component ${name} failed`, { cause: error }));
     this.#onFailure(name, error);
   }

@@ -5,7 +5,7 @@ import type { ManagerPeer } from "../gen/skep/v1/dispatcher.js";
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { NodeVolumes } from "../model/index.js";
 import { Scheduler } from "../scheduler/index.js";
-import type { LoopModules, Writer } from "../store/index.js";
+import { isLeadershipLost, type LoopModules, type Writer } from "../store/index.js";
 import { Allocator } from "./allocator/index.js";
 import { Autoscaler } from "./autoscaler/index.js";
 import { BackupLoop, ClaimCheck, ImageRestorer, KeptBackups } from "./backups/index.js";
@@ -105,7 +105,7 @@ export class LeaderRuntime {
   constructor(options: LeaderRuntimeOptions, modules: LeaderRuntimeModules) {
     const { managerStatuses, writerOf = (_part, writer) => writer } = modules;
     const modulesOf = (part: string): LeaderRuntimeModules => ({ ...modules, writer: writerOf(part, modules.writer) });
-    this.#scope = new Scope(modules.log, options.onFailure);
+    this.#scope = new Scope(modules.log, options.onFailure, isLeadershipLost);
     this.ca = new Ca(modulesOf("ca"));
     this.logs = new LogBroker(modules);
     const agentSources = { managers: () => managerPeers(managerStatuses), logs: this.logs };

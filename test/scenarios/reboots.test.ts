@@ -1,7 +1,7 @@
 // What the balancers do while a host shuts down or its engine restarts, and when `node update --wait` returns.
 
 import { describe, expect, test, vi } from "vitest";
-import { SwarmError } from "../../src/base/index.js";
+import { type Log, SwarmError, silentLog } from "../../src/base/index.js";
 import { EndpointState } from "../../src/gen/skep/v1/dispatcher.js";
 import { endpointRow } from "../../src/manager/dispatcher/networks/rows.js";
 import { summarizeTasks } from "../../src/manager/insight/index.js";
@@ -73,6 +73,33 @@ describe("without a drain", () => {
     expect(cluster.node(home).status).toMatchObject({ hasLeft: true });
   });
 
+  // https://github.com/kubernetes/kubernetes/issues/104531, https://github.com/kubernetes/kubernetes/issues/100184
+  test("two hosts reboot in turn, with the guide's rebalance between them, and every task comes back", async () => {
+    const once = { name: "once", restart: "NONE" } as const;
+    const agent = { name: "agent", mode: "global", replicas: 2, hostPort: 9100 } as const;
+    const { cluster, skep, home, hostsOf } = await start([web, db, once, agent]);
+    const counts = () => ["web", "db", "once", "agent"].map((name) => hostsOf(name).length).join();
+    for (const host of cluster.hosts) {
+      await cluster.do(host.stopDaemon("leaving"));
+      host.powerOff();
+      expect(hostsOf("web")).not.toEqual([]);
+      await cluster.advance(10_000);
+      host.powerOn();
+      await cluster.eventually("all tasks run", () => counts() === "2,1,1,2");
+      expect(await skep("service rebalance web")).toMatchObject({ exit: 0 });
+    }
+    expect([hostsOf("db"), cluster.store.table("volume").get("data")?.stale]).toEqual([[home], []]);
+  });
+
+  test("a leader that shuts down logs no error", async () => {
+    const errors: string[] = [];
+    const log: Log = { ...silentLog, error: (message) => void errors.push(message), with: () => log };
+    const { cluster } = await start([{ ...web, replicas: 3 }], { hosts: 0, managers: 3, log });
+    await cluster.do(cluster.host(cluster.managers.leader?.name ?? "").stopDaemon("leaving"));
+    await cluster.advance(5_000);
+    expect(errors).toEqual([]);
+  });
+
   test("a shutdown without a leader waits only briefly", async () => {
     const { cluster, home } = await start([web]);
     cluster.host(home).cutLine();
@@ -100,7 +127,8 @@ describe("without a drain", () => {
 
 describe("node update --wait", () => {
   test("returns once the data and the tasks are elsewhere, so the host can lose its power", async () => {
-    const { cluster, home, other, wait, hostsOf } = await start([db, web]);
+    // https://github.com/moby/swarmkit/issues/577
+    const { cluster, home, other, wait, hostsOf } = await start([db, { ...web, restartDelayMs: 3_600_000 }]);
     const { copier } = cluster.leading as LeaderRuntime;
     const copy = copier.copy.bind(copier);
     vi.spyOn(copier, "copy").mockImplementation(async (...args) => {

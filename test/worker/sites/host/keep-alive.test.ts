@@ -2,19 +2,21 @@
 
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import type { IncomingHttpHeaders, RequestListener } from "node:http";
+import type { IncomingHttpHeaders, RequestListener, ServerResponse } from "node:http";
 import { connect } from "node:http2";
 import { Agent, request } from "node:https";
 import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { deferred } from "../../../../src/base/index.js";
 import type { ProxyRules, SiteRequests } from "../../../../src/gen/skep/v1/sites.js";
 import { parseAccessLine } from "../../../../src/model/index.js";
 import { hasFilter } from "../../../../src/worker/sites/build.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
 import { route, rulesOf, site, users } from "../support.js";
-import { closesConnections, installedBuild, startProxy, startTask } from "./support.js";
+import { closesConnections, installedBuild, never, startProxy, startTask } from "./support.js";
 
 /** Starts a busy site, and one client for each protocol. Neither client ever retries. */
 async function start(respond?: RequestListener, rules: Partial<ProxyRules> = {}) {
@@ -63,6 +65,23 @@ const failures: Readonly<Record<string, (socket: Socket) => void>> = {
 };
 
 describe(...needs(["haproxy", "openssl"], "on an open connection"), () => {
+  test("a shutdown refuses new connections, finishes the requests of open ones, and ends the proxy", async () => {
+    const slow = deferred<ServerResponse>();
+    const respond: RequestListener = ({ url }, response) => (url === "/slow" ? slow.resolve(response) : response.end());
+    const { proxy, clients, http1, get, pids, keepsAlive } = await start(respond);
+    await Promise.all([http1(), http1()]);
+    const open = (clients[1] ?? http1)("/slow");
+    const response = await slow.promise;
+    const closed = proxy.close(never);
+    await expect.poll(() => get("a.test").catch(({ code }) => code)).toBe("ECONNREFUSED");
+    if (keepsAlive) expect(await http1("/", "POST")).toMatchObject({ status: 200, isReused: true });
+    await sleep(700);
+    response.end("late");
+    expect(await open).toMatchObject({ status: 200, body: "late" });
+    await closed;
+    expect(await pids()).toEqual([]);
+  });
+
   test("a GET or a POST needs no hop", async ({ skip }) => {
     skip(!hasFilter(await installedBuild()));
     const { root, clients } = await start();
