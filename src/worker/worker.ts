@@ -6,7 +6,7 @@ import { type NodeDescription, TaskState } from "../gen/skep/v1/objects.js";
 import { DockerSwarmGuard } from "../migration/worker/index.js";
 import { lostAddressIn, type NetworkAttacher, type NetworkFault, networkFaultsIn, slackMsOf } from "../model/index.js";
 import { Agent } from "./agent/agent.js";
-import { describeNode } from "./agent/description.js";
+import { type DaemonFacts, describeNode } from "./agent/description.js";
 import { LeaderContact } from "./agent/leader-contact.js";
 import { Reporter } from "./agent/reporter.js";
 import { requestHandlers } from "./agent/requests.js";
