@@ -5,6 +5,8 @@ import { releasedProgram } from "../../test/e2e/support/release.js";
 import { type Bars, type Measured, table } from "./report.js";
 import type { Version } from "./side.js";
 
+export type { Version };
+
 /** The flag, for the options of `parseArgs`. */
 export const besideOption = { beside: { type: "string" } } as const;
 
