@@ -1,6 +1,18 @@
 // The JSON that the board's server sends to its pages.
 
-import type { Identity, PayloadVersion, ServiceRevision, ServiceSpec } from "../../docker/index.js";
+import type {
+  Identity,
+  Journal,
+  PastNodeUsage,
+  PastSiteHistory,
+  PastUsage,
+  PayloadVersion,
+  ServiceRevision,
+  ServiceSpec,
+  SiteHistory,
+  SiteLogEntry,
+  UsageHistory,
+} from "../../docker/index.js";
 import type { BoardUpdate } from "../board/board.js";
 import type { LogEntry } from "../board/log.js";
 import type { ChangedValues } from "../explain/change-lines.js";
@@ -63,3 +75,35 @@ export interface PayloadDetails {
 
 /** @limit Logs and dashboards: records of the audit trail in `skep ui` */
 export const auditRecordsMax = 500;
+
+/** In seconds since 1970. */
+export interface Period {
+  readonly since: number;
+  readonly until: number;
+}
+
+/** A leader before 0.10 sends only the fields of the last hour. */
+export type TaskHistory = UsageHistory & Partial<PastUsage>;
+export type NodeHistory = UsageHistory & Partial<PastNodeUsage>;
+export type RequestHistory = SiteHistory & Partial<PastSiteHistory>;
+
+export interface Timeline<History> {
+  readonly period: Period;
+  readonly history: History;
+  /** The entries to mark. Absent: the leader has no journal. */
+  readonly journal?: Pick<Journal, "Entries" | "Truncated"> | undefined;
+}
+
+export interface FailedRequests {
+  /** Failures first, and then the most frequent. */
+  readonly groups: readonly RequestGroup[];
+  /** One sentence for each reason why requests may be missing. */
+  readonly notes: readonly string[];
+}
+
+/** The requests for one URL with one status. `Milliseconds` is that of the slowest. */
+export interface RequestGroup extends Pick<SiteLogEntry, "Status" | "Method" | "Host" | "Path" | "Milliseconds"> {
+  readonly count: number;
+  readonly firstMs: number;
+  readonly lastMs: number;
+}

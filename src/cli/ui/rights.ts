@@ -13,6 +13,11 @@ export function manages(identity: Identity | undefined, stack: string): boolean 
   return identity.Stacks.length === 0 || identity.Stacks.includes(stack);
 }
 
+/** Whether the user may read the logs and the requests of a stack. Undefined: of any stack. */
+export function readsLogs(identity: Identity | undefined, stack: string | undefined): boolean {
+  return manages(identity, stack ?? identity?.Stacks[0] ?? "");
+}
+
 /** `ci · deployer of shop` */
 export function identityText({ Name, Role, Stacks }: Identity): string {
   const role = Stacks.length === 0 ? Role : `${Role} of ${Stacks.join(", ")}`;

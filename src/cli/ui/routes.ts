@@ -7,8 +7,8 @@ import {
   differences,
   type PayloadKind,
   type ServiceHistory,
+  type ServiceOverview,
   type StackHistory,
-  type UsageHistory,
 } from "../../docker/index.js";
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.js";
 import type { BoardFeed } from "../board/feed.js";
@@ -20,6 +20,7 @@ import { changedValues } from "../explain/change-lines.js";
 import { stackPath } from "../releases/path.js";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.js";
 import type { Files } from "./files.js";
+import { failedRequests, journalOf, parsePeriod, timelineOf } from "./history.js";
 import { openEvents, readJson, sendJson, sendText } from "./http.js";
 import { LogStreams } from "./log-stream.js";
 import type { Access, BoardMessage, PlanMessage, ServiceDetails } from "./messages.js";
@@ -63,39 +64,54 @@ export class Routes {
     }
   }
 
-  async #call(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #call(url: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const [path = "", query] = url.split("?");
+    const period = () => parsePeriod(new URLSearchParams(query));
+    const { client, feed } = this.#modules;
     const [, noun = "", id = "", verb] = /^(\w+)\/(\w[\w.-]*)\/(\w+)$/.exec(path) ?? [];
     switch (`${request.method} ${id === "" ? path : `${noun}/{id}/${verb}`}`) {
       case "GET board":
         return this.#streamBoard(response);
       case "GET services/{id}/log":
-        return this.#logs.serve(response, id, this.#modules.feed.board.services.get(id)?.Explanation.Desired ?? 0);
+        return this.#logs.serve(response, id, feed.board.services.get(id)?.Explanation.Desired ?? 0);
       case "GET services/{id}/details":
         return sendJson(response, await this.#details(id));
       case "GET services/{id}/runs":
-        return sendJson(response, await readHistory(id, this.#modules.client));
-      case "GET services/{id}/usage":
-      case "GET nodes/{id}/usage":
-        return sendJson(response, await this.#modules.client.get<UsageHistory>(`/skep/v1/${noun}/${id}/usage`));
-      case "GET services/{id}/requests":
+        return sendJson(response, await readHistory(id, client));
+      case "GET services/{id}/timeline":
+        return sendJson(response, await timelineOf(client, `services/${id}/usage`, period(), { service: [id] }));
+      case "GET nodes/{id}/timeline":
+        return sendJson(response, await timelineOf(client, `nodes/${id}/usage`, period(), { node: [id] }));
+      case "GET sites/{id}/timeline": {
+        // A site also depends on the other services of its stack.
+        const { Stack } = this.#service(id);
+        const filters = Stack ? { stack: [Stack] } : { service: [id] };
+        return sendJson(response, await timelineOf(client, `services/${id}/requests`, period(), filters));
+      }
+      case "GET journal":
+        return sendJson(response, (await journalOf(client, period())) ?? null);
+      case "GET failures":
+        return sendJson(response, await failedRequests(client, period()));
+      case "GET sites/{id}/failures":
+        return sendJson(response, await failedRequests(client, period(), this.#service(id)));
       case "GET backups":
-        return sendJson(response, await this.#modules.client.get(`/skep/v1/${path}`));
+        return sendJson(response, await client.get(`/skep/v1/${path}`));
       case "GET owners/{id}/usage":
-        return sendJson(response, taskUsageOf(this.#modules.feed.board, id));
+        return sendJson(response, taskUsageOf(feed.board, id));
       case "GET stacks/{id}/history":
         return sendJson(response, await this.#releases(id));
       case "GET volumes":
-        return sendJson(response, await this.#modules.client.get("/skep/v1/volumes", { query: { size: true } }));
+        return sendJson(response, await client.get("/skep/v1/volumes", { query: { size: true } }));
       case "GET networks":
-        return sendJson(response, await this.#modules.client.get("/skep/v1/networks"));
+        return sendJson(response, await client.get("/skep/v1/networks"));
       case "GET secrets":
       case "GET configs":
-        return sendJson(response, await payloadRows(this.#modules.client, kindOf(path)));
+        return sendJson(response, await payloadRows(client, kindOf(path)));
       case "GET secrets/{id}/details":
       case "GET configs/{id}/details":
-        return sendJson(response, await payloadDetails(this.#modules.client, kindOf(noun), id));
+        return sendJson(response, await payloadDetails(client, kindOf(noun), id));
       case "GET audit":
-        return sendJson(response, await auditRecords(this.#modules.client));
+        return sendJson(response, await auditRecords(client));
       case "POST plans":
         return sendJson(response, await this.#plan(parseChange(await readJson(request))));
       case "POST plans/{id}/apply":
@@ -103,6 +119,12 @@ export class Routes {
       default:
         return sendText(response, 404, "page not found");
     }
+  }
+
+  #service(id: string): ServiceOverview {
+    const service = this.#modules.feed.board.services.get(id);
+    if (service === undefined) throw new CliError(`service ${id} not found`);
+    return service;
   }
 
   #streamBoard(response: ServerResponse): void {

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type Browser, type BrowserContextOptions, chromium } from "playwright-core";
+import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { skepProgram } from "./daemon.js";
 import { which } from "./detect.js";
 import { eventually } from "./eventually.js";
@@ -30,6 +30,27 @@ export async function newPage(browser: Browser, options: BrowserContextOptions =
   page.on("console", (message) => ["error", "warning"].includes(message.type()) && errors.push(message.text()));
   page.on("request", (request) => request.url().startsWith("http://127.0.0.1:") || errors.push(request.url()));
   return { page, errors };
+}
+
+/** The CPU time of the page's main thread since its last navigation. Other programs change it less than the clock. */
+export async function threadClock(page: Page): Promise<() => Promise<number>> {
+  const session = await page.context().newCDPSession(page);
+  await session.send("Performance.enable", { timeDomain: "threadTicks" });
+  return async () => {
+    const { metrics } = await session.send("Performance.getMetrics");
+    return Math.round(1_000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN));
+  };
+}
+
+/** Drags the mouse across the first chart. 0 is its left edge, and 1 its right. */
+export async function dragAcross(page: Page, from: number, to: number): Promise<void> {
+  const chart = page.getByRole("slider").first();
+  await chart.hover();
+  const { x = 0, y = 0, width = 0 } = (await chart.boundingBox()) ?? {};
+  await page.mouse.move(x + from * width, y + 50);
+  await page.mouse.down();
+  await page.mouse.move(x + to * width, y + 50, { steps: 4 });
+  await page.mouse.up();
 }
 
 export interface Ui {

@@ -47,19 +47,19 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
     expect(await page.locator(".honeycomb span").allInnerTexts()).toEqual(["blog_web", "shop_registry"]);
     await open("local");
     await shows("engine");
-    expect(await page.getByRole("button").count()).toBe(0);
+    expect(await page.locator("button:not(.ranges *)").count()).toBe(0);
     await open("Networks");
     await shows("shop_front", "overlay · attachable");
     await open("shop_job");
     await shows("@yearly in UTC. The next run is in", "The job has not run yet.");
-    expect(await page.getByRole("button").count()).toBe(0);
+    expect(await page.locator("button:not(.ranges *)").count()).toBe(0);
     await open("Secrets", "shop_key");
     await shows("No role can read the value of a secret.", "Current");
     await open("Configs", "shop_site.conf");
     await shows("Your role cannot read the content of this config.");
     await open("shop_registry", "Configuration");
     await shows("PASSWORD", "[hidden by role]");
-    expect(await page.getByRole("button").count()).toBe(0);
+    expect(await page.locator("button:not(.ranges *)").count()).toBe(0);
     expect(await page.getByRole("link", { name: /^(Log|Audit)$/ }).count()).toBe(0);
     expect(errors).toEqual([]);
 
@@ -75,7 +75,7 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
     await shows("ci · deployer of shop");
     await open("Services", "blog_web");
     await shows("revision 1");
-    expect(await page.getByRole("button").count()).toBe(0);
+    expect(await page.locator("button:not(.ranges *)").count()).toBe(0);
     await open("Configs", "shop_site.conf");
     await shows("PLANTED-config");
     await open("shop_registry", "Log");

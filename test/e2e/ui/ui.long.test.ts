@@ -101,7 +101,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
       await shows("No tasks.");
     }
     await open("Events");
-    await shows("h2 was set to drain", "h2 was set to active", "web was scaled from 3 to 4");
+    await shows("Node h2 was drained", "Node h2 was made active", "Service web was updated: replicas 3 → 4");
   });
 
   test("markup, control characters and 10,000 letters stay text, and each page fits a phone", async () => {
@@ -150,7 +150,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
 
     await other.getByRole("link", { name: "web", exact: true }).first().click();
     await other.getByRole("link", { name: "History" }).waitFor();
-    expect(await other.getByRole("button").count()).toBe(0);
+    expect(await other.locator("button:not(.ranges *)").count()).toBe(0);
     expect(await readOnly.stop()).toBe(0);
     await other.getByText("'skep ui' is not responding").waitFor();
     await other.close();

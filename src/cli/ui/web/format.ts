@@ -5,6 +5,7 @@ import { countTasks, type NodeOverview, type ServiceOverview } from "../../../do
 import type { Health } from "../../board/board.js";
 import { isStopped } from "../../board/select.js";
 import { capitalize, humanDuration } from "../../words.js";
+import type { Period } from "../messages.js";
 
 export function bytes(size: number): string {
   return formatBytes(size, (value) => Number(value.toFixed(value < 100 ? 1 : 0)));
@@ -31,6 +32,24 @@ export function ago(atMs: number, nowMs: number): string {
 export function clockTime(atMs: number): string {
   const time = new Date(atMs);
   return [time.getHours(), time.getMinutes(), time.getSeconds()].map((part) => `${part}`.padStart(2, "0")).join(":");
+}
+
+/** Such as `Mon, Jan 4`. */
+export function dayText(atMs: number): string {
+  return new Date(atMs).toDateString().replace(/(\w+) (\w+) 0?(\d+).*/, "$1, $2 $3");
+}
+
+/** A label of a time axis: the date at midnight, and otherwise the time. */
+export function tickText(seconds: number): string {
+  const time = clockTime(1000 * seconds).slice(0, 5);
+  return time === "00:00" ? dayText(1000 * seconds).slice(5) : time;
+}
+
+/** Such as `Jan 4, 03:00–03:40`. It has seconds only if they matter. */
+export function periodText({ since, until }: Period): string {
+  const time = (seconds: number): string => clockTime(1000 * seconds).slice(0, until - since < 60 ? 8 : 5);
+  const [from, to] = [since, until].map((seconds) => dayText(1000 * seconds).slice(5));
+  return from === to ? `${from}, ${time(since)}–${time(until)}` : `${from}, ${time(since)} – ${to}, ${time(until)}`;
 }
 
 export function nodeState({ State, Availability, Manager }: NodeOverview, health: Health): string {

@@ -90,7 +90,7 @@ function Page({ session, route: { page, id, tab } }: { session: Session; route: 
   if (page === "stacks") return <StacksPage board={board} />;
   if (page === "volumes") return <VolumesPage board={board} />;
   if (page === "sites") return <SitesPage board={board} />;
-  if (page === "site" && service) return <SitePage board={board} service={service} />;
+  if (page === "site" && service) return <SitePage {...session} service={service} />;
   if (page === "backups") return <BackupsPage board={board} />;
   if (page === "events") return <EventsPage board={board} />;
   if (page === "networks") return <NetworksPage board={board} />;

@@ -1,29 +1,39 @@
-// The recent events of the swarm.
+// What happened in the swarm: the journal, and the smaller changes that the dashboard has seen.
 
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type { Board } from "../../../board/board.js";
-import { PageHead } from "../parts/basics.js";
-import { EventList } from "../parts/event-list.js";
+import { Failure, Notices, PageHead } from "../parts/basics.js";
+import { DatedEvents, useEventsOf } from "../parts/event-list.js";
 import { useFilter, useLimit } from "../parts/lists.js";
+import { RangeControl, useRecent } from "../parts/timeline.js";
+import { type Range, ranges } from "../periods.js";
 
 export function EventsPage({ board }: { board: Board }) {
   const { matches, input } = useFilter("Filter events");
   const [onlyProblems, setOnlyProblems] = useState(false);
-  const found = board.events.filter(
+  const [range, setRange] = useState<Range>("Month");
+  const recent = useRecent(board, range);
+  // The end lies ahead, so that a new event appears at once.
+  const period = useMemo(() => ({ since: recent.since, until: recent.until + ranges.Day }), [recent]);
+  const { events, notes, error } = useEventsOf(board, period);
+  const found = (events ?? []).filter(
     ({ name, text, health }) =>
       matches(`${name} ${text}`) && (!onlyProblems || health === "warning" || health === "failed"),
   );
-  const [events, more] = useLimit(found, 50);
+  const [shown, more] = useLimit(found, 50);
   return (
     <>
       <PageHead title="Events">
         <label class="check">
           <input type="checkbox" checked={onlyProblems} onChange={() => setOnlyProblems(!onlyProblems)} /> Only problems
         </label>
+        <RangeControl range={range} onChange={setRange} />
         {input}
       </PageHead>
-      <EventList board={board} events={events} />
+      <Failure text={error} />
+      {events && <DatedEvents board={board} events={shown} />}
       {more}
+      <Notices texts={notes} />
     </>
   );
 }

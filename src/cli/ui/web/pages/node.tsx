@@ -4,17 +4,20 @@ import type { NodeOverview } from "../../../../docker/index.js";
 import { nodeHealth } from "../../../board/health.js";
 import { fullestDiskOf, hostUseOf } from "../../../board/node-use.js";
 import { problemsOf } from "../../../board/problems.js";
+import type { NodeHistory } from "../../messages.js";
 import { isAdmin } from "../../rights.js";
+import { hostFigures, taskFigures } from "../figures.js";
 import { nodeRole, nodeState } from "../format.js";
 import { Facts, PageHead, Status } from "../parts/basics.js";
 import { ChangeButton } from "../parts/change.js";
 import { ProblemCard } from "../parts/problem.js";
 import { DiskTile, ResourceTiles } from "../parts/resources.js";
 import { TaskTable } from "../parts/task-table.js";
-import { UsageCharts } from "../parts/usage-charts.js";
+import { Timeline } from "../parts/timeline.js";
 import type { Session } from "../server.js";
 
-export function NodePage({ board, allowsChanges, identity, node }: Session & { node: NodeOverview }) {
+export function NodePage({ node, ...session }: Session & { node: NodeOverview }) {
+  const { board, allowsChanges, identity } = session;
   const health = nodeHealth(node);
   const disk = fullestDiskOf(board.usage, node);
   const about = [nodeRole(node), node.Addr, `engine ${node.EngineVersion || "unknown"}`, node.ID];
@@ -41,9 +44,16 @@ export function NodePage({ board, allowsChanges, identity, node }: Session & { n
         />
         {disk && <DiskTile disk={disk} />}
       </div>
-      <UsageCharts board={board} path={`nodes/${node.ID}`} />
+      <Timeline session={session} title="Usage" path={`nodes/${node.ID}`} groups={groupsOf} />
       <TaskTable board={board} owner={node.ID} />
       <Facts title="Labels" facts={Object.entries(node.Labels)} />
     </>
   );
+}
+
+function groupsOf(history: NodeHistory) {
+  return [
+    { title: "The whole host", figures: hostFigures(history) },
+    { title: "Its tasks only · 100% CPU is one core", figures: taskFigures(history) },
+  ].filter(({ figures }) => figures.length > 0);
 }

@@ -9,7 +9,9 @@ import { entrances } from "../../../commands/ports.js";
 import { dataLines } from "../../../explain/data-text.js";
 import { familiarImage } from "../../../registry/image-names.js";
 import { capitalize } from "../../../words.js";
+import type { TaskHistory } from "../../messages.js";
 import { manages } from "../../rights.js";
+import { taskFigures } from "../figures.js";
 import { replicas, serviceState } from "../format.js";
 import { Empty, PageHead, Status } from "../parts/basics.js";
 import { ChangeButton } from "../parts/change.js";
@@ -19,7 +21,7 @@ import { activeRollout, Rollout } from "../parts/rollout.js";
 import { Runs } from "../parts/runs.js";
 import { SiteTable } from "../parts/site-table.js";
 import { TaskTable } from "../parts/task-table.js";
-import { UsageCharts } from "../parts/usage-charts.js";
+import { Timeline } from "../parts/timeline.js";
 import { linkTo } from "../route.js";
 import type { Session } from "../server.js";
 import { ServiceLog } from "./service-log.js";
@@ -27,13 +29,8 @@ import { ServiceSpecs } from "./service-specs.js";
 
 const tabs = ["", "history", "log", "configuration"];
 
-export function ServicePage({
-  board,
-  allowsChanges,
-  identity,
-  service,
-  tab,
-}: Session & { service: ServiceOverview; tab: string }) {
+export function ServicePage({ service, tab, ...session }: Session & { service: ServiceOverview; tab: string }) {
+  const { board, allowsChanges, identity } = session;
   const { ID, Name, Image, Mode, Revision, Update } = service;
   const health = serviceHealth(service);
   const isManaged = manages(identity, service.Stack);
@@ -75,7 +72,15 @@ export function ServicePage({
           ))}
       </nav>
       {tab === "" && <SiteTable routes={routesOf(board, ID)} nowMs={board.atMs} />}
-      {tab === "" && <UsageCharts board={board} path={`services/${ID}`} />}
+      {tab === "" && (
+        <Timeline
+          session={session}
+          title="Usage"
+          path={`services/${ID}`}
+          site={service.URLs?.length ? ID : undefined}
+          groups={(history: TaskHistory) => [{ figures: taskFigures(history) }]}
+        />
+      )}
       {tab === "" && service.Explanation.Job?.Schedule && <Runs service={service} nowMs={board.atMs} />}
       {tab === "" && <TaskTable board={board} owner={ID} />}
       {tab === "log" &&

@@ -68,6 +68,15 @@ export function Failure({ text }: { text: string | undefined }) {
   );
 }
 
+/** Says what a chart or a list lacks. */
+export function Notices({ texts }: { texts: readonly string[] }) {
+  return texts.length === 0 ? null : (
+    <p class="long note idle muted">
+      <Sentence text={texts.join("\n")} />
+    </p>
+  );
+}
+
 /** Leaves out the section if there are no facts. */
 export function Facts({ title, facts }: { title: string; facts: readonly (readonly [string, string])[] }) {
   if (facts.length === 0) return null;

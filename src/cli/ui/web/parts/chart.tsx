@@ -1,59 +1,146 @@
-// One figure over time. Its caption has the newest value, or the value below the pointer.
+// One figure over time. Its caption sums up the point below the cursor, else the selection, else the whole chart.
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { clockTime } from "../format.js";
-import type { Plot, PlotMark, PlotOptions } from "./plot.js";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Period } from "../../messages.js";
+import { type Figure, gapsOf, summaryOf } from "../figures.js";
+import { periodText, tickText } from "../format.js";
+import {
+  type Axis,
+  afterKey,
+  between,
+  type ChartMark,
+  type Cursor,
+  overlaps,
+  placeMarks,
+  shareOf,
+} from "../periods.js";
+import type { Plot } from "./plot.js";
 
-export interface Measure<Key> extends Pick<PlotOptions, "show" | "steps" | "colour"> {
-  readonly title: string;
-  readonly lines: readonly (readonly [key: Key, name: string])[];
+/** What the charts of a page share. */
+export interface Frame {
+  readonly axis: Axis;
+  readonly times: readonly number[];
+  readonly marks: readonly ChartMark[];
+  readonly cursor: Cursor | undefined;
+  readonly selected: Period | undefined;
+  readonly point: (cursor: Cursor | undefined) => void;
+  readonly select: (period: Period | undefined) => void;
 }
 
-interface Props<Key extends string> {
-  measure: Measure<Key>;
-  history: { readonly Times: readonly number[] } & Readonly<Record<NoInfer<Key>, readonly (number | null)[]>>;
-  marks?: readonly PlotMark[];
-}
+/** A click or a tap selects this far to each side. A shorter drag counts as a click. */
+const reachPx = 8;
 
-export function Chart<Key extends string>({ measure, history, marks = [] }: Props<Key>) {
-  const { title, lines, show, steps, colour } = measure;
+export function Chart({ figure, frame, hasLabels }: { figure: Figure; frame: Frame; hasLabels: boolean }) {
+  const { axis, times, cursor, selected } = frame;
   const element = useRef<HTMLDivElement>(null);
   const [plot, setPlot] = useState<Plot>();
-  const [pointed, onPoint] = useState<number>();
-  useEffect(() => {
-    const showTime = (seconds: number): string => clockTime(seconds * 1000).slice(0, 5);
-    const options = { lines: lines.length, show, showTime, steps, colour, onPoint };
-    void import("./plot.js").then(({ createPlot }) => element.current && setPlot(createPlot(element.current, options)));
+  useLayoutEffect(() => {
+    void import("./plot.js").then(
+      ({ createPlot }) => element.current && setPlot(createPlot(element.current, figure, tickText)),
+    );
   }, []);
   useEffect(() => plot?.destroy, [plot]);
-  useEffect(
-    () =>
-      plot?.draw(
-        history.Times,
-        lines.map(([key]) => history[key]),
-        marks,
-      ),
-    [plot, history],
-  );
-  const at = pointed ?? history.Times.length - 1;
+  useLayoutEffect(() => plot?.draw(figure, times, axis), [plot, times]);
+  const pointed = cursor && cursor.anchor === undefined ? between(axis, cursor.at, cursor.at) : undefined;
+  const summed =
+    pointed ?? (selected && overlaps(selected, axis) ? selected : undefined) ?? between(axis, axis.since, axis.until);
+  const summaries = figure.lines.map((line) => summaryOf(line, times, summed));
   return (
     <figure class="card chart">
-      <figcaption class="row">
+      <figcaption>
         <h3 class="clip">
-          {pointed === undefined ? title : `${title} at ${clockTime(1000 * (history.Times[at] ?? 0))}`}
+          {figure.title}
+          {pointed && ` · ${periodText(pointed)}`}
         </h3>
-        {lines.map(([key, name], line) => {
-          const value = history[key][at];
-          return (
-            <span class="row">
-              {name && <i class={`swatch line-${line}`} />}
-              <b>{typeof value === "number" ? show(value) : "–"}</b>
-              {name}
-            </span>
-          );
-        })}
+        {figure.lines.map(({ name }, at) => (
+          <span class="row muted">
+            {name && <i class={`swatch line-${at % 4}`} />}
+            {name || "mean"}
+            <b>{summaries[at] ? figure.show(summaries[at].mean) : "–"}</b>
+            {summaries[at] && `peak ${figure.show(summaries[at].peak)}`}
+          </span>
+        ))}
       </figcaption>
-      <div ref={element} class="plot" />
+      <div class="plot">
+        <div ref={element} />
+        <Area figure={figure} frame={frame} hasLabels={hasLabels} />
+      </div>
     </figure>
+  );
+}
+
+/** Lies over the lines. It has the gaps, the marks and the selection, and takes the pointer and the keys. */
+function Area({ figure, frame, hasLabels }: Parameters<typeof Chart>[0]) {
+  const { axis, times, marks, cursor, selected, point, select } = frame;
+  const element = useRef<HTMLDivElement>(null);
+  const [widthPx, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setWidth(entry?.contentRect.width ?? 0));
+    if (element.current) observer.observe(element.current);
+    return () => observer.disconnect();
+  }, []);
+  const secondsPerPx = (axis.until - axis.since) / widthPx;
+  const timeOf = ({ clientX }: PointerEvent): number =>
+    axis.since + secondsPerPx * (clientX - (element.current?.getBoundingClientRect().left ?? 0));
+  const pressedAt = useRef<number | undefined>(undefined);
+  const onPointerDown = (event: PointerEvent): void => {
+    if (event.button !== 0) return;
+    element.current?.setPointerCapture(event.pointerId);
+    pressedAt.current = timeOf(event);
+  };
+  const onPointerMove = (event: PointerEvent): void =>
+    point({ at: timeOf(event), ...(pressedAt.current !== undefined && { anchor: pressedAt.current }) });
+  const leave = (): void => {
+    pressedAt.current = undefined;
+    point(undefined);
+  };
+  const onPointerUp = (event: PointerEvent): void => {
+    const from = pressedAt.current;
+    const to = timeOf(event);
+    const reach = reachPx * secondsPerPx;
+    if (from === undefined) return;
+    select(Math.abs(to - from) < reach ? between(axis, to - reach, to + reach) : between(axis, from, to));
+    leave();
+  };
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.altKey || event.ctrlKey || event.metaKey) return;
+    const after = afterKey(axis, cursor ?? { at: axis.until - 1 }, event);
+    if (after === undefined) return;
+    event.preventDefault();
+    point(after.cursor);
+    if (after.period) select(after.period);
+  };
+  const span = ({ since, until }: Period) => ({
+    left: `${100 * shareOf(axis, since)}%`,
+    right: `${100 - 100 * shareOf(axis, until)}%`,
+  });
+  const band = cursor?.anchor === undefined ? selected : between(axis, cursor.anchor, cursor.at);
+  const at = cursor?.at ?? axis.until;
+  return (
+    <div
+      ref={element}
+      class="plot-area"
+      role="slider"
+      tabIndex={0}
+      aria-label={`${figure.title}: time. Shift and the arrow keys select a period.`}
+      aria-valuenow={Math.round(100 * shareOf(axis, at))}
+      aria-valuetext={periodText(between(axis, cursor?.anchor ?? at, at))}
+      {...{ onPointerDown, onPointerMove, onPointerUp, onKeyDown }}
+      onPointerLeave={leave}
+      onPointerCancel={leave}
+      onBlur={() => point(undefined)}
+    >
+      {gapsOf(figure, times, axis.step, axis).map((gap) => (
+        <i class="gap" style={span(gap)} title={`Not measured: ${periodText(gap)}`} />
+      ))}
+      {band && overlaps(band, axis) && <i class="band" style={span(band)} />}
+      {placeMarks(marks, axis, widthPx).map((mark) => (
+        <span class={`flag ${mark.health}`} style={span(mark)} title={mark.text}>
+          <i class={`mark ${mark.health}`} />
+          {hasLabels && mark.label}
+        </span>
+      ))}
+      {cursor && <i class="cursor" style={span({ since: at, until: at })} />}
+    </div>
   );
 }

@@ -1,40 +1,103 @@
-// A list of events, newest first.
+// Lists of events: the newest with their age, or those of a period by day.
 
+import { Fragment } from "preact";
+import { useMemo } from "preact/hooks";
+import type { Journal } from "../../../../docker/index.js";
 import type { Board, BoardEvent } from "../../../board/board.js";
-import { ago } from "../format.js";
+import type { Period } from "../../messages.js";
+import { ago, clockTime, dayText, periodText } from "../format.js";
+import { eventsIn, oldLeaderText, periodOf } from "../marks.js";
 import { linkTo } from "../route.js";
-import { Empty, Mark } from "./basics.js";
+import { useFetch } from "../server.js";
+import { Empty, Mark, Sentence } from "./basics.js";
 
 export function EventList({ board, events }: { board: Board; events: readonly BoardEvent[] }) {
   if (events.length === 0) return <Empty>No events.</Empty>;
   return (
     <ol class="card list events">
       {events.map((event) => {
-        const { atMs, kind, id, name, health, text } = event;
-        const time = new Date(atMs).toISOString();
+        const time = new Date(event.atMs).toISOString();
         return (
           <li key={event}>
-            <Mark health={health} />
+            <Mark health={event.health} />
             <p class="clamp">
-              {kind === "network" ? (
-                <b>Network {name}</b>
-              ) : kind === "swarm" || kind === "stack" ? (
-                <b>{name}</b>
-              ) : (
-                <a class="name" href={linkTo(kind, id)}>
-                  {name}
-                </a>
-              )}
-              {/* A note is a whole sentence. Other texts continue after the name. */}
-              {/^[A-Z]/.test(text) ? ": " : " "}
-              {text}
+              <Text board={board} event={event} />
             </p>
             <time class="muted" dateTime={time} title={time}>
-              {ago(atMs, board.atMs)}
+              {ago(event.atMs, board.atMs)}
             </time>
           </li>
         );
       })}
     </ol>
   );
+}
+
+export function DatedEvents({ board, events }: { board: Board; events: readonly BoardEvent[] }) {
+  if (events.length === 0) return <Empty>No events.</Empty>;
+  return (
+    <ol class="card list dated">
+      {events.map((event, at) => {
+        const { atMs, health } = event;
+        const time = new Date(atMs).toISOString();
+        const period = periodOf(event);
+        return (
+          <Fragment key={event.entry?.ID ?? event}>
+            {dayText(atMs) !== dayText(events[at - 1]?.atMs ?? Number.NaN) && (
+              <li class="day muted">{dayText(atMs)}</li>
+            )}
+            <li>
+              <time class="muted" dateTime={time} title={time}>
+                {clockTime(atMs)}
+              </time>
+              <Mark health={health} />
+              <p class="long">
+                <Text board={board} event={event} />
+                {period.until - period.since >= 60 && <span class="muted"> {periodText(period)}</span>}
+              </p>
+            </li>
+          </Fragment>
+        );
+      })}
+    </ol>
+  );
+}
+
+/** An entry of the journal has the name in its sentences. Of the others, a note is a sentence after the name. */
+function Text({ board, event: { kind, id, name, text, entry } }: { board: Board; event: BoardEvent }) {
+  const exists =
+    kind === "volume" || (kind === "node" && board.nodes.has(id)) || (kind === "service" && board.services.has(id));
+  const subject = exists ? (
+    <a class="name" href={linkTo(kind, id)}>
+      {name}
+    </a>
+  ) : (
+    <b>{kind === "network" ? `Network ${name}` : name}</b>
+  );
+  if (entry === undefined)
+    return (
+      <>
+        {subject}
+        {/^[A-Z]/.test(text) ? ": " : " "}
+        {text}
+      </>
+    );
+  const at = kind === "swarm" ? -1 : ` ${text}`.indexOf(` ${name}`);
+  if (at < 0) return <Sentence text={text} />;
+  return (
+    <>
+      {text.slice(0, at)}
+      {subject}
+      <Sentence text={text.slice(at + name.length)} />
+    </>
+  );
+}
+
+/** The events of a period, newest first. Undefined: the journal has not answered yet. */
+export function useEventsOf(board: Board, period: Period, version?: unknown) {
+  const { value, error } = useFetch<Journal | null>(`journal?since=${period.since}&until=${period.until}`, version);
+  const events = useMemo(() => eventsIn(period, value?.Entries ?? [], board.events), [period, value, board.events]);
+  const notes = value === null ? [`${oldLeaderText} Only recent events are known.`] : [...(value?.Incomplete ?? [])];
+  if (value?.Truncated) notes.push("Only the newest events are listed. 'skep system history' lists all of them.");
+  return { events: value === undefined && error === undefined ? undefined : events, notes, error };
 }

@@ -1,0 +1,146 @@
+// The past of a service, a node or a site: the range, the charts, and what happened in the selected period.
+
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { Board } from "../../../board/board.js";
+import type { Timeline as Answer, Period, TaskHistory } from "../../messages.js";
+import type { Figure } from "../figures.js";
+import { periodText } from "../format.js";
+import { frameOf } from "../marks.js";
+import { type Cursor, type Range, ranges } from "../periods.js";
+import { type Session, useFetch } from "../server.js";
+import { Empty, Failure, Notices, Section } from "./basics.js";
+import { Chart, type Frame } from "./chart.js";
+import { PeriodDetails } from "./period.js";
+
+interface View {
+  readonly range: Range;
+  /** Shown instead of the range. */
+  readonly zoom?: Period | undefined;
+  readonly selected?: Period | undefined;
+}
+
+/** Stays from page to page, so that one can follow a period from a site to its service and its node. */
+let lastView: View = { range: "Hour" };
+
+interface Props<History> {
+  session: Session;
+  title: string;
+  /** Such as `nodes/ID`. */
+  path: string;
+  /** The service whose requests a period lists. Absent: those of all sites. */
+  site?: string | undefined;
+  /** Each chart takes the whole width. */
+  isStacked?: boolean;
+  groups: (history: History) => readonly { readonly title?: string; readonly figures: readonly Figure[] }[];
+}
+
+export function Timeline<History extends Pick<TaskHistory, "Times" | "StepSeconds">>(props: Props<History>) {
+  const { session, title, path, site, isStacked, groups } = props;
+  const [view, setView] = useState(lastView);
+  lastView = view;
+  const [cursor, point] = useState<Cursor>();
+  const select = (selected: Period | undefined): void => setView((old) => ({ ...old, selected }));
+  useEffect(() => {
+    const onKey = ({ key }: KeyboardEvent) =>
+      key === "Escape" && !document.querySelector("dialog[open]") && select(undefined);
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, []);
+  const recent = useRecent(session.board, view.range);
+  const { since, until } = view.zoom ?? recent;
+  const { value, error } = useFetch<Answer<History>>(`${path}/timeline?since=${since}&until=${until}`, recent);
+  const shown = useMemo(() => value && { ...frameOf(value), groups: groups(value.history) }, [value]);
+  const isOld = value !== undefined && value.history.StepSeconds === undefined;
+  const frame: Frame | undefined = shown && { ...shown, cursor, point, selected: view.selected, select };
+  const aside = (
+    <div class="row">
+      {view.zoom && !isOld && <span class="muted">{periodText(view.zoom)}</span>}
+      <RangeControl
+        range={isOld ? "Hour" : view.zoom ? undefined : view.range}
+        isLocked={isOld}
+        onChange={(range) => setView({ range, selected: view.selected })}
+      />
+    </div>
+  );
+  return (
+    <Section title={title} aside={aside}>
+      <Failure text={error} />
+      {frame === undefined && error === undefined && <Empty>Loading…</Empty>}
+      {frame && (
+        <div class={isStacked ? "timeline stacked" : "timeline"}>
+          {shown?.groups.map(({ title, figures }) => (
+            <div class="charts" key={title}>
+              {title && <h3>{title}</h3>}
+              {figures.map((figure, at) => (
+                <Chart key={`${figure.title} ${figure.lines.length}`} {...{ figure, frame }} hasLabels={at === 0} />
+              ))}
+            </div>
+          ))}
+        </div>
+      )}
+      {frame && <Legend step={frame.axis.step} hasPeaks={!isOld} />}
+      <Notices texts={shown?.notes ?? []} />
+      {frame && view.selected && (
+        <PeriodDetails
+          {...{ session, site }}
+          period={view.selected}
+          onZoom={isOld ? undefined : (zoom) => setView({ ...view, zoom })}
+          onClear={() => select(undefined)}
+        />
+      )}
+    </Section>
+  );
+}
+
+/** The range up to the leader's present, whatever the browser's clock says. It moves on from time to time. */
+export function useRecent({ atMs }: Board, range: Range): Period {
+  const until = Math.ceil(atMs / 1000);
+  return useMemo(
+    () => ({ since: until - ranges[range], until }),
+    [range, Math.floor(until / (range === "Hour" ? 5 : 60))],
+  );
+}
+
+/** `isLocked`: only the current range is available. */
+export function RangeControl(props: {
+  range: Range | undefined;
+  isLocked?: boolean;
+  onChange: (range: Range) => void;
+}) {
+  const { range, isLocked, onChange } = props;
+  return (
+    <fieldset class="ranges" aria-label="Range">
+      {(Object.keys(ranges) as Range[]).map((each) => (
+        <button
+          type="button"
+          aria-pressed={each === range}
+          disabled={isLocked && each !== range}
+          onClick={() => onChange(each)}
+        >
+          {each}
+        </button>
+      ))}
+    </fieldset>
+  );
+}
+
+function Legend({ step, hasPeaks }: { step: number; hasPeaks: boolean }) {
+  const length = step < 60 ? `${step} s` : step < 3_600 ? `${step / 60} min` : `${step / 3_600} h`;
+  return (
+    <div class="legend muted">
+      <span>
+        <i class="swatch line-0" /> mean of {length}
+      </span>
+      {hasPeaks && (
+        <span>
+          <i class="swatch peak" /> peak
+        </span>
+      )}
+      <span>
+        <i class="swatch gap" /> not measured
+      </span>
+      <p class="wide">Drag across a chart, or use Shift and the arrow keys, to see what happened</p>
+      <p class="narrow">Drag across a chart to see what happened</p>
+    </div>
+  );
+}

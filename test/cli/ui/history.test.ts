@@ -1,0 +1,120 @@
+// What the server of `skep ui` reads about a bad night, for each role and from an older leader.
+
+import { beforeAll, expect, test } from "vitest";
+import { Client } from "../../../src/cli/client.js";
+import type { HttpTransport } from "../../../src/cli/index.js";
+import { failedRequests, journalOf, parsePeriod, timelineOf } from "../../../src/cli/ui/history.js";
+import type { Period, RequestHistory } from "../../../src/cli/ui/messages.js";
+import { gapsOf, requestFigures, summaryOf } from "../../../src/cli/ui/web/figures.js";
+import { eventsIn, frameOf } from "../../../src/cli/ui/web/marks.js";
+import type { SiteLogEntry } from "../../../src/docker/index.js";
+import { findService } from "../../../src/manager/control/index.js";
+import { transportOf } from "../support/cluster.js";
+import { answer, daemon, fakeIo } from "../support/io.js";
+import { badNight, type Night, transportAs } from "./bad-night.js";
+
+let night: Night;
+let all: Period;
+let leak: Period;
+let web: { readonly ID: string; readonly Name: string };
+
+const clientOf = (transport: HttpTransport) =>
+  new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, fakeIo({ transport }));
+const admin = () => clientOf(transportOf(night.cluster, false));
+
+beforeAll(async () => {
+  night = await badNight(0.015);
+  const until = Math.ceil(night.cluster.clock.now() / 1000);
+  all = { since: until - 3_600, until };
+  leak = { since: Math.floor(night.leakAt), until: Math.ceil(night.fixAt) };
+  web = { ID: findService(night.cluster.store, "shop_web").id, Name: "shop_web" };
+});
+
+test("a site's charts have the slow time, the gap, and marks for the releases, the kills and the outage", async () => {
+  const path = `services/${web.ID}/requests`;
+  const timeline = await night.cluster.do(timelineOf<RequestHistory>(admin(), path, all, { stack: ["shop"] }));
+  const { axis, times, marks } = frameOf(timeline);
+  expect(marks.map(({ label }) => label)).toEqual(expect.arrayContaining(["release 2", "OOM kill", "no leader"]));
+  const latency = requestFigures(timeline.history).at(-1);
+  const peak = (period: Period) => latency?.lines.map((line) => summaryOf(line, times, period)?.peak)[0];
+  expect(peak({ since: 0, until: leak.since - 60 })).toBeLessThan(100);
+  expect(peak(leak)).toBeGreaterThan(700);
+  const outage = marks.find(({ label }) => label === "no leader");
+  const gap = latency && gapsOf(latency, times, axis.step, axis).at(-1);
+  expect(Math.abs((gap?.since ?? 0) - (outage?.since ?? 0))).toBeLessThan(90);
+  expect(Math.abs((gap?.until ?? 0) - (outage?.until ?? 0))).toBeLessThan(90);
+});
+
+test("a period has its own entries and failed requests, and an entry that the board has appears once", async () => {
+  const { cluster } = night;
+  const { Entries = [] } = (await cluster.do(journalOf(admin(), all))) ?? {};
+  const events = eventsIn(leak, Entries, []);
+  expect(events.some(({ entry }) => entry?.Kind === "oom")).toBe(true);
+  expect(events.some(({ entry }) => entry?.Release === 1 || entry?.Kind === "election")).toBe(false);
+  expect(eventsIn(leak, Entries, events.slice(0, 1))).toEqual(events);
+  const { groups, notes } = await cluster.do(failedRequests(admin(), leak, web));
+  expect(groups[0]).toMatchObject({ Status: 500, Method: "POST", Path: "/api/orders" });
+  expect([groups.at(-1)?.Status, notes]).toEqual([200, []]);
+  expect((await cluster.do(failedRequests(admin(), { ...all, until: leak.since }, web))).groups).toEqual([]);
+});
+
+test("a viewer reads no request, and a deployer only those of its stacks", async () => {
+  const { cluster } = night;
+  const as = async (name: string, flags: string) => clientOf(await transportAs(cluster, name, flags));
+  const viewer = await as("guest", "--role viewer");
+  const other = await as("blog", "--role deployer --stack blog");
+  for (const [client, service] of [
+    [viewer, web],
+    [viewer, undefined],
+    [other, web],
+  ] as const)
+    await expect(cluster.do(failedRequests(client, leak, service))).rejects.toMatchObject({ status: 403 });
+  expect((await cluster.do(failedRequests(other, leak))).groups).toEqual([]);
+  expect((await cluster.do(failedRequests(await as("ci", "--role deployer --stack shop"), leak))).groups).not.toEqual(
+    [],
+  );
+  const seen = JSON.stringify(await cluster.do(timelineOf(viewer, `services/${web.ID}/requests`, all, {})));
+  expect(seen).toContain('"oom"');
+  expect(seen).not.toMatch(/orders|203\.0\.113/);
+});
+
+test("a leader of 0.9 ignores the period, so the server filters its requests, and the charts have an hour", async () => {
+  const request = (seconds: number, Status: number, Service = "web"): Partial<SiteLogEntry> => ({
+    Time: new Date(1000 * seconds).toISOString(),
+    Status,
+    Service,
+    Method: "GET",
+    Host: "a.test",
+    Path: "/",
+    Milliseconds: seconds / 100,
+  });
+  const Entries = [
+    request(8_000, 500),
+    request(9_100, 500),
+    request(9_200, 200),
+    request(9_300, 500, "other"),
+    request(9_400, 500),
+  ];
+  const client = clientOf(
+    daemon((_, path) => {
+      if (path.includes("journal")) return answer(404, { message: "page not found" });
+      if (path.includes("logs")) return answer(200, { Entries, Missing: [], Truncated: false });
+      return answer(200, { Times: [9_990, 10_000], Changes: [{ Time: 9_000, Revision: 2, Release: 2 }] });
+    }),
+  );
+  expect(await failedRequests(client, { since: 9_000, until: 10_000 }, { ID: "1", Name: "web" })).toMatchObject({
+    groups: [{ count: 2, firstMs: 9_100_000, lastMs: 9_400_000, Milliseconds: 94 }],
+    notes: [expect.stringContaining("earlier version")],
+  });
+  expect(frameOf(await timelineOf(client, "services/1/requests", { since: 0, until: 10_000 }, {}))).toMatchObject({
+    axis: { since: 6_400, until: 10_000, step: 10 },
+    times: [9_980, 9_990],
+    marks: [{ since: 9_000, label: "release 2" }],
+    notes: [expect.stringContaining("earlier version")],
+  });
+});
+
+test.each(["", "since=1", "since=2&until=2", "since=-1&until=2", "since=1&until=1e9", "since=1&until=999999999999"])(
+  "the period '%s' is refused",
+  (query) => expect(() => parsePeriod(new URLSearchParams(query))).toThrow("since and until must be"),
+);

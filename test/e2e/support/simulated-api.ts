@@ -1,0 +1,44 @@
+// Serves the API of a simulated swarm on a Unix socket, for the real `skep ui`. Its clock follows the real one meanwhile.
+
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { HttpTransport } from "../../../src/cli/index.js";
+import type { SimCluster } from "../../../src/sim/cluster/index.js";
+
+const tickMs = 20;
+
+export async function serveSimulated(cluster: SimCluster, transport: HttpTransport) {
+  const directory = mkdtempSync(join(tmpdir(), "skep-sim-"));
+  const path = join(directory, "skep.sock");
+  const server = createServer((request, response) => {
+    const closed = new AbortController();
+    response.once("close", () => closed.abort());
+    const { method = "GET", url = "/" } = request;
+    const answer = async (): Promise<void> => {
+      const { status, headers, body } = await transport(
+        { kind: "unix", path },
+        { method, path: url, headers: {}, signal: closed.signal },
+      );
+      response.writeHead(status, headers);
+      for await (const chunk of body) response.write(chunk);
+      response.end();
+    };
+    answer().catch(() => response.destroy());
+  });
+  await once(server.listen(path), "listening");
+  const ticking = (async () => {
+    for (; server.listening; await sleep(tickMs)) await cluster.clock.advance(tickMs);
+  })();
+  return {
+    socketPath: path,
+    async [Symbol.asyncDispose]() {
+      server.close().closeAllConnections();
+      await ticking;
+      rmSync(directory, { recursive: true, force: true });
+    },
+  };
+}

@@ -1,0 +1,180 @@
+// The history in `skep ui`, in Chromium: on a simulated swarm after a bad night, and on a daemon of 0.9.
+// SKEP_PICTURES=FOLDER keeps a picture of each test's last page.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../../scripts/free-ports.js";
+import type { HttpTransport } from "../../../src/cli/index.js";
+import { transportOf } from "../../cli/support/cluster.js";
+import { badNight, type Night, transportAs } from "../../cli/ui/bad-night.js";
+import "../../support/many-listeners.js";
+import { needs } from "../../support/programs.js";
+import { dragAcross, newPage, startBrowser, startUi } from "../support/browser.js";
+import { eventually, run } from "../support/index.js";
+import { hasRelease, ninthRelease, releasedProgram } from "../support/release.js";
+import { serveSimulated } from "../support/simulated-api.js";
+
+const withinMs = 40_000;
+const order = "POST shop.example.com/api/orders";
+const phone = { viewport: { width: 390, height: 800 }, hasTouch: true, isMobile: true };
+
+let night: Night;
+let browser: Browser;
+let page: Page;
+
+describe(...needs(["chromium"], "the history in skep ui"), () => {
+  beforeAll(async () => {
+    night = await badNight(0.04);
+    browser = await startBrowser();
+  });
+  afterAll(() => browser?.close());
+
+  test("a drag selects a period, which survives a refresh, a zoom and another page", async () => {
+    await openNight(transportOf(night.cluster, false));
+    await shows("release 2", "mean of 1 min");
+    await dragAcross(page, 0.48, 0.7);
+    await shows(order, "OOM-killed", "Release 2");
+    expect(await page.innerText(".period")).not.toContain("Release 1");
+    const period = await page.getByRole("status").innerText();
+    await page.waitForResponse(/timeline/);
+    await page.getByRole("button", { name: "Zoom in" }).click();
+    await expect.poll(() => page.locator(".flag[title*='Release 1']").count(), { timeout: withinMs }).toBe(0);
+    await open("shop_web:80", "w1");
+    await shows("The whole host", "Its tasks only", order, "to all sites");
+    expect(await page.getByRole("status").innerText()).toBe(period);
+    for (const [name, step] of Object.entries({ Day: "2 min", Week: "15 min", Month: "1 h" })) {
+      await page.getByRole("button", { name }).click();
+      await shows(`mean of ${step}`);
+    }
+    expect(await page.locator("canvas").count()).toBe(6);
+    await open("Events");
+    await shows("Release 1", "OOM-killed", "Release 3");
+  });
+
+  test("the keyboard selects and clears a period", async () => {
+    await openNight(transportOf(night.cluster, false));
+    await page.getByRole("button", { name: "Month" }).focus();
+    await page.getByRole("slider").first().waitFor();
+    for (const key of ["Tab", "Home", "Enter"]) await page.keyboard.press(key);
+    await shows("Events in the swarm", "Failed and slow requests");
+    expect(await page.innerText("main")).not.toContain(order);
+    await page.keyboard.press("Shift+End");
+    await shows(order);
+    await page.keyboard.press("Escape");
+    await page.getByRole("status").waitFor({ state: "detached" });
+  });
+
+  test("a finger selects with a tap or a drag, and scrolls with a vertical swipe", async () => {
+    await openNight(transportOf(night.cluster, false), phone);
+    const chart = page.getByRole("slider").first();
+    await chart.scrollIntoViewIfNeeded();
+    const touch = await page.context().newCDPSession(page);
+    const swipe = async (from: number, to: number, upPx: number) => {
+      const { x = 0, y = 0, width = 0 } = (await chart.boundingBox()) ?? {};
+      for (let at = 0; at <= 5; at++) {
+        const touchPoints = [{ x: x + width * (from + ((to - from) * at) / 5), y: y + 80 - (upPx * at) / 5 }];
+        await touch.send("Input.dispatchTouchEvent", { type: at === 0 ? "touchStart" : "touchMove", touchPoints });
+      }
+      await page.waitForTimeout(200);
+      await touch.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+    };
+    await swipe(0.5, 0.5, 70);
+    await expect.poll(() => page.evaluate("scrollY"), { timeout: withinMs }).toBeGreaterThan(0);
+    expect(await page.getByRole("status").count()).toBe(0);
+    await page.locator(".flag[title*='Release 2'] .mark").first().tap();
+    await shows("Release 2");
+    await swipe(0.7, 0.48, 0);
+    await shows(order);
+    await page.getByRole("button", { name: "Details" }).waitFor();
+    expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+    for (const link of ["shop_web:80", "w1", "Events"]) {
+      await open(link);
+      await page.getByRole("button", { name: "Month" }).waitFor();
+      expect(await page.evaluate("document.documentElement.scrollWidth"), link).toBe(390);
+    }
+  });
+
+  test.each([
+    ["guest", "--role viewer", "Your role cannot read these requests.", "Your role cannot read these requests."],
+    ["blog", "--role deployer --stack blog", "Your role cannot read these requests.", "0 to the sites of your stacks"],
+    ["ci", "--role deployer --stack shop", order, order],
+  ])("%s, with %s, sees the charts and only its own requests", async (name, flags, ofSite, ofNode) => {
+    await openNight(await transportAs(night.cluster, name, flags));
+    await dragAcross(page, 0.4, 0.7);
+    await shows(ofSite);
+    await open("shop_web:80", "w1");
+    await shows("The whole host", ofNode);
+    expect((await page.innerText("main")).includes("/api/orders")).toBe(ofNode === order);
+  });
+
+  test.runIf(hasRelease(ninthRelease))("a leader of 0.9 gives the last hour, and the pages say why", async () => {
+    const directory = mkdtempSync(`${tmpdir()}/skep-ui-`);
+    const socket = `${directory}/skep.sock`;
+    const [node = "", ...program] = releasedProgram(ninthRelease);
+    const flags = [
+      "--data-dir",
+      `${directory}/data`,
+      "--host",
+      `unix://${socket}`,
+      "--engine",
+      "embedded:",
+      "--name",
+      "old",
+    ];
+    const daemon = spawn(node, [...program, "daemon", ...flags], { stdio: "ignore" });
+    onTestFinished(async () => {
+      if (daemon.kill("SIGKILL")) await once(daemon, "exit");
+      rmSync(directory, { recursive: true, force: true });
+    });
+    const skep = (line: string, ...more: string[]) =>
+      run([node, ...program, "-H", `unix://${socket}`, ...line.split(" "), ...more]);
+    await eventually(() => skep("info"), { what: "the daemon answers", withinMs });
+    const address = `127.0.0.1:${await freePort()}`;
+    await skep(`swarm init --listen-addr ${address} --advertise-addr ${address}`);
+    await skep("service create -d --no-resolve-image --name web --container-label skep.sim=use=0.5,64m web:1");
+    await openUi(socket);
+    await open("web");
+    await shows("peak 64 MiB", "mean of 10 s", "The leader runs an earlier version of Skep");
+    expect(await page.getByRole("button", { name: "Day" }).isDisabled()).toBe(true);
+    await open("Events");
+    await shows("was created with web:1", "Only recent events are known.");
+    await open("old");
+    await dragAcross(page, 0.9, 1.02);
+    await shows("Its tasks only", "was created with web:1");
+  });
+});
+
+/** Opens the site's page. */
+async function openNight(transport: HttpTransport, options: BrowserContextOptions = {}): Promise<void> {
+  const api = await serveSimulated(night.cluster, transport);
+  onTestFinished(() => api[Symbol.asyncDispose]());
+  await openUi(api.socketPath, options);
+  await open("shop.example.com");
+}
+
+async function openUi(socketPath: string, options: BrowserContextOptions = {}): Promise<void> {
+  const ui = startUi(socketPath);
+  const opened = await newPage(browser, options);
+  page = opened.page;
+  onTestFinished(async ({ task }) => {
+    const pictures = process.env["SKEP_PICTURES"];
+    if (pictures)
+      await page.screenshot({ path: `${pictures}/${task.name.slice(0, 20).replace(/\W+/g, "-")}.png`, fullPage: true });
+    await page.close();
+    await ui.stop();
+    expect(opened.errors).toEqual([]);
+  });
+  await page.goto(await ui.nextAddress());
+}
+
+async function open(...links: readonly string[]): Promise<void> {
+  for (const name of links) await page.getByRole("link", { name, exact: true }).first().click();
+}
+
+async function shows(...texts: readonly string[]): Promise<void> {
+  for (const text of texts) await expect.poll(() => page.innerText("main"), { timeout: withinMs }).toContain(text);
+}
