@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { Page } from "playwright-core";
 import type { Service } from "../src/docker/index.js";
-import { newPage, startBrowser, startUi } from "../test/e2e/support/browser.js";
+import { newPage, startBrowser, startUi, threadClock } from "../test/e2e/support/browser.js";
 import { eventually } from "../test/e2e/support/eventually.js";
 import { quantile } from "./support/load.js";
 import { type LoopbackManager, leaderOf } from "./support/loopback-manager.js";
@@ -68,16 +68,6 @@ async function main({ managers, workers }: LoopbackSwarm): Promise<void> {
   if (picture !== undefined) await page.screenshot({ path: picture });
   if (errors.length > 0) throw new Error(errors.join("\n"));
   await ui.stop();
-}
-
-/** The CPU time of the page's main thread since its last navigation. Other programs change it less than the clock. */
-async function threadClock(page: Page): Promise<() => Promise<number>> {
-  const session = await page.context().newCDPSession(page);
-  await session.send("Performance.enable", { timeDomain: "threadTicks" });
-  return async () => {
-    const { metrics } = await session.send("Performance.getMetrics");
-    return Math.round(1_000 * (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN));
-  };
 }
 
 async function measureFirstPage(page: Page, address: string): Promise<void> {
