@@ -1,5 +1,7 @@
 // Takes the manual's pictures of `skep ui`, from a stack on five real hosts. Needs root, chromium and fonts-inter.
 //   sudo npm run screenshots -- [--all FOLDER]
+//   npm run screenshots -- --night [--all FOLDER]
+// With --night it takes only the picture of a bad night, from a simulated swarm, and needs no root.
 // With --all it also takes each page, light and dark, at the widths of a phone and a desktop.
 
 import { resolve } from "node:path";
@@ -10,8 +12,9 @@ import { startBucket } from "../test/e2e/support/bucket.js";
 import { eventually, type Hosts, startHosts, web } from "../test/e2e/support/index.js";
 import { Pebble } from "../test/e2e/support/pebble.js";
 import { setHeartbeat, startSwarm } from "../test/e2e/support/swarm.js";
+import { takeNight } from "./screenshots/night.js";
 
-const { all: folder } = parseArgs({ options: { all: { type: "string" } } }).values;
+const { all: folder, night } = parseArgs({ options: { all: { type: "string" }, night: { type: "boolean" } } }).values;
 
 const site = "shop.example.com";
 
@@ -30,6 +33,9 @@ const clicks = {
   configuration: ["Configuration"],
   plan: ["Roll back"],
 };
+
+await takeNight(folder);
+if (night) process.exit();
 
 await using hosts = await startHosts(5, { images: [web("1.4"), web("1.5")] });
 const pebble = await Pebble.start(hosts);
