@@ -1,5 +1,5 @@
 // What the history of usage costs. Exits 1 when a target is missed.
-//   sudo npm run bench -- history idle [--seconds 120] [--beside COMMIT]
+//   sudo npm run bench -- history idle [--seconds 60] [--rounds 3] [--beside COMMIT]
 //   sudo npm run bench -- history month
 //   npm run bench -- history nodes
 // `idle` lets three managers rest with five services. Both versions run at the same time, on hosts of their own.
@@ -31,10 +31,11 @@ import { treeMemory } from "./support/process-tree.js";
 import { align } from "./support/report.js";
 
 const { values: flags, positionals } = parseArgs({
-  options: { seconds: { type: "string", default: "120" }, ...besideOption },
+  options: { seconds: { type: "string", default: "60" }, rounds: { type: "string", default: "3" }, ...besideOption },
   allowPositionals: true,
 });
 if (!/^[1-9]\d{1,3}$/.test(flags.seconds)) throw new Error("--seconds takes a whole number from 10 to 9999");
+if (!/^[1-9]$/.test(flags.rounds)) throw new Error("--rounds takes a whole number from 1 to 9");
 const part = { idle, month, nodes }[positionals[0] ?? ""];
 if (part === undefined) throw new Error("name a part: idle, month or nodes");
 const figures = await part();
@@ -42,7 +43,15 @@ console.log(align(figures.map(figureRow)));
 if (figures.some(isMissed)) process.exitCode = 1;
 
 async function idle(): Promise<readonly Figure[]> {
-  const [own = [], earlier = []] = await Promise.all(versionsOf(flags.beside).map(rest));
+  const versions = versionsOf(flags.beside);
+  const all: (readonly Figure[])[][] = [];
+  while (all.length < Number(flags.rounds)) all.push(await Promise.all(versions.map(rest)));
+  const [own = [], earlier = []] = (all[0] ?? []).map((first, version) =>
+    first.map((figure, at) => {
+      const rounds = all.map((round) => round[version]?.[at]?.value ?? 0);
+      return { ...figure, value: median(rounds), rounds };
+    }),
+  );
   const added = earlier.map(({ what, value, unit }, at) => ({
     what: what.replace(/^\S+/, "increase,"),
     value: Math.max(0, (own[at]?.value ?? 0) - value),
@@ -60,7 +69,8 @@ async function rest({ name, program }: Version): Promise<readonly Figure[]> {
   await startSwarm(hosts, { managers: 3 });
   const create = ["service", "create", "-d", "--no-resolve-image", "--stop-signal=KILL", busybox.name, "sleep", "1d"];
   for (let count = 0; count < 5; count++) await hosts.host(1).skep(create);
-  await delay(90_000);
+  // V8 shrinks its heap in the first minutes.
+  await delay(150_000);
   const leader = await leaderOf(hosts, hosts.host(1));
   const roles = { leader, follower: hosts.all.find((host) => host !== leader) ?? leader };
   const seconds = Number(flags.seconds);
@@ -72,7 +82,7 @@ async function rest({ name, program }: Version): Promise<readonly Figure[]> {
       memory.push(treeMemory(host.daemon.pid ?? 0, "VmRSS"));
     }
     return [
-      { what: `${name}, ${role}: memory`, value: median(memory), rounds: memory, unit: "MiB" },
+      { what: `${name}, ${role}: memory`, value: median(memory), unit: "MiB" },
       { what: `${name}, ${role}: CPU`, value: (cpuMsOf(host) - beforeMs) / seconds / 10, unit: "% of a core" },
     ];
   };
