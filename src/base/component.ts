@@ -18,7 +18,11 @@ export class Scope {
    * `onFailure` is called once, with the first component that ended before the scope was stopped. An error for which
    * `isExpected` holds is not logged.
    */
-  constructor(log: Log, onFailure: (name: string, error: Error) => void, isExpected = (_: Error) => false) {
+  constructor(
+    log: Log,
+    onFailure: (name: string, error: Error) => void,
+    isExpected: (error: Error) => boolean = () => false,
+  ) {
     this.#isExpected = isExpected;
     this.#log = log;
     this.#onFailure = onFailure;

@@ -108,7 +108,7 @@ export class Availability {
     }
     await sleep(clock, balancersMs, signal);
     await Promise.all(
-      served.map((task) => {
+      served.map(async (task) => {
         const observed = tasks.find(task.id)?.container.observed;
         if (!connections || !observed || "kind" in observed || observed.state.kind !== "running") return 0;
         const { pid } = observed.state;

@@ -27,7 +27,7 @@ async function database(
     target: others[0]?.name ?? "",
     row,
     /** Calls `interrupt` in place of the result of the last pass, or of the pass itself. */
-    onLastPass(when: "before" | "after", interrupt: () => Promise<never>) {
+    onLastPass: (when: "before" | "after", interrupt: () => Promise<never>) => {
       const { copier } = cluster.leading as LeaderRuntime;
       const copy = copier.copy.bind(copier);
       return vi.spyOn(copier, "copy").mockImplementation(async (order, ...rest) => {

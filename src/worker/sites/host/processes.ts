@@ -179,7 +179,9 @@ export class Processes {
   async untilIdle(signal: AbortSignal): Promise<void> {
     for (let idleMs = 0; idleMs < quietMs; await sleep(idlePollMs, undefined, { signal })) {
       const all = [this.#current, ...this.#old];
-      const tables = await Promise.all(all.map((each) => each?.control?.ask("show stat -1 2 -1").catch(() => "")));
+      const tables = await Promise.all(
+        all.map(async (each) => each?.control?.ask("show stat -1 2 -1").catch(() => "")),
+      );
       idleMs = tables.some((table) => hasOpenRequests(table ?? "")) ? 0 : idleMs + idlePollMs;
     }
   }
