@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { drawSeeds } from "../../support/seeds.js";
 import { projectOfHistory, relive } from "./history.js";
 import { composeFileOf, drawProject, type Project, permutationsOf } from "./projects.js";
-import { type Life, live, moveAtOnce, spread } from "./run.js";
+import { changedNames, type Life, live, moveAtOnce, spread } from "./run.js";
 
 const service = (name: string, ...mounts: readonly string[]) => ({
   name,
@@ -70,6 +70,14 @@ test.each(histories)("no write is lost in the history of SIM_SEED=%i", { timeout
   const project = projectOfHistory(seed);
   const { failures, transcript } = await relive(project, seed);
   if (failures.length > 0) fail(project, failures, transcript);
+});
+
+test("a tool's project file may get another owner on a new node, but neither its data nor another user's file", () => {
+  const project = { ...siblings, services: [service("web", ":ro"), service("extra", "data")] };
+  const entry = (uid: number, text = "1") => ({ mode: 0o644, uid, text });
+  const tree = { "/tool": entry(999), "/edited": entry(999), "/web": entry(33), "/data/rows": entry(999) };
+  const now = { "/tool": entry(0), "/edited": entry(0, "2"), "/web": entry(0), "/data/rows": entry(0) };
+  expect(changedNames(project, { path: "", tree }, now)).toEqual(["/edited", "/web", "/data/rows"]);
 });
 
 async function inEveryOrder(project: Project, run: typeof live): Promise<void> {

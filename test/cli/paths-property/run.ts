@@ -21,6 +21,22 @@ export interface Life {
 export const isInside = (name: string, directory: string): boolean =>
   directory === "" || name === directory || name.startsWith(`${directory}/`);
 
+const isData = ({ services }: Project, name: string): boolean =>
+  services.some(({ mounts }) =>
+    mounts.some((each) => each.isWritable && isDirectory(each) && isInside(name, each.path)),
+  );
+
+/** What differs in a mount on its new node. A project file belongs to a tool again only once the tool has run there. */
+export function changedNames(project: Project, { path = "", tree }: SeenMount, now: Tree): readonly string[] {
+  const toolUsers = project.services.flatMap(({ isTool, user }) => (isTool ? Number(user) : []));
+  return Object.keys({ ...tree, ...now }).filter((name) => {
+    const old = tree[name];
+    const next = now[name];
+    const mayGetOwner = old && toolUsers.includes(old.uid) && !isData(project, `${path}${name}`.replace(/^\//, ""));
+    return !isDeepStrictEqual(mayGetOwner && next ? { ...old, uid: next.uid } : old, next);
+  });
+}
+
 export async function begin(project: Project, order: readonly Service[], hosts: readonly string[] = []) {
   const swarm = await startSwarm(project.from);
   for (const name of hosts) await swarm.join(name);
@@ -169,7 +185,7 @@ class User {
       .slice(0, 2)
       .flatMap(({ mounts }) => [
         "/etc/ssl host path",
-        ...mounts.map(({ path }, at) => `/m${at} ${this.#isData(path) ? "data" : "project file"}`),
+        ...mounts.map(({ path }, at) => `/m${at} ${isData(this.#project, path) ? "data" : "project file"}`),
       ]);
     if (!isDeepStrictEqual(roles.toSorted(), expected.toSorted()))
       this.failures.push(`a plan shows the roles: ${roles.join()}`);
@@ -214,11 +230,6 @@ class User {
     this.#requireSame("each task sees the same files after a restore", before, unsaved);
   }
 
-  #isData(path: string): boolean {
-    const mounts = this.#project.services.flatMap(({ mounts }) => mounts);
-    return mounts.some((each) => each.isWritable && isDirectory(each) && isInside(path, each.path));
-  }
-
   #hostFiles(): Tree {
     return readTree(this.#swarm.realOn("w1")(this.#swarm.checkout));
   }
@@ -248,9 +259,7 @@ class User {
         !name.includes(".skep-aside-") &&
         (path === undefined || !unsaved.some((each) => isInside(`${path}${name}`.replace(/^\//, ""), each)));
       const now = after[key]?.tree;
-      const differing = Object.keys({ ...tree, ...now }).filter(
-        (name) => isCompared(name) && !isDeepStrictEqual(tree[name], now?.[name]),
-      );
+      const differing = changedNames(this.#project, { path, tree }, now ?? {}).filter(isCompared);
       if (now === undefined) this.failures.push(`${rule}: ${key} has no task`);
       else if (differing.length > 0)
         this.failures.push(`${rule}: ${key} (${shown(path ?? "copy")}) differs in ${differing.join()}`);

@@ -39,7 +39,8 @@ onRealHosts(...needs(["haproxy", "curl"], "a bad night"), () => {
   test("the site's latency shows when it became slow, and when it recovered", async () => {
     const latencies = async (date: Date) =>
       (await rowsOf(`site ls ${around(date, 2)}`)).flatMap(({ ResponseMs }) => ResponseMs ?? []);
-    const [beginning, end] = [await latencies(night.slowFrom), await latencies(night.slowUntil)];
+    const beginning = await latencies(night.slowFrom);
+    const end = await latencies(night.slowUntil);
     const isSlow = [beginning[0], beginning.at(-1), end[0], end.at(-1)].map((ms) => ms > 1_000);
     expect(isSlow).toEqual([false, true, true, false]);
     const slow = await rowsOf("site logs --since 3h --slow");
