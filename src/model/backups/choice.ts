@@ -108,3 +108,11 @@ export function shortSnapshotId(id: string): string {
 export function snapshotTime(timeMs: number): string {
   return new Date(timeMs).toISOString().replace(/\.\d+/, "");
 }
+
+/** Names one file or directory in a snapshot. */
+export interface FileRequest {
+  readonly volume: string;
+  readonly choice: SnapshotChoice;
+  /** From `savedPathOf`. */
+  readonly path: string;
+}

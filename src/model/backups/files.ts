@@ -1,7 +1,6 @@
 // The files in a snapshot of a volume.
 
 import { escapeControls, SwarmError, truncate } from "../../base/index.js";
-import type { SnapshotChoice } from "./choice.js";
 
 export interface SavedFile {
   /** Relative to the volume's root, which is "". Bytes that are not UTF-8 are replaced. */
@@ -13,13 +12,6 @@ export interface SavedFile {
   readonly uid: number;
   readonly gid: number;
   readonly modifiedMs: number;
-}
-
-export interface FileRequest {
-  readonly volume: string;
-  readonly choice: SnapshotChoice;
-  /** From `savedPathOf`. */
-  readonly path: string;
 }
 
 /** What a listing has of a directory. */
