@@ -5,22 +5,23 @@ import type { HostCounters } from "../usage/rates.js";
 
 /** Undefined: the system has no such files. */
 export async function readHostCounters(): Promise<HostCounters | undefined> {
-  const [stat, memory] = await Promise.all(
-    ["/proc/stat", "/proc/meminfo"].map((path) => readFile(path, "utf8").catch(() => "")),
-  );
+  const paths = ["/proc/stat", "/proc/meminfo", "/proc/spl/kstat/zfs/arcstats"];
+  const [stat, memory, arc] = await Promise.all(paths.map((path) => readFile(path, "utf8").catch(() => "")));
+  return hostCountersIn(stat, memory, arc);
+}
+
+/** `arc`: the statistics of ZFS's cache, which shrinks on demand, although the kernel does not count it as available. */
+export function hostCountersIn(stat = "", memory = "", arc = ""): HostCounters | undefined {
   // The fields after these eight repeat the time of guests.
-  const ticks =
-    /^cpu +(.*)/
-      .exec(stat ?? "")?.[1]
-      ?.split(" ")
-      .slice(0, 8)
-      .map(Number) ?? [];
-  const kibOf = (name: string): number => Number(new RegExp(`^${name}: +(\\d+)`, "m").exec(memory ?? "")?.[1]);
+  const ticks = /^cpu +(.*)/.exec(stat)?.[1]?.split(" ").slice(0, 8).map(Number) ?? [];
+  const kibOf = (name: string): number => Number(new RegExp(`^${name}: +(\\d+)`, "m").exec(memory)?.[1]);
+  const arcBytesOf = (name: string): number => Number(new RegExp(`^${name} +\\d+ +(\\d+)`, "m").exec(arc)?.[1] ?? 0);
+  const arcKib = Math.max(0, arcBytesOf("size") - arcBytesOf("c_min")) / 1024;
   const [, , , idle = Number.NaN, waitingForDisk = 0] = ticks;
   const counters = {
     allTicks: ticks.reduce((sum, each) => sum + each, 0),
     idleTicks: idle + waitingForDisk,
-    memoryShare: 1 - kibOf("MemAvailable") / kibOf("MemTotal"),
+    memoryShare: Math.max(0, 1 - (kibOf("MemAvailable") + arcKib) / kibOf("MemTotal")),
   };
   return Object.values(counters).every(Number.isFinite) ? counters : undefined;
 }
