@@ -1,12 +1,13 @@
 // The leader's loop that looks at the problems, stores the alerts and calls the webhooks.
 
-import { truncate, wallTime } from "../../base/index.js";
+import { millis, truncate, wallTime } from "../../base/index.js";
 import type { Problem } from "../../docker/index.js";
 import { type Alert, Outbox, type WebhookFailure } from "../../gen/skep/v1/notifications.js";
 import { deepEqual, outboxId, type WebhookKind, webhookBody } from "../../model/index.js";
 import { LeaderLoop, type LoopModules } from "../../store/index.js";
 import type { Webhooks } from "../control/index.js";
 import { AlertTimer, afterDelivery, unsent } from "./alerts.js";
+import { outageAlert } from "./outage.js";
 
 const lookEveryMs = 5_000;
 /** @limit Notifications: minimum interval between notifications */
@@ -70,9 +71,18 @@ export class Notifier extends LeaderLoop<NotifierModules> {
         ? before.alerts
         : afterDelivery(before.alerts).map((alert) => ({ ...alert, isSent: false }));
     const open = this.#openProblems();
-    const alerts = open ? this.#alertTimer.next(stored, open, clock.monotonic(), clock.now()) : stored;
+    const timed = open ? this.#alertTimer.next(stored, open, clock.monotonic(), clock.now()) : stored;
+    const outage = outageAlert(store);
+    // An outage from before this webhook is no news.
+    const isNews = outage && before.secret === secret && millis(outage.endedAt) !== millis(before.outageEndedAt);
+    const alerts = isNews ? [...timed, outage.alert] : timed;
     const news = unsent(alerts);
-    await this.#store({ secret, alerts, ...(news.length === 0 && { notifyFailure: undefined }) });
+    await this.#store({
+      secret,
+      alerts,
+      outageEndedAt: outage?.endedAt,
+      ...(news.length === 0 && { notifyFailure: undefined }),
+    });
     if (news.length === 0 || !(await this.#mayCall("notify"))) return;
     const body = webhookBody(store.cluster?.id ?? "", news, this.modules.webhooks.urlOf("notify"));
     const notifyFailure = await this.#call("notify", body, signal);
