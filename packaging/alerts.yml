@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Scrape the --metrics-addr of every manager, and add this file to rule_files.
+# Alert rules for Prometheus. Scrape the --metrics-addr of every node, and add this file to rule_files.
 # Only the leader reports services. The rules drop the label "instance", so a new leader does not restart an alert.
 groups:
   - name: skep-services
@@ -34,6 +34,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Tasks of {{ $labels.service }} end again and again. Run: skep service explain {{ $labels.service }}"
+
+      - alert: SkepOomKills
+        expr: max without (instance, kind) (skep_problems{kind="oom-kills"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Services with OOM kills in running containers: {{ $value }}. Run: skep system status"
 
       - alert: SkepUpdatePaused
         expr: |
@@ -111,3 +118,90 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Volumes with the problem {{ $labels.kind }}: {{ $value }}. Run: skep system status"
+
+  # Each node reports its own host. These rules do not depend on --early-warnings, and no label silences them.
+  - name: skep-hosts
+    rules:
+      - alert: SkepHostMemoryFull
+        expr: max without (instance) (skep_node_memory_used_ratio) >= 0.9
+        for: 10m
+        keep_firing_for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The memory of {{ $labels.node }} is nearly full. Run: skep node stats {{ $labels.node }}"
+
+      - alert: SkepHostCpuFull
+        expr: max without (instance) (avg_over_time(skep_node_cpu_used_ratio[5m])) >= 0.9
+        for: 2h
+        keep_firing_for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The CPU of {{ $labels.node }} is nearly full. Run: skep node stats {{ $labels.node }}"
+
+      - alert: SkepDiskNearlyFull
+        expr: |
+          max without (instance, folder) (1 - skep_node_disk_free_bytes / skep_node_disk_size_bytes) > 0.9
+          or max without (instance, folder) (skep_node_disk_inodes_used_ratio) > 0.9
+        for: 5m
+        keep_firing_for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk of {{ $labels.node }} is nearly full. Run: skep volume ls --node {{ $labels.node }}"
+
+      # The most free space of six hours ignores a temporary copy. It must have shrunk twice, which ignores one import,
+      # and since yesterday, which ignores a log that is rotated daily.
+      - alert: SkepDiskFilling
+        expr: |
+          count without (instance, folder) (
+            (max_over_time(skep_node_disk_free_bytes[6h] offset 6h) - max_over_time(skep_node_disk_free_bytes[6h])) * 12
+              > skep_node_disk_free_bytes
+            and (max_over_time(skep_node_disk_free_bytes[6h] offset 12h) - max_over_time(skep_node_disk_free_bytes[6h] offset 6h)) * 12
+              > skep_node_disk_free_bytes
+            and (max_over_time(skep_node_disk_free_bytes[6h] offset 1d) - max_over_time(skep_node_disk_free_bytes[6h])) * 3
+              > skep_node_disk_free_bytes
+          )
+        keep_firing_for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk of {{ $labels.node }} will be full within three days. Run: skep volume ls --node {{ $labels.node }}"
+
+      - alert: SkepHostNeedsReboot
+        expr: time() - max without (instance, node_id) (skep_node_reboot_required_timestamp_seconds) > 7 * 86400
+        keep_firing_for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} has needed a reboot for a week. Run: skep system status"
+
+  - name: skep-sites
+    rules:
+      # At least 20 errors, 5% of the requests, and three times the share of the day before.
+      - alert: SkepSiteErrors
+        expr: |
+          sum without (instance, side) (increase(skep_site_errors[5m])) >= 20
+          and (
+            sum without (instance, side) (rate(skep_site_errors[2m])) / sum without (instance, side) (rate(skep_site_requests[2m]))
+              >= 0.05
+            unless sum without (instance, side) (rate(skep_site_errors[2m])) / sum without (instance, side) (rate(skep_site_requests[2m]))
+              < 3 * sum without (instance, side) (increase(skep_site_errors[1d] offset 1d))
+                / sum without (instance, side) (increase(skep_site_requests[1d] offset 1d))
+          )
+        for: 5m
+        keep_firing_for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Many requests to {{ $labels.service }} fail. Run: skep site logs --since 1h --status 5xx"
+
+      # The leader knows each certificate's lifetime and the state of its renewal, so this suits short lifetimes too.
+      - alert: SkepCertificateProblem
+        expr: max without (instance) (skep_problems{kind=~"certificate-.*|node-certificate-expiring"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Certificates with the problem {{ $labels.kind }}: {{ $value }}. Run: skep system status"
+
+      - alert: SkepCertificateExpires
+        expr: (max without (instance) (skep_certificate_expiry_timestamp_seconds) > 0) - time() < 86400
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "The certificate of {{ $labels.site }} has less than a day left. Run: skep site ls"

@@ -1,7 +1,7 @@
 // Offers the task counts, the update state, the convergence status and the notes of each service to Prometheus, and the
 // network warnings of each node. Only the leader offers them, so that a sum over all managers counts each once.
 
-import type { Clock, Collect, Log, Metrics } from "../base/index.js";
+import { type Clock, type Collect, type Log, type Metrics, millis } from "../base/index.js";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.js";
 import { dockerConflictsOf } from "../migration/model/index.js";
 import {
@@ -100,6 +100,15 @@ export class ServiceMetrics {
     metrics.collected("skep_node_network_warnings", "Network warnings of a node that has any.", () =>
       (signal.aborted ? [] : [...view.table("node").all()])
         .map((node) => ({ labels: { node: nodeName(node), node_id: node.id }, value: networkWarnings(node).length }))
+        .filter(({ value }) => value > 0),
+    );
+    // @metric {node, node_id} On the leader, for the hosts that have `/run/reboot-required`.
+    metrics.collected("skep_node_reboot_required_timestamp_seconds", "Since when a host has needed a reboot.", () =>
+      (signal.aborted ? [] : [...view.table("node").all()])
+        .map((node) => ({
+          labels: { node: nodeName(node), node_id: node.id },
+          value: millis(node.description?.rebootRequiredSince) / 1000,
+        }))
         .filter(({ value }) => value > 0),
     );
     // @metric {node, node_id} On the leader.

@@ -223,3 +223,102 @@ tests:
             exp_annotations: { summary: "The network of w1 has a fault. Run: skep node inspect --pretty w1" }
       - eval_time: 2m
         alertname: SkepNetworkWarning
+
+  - name: a host that stays full alerts, and a burst does not
+    interval: 1m
+    input_series:
+      - series: 'skep_node_memory_used_ratio{instance="h1",node="h1"}'
+        values: 0.95x20
+      - series: 'skep_node_memory_used_ratio{instance="h2",node="h2"}'
+        values: 0.5x5 0.95x8 0.5x5
+      - series: 'skep_node_cpu_used_ratio{instance="h1",node="h1"}'
+        values: 1x130
+      - series: 'skep_node_cpu_used_ratio{instance="h2",node="h2"}'
+        values: 0.1x20 1x110
+      - series: 'skep_node_disk_free_bytes{instance="h1",node="h1",folder="engine"}'
+        values: 5x20
+      - series: 'skep_node_disk_size_bytes{instance="h1",node="h1",folder="engine"}'
+        values: 100x20
+      - series: 'skep_node_disk_free_bytes{instance="h2",node="h2",folder="engine"}'
+        values: 11x20
+      - series: 'skep_node_disk_size_bytes{instance="h2",node="h2",folder="engine"}'
+        values: 100x20
+      - series: 'skep_problems{instance="h1",kind="oom-kills"}'
+        values: 0 2x5
+      - series: 'skep_node_reboot_required_timestamp_seconds{instance="h1",node="h1",node_id="a"}'
+        values: -604800x20
+      - series: 'skep_node_reboot_required_timestamp_seconds{instance="h1",node="h2",node_id="b"}'
+        values: -500000x20
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: SkepHostMemoryFull
+        exp_alerts:
+          - exp_labels: { node: h1, severity: warning }
+            exp_annotations: { summary: "The memory of h1 is nearly full. Run: skep node stats h1" }
+      - eval_time: 125m
+        alertname: SkepHostCpuFull
+        exp_alerts:
+          - exp_labels: { node: h1, severity: warning }
+            exp_annotations: { summary: "The CPU of h1 is nearly full. Run: skep node stats h1" }
+      - eval_time: 10m
+        alertname: SkepDiskNearlyFull
+        exp_alerts:
+          - exp_labels: { node: h1, severity: warning }
+            exp_annotations: { summary: "A disk of h1 is nearly full. Run: skep volume ls --node h1" }
+      - eval_time: 3m
+        alertname: SkepOomKills
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: "Services with OOM kills in running containers: 2. Run: skep system status" }
+      - eval_time: 3m
+        alertname: SkepHostNeedsReboot
+        exp_alerts:
+          - exp_labels: { node: h1, severity: warning }
+            exp_annotations: { summary: "h1 has needed a reboot for a week. Run: skep system status" }
+
+  - name: a third of failed requests alerts; a deploy's blip and a quiet site do not
+    interval: 1m
+    input_series:
+      - series: 'skep_site_requests{instance="m1",service="shop",side="stable"}'
+        values: 0+120x20
+      - series: 'skep_site_errors{instance="m1",service="shop",side="stable"}'
+        values: 0+40x20
+      - series: 'skep_site_requests{instance="m1",service="blip",side="stable"}'
+        values: 0+120x20
+      - series: 'skep_site_errors{instance="m1",service="blip",side="stable"}'
+        values: 0x3 60 120x15
+      - series: 'skep_site_requests{instance="m1",service="quiet",side="stable"}'
+        values: 0+1x20
+      - series: 'skep_site_errors{instance="m1",service="quiet",side="stable"}'
+        values: 0+1x20
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: SkepSiteErrors
+        exp_alerts:
+          - exp_labels: { service: shop, severity: warning }
+            exp_annotations: { summary: "Many requests to shop fail. Run: skep site logs --since 1h --status 5xx" }
+
+  - name: a failed renewal and a certificate's last day alert, and a site without a certificate has no last day
+    interval: 1m
+    input_series:
+      - series: 'skep_problems{instance="m1",kind="certificate-failed"}'
+        values: 1x20
+      - series: 'skep_problems{instance="m1",kind="certificate-expiring"}'
+        values: 0x20
+      - series: 'skep_certificate_expiry_timestamp_seconds{instance="m1",site="shop.test"}'
+        values: 80000x20
+      - series: 'skep_certificate_expiry_timestamp_seconds{instance="m1",site="new.test"}'
+        values: 0x20
+      - series: 'skep_certificate_expiry_timestamp_seconds{instance="m1",site="fine.test"}'
+        values: 200000x20
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: SkepCertificateProblem
+        exp_alerts:
+          - exp_labels: { kind: certificate-failed, severity: warning }
+            exp_annotations: { summary: "Certificates with the problem certificate-failed: 1. Run: skep system status" }
+      - eval_time: 16m
+        alertname: SkepCertificateExpires
+        exp_alerts:
+          - exp_labels: { site: shop.test, severity: critical }
+            exp_annotations: { summary: "The certificate of shop.test has less than a day left. Run: skep site ls" }

@@ -111,17 +111,18 @@ test("a node has a series while it has network warnings and is not down", async 
 });
 
 const rules = readFileSync("packaging/alerts.yml", "utf8");
+const caseFiles = ["test/manager/alerts.test.yml", "test/manager/alerts-days.test.yml"];
 
 test("the alert rules read only metrics that exist, and each rule has a test", () => {
   const documented = readFileSync("docs/reference/metrics.md", "utf8");
   expect(rules.match(/skep_\w+/g)?.filter((name) => !documented.includes(`| \`${name}\` |`))).toEqual([]);
-  const cases = readFileSync("test/manager/alerts.test.yml", "utf8");
+  const cases = caseFiles.map((path) => readFileSync(path, "utf8")).join("");
   const alerts = rules.match(/(?<=alert: )\w+/g);
   expect(alerts?.filter((name) => !cases.includes(`${name}\n        exp_alerts`))).toEqual([]);
 });
 
 test(...needs(["promtool"], "the alert rules pass their tests"), () => {
-  const args = ["test", "rules", "test/manager/alerts.test.yml"];
+  const args = ["test", "rules", ...caseFiles];
   const { status, stdout, stderr } = spawnSync(programPath("promtool"), args, { encoding: "utf8" });
   expect(status, stdout + stderr).toBe(0);
 });
