@@ -26,7 +26,7 @@ import { Dispatcher, findOnNodes, findTaggedOnNodes, taskAssignment } from "./di
 import { ExecBroker, OneOffReaper, TaskContainers } from "./exec/index.js";
 import type { ManagerFiles, ManagerHost } from "./host-modules.js";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.js";
-import { listPaths, publicProblems, releaseEvaluator } from "./insight/index.js";
+import { listPaths, publicProblems, releaseEvaluator, webhookProblems } from "./insight/index.js";
 import { type Election, JournalRecorder } from "./journal/index.js";
 import { LogBroker } from "./logs/index.js";
 import {
@@ -46,7 +46,7 @@ import { trafficLoops } from "./traffic/index.js";
 import { type PastUsageReader, pastUsageOf, UsageCollector, type UsageCopy } from "./usage/index.js";
 import { Mover } from "./volumes/mover/index.js";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.js";
-import { VolumeMeter } from "./warnings/index.js";
+import { VolumeMeter, WarningLoop } from "./warnings/index.js";
 import { ZoneAssigner } from "./zones/index.js";
 
 export interface LeaderRuntimeOptions {
@@ -189,6 +189,7 @@ export class LeaderRuntime {
     const { imageFiles, imageReplica: replica } = modules;
     this.imageIntake = imageFiles && replica && new Intake({ ...modules, ...imageFiles, replica, signal });
     this.provisionalHomes = new ProvisionalHomes(featureOf("control"));
+    const { pastUsage, accessLogs } = this;
     this.#parts = {
       orchestrator: new Orchestrator({}, featureOf("orchestrator")),
       allocator: new Allocator(featureOf("allocator")),
@@ -228,8 +229,12 @@ export class LeaderRuntime {
       autoscaler: new Autoscaler(featureOf("autoscaler")),
       ...trafficLoops(featureOf("traffic")),
       volumeMeter,
-      notifier: new Notifier(featureOf("notifier")),
       journal,
+      ...(pastUsage && { warnings: new WarningLoop({ ...featureOf("warnings"), pastUsage, accessLogs }) }),
+      notifier: new Notifier({
+        ...featureOf("notifier"),
+        problems: () => webhookProblems(control, modules.clock.now()),
+      }),
       metrics: new ServiceMetrics(modules),
       siteMetrics: { run: (signal) => offerSiteMetrics(featureOf("sites"), signal) },
       imageRestorer: new ImageRestorer(featureOf("backups")),

@@ -8,4 +8,5 @@
  *
  * Start at loop.ts.
  */
+export { WarningLoop } from "./loop.js";
 export { VolumeMeter } from "./volume-meter.js";

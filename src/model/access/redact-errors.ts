@@ -70,7 +70,7 @@ export function withPublicError(task: Task): Task {
 }
 
 export function withPublicMessages(service: Service): Service {
-  const { updateStatus: update, schedule, rebalance } = service;
+  const { updateStatus: update, schedule, rebalance, errorWarning } = service;
   return {
     ...service,
     notes: service.notes.map((note) => ({ ...note, message: publicMessage(note.message) })),
@@ -84,5 +84,6 @@ export function withPublicMessages(service: Service): Service {
       runs: schedule.runs.map((run) => (run.state === "failed" ? { ...run, message: publicError(run.message) } : run)),
     },
     rebalance: rebalance && { ...rebalance, error: publicMessage(rebalance.error) },
+    errorWarning: errorWarning && { ...errorWarning, paths: [] },
   };
 }

@@ -11,6 +11,7 @@ import "./front-door.js";
 import "./host-access.js";
 import "./link-local-firewall.js";
 import "./retained-logs.js";
+import "./oom-kills.js";
 import { endSharedSwarm } from "./swarm.js";
 import "./viewer.js";
 

@@ -114,3 +114,36 @@ test("a nearly full disk is reported with its figures, its largest volumes and w
   await cluster.advance(minuteMs);
   expect(problems()[0]?.Message).toMatch(/92% full, .* volumes: db \(60 GiB\)\. A volume prune would free nothing\.$/);
 });
+
+test("after all managers were down, one message says for how long, and a short restart gives none", async () => {
+  const { cluster, heard, hears } = await watchedSwarm({ managers: 3, hosts: 0 });
+  const outage = async (ms: number): Promise<void> => {
+    for (const host of cluster.hosts) host.powerOff();
+    await cluster.advance(ms);
+    for (const host of cluster.hosts) host.powerOn();
+  };
+  await outage(12 * minuteMs);
+  await hears(1, minuteMs);
+  await cluster.advance(5_000);
+  await outage(3_000);
+  await cluster.advance(50_000);
+  expect(heard()).toEqual([
+    expect.stringMatching(
+      /^Resolved: All managers, .* were down for 12 minutes, from \S+ to \S+Z\. The swarm has a leader/,
+    ),
+  ]);
+});
+
+test("a flood of OOM events costs one write in five seconds", async () => {
+  const { cluster, run, problems } = await watchedSwarm({ hosts: 1 });
+  await run("service create --name web web");
+  const [{ containerId } = expect.unreachable()] = cluster.running("web");
+  const { version } = cluster.store;
+  for (let count = 0; count < 200; count++) {
+    cluster.host("w1").engine.killProcess(containerId, { oom: "child" });
+    await cluster.advance(50);
+  }
+  await cluster.advance(11_000);
+  expect(problems()[0]?.Message).toMatch(/^200 processes .* It has no memory limit, so w1 has run out\.$/);
+  expect(cluster.store.version - version).toBeLessThanOrEqual(4);
+});

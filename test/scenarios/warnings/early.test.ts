@@ -1,6 +1,8 @@
 // Early warnings, from the hosts' figures to the webhook: whole clusters on virtual time.
 
 import { expect, test } from "vitest";
+import { findService } from "../../../src/manager/control/index.js";
+import { publicProblems } from "../../../src/manager/insight/index.js";
 import { minuteMs, watchedSwarm } from "./support.js";
 
 test("a reboot that is a week overdue is a warning, if the setting is on and no label silences it", async () => {
@@ -32,5 +34,63 @@ test("a reboot that is a week overdue is a warning, if the setting is on and no 
   expect(heard()).toEqual([
     expect.stringMatching(/^Warning: w1 has needed a reboot for 7 days, .* Try: 'ssh -l root [\d.]+ reboot'/),
     expect.stringMatching(/^Resolved: w1 has needed a reboot/),
+  ]);
+});
+
+test("full memory and a site's errors get one message each and one end, across two elections", async () => {
+  const swarm = await watchedSwarm({ managers: 3, hosts: 1, keepsUsage: true, defaults: "0.10" });
+  const { cluster, run, problems, heard, hears, withRestart } = swarm;
+  const w1 = cluster.host("w1");
+  await withRestart("w1", (host) => {
+    host.load = { cpuShare: 0.1, memoryShare: 0.98 };
+  });
+  const create = "service create --constraint node.hostname==w1 --container-label skep.sim=use=0.1";
+  await run(`${create},900m --name shop --label skep.http=http://shop.test:80 shop`);
+  await run(`${create},64m --name lab --label skep.http=http://lab.test:80 --early-warnings off lab`);
+  const ids = ["shop", "lab"].map((name) => findService(cluster.store, name).id);
+  let errors = 4;
+  const sendRequests = (): void => {
+    for (const id of ids) w1.proxy.count(id, false, 12, id === ids[0] ? errors : 4, 10);
+    cluster.clock.after(4_000, sendRequests);
+  };
+  sendRequests();
+  for (const order of [1, 2, 3]) {
+    const texts = ["POST", `/orders/${order}`, "curl"].map(btoa).join(" ");
+    w1.proxy.accessLog.add([`${ids[0]} - ${Math.floor(cluster.clock.now())} 5 shop.test 192.0.2.1 500 10 ${texts}`]);
+  }
+  await hears(2, 9 * minuteMs);
+  expect(heard().toSorted()).toEqual([
+    expect.stringMatching(
+      /^Warning: 33% of the requests to shop .* Last deploy: revision 1, \d minutes ago. Most frequent failing paths: POST \/orders\/\*. Try: 'skep site logs/,
+    ),
+    expect.stringMatching(
+      /^Warning: The memory of w1 .* 98% .* Largest services: shop \(900 MiB\), lab \(64 MiB\)\. Try:/,
+    ),
+  ]);
+  const ofViewer = publicProblems(cluster.leading?.control ?? expect.unreachable(), cluster.clock.now());
+  expect([problems(), ofViewer].map((list) => JSON.stringify(list).includes("/orders"))).toEqual([true, false]);
+
+  const replaceLeader = async (): Promise<void> => {
+    const leader = cluster.host(cluster.managers.leader?.name ?? "");
+    leader.killDaemon();
+    await cluster.advance(10_000);
+    leader.startDaemon();
+  };
+  // A leader that dies between a message and its note in the store has that one message sent again.
+  await cluster.advance(1_000);
+  await replaceLeader();
+  // Above the half, the problem of 0.9 joins in.
+  errors = 8;
+  await cluster.advance(minuteMs);
+  expect(problems().map(({ Kind }) => Kind)).toEqual(["host-warning", "site-errors"]);
+  errors = 0;
+  w1.load = { cpuShare: 0.1, memoryShare: 0.5 };
+  await cluster.advance(2 * minuteMs);
+  await replaceLeader();
+  expect(heard().slice(2)).toEqual([]);
+  await hears(4, 6 * minuteMs);
+  expect(heard().slice(2).toSorted()).toEqual([
+    expect.stringMatching(/^Resolved: 33% of the requests/),
+    expect.stringMatching(/^Resolved: The memory of w1/),
   ]);
 });

@@ -5,6 +5,7 @@ import type { Problem } from "../../../docker/index.js";
 import { withPublicError, withPublicMessages } from "../../../model/index.js";
 import { mappedView } from "../../../store/index.js";
 import { isOfPreview } from "../previews.js";
+import { pathsText } from "../sites/error-warning.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
 export function publicProblems(source: ProblemSource, nowMs: number): readonly Problem[] {
@@ -12,4 +13,12 @@ export function publicProblems(source: ProblemSource, nowMs: number): readonly P
   return trackerOf(source)
     .plainList(nowMs, visible)
     .filter((problem) => !isOfPreview(source.view, problem));
+}
+
+/** An admin has chosen the webhook, so it also gets the patterns of a site's failing paths, which viewers do not. */
+export function webhookProblems(source: ProblemSource, nowMs: number): readonly Problem[] {
+  return publicProblems(source, nowMs).map((problem) => {
+    const service = problem.Kind === "site-errors" && source.view.table("service").get(problem.Object.ID);
+    return service ? { ...problem, Message: `${problem.Message}${pathsText(service)}` } : problem;
+  });
 }

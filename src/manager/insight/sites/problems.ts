@@ -7,6 +7,7 @@ import { nodeName, settingOf } from "../../../model/index.js";
 import type { ProblemKinds, ProblemReport, SwarmFacts } from "../problems/kind.js";
 import type { ServiceFacts } from "../problems/service-facts.js";
 import { dataStartOf } from "../slow-starts.js";
+import { errorWarningReport } from "./error-warning.js";
 import { closedRouteOf } from "./notes.js";
 import { proxyOffRemedy, SiteEvaluator } from "./sites.js";
 
@@ -21,9 +22,18 @@ export const siteKinds = {
     find: (facts, swarm) => siteFindings(facts, swarm, ["unreachable"]),
   },
   "site-errors": {
-    about: "The last requests to a site, or most of its recent requests, got a 5xx or no response.",
-    // The counts are those of the whole service.
-    find: (facts, swarm) => siteFindings(facts, swarm, ["answers", "errors"]).slice(0, 1),
+    about:
+      "The last requests to a site, or most of its recent requests, got a 5xx or no response. With [early warnings](warnings.md), also far more of them than usual.",
+    find(facts, swarm) {
+      // The counts are those of the whole service.
+      const [fault] = siteFindings(facts, swarm, ["answers", "errors"]);
+      const { service } = facts;
+      const early = service.errorWarning && errorWarningReport(service, evaluatorOf(swarm).routesOf(service)[0], swarm);
+      // A share that crosses the half, in either direction, stays one problem.
+      return early && fault
+        ? { ...early, severity: fault.severity, message: `${fault.message} ${early.message}` }
+        : (early ?? fault);
+    },
   },
   "site-in-maintenance": {
     about: "A user has switched a site to its maintenance page.",

@@ -1,0 +1,99 @@
+// Reads the series of one host, asks the decisions about them, and words what they find.
+
+import { type Clock, humanDuration } from "../../base/index.js";
+import type { PastDisk, Usage } from "../../docker/index.js";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
+import { diskFolderText, nodeName } from "../../model/index.js";
+import type { View } from "../../store/index.js";
+import { sizeText } from "../insight/index.js";
+import type { PastUsageReader } from "../usage/index.js";
+import { diskDays, diskVerdict, type Forecast } from "./disk.js";
+import { cpuVerdict, fullShare, memoryVerdict } from "./host.js";
+import { longStepMs, mean, periodsPerDay, rangeOf, type Series, type Verdict, windowOf, written } from "./series.js";
+
+const servicesMax = 3;
+
+export interface HostSources {
+  readonly store: View;
+  readonly clock: Clock;
+  readonly pastUsage: Pick<PastUsageReader, "host" | "disks">;
+  readonly usageOn: (nodeId: string) => Usage;
+}
+
+/** A function words the warning. Undefined: the warning stays as it is. */
+type Finding = (() => string) | "end" | undefined;
+
+export async function hostFindings(
+  node: Node,
+  isDiskDue: boolean,
+  sources: HostSources,
+): Promise<Partial<Record<"memory" | "cpu" | "disk", Finding>>> {
+  if (node.status?.state !== NodeState.READY) return {};
+  const { pastUsage, clock } = sources;
+  const hour = await pastUsage.host(node.id, rangeOf(clock.now(), 60_000, 61));
+  const memory = written(hour.MemoryShare);
+  const cpu = written(hour.CPUShare);
+  // The week matters only to a busy host.
+  const needsWeek = node.warnings.length > 0 || (cpu.at(-1) ?? 0) >= fullShare;
+  const week = needsWeek
+    ? await pastUsage.host(node.id, rangeOf(clock.now(), longStepMs, 7 * periodsPerDay))
+    : undefined;
+  const name = nodeName(node);
+  const worded = (verdict: Verdict, words: () => string): Finding => (verdict === "begin" ? words : verdict);
+  const hasDiskWarning = node.warnings.some(({ cause }) => cause === "disk");
+  return {
+    memory: worded(memoryVerdict(memory, week?.MemoryShare ?? []), () => {
+      const total = sizeText(node.description?.resources?.memoryBytes ?? 0);
+      const largest = largestText(node, "MemoryBytes", sizeText, sources);
+      return `The memory of ${name} has stayed nearly full: ${percentOf(memory, 5)} of ${total} is in use. ${largest}`;
+    }),
+    cpu: worded(cpuVerdict(written(week?.CPUShare ?? [])), () => {
+      const largest = largestText(node, "NanoCPUs", (nanos) => `${(nanos / 1e9).toFixed(1)} CPUs`, sources);
+      return `The CPU of ${name} has stayed nearly full: ${percentOf(cpu, 60)} in the last hour. ${largest}`;
+    }),
+    disk: isDiskDue || hasDiskWarning ? await diskFinding(node, sources) : undefined,
+  };
+}
+
+function percentOf(minutes: Series, length: number): string {
+  return `${Math.round(100 * mean(windowOf(minutes, length) ?? minutes.filter((share) => share !== null)))}%`;
+}
+
+/** The figures also show when a program outside the swarm is the cause. */
+function largestText(
+  node: Node,
+  figure: "MemoryBytes" | "NanoCPUs",
+  amountText: (amount: number) => string,
+  { store, usageOn }: HostSources,
+): string {
+  const largest = Object.entries(usageOn(node.id).Services)
+    .sort(([, a], [, b]) => b[figure] - a[figure])
+    .slice(0, servicesMax)
+    .map(([id, sum]) => `${store.table("service").get(id)?.name ?? id} (${amountText(sum[figure])})`);
+  return largest.length === 0 ? "No task reports usage there." : `Largest services: ${largest.join(", ")}.`;
+}
+
+/** One warning stands for all disks of a host. Those that it no longer measures have no say. */
+async function diskFinding(node: Node, { pastUsage, clock }: HostSources): Promise<Finding> {
+  const { Disks } = await pastUsage.disks(node.id, rangeOf(clock.now(), longStepMs, diskDays * periodsPerDay + 1));
+  const verdicts = Disks.flatMap((disk) => {
+    const free = written(disk.UsedBytes.map((used, at) => (used === null ? null : (disk.TotalBytes[at] ?? 0) - used)));
+    const left = free.at(-1);
+    const total = disk.TotalBytes[free.length - 1];
+    return typeof left === "number" && total ? { disk, left, total, verdict: diskVerdict(free, total) } : [];
+  });
+  const [soonest] = verdicts
+    .flatMap(({ verdict, ...rest }) => (typeof verdict === "object" ? { ...rest, ...verdict } : []))
+    // If Skep's directory and the engine's share a disk, the engine's is the likelier cause.
+    .sort((a, b) => Number(a.disk.Use === "skep") - Number(b.disk.Use === "skep") || a.fullInMs - b.fullInMs);
+  if (soonest) return () => diskText(node, soonest);
+  return verdicts.length > 0 && verdicts.every(({ verdict }) => verdict === "end") ? "end" : undefined;
+}
+
+function diskText(node: Node, found: Forecast & { disk: PastDisk; left: number; total: number }): string {
+  const { disk, left, total, fullInMs, bytesPerDay } = found;
+  const directory = diskFolderText({ use: disk.Use, path: disk.Path });
+  const time = humanDuration(Math.max(60_000, fullInMs)).toLowerCase();
+  const fill = `It is ${Math.round(100 * (1 - left / total))}% full, with ${sizeText(left)} left.`;
+  return `On ${nodeName(node)}, the disk with ${directory} will be full in ${time} at its recent rate of ${sizeText(bytesPerDay)} a day. ${fill}`;
+}

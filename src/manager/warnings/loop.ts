@@ -1,0 +1,77 @@
+// The leader's loop that reads the series once a minute, asks the decisions, and stores the open warnings.
+
+import { millis, orAborted, wallTime } from "../../base/index.js";
+import type { ErrorWarning, HostWarning, Node, Service } from "../../gen/skep/v1/objects.js";
+import { deepEqual, getsEarlyWarnings, settingOf } from "../../model/index.js";
+import { LeaderLoop, mayWrite, specOf, type WriterModules } from "../../store/index.js";
+import { type HostSources, hostFindings } from "./host-reader.js";
+import { settledMs } from "./series.js";
+import { type SiteSources, siteFinding } from "./site-reader.js";
+
+const lookEveryMs = 60_000;
+/** A disk's trend takes hours to show. */
+const looksPerDiskLook = 15;
+/** @limit Logs and dashboards: interval at which the figures in an open early warning are renewed */
+const describeEveryMs = 30 * 60_000;
+
+export type WarningLoopModules = WriterModules & HostSources & SiteSources;
+
+export class WarningLoop extends LeaderLoop<WarningLoopModules> {
+  readonly tables = ["cluster"] as const;
+  #looks = 0;
+
+  async work(signal: AbortSignal): Promise<number | void> {
+    const { store, clock } = this.modules;
+    const isOn = settingOf("early-warnings", store.cluster) === "on";
+    if (!mayWrite(store, "node.warnings") || (isOn && this.isTimerSet)) return;
+    const isDiskDue = isOn && this.#looks++ % looksPerDiskLook === 0;
+    for (const node of [...store.table("node").all()]) await orAborted(this.#lookAtNode(node, isDiskDue), signal);
+    for (const service of [...store.table("service").all()])
+      if (service.hidden ?? service.errorWarning) await orAborted(this.#lookAtService(service), signal);
+    // The next look comes as soon as the history has another whole minute.
+    if (isOn) return lookEveryMs - ((clock.now() - settledMs) % lookEveryMs);
+  }
+
+  async #lookAtNode(node: Node, isDiskDue: boolean): Promise<void> {
+    const { store, writer, clock } = this.modules;
+    const warnings = new Map<string, HostWarning>();
+    if (getsEarlyWarnings(store.cluster, node.spec)) {
+      for (const warning of node.warnings) warnings.set(warning.cause, warning);
+      for (const [cause, finding] of Object.entries(await hostFindings(node, isDiskDue, this.modules))) {
+        const open = warnings.get(cause);
+        const now = wallTime(clock.now());
+        if (finding === "end") warnings.delete(cause);
+        else if (finding && this.#needsWords(open))
+          warnings.set(cause, { cause, message: finding(), since: open?.since ?? now, describedAt: now });
+      }
+    }
+    if (deepEqual([...warnings.values()], node.warnings)) return;
+    await writer.update((tx) => {
+      const row = tx.table("node").get(node.id);
+      if (row) tx.put("node", { ...row, warnings: [...warnings.values()] });
+    });
+  }
+
+  async #lookAtService(service: Service): Promise<void> {
+    const { store, writer, clock } = this.modules;
+    // The service may have changed during the looks before it.
+    const current = store.table("service").get(service.id);
+    if (current === undefined) return;
+    const { errorWarning: open, hidden } = current;
+    const isWatched = hidden !== undefined && getsEarlyWarnings(store.cluster, specOf(store, current));
+    const finding = isWatched ? await siteFinding(current, this.modules) : "end";
+    if (finding === undefined || (finding === "end" ? !open : !this.#needsWords(open))) return;
+    const now = wallTime(clock.now());
+    const errorWarning =
+      finding === "end" ? undefined : { ...(await finding()), since: open?.since ?? now, describedAt: now };
+    await writer.update((tx) => {
+      const row = tx.table("service").get(service.id);
+      if (row) tx.put("service", { ...row, errorWarning });
+    });
+  }
+
+  /** Each new text is a write, so the figures of an open warning change only now and then. */
+  #needsWords(open: HostWarning | ErrorWarning | undefined): boolean {
+    return open === undefined || Math.abs(this.modules.clock.now() - millis(open.describedAt)) >= describeEveryMs;
+  }
+}

@@ -1,0 +1,30 @@
+// Finds the most frequent paths among failed requests. Pure.
+//
+// The paths go to a chat, and a path may hold a token or a name. So a segment stays only if it is a plain word, and a
+// path only if several requests share it.
+
+import { groupBy } from "../../base/index.js";
+import type { SiteLogEntry } from "../../docker/index.js";
+
+/** @limit Sites: failing paths in an early warning */
+const pathsMax = 3;
+const segmentsMax = 3;
+const requestsMin = 3;
+const plainWord = /^(?:[a-z][a-z_-]{0,19}(?:\.[a-z]{1,5})?|v\d{1,2}|)$/;
+
+/** `POST /orders/*`, the most frequent first. */
+export function failingPaths(entries: readonly Pick<SiteLogEntry, "Method" | "Path">[]): readonly string[] {
+  return [...groupBy(entries, patternOf)]
+    .filter(([, each]) => each.length >= requestsMin)
+    .sort(([, a], [, b]) => b.length - a.length)
+    .slice(0, pathsMax)
+    .map(([pattern]) => pattern);
+}
+
+function patternOf({ Method, Path }: Pick<SiteLogEntry, "Method" | "Path">): string {
+  const segments = (Path.split(/[?#;]/, 1)[0] ?? "").split("/").slice(1, segmentsMax + 2);
+  const shown = segments.map((segment, at) =>
+    plainWord.test(segment) && (at < segmentsMax || segment === "") ? segment : "*",
+  );
+  return `${/^[A-Z]{3,7}$/.test(Method) ? Method : "*"} /${shown.join("/")}`;
+}

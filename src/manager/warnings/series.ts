@@ -1,0 +1,45 @@
+// What the decisions share. A series has equal periods, oldest first, and null for a gap.
+
+import type { PastRange } from "../../model/index.js";
+
+export type Series = readonly (number | null)[];
+
+/** The length of a period in the series of days. The series of the last hour have one period a minute. */
+export const longStepMs = 5 * 60_000;
+export const periodsPerHour = 12;
+export const periodsPerDay = 24 * periodsPerHour;
+
+/** Undefined: the warning stays as it is, open or not. */
+export type Verdict = "begin" | "end" | undefined;
+
+/** A window with more gaps than this decides nothing. */
+const gapShareMax = 0.2;
+
+/** The values of `length` periods that end `ago` periods before the newest. Undefined: too many are missing. */
+export function windowOf(series: Series, length: number, ago = 0): readonly number[] | undefined {
+  const end = Math.max(0, series.length - ago);
+  const values = series.slice(Math.max(0, end - length), end).filter((value) => value !== null);
+  return values.length >= length * (1 - gapShareMax) ? values : undefined;
+}
+
+export function sum(values: Series): number {
+  return values.reduce<number>((total, value) => total + (value ?? 0), 0);
+}
+
+export function mean(values: readonly number[]): number {
+  return sum(values) / values.length;
+}
+
+/** The history has a period this long after its end. */
+export const settledMs = 25_000;
+
+/** The last `count` whole periods, from this manager's own copy of the history. */
+export function rangeOf(nowMs: number, stepMs: number, count: number): PastRange {
+  const untilMs = Math.floor((nowMs - settledMs) / stepMs) * stepMs;
+  return { sinceMs: untilMs - count * stepMs, untilMs, stepMs, isLocal: true };
+}
+
+/** The history of a large swarm is written later, so its newest period may still be missing. */
+export function written(series: Series): Series {
+  return series.at(-1) === null ? series.slice(0, -1) : series;
+}

@@ -1,0 +1,61 @@
+// Reads the requests of one service's sites, asks the decision about them, and collects the facts for its message.
+
+import type { Clock } from "../../base/index.js";
+import type { PastRequests } from "../../docker/index.js";
+import type { ErrorWarning, Service } from "../../gen/skep/v1/objects.js";
+import { activityOf, isWanted, replicasOf, statusAtMs } from "../../model/index.js";
+import { specOf, type View } from "../../store/index.js";
+import { isTaskRunning } from "../control/index.js";
+import type { AccessLogs } from "../insight/index.js";
+import type { PastUsageReader } from "../usage/index.js";
+import { failingPaths } from "./paths.js";
+import { longStepMs, periodsPerDay, rangeOf, type Series, written } from "./series.js";
+import { type Counts, recentShareOf, siteVerdict, thresholdOf, usualShareOf } from "./site.js";
+
+const hourMs = 3_600_000;
+/** The errors of a service without tasks have a problem of their own. They stay in the series for this long. */
+const servingMinMs = 2 * 60_000;
+/** @limit Sites: newest failed requests from which an early warning takes its paths */
+const sampleMax = 500;
+
+export interface SiteSources {
+  readonly store: View;
+  readonly clock: Clock;
+  readonly pastUsage: Pick<PastUsageReader, "requests">;
+  readonly accessLogs: Pick<AccessLogs, "read">;
+}
+
+type Facts = Pick<ErrorWarning, "share" | "usualShare" | "paths">;
+
+/** A function collects the facts of the warning. Undefined: the warning stays as it is. */
+export async function siteFinding(
+  service: Service,
+  sources: SiteSources,
+): Promise<(() => Promise<Facts>) | "end" | undefined> {
+  const { store, pastUsage, clock } = sources;
+  const { id, name, errorWarning: open } = service;
+  if (!activityOf(service).hasTasks || replicasOf(specOf(store, service)) === 0) return "end";
+  const nowMs = clock.now();
+  const minutes = countsOf(await pastUsage.requests(name, rangeOf(nowMs, 60_000, 60)));
+  const hasServed = [...store.table("task").by("service", id)].some(
+    (task) => isWanted(task) && isTaskRunning(store, task) && Math.abs(nowMs - statusAtMs(task)) >= servingMinMs,
+  );
+  // The week matters only to a site that fails at the lowest threshold.
+  if (!open && (!hasServed || siteVerdict(minutes, thresholdOf(0)) !== "begin")) return undefined;
+  const week = { ...rangeOf(nowMs - hourMs, longStepMs, 7 * periodsPerDay), isLocal: false };
+  const usualShare = open ? open.usualShare : usualShareOf(countsOf(await pastUsage.requests(name, week)));
+  const verdict = siteVerdict(minutes, thresholdOf(usualShare));
+  if (verdict !== "begin") return verdict;
+  return async () => ({ share: recentShareOf(minutes), usualShare, paths: await pathsOf(service, sources) });
+}
+
+function countsOf({ RequestsPerSecond, ErrorsPerSecond, MeasuredSeconds }: PastRequests): Counts {
+  const counts = (rates: Series) => written(rates.map((rate, at) => rate && rate * (MeasuredSeconds[at] ?? 0)));
+  return { requests: counts(RequestsPerSecond), errors: counts(ErrorsPerSecond) };
+}
+
+async function pathsOf({ id, name }: Service, { accessLogs, clock }: SiteSources): Promise<readonly string[]> {
+  const filter = { sinceMs: Math.floor(clock.now() - hourMs / 4), untilMs: 0, statuses: ["5xx", "0"], slow: false };
+  const query = { services: new Map([[id, name]]), site: "", tail: sampleMax, cursor: "", filter };
+  return failingPaths((await accessLogs.read(query)).Entries);
+}
