@@ -65,7 +65,9 @@ const list = fc
   });
 
 test("a row is the same after its list is read and stored", () => {
-  const check = (row: Volume) => expect(withCopyList(row, copyListOf(row))).toEqual(row);
+  const check = (row: Volume) => {
+    expect(withCopyList(row, copyListOf(row))).toEqual(row);
+  };
   fc.assert(fc.property(writtenRow, check), options);
 });
 
