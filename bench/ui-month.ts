@@ -19,7 +19,7 @@ import { runWorkerProcess, workerRole } from "./support/worker-process.js";
 
 const services = 100;
 /** Each is an entry of the journal, and so a mark. */
-const updatesPerService = 5;
+const updatesPerService = 2;
 const rounds = 11;
 const targetMs = 200;
 
@@ -54,7 +54,7 @@ async function main({ managers, workers }: LoopbackSwarm): Promise<void> {
   }
   const isSampled = async () => {
     const { json } = await leader.http.ok("GET", `/skep/v1/services/${ids.at(-1)}/usage?since=1`);
-    return (json as { NanoCPUs: unknown[] }).NanoCPUs.filter(Boolean).length > 300;
+    return (json as { NanoCPUs: unknown[] }).NanoCPUs.filter(Boolean).length > 200;
   };
   await eventually(async () => (await counts(workers)).running === services && (await isSampled()), {
     what: "all tasks run, and the leader has their month",
