@@ -3,9 +3,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { BlockList } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { needs, programPath } from "../../support/programs.js";
 import { login, users } from "../../worker/sites/support.js";
+import { startUi } from "../support/browser.js";
 import {
   deployFile,
   frontDoorImage,
@@ -16,7 +17,7 @@ import {
   signInRecipes,
   signInService,
 } from "../support/front-door.js";
-import type { Hosts } from "../support/index.js";
+import { eventually, type Hosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Visitor } from "../support/site-traffic/index.js";
 import { sharedSwarm } from "./swarm.js";
@@ -76,6 +77,32 @@ onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"
     expect(code, stdout + stderr).toBe(0);
   }, 500_000);
   afterAll(async () => void (await hosts.host(1).skep(["swarm", "update", "--trusted-proxy", "none"])));
+
+  test("the server of skep ui has a site's release, its failed request, and a host's memory", async () => {
+    const manager = hosts.host(1);
+    const ui = startUi(manager.daemon.socketPath);
+    onTestFinished(async () => void (await ui.stop()));
+    const address = await ui.nextAddress();
+    const { headers } = await fetch(address, { redirect: "manual" });
+    const read = async (path: string) => {
+      const until = Math.ceil(Date.now() / 1000) + 1;
+      const url = new URL(`${headers.get("location")}${path}?since=${until - 3_600}&until=${until}`, address);
+      return (await fetch(url, { headers: { cookie: headers.get("set-cookie")?.split(";")[0] ?? "" } })).text();
+    };
+    const idOf = async (kind: string, name: string) =>
+      (await manager.skep([kind, "inspect", "--format", "{{.ID}}", name])).stdout.trim();
+    const nas = await idOf("service", "door_nas");
+    await manager.skep(["site", "maintenance", "on", "nas.example.com"]);
+    onTestFinished(async () => {
+      await manager.skep(["site", "maintenance", "off", "nas.example.com"]);
+      const isBack = async () => (await visit("https://nas.example.com/")) === "nas 200";
+      await eventually(isBack, { what: "the site is back", withinMs: 30_000 });
+    });
+    await expect.poll(() => visit("https://nas.example.com/order"), { timeout: 30_000 }).toMatch(/ 503$/);
+    await expect.poll(() => read(`sites/${nas}/failures`), { timeout: 30_000 }).toMatch(/"Status":503.*"\/order"/);
+    expect(await read(`sites/${nas}/timeline`)).toContain("Release 1 of door");
+    expect(await read(`nodes/${await idOf("node", "h2")}/timeline`)).toMatch(/"MemoryShare":\[[null,]*0\.\d/);
+  });
 
   test("oauth2-proxy admits only a user to a task that speaks TLS, and a path redirects after that", async () => {
     const forged = ["-H", "X-Auth-Request-User: root"];
