@@ -178,11 +178,14 @@ class History {
     this.#note(`${path} is deleted`);
     if (this.#random.int(3) > 0) await this.#swarm.skep("backup run --accept @files:shop");
     if (this.#random.int(2) > 0) await this.#backUp();
-    if (this.#restarts.int(2) === 0) await this.#restartWithoutPath();
+    const restarts = this.#restarts.int(2) === 0;
+    if (restarts) await this.#restartWithoutPath();
     if (this.#hasLeftCheckout) return;
     await this.#restoreFiles();
     // No task can start without the path, so the user gets it from Git if the snapshot lacks it.
     if (!fs.existsSync(this.#onHost(path))) addTree(this.#onHost(path), tree);
+    // The scheduler asks again for a missing path every 10 s.
+    if (restarts) await this.#swarm.cluster.advance(20_000);
   }
 
   /** A task may now follow the path to a clone. The model knows only the first checkout, so the history ends there. */

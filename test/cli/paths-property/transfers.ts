@@ -77,6 +77,9 @@ export function transfersOn(real: (path: string) => string): Partial<VolumeFiles
           ),
         );
         const added = all.filter(({ at }) => !spared.some((each) => isWithin(at, each)));
+        // The engine creates a directory in place of a missing file.
+        const isFile = added.some(({ at, entry }) => at === path && entry.text !== undefined);
+        if (isFile && fs.statSync(real(path), { throwIfNoEntry: false })?.isDirectory()) fs.rmdirSync(real(path));
         addTree(real(path), Object.fromEntries(added.map(({ at, entry }) => [at.slice(path.length), entry])));
         return all.length > 0 ? spared.filter((each) => all.some(({ at }) => at.startsWith(`${each}/`))) : undefined;
       },
