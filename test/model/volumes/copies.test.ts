@@ -1,8 +1,10 @@
 // The states of the copies in rows that earlier releases have stored. Such a row lists nodes, and has no `diverged`.
 
 import { expect, test } from "vitest";
+import { wallTime } from "../../../src/base/index.js";
+import { Node } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, Volume } from "../../../src/gen/skep/v1/volume.js";
-import { type Copy, namedCopyOn, nodesToProtect, setAsideCopyOn } from "../../../src/model/index.js";
+import { type Copy, copyTransitions, namedCopyOn, nodesToProtect, setAsideCopyOn } from "../../../src/model/index.js";
 
 const warning = { message: "something" };
 const textOf = (copy: Copy | undefined) => (copy ? [copy.state, ...copy.causes].join(" ") : "none");
@@ -40,4 +42,18 @@ test.each(rows)("after %s", (_, fields, named, setAside) => {
     setAside,
   ]);
   expect(nodesToProtect(row).includes("n2")).toBe(setAside !== "superseded");
+});
+
+test("a restore examines all of a failed-over copy, also if its node has a set-aside one", () => {
+  const all = ["n1", "n2", "n3"].map((id) => Node.fromPartial({ id }));
+  const nodes = { get: (id: string) => all.find((node) => node.id === id), all: () => all };
+  const diverged = [
+    { nodeId: "n2", name: "data.skep-aside-1" },
+    { nodeId: "n2", name: "data", at: wallTime(1_000) },
+  ];
+  const later = { ...warning, at: wallTime(3_000) };
+  const row = Volume.fromPartial({ id: "data", home: "n1", stale: ["n2"], diverged, warning: later });
+  const change = { by: "restore", to: "n3", restoredMs: 2_000, isInstalled: true } as const;
+  const { abandoned } = copyTransitions.homeChanged(row, nodes, change);
+  expect(abandoned.find(({ nodeId }) => nodeId === "n2")).toEqual({ nodeId: "n2", at: wallTime(0) });
 });

@@ -116,7 +116,9 @@ function contextOf(row: Volume, nodes: KnownNodes): CopyContext {
     warning: row.warning,
     isHomeCopyMissing: row.copy?.state === HomeCopyState.MISSING,
     suspects: suspectsOf(row, nodes),
-    leftBehindAt: (id) => row.diverged.find(({ nodeId }) => nodeId === id)?.at ?? row.warning?.at,
+    // The node's other entries are set-aside copies.
+    leftBehindAt: (id) =>
+      row.diverged.find(({ nodeId, name }) => nodeId === id && name === row.id)?.at ?? row.warning?.at,
   };
 }
 
