@@ -61,6 +61,7 @@ test("a resolved crash stays resolved after a reboot and a drain, and a new cras
 
 test("a drained host that is switched off is planned, and one that is drained afterwards is not", async () => {
   const { cluster, run, heard, hears } = await watchedSwarm({ managers: 3, hosts: 1 });
+  await run("swarm update --early-warnings on");
   const follower = ["m2", "m3"].find((name) => name !== cluster.managers.leader?.name) ?? "";
   await run("service create --name web --replicas 4 web");
   await run(`node update --availability drain ${follower}`);
@@ -85,6 +86,9 @@ test("a drained host is a failure as soon as a task waits for its data", async (
   await run(`node update --availability drain ${host}`);
   cluster.host(host).powerOff();
   await cluster.advance(30_000);
+  await run("swarm update --early-warnings off");
+  expect(ofNode()).toMatchObject({ Severity: "failure", Message: expect.stringContaining("planned") });
+  await run("swarm update --early-warnings on");
   expect(ofNode()).toMatchObject({ Severity: "warning" });
   await run("service scale -d db=1");
   await cluster.advance(5_000);

@@ -11,13 +11,14 @@ import {
   networkFaults,
   nodeName,
   overlayFault,
+  settingOf,
 } from "../../../model/index.js";
 import { encryptionRemedies, isLostBehindNat, pathKinds } from "../networks/paths.js";
 import { proxyKinds } from "../sites/problems.js";
 import { clockSkewFinding } from "./clock-skew.js";
 import { diskRemedies, fillText, volumesText } from "./disk-words.js";
 import { hostWarnings } from "./host-warnings.js";
-import { type ProblemKinds, type ProblemReport, startGraceMs } from "./kind.js";
+import { type ProblemKinds, type ProblemReport, type SwarmFacts, startGraceMs } from "./kind.js";
 import { isPlannedOutage, plannedText } from "./planned-outage.js";
 import { portConflicts } from "./port-conflict.js";
 
@@ -28,7 +29,7 @@ const warningsShownMax = 3;
 
 export const nodeKinds = {
   "node-not-ready": {
-    about: "A node is down, or has not connected within a minute. It is only a warning if the node was drained first.",
+    about: "A node is down, or has not connected within a minute. With early warnings, it is only a warning if the node was drained first.",
     find(node, swarm) {
       const { nowMs } = swarm;
       const { state = NodeState.UNKNOWN, message = "" } = node.status ?? {};
@@ -37,7 +38,7 @@ export const nodeKinds = {
       const name = nodeName(node);
       const moved = isExposed(node) ? [`'skep swarm join' on ${name} if a manager has a new address`] : [];
       const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
-      if (isPlannedOutage(node, swarm)) return plannedOutage(node, `${name} is down.`);
+      if (isPlannedOutage(node, swarm)) return plannedOutage(node, swarm, `${name} is down.`);
       return {
         severity: "failure",
         message: `${name} is ${isDown(node) ? "down" : "unknown"}.${message && ` Status: ${message}.`}`,
@@ -126,7 +127,7 @@ export const nodeKinds = {
       if (manager?.reachability !== "unreachable") return undefined;
       const name = nodeName(node);
       if (isPlannedOutage(node, swarm))
-        return plannedOutage(node, `The manager ${name} is unreachable, so the swarm tolerates one fewer failure.`);
+        return plannedOutage(node, swarm, `The manager ${name} is unreachable, so the swarm tolerates one fewer failure.`);
       return {
         severity: "failure",
         message: `The manager ${name} is unreachable.`,
@@ -217,11 +218,12 @@ export const nodeKinds = {
   ...proxyKinds,
 } satisfies ProblemKinds<Node>;
 
-function plannedOutage(node: Node, message: string): ProblemReport {
+/** Scripts of 0.9 see a failure, for which `doctor` exits with 1. */
+function plannedOutage(node: Node, { view }: SwarmFacts, message: string): ProblemReport {
   const name = nodeName(node);
   const removal = `${node.manager ? `'skep node demote ${name}' and ` : ""}'skep node rm ${name}'`;
   return {
-    severity: "warning",
+    severity: settingOf("early-warnings", view.cluster) === "on" ? "warning" : "failure",
     message: `${message} ${plannedText}`,
     remedies: [`'skep node update --availability active ${name}' once it is back`, `${removal} if it stays off`],
     sinceMs: statusSinceMs(node),
