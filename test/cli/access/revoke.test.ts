@@ -1,7 +1,6 @@
 // What `access revoke` says about the credentials and keys that a holder may still have.
 
-import { expect, onTestFinished, test, vi } from "vitest";
-import { Credentials } from "../../../src/manager/control/access/credentials.js";
+import { expect, test, vi } from "vitest";
 import { creatorsOf } from "../../../src/model/index.js";
 import { startSwarm } from "../../scenarios/previews/support.js";
 import { commandLineOf } from "../support/cluster.js";
@@ -53,12 +52,10 @@ test("no chain of credentials pushes out its first creators", () => {
 });
 
 test("the audit trail names the creator of a credential from before 0.10", async () => {
-  const { ok, as, create, deployer } = await start();
-  const { create: real } = Credentials.prototype;
-  const spy = vi.spyOn(Credentials.prototype, "create").mockImplementation(function (this: Credentials, id, request) {
-    return real.call(this, id, { ...request, creators: [] });
-  });
-  onTestFinished(() => spy.mockRestore());
+  const { cluster, ok, as, create, deployer } = await start();
+  const { credentials } = (cluster.leading ?? expect.unreachable()).control;
+  const real = credentials.create.bind(credentials);
+  vi.spyOn(credentials, "create").mockImplementation((id, request) => real(id, { ...request, creators: [] }));
   for (const line of ["admin ben", "viewer ana"]) await create(line);
   await create("deployer ci", as("ben"));
   await deployer("old", []);

@@ -126,6 +126,6 @@ describe("the download of a directory", () => {
       exits.add((await download(headers, join(base, String(round)))).exit);
       expect(state(), JSON.stringify(headers)).toEqual(before);
     }
-    expect([...exits].sort()).toEqual([0, 1]);
+    expect(exits).toEqual(new Set([0, 1]));
   });
 });

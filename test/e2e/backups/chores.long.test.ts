@@ -67,8 +67,12 @@ async function underTraffic(name: string, work: () => Promise<string>) {
   const log = join(laptop.folder, `${name}.log`);
   const loop = `while :; do ${curl(swarm.manager.address)} -o /dev/null; sleep 0.25; done`;
   const client = await laptop.start(["sh", "-c", loop], log);
-  const output = await work().finally(() => client.end("SIGKILL"));
-  return { output, statuses: readFileSync(log, "utf8").trim().split("\n") };
+  try {
+    const output = await work();
+    return { output, statuses: readFileSync(log, "utf8").match(/^\d+(?=\n)/gm) ?? [] };
+  } finally {
+    await client.end("SIGKILL");
+  }
 }
 
 const programs = ["restic", "rclone", "postgres", "rsync", "haproxy", "curl", "ssh", "sshd"] as const;
