@@ -145,7 +145,7 @@ export class LeaderRuntime {
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     const { control, usage, volumes, copier } = this;
     const { signal } = this.#scope;
-    const problems = () => publicProblems(control, modules.clock.now());
+    const problems = (ageMaxMs?: number) => publicProblems(control, modules.clock.now(), ageMaxMs);
     const journal = new JournalRecorder({ ...modulesOf("journal"), problems });
     const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks, journal };
     this.mover = new Mover({ ...modulesOf("mover"), ...core });

@@ -24,7 +24,7 @@ const messageMax = 400;
 export const repeatMs = 15 * 60_000;
 export const journalDaysMs = 30 * 24 * 3_600_000;
 const nameMax = 256;
-const headId = "head";
+export const journalHeadId = "head";
 
 export const journalEventsMax = {
   problem: manyEventsMax,
@@ -66,12 +66,13 @@ export function addToJournal(tx: Transaction, happening: Happening, nowMs: numbe
 }
 
 export function journalEventOf(happening: Happening): JournalEvent {
-  const { firstMs, lastMs = firstMs, count = 1, message, objectName = "", node = "" } = happening;
+  const { firstMs, lastMs = firstMs, count = 1, message, objectId = "", objectName = "", node = "" } = happening;
   return JournalEvent.fromPartial({
     ...happening,
     lastMs,
     count,
     message: truncate(message, messageMax),
+    objectId: truncate(objectId, nameMax),
     objectName: truncate(objectName, nameMax),
     node: truncate(node, nameMax),
   });
@@ -109,12 +110,12 @@ function leastNeeded(events: readonly JournalEvent[], nowMs: number): JournalEve
 
 /** Undefined until the first event. */
 export function journalHeadOf(view: View): JournalHead | undefined {
-  return view.table("journalMark").get(headId)?.head;
+  return view.table("journalMark").get(journalHeadId)?.head;
 }
 
 export function changeJournalHead(tx: Transaction, changes: Partial<JournalHead>, nowMs: number): void {
   const head = journalHeadOf(tx) ?? JournalHead.fromPartial({ beganMs: nowMs });
-  tx.put("journalMark", { ...JournalMark.fromPartial({ id: headId }), head: { ...head, ...changes } });
+  tx.put("journalMark", { ...JournalMark.fromPartial({ id: journalHeadId }), head: { ...head, ...changes } });
 }
 
 /** The last time of 30 s or more in which no manager led. The next leader stores it right after its election. */

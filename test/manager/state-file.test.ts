@@ -266,6 +266,13 @@ describe("the restored swarm", () => {
     expect((await restored(await backup())).cluster?.backups).toEqual({ ...cluster.backups, isSuspended: true });
   });
 
+  test("says in its journal that it was restored", async () => {
+    const events = [...(await restored(await backup())).table("journalEvent").all()];
+    expect(events).toMatchObject([
+      { kind: "restore", firstMs: clock.now(), message: expect.stringMatching(/restored from a backup of \d{4}-/) },
+    ]);
+  });
+
   test("continues at a version far above any version written after the backup", async () => {
     expect((await restored(await backup())).version).toBeGreaterThan(memory.store.version + 999_999_999);
   });

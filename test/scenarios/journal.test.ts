@@ -5,8 +5,9 @@ import { sleep } from "../../src/base/index.js";
 import { BoardFeed } from "../../src/cli/board/feed.js";
 import { Client } from "../../src/cli/client.js";
 import { AccessRole } from "../../src/gen/skep/v1/access.js";
+import { AuditRecord } from "../../src/gen/skep/v1/audit.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
-import { lastLeaderless } from "../../src/store/index.js";
+import { journalEventsMax, lastLeaderless } from "../../src/store/index.js";
 import { commandLineOf, transportOf } from "../cli/support/cluster.js";
 import { answer, fakeIo } from "../cli/support/io.js";
 import { entriesOf } from "../cli/support/journal.js";
@@ -169,6 +170,34 @@ test("moves, backups and restores have entries", async () => {
     expect.stringMatching(/^Volume data began to move from w\d to w\d/),
     expect.stringMatching(/^Volume data moved from w\d to w\d/),
   ]);
+});
+
+test("a period with dropped or unread entries gets a warning, and a later one gets none", async () => {
+  const { cluster, skep, messages } = await start();
+  const { control } = cluster.leading ?? expect.unreachable();
+  const firstMs = cluster.clock.now();
+  const records = Array.from({ length: 2_001 }, (_, at) =>
+    AuditRecord.fromPartial({
+      ring: "change",
+      timeMs: firstMs + at * 10_000,
+      object: "stack",
+      action: "stop",
+      name: `s${at}`,
+      result: "ok",
+      user: "local",
+    }),
+  );
+  for (let at = 0; at < records.length; at += 500)
+    await cluster.do(control.trail.addOnce(`batch${at}`, records.slice(at, at + 500)));
+  cluster.clock.jumpWall(24 * 3_600_000);
+  expect((await skep("system history")).err).toMatch(/^WARNING: The changes of users before .*00:00:10Z are left out/);
+  expect(await messages("--until 2026-01-01T00:00:05Z --filter type=stack")).toEqual(["Stack s0 was stopped."]);
+  for (let at = 0; at <= journalEventsMax.restore; at++) {
+    void cluster.leading?.archives.recorded("restore", [`volume${at}`], "", Promise.resolve());
+  }
+  await cluster.advance(120_000);
+  expect((await skep("system history --since 1h")).err).toContain("Some entries of the kind restore up to");
+  expect((await skep("system history --since 1m")).err).toBe("");
 });
 
 test("beside an older manager nothing is stored, and the journal catches up after the upgrade", async () => {

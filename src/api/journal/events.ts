@@ -20,18 +20,43 @@ const skewMaxMs = 60_000;
 /** The audit record of a change is made a moment after its release. */
 const recordDelayMs = 50;
 
-/** Everything that the caller may see, oldest first. */
-export function eventsFor(view: View, rights: Rights, nowMs: number): readonly JournalEvent[] {
+/** @limit History: changes of users in one answer of `system history` */
+const changesMax = 2_000;
+/** A release that overlaps the period has made its changes within this time of it. */
+const marginMs = 3_600_000;
+/** The trail is read until this many records in a row are too old, because a few may have the time of a wrong clock. */
+const olderRecordsMax = 100;
+
+interface Period {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+/** What the caller may see of the period, oldest first. `unreadMs`: changes of users before this time are left out. */
+export function eventsFor(view: View, rights: Rights, period: Period, nowMs: number) {
   const stored = [...view.table("journalEvent").all()].sort((a, b) => Number(b.id) - Number(a.id));
   const running = [...view.table("release").all()].filter(({ result }) => result === "deploying");
   const own = [...running.map((each) => runningEvent(each, nowMs)), ...stored];
-  const isAdmin = hasPermission(rights, "admin");
-  const recorded = [...recordsAfter(view, 0)].flatMap((record) => changeOf(view, record, isAdmin) ?? []);
+  const recorded = changesNear(view, period, hasPermission(rights, "admin"));
   const { parts, others } = splitByRelease(recorded, own);
   const detailed = own.map((event) => (event.release ? withRelease(view, rights, event, parts.get(event)) : event));
-  return [...inThePast(detailed, nowMs), ...collapsed(inThePast(others, nowMs))]
-    .filter((event) => maySee(rights, event))
+  const events = [...inThePast(detailed, nowMs), ...collapsed(inThePast(others, nowMs))]
+    .filter((event) => event.lastMs >= period.sinceMs && event.firstMs <= period.untilMs && maySee(rights, event))
     .sort((a, b) => a.firstMs - b.firstMs);
+  return { events, unreadMs: recorded[changesMax - 1]?.firstMs ?? 0 };
+}
+
+/** Newest first. */
+function changesNear(view: View, { sinceMs, untilMs }: Period, showsUser: boolean): readonly UserChange[] {
+  const changes: UserChange[] = [];
+  let older = 0;
+  for (const record of recordsAfter(view, 0)) {
+    older = record.timeMs < sinceMs - marginMs ? older + 1 : 0;
+    const change = older === 0 && record.timeMs <= untilMs + marginMs && changeOf(view, record, showsUser);
+    if (change) changes.push(change);
+    if (changes.length >= changesMax || older >= olderRecordsMax) break;
+  }
+  return changes;
 }
 
 /** A deployer of some stacks sees those, and the nodes and the swarm on which they run. */

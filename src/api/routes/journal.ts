@@ -40,15 +40,14 @@ function read({ control: { view }, query, rights, shared }: LeaderCall): ApiResp
   const untilMs = until ? Number(until / 1_000_000n) : Number.POSITIVE_INFINITY;
   const filters = readFilters(query.get("filters"));
   const tail = readCount(query, "tail") ?? Number.POSITIVE_INFINITY;
-  const found = eventsFor(view, rights, nowMs).filter(
-    (event) => event.lastMs >= (sinceMs ?? 0) && event.firstMs <= untilMs && matches(view, filters, event),
-  );
+  const { events, unreadMs } = eventsFor(view, rights, { sinceMs: sinceMs ?? 0, untilMs }, nowMs);
+  const found = events.filter((event) => matches(view, filters, event));
   const journal: Journal = {
     At: timeText(nowMs),
     IsRecording: journalHeadOf(view) !== undefined,
     Entries: found.slice(Math.max(0, found.length - tail)).map(encodeEntry),
     Truncated: found.length > tail,
-    Incomplete: gapsOf(view, filters, sinceMs ?? nowMs - journalDaysMs),
+    Incomplete: gapsOf(view, filters, sinceMs ?? nowMs - journalDaysMs, unreadMs),
   };
   return jsonText(toJson(journal));
 }
@@ -83,7 +82,7 @@ function matches(view: View, filters: Filters, event: JournalEvent): boolean {
   );
 }
 
-function gapsOf(view: View, filters: Filters, sinceMs: number): readonly string[] {
+function gapsOf(view: View, filters: Filters, sinceMs: number, unreadMs: number): readonly string[] {
   const head = journalHeadOf(view);
   if (head === undefined)
     return hasOlderManagers(view) ? ["The journal begins when all managers run Skep 0.10 or newer."] : [];
@@ -94,6 +93,9 @@ function gapsOf(view: View, filters: Filters, sinceMs: number): readonly string[
       ? [`The journal began at ${secondText(head.beganMs)}, and has only a part of the earlier entries.`]
       : []),
     ...(changesMs > sinceMs ? [`The audit trail has dropped the users' changes before ${secondText(changesMs)}.`] : []),
+    ...(unreadMs > sinceMs
+      ? [`The changes of users before ${secondText(unreadMs)} are left out: end the period there to see them.`]
+      : []),
     ...Object.entries(head.droppedMs)
       .filter(([kind, untilMs]) => untilMs >= sinceMs && filters.some("kind", (each) => each === kind))
       .map(

@@ -1,7 +1,8 @@
 // Records an election, and the time without a leader before it.
 
+import { millis } from "../../base/index.js";
 import { JournalMark } from "../../gen/skep/v1/journal.js";
-import { addToJournal, changeJournalHead, nodeNameById } from "../../store/index.js";
+import { addToJournal, changeJournalHead, journalHeadId, nodeNameById, type View } from "../../store/index.js";
 import type { Election } from "./leader-watch.js";
 import { aboutSwarm } from "./objects.js";
 import type { Write } from "./problems.js";
@@ -11,8 +12,10 @@ const leaderlessMinMs = 30_000;
 const markId = "leader";
 
 /** Writes nothing the second time, as when the leader's loops restart. */
-export function electionWrite(nodeId: string, term: number, { atMs, gapMs, wasDown }: Election): Write {
+export function electionWrite(nodeId: string, term: number, election: Election): Write {
+  const { atMs, wasDown } = election;
   return (tx, nowMs) => {
+    const gapMs = gapBefore(tx, election);
     const mark = tx.table("journalMark").get(markId);
     if (mark?.state === nodeId && mark.version === term) return;
     tx.put("journalMark", JournalMark.fromPartial({ id: markId, state: nodeId, version: term }));
@@ -34,6 +37,12 @@ export function electionWrite(nodeId: string, term: number, { atMs, gapMs, wasDo
     const message = `${node} became the leader${former}${wasDown ? " after its daemon had started" : ""}.${isLong ? "" : ` No manager led for ${gap}.`}`;
     addToJournal(tx, { ...about, action: "elected", severity: "info", firstMs: atMs, message }, nowMs);
   };
+}
+
+/** The file is renewed only every few seconds. A later event proves that the gap began after that event. */
+function gapBefore(view: View, { atMs, gapMs, wasDown }: Election): number | undefined {
+  const writtenMs = millis(view.table("journalMark").get(journalHeadId)?.meta?.updatedAt);
+  return gapMs !== undefined && wasDown && writtenMs < atMs ? Math.min(gapMs, atMs - writtenMs) : gapMs;
 }
 
 function durationText(ms: number): string {

@@ -34,7 +34,8 @@ function* nodeChanges(row: Node, [was, bootId, instanceId, version]: State): Ite
   else if (isRestarted) yield event("restarted", "info", "is back after a restart of its daemon");
   if (differs(version, description?.skepVersion))
     yield event("upgraded", "info", `runs Skep ${description?.skepVersion} instead of ${version}`);
-  if (was !== "down" && isDown) yield event("down", "failure", `is down: ${status.message}`, millis(status.since));
+  if (was !== "down" && isDown)
+    yield event("down", status.hasLeft ? "warning" : "failure", `is down: ${status.message}`, millis(status.since));
 }
 
 /** An older agent reports neither its boot nor its start. */

@@ -23,6 +23,8 @@ import { subjects } from "./subjects.js";
 
 /** Changes gather for this time, so that a deploy causes few writes. */
 const gatherMs = 500;
+/** Every manager scans for problems each 15 s, unless the swarm is healthy and at rest. Only then does the journal scan. */
+const scanAgeMaxMs = 55_000;
 const batchWritesMax = 50;
 const batchGapMs = 50;
 
@@ -32,7 +34,7 @@ export interface JournalModules extends LoopModules {
   readonly self: { readonly nodeId: string };
   readonly election?: (() => Election | undefined) | undefined;
   /** The open problems as a viewer sees them, the most urgent first. */
-  readonly problems: () => readonly Problem[];
+  readonly problems: (ageMaxMs: number) => readonly Problem[];
 }
 
 export class JournalRecorder extends LeaderLoop<JournalModules> {
@@ -94,7 +96,7 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
       this.#isBehind = false;
       if (clock.monotonic() >= this.#nextLookMs && this.#writes.length < batchWritesMax) {
         this.#nextLookMs = clock.monotonic() + lookEveryMs;
-        this.#writes.push(...this.#looks.next(store, this.modules.problems(), clock.now()));
+        this.#writes.push(...this.#looks.next(store, this.modules.problems(scanAgeMaxMs), clock.now()));
       }
       const batch = this.#writes.splice(0, batchWritesMax);
       if (batch.length > 0) await writer.update((tx) => batch.forEach((write) => void write(tx, clock.now())));

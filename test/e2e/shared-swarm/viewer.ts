@@ -101,6 +101,13 @@ onRealHosts("a viewer", () => {
     expect(stderr).not.toMatch(planted);
   });
 
+  test("reads the deploys and the failure in the journal, without the command that the error quotes", async () => {
+    const history = async () => (await viewer.skep(["system", "history", "--filter", "stack=shop"])).stdout;
+    await expect.poll(history).toMatch(/crash +\w+ +broken +A task of broken .* executable file not found/);
+    expect(await history()).toContain("Service web was created.");
+    expect(await history()).not.toMatch(planted);
+  });
+
   test("sees the names of variables and the kind of an error, and gets no join token", async () => {
     const format = "{{json .Spec.TaskTemplate.ContainerSpec.Env}}";
     const { stdout } = await viewer.docker(["service", "inspect", "web", "--format", format]);

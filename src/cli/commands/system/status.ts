@@ -22,6 +22,7 @@ export const status = verb({
   examples: [
     { about: "List current problems with suggested fixes", command: "skep system status" },
     { about: "Print the status as JSON", command: "skep system status --format json" },
+    { about: "See what happened earlier", command: "skep system history --since 12h" },
   ],
   args: noArguments,
   flags: { format: inspectFormat },

@@ -8,10 +8,10 @@ import { isOfPreview } from "../previews.js";
 import { pathsText } from "../sites/error-warning.js";
 import { type ProblemSource, trackerOf } from "./tracker.js";
 
-export function publicProblems(source: ProblemSource, nowMs: number): readonly Problem[] {
+export function publicProblems(source: ProblemSource, nowMs: number, ageMaxMs = 0): readonly Problem[] {
   const visible = mappedView(source.view, { service: withPublicMessages, task: withPublicError });
   return trackerOf(source)
-    .plainList(nowMs, visible)
+    .plainList(nowMs, visible, ageMaxMs)
     .filter((problem) => !isOfPreview(source.view, problem));
 }
 

@@ -71,9 +71,13 @@ class ProblemTracker {
     });
   }
 
-  /** As `list`, but without the remedies that are costly to find. All callers must pass views that show the same. */
-  plainList(nowMs: number, visible: View): readonly Problem[] {
-    const current = this.#current(nowMs);
+  /**
+   * As `list`, but without the remedies that are costly to find. All callers must pass views that show the same. A scan
+   * that is younger than `ageMaxMs` is not repeated.
+   */
+  plainList(nowMs: number, visible: View, ageMaxMs = 0): readonly Problem[] {
+    const last = this.#last;
+    const current = last && Math.abs(nowMs - last.swarm.nowMs) < ageMaxMs ? last : this.#current(nowMs);
     current.plainList ??= asSeenIn(visible, current)
       .toSorted(byUrgency)
       .map((each) => encode(each, [], current.startsMs.get(each.id) ?? nowMs));
