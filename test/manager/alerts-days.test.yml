@@ -18,7 +18,8 @@ tests:
         alertname: SkepDiskFilling
         exp_alerts:
           - exp_labels: { node: filling, severity: warning }
-            exp_annotations: { summary: "A disk of filling will be full within three days. Run: skep volume ls --node filling" }
+            exp_annotations:
+              { summary: "A disk of filling will be full within three days. Run: skep volume ls --node filling" }
 
   - name: a site's usual errors do not alert
     interval: 1m

@@ -27,7 +27,7 @@ async function start(options: SimClusterOptions = {}) {
       ok(`stack deploy --detach=false -c c.yml ${stack}`, { "c.yml": JSON.stringify({ services: { web } }) }),
     messages: async (flags = "") =>
       (await entriesOf(skep, flags)).map(({ Message, Count }) => (Count > 1 ? `${Message} ×${Count}` : Message)),
-    async as(role: AccessRole, stacks: readonly string[]) {
+    as: async (role: AccessRole, stacks: readonly string[]) => {
       const { control } = cluster.leading ?? expect.unreachable();
       const name = `user${role}`;
       const request = { name, rights: { role, stacks, grants: [] }, validMs: 1e9, publicKey: name, serverNames: [] };
@@ -71,7 +71,7 @@ test("a bad night: deploys, OOM kills, a drain, a killed leader and a reboot of 
     2026-01-01T00:00:52Z   node       drained      m2         Node m2 was drained.
     2026-01-01T00:00:52Z   election   elected      swarm      m3 became the leader instead of m1. No manager led for less than a second.
     2026-01-01T00:00:53Z   node       restarted    m1         Node m1 is back after its daemon stopped without notice, as in a crash or a kill.
-    2026-01-01T00:01:02Z   election   leaderless   swarm      No manager led the swarm for about 60 min. The daemon on m3 was down too. (until 01:01:07Z)
+    2026-01-01T00:01:02Z   election   leaderless   swarm      No manager led the swarm for about 60 min. At least the daemon on m3 was down. (until 01:01:07Z)
     2026-01-01T01:01:07Z   election   elected      swarm      m3 became the leader after its daemon had started.
     2026-01-01T01:01:07Z   node       rebooted     m3         Node m3 is back after a reboot.
     2026-01-01T01:01:07Z   node       rebooted     m2         Node m2 is back after a reboot.

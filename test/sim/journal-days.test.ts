@@ -56,7 +56,9 @@ test.each(seeds)("seed %i: no entry is wrong, missing or doubled", async (seed) 
     meanwhile();
     clock.jumpWall(outageMs);
     reboots.push(...hosts.map(({ name }) => name));
-    return withoutLeader(100, () => hosts.forEach((host) => void host.powerOn()));
+    return withoutLeader(100, () => {
+      for (const host of hosts) host.powerOn();
+    });
   };
 
   const run: Record<(typeof faults)[number], () => Promise<unknown>> = {
@@ -71,7 +73,9 @@ test.each(seeds)("seed %i: no entry is wrong, missing or doubled", async (seed) 
       gaps.push([sinceMs - outageMs, untilMs]);
     },
     async damage() {
-      await rebootManagers(() => managers.all.forEach(({ disk }) => void disk.flipBit(seenPath, random.int(96))));
+      await rebootManagers(() => {
+        for (const { disk } of managers.all) disk.flipBit(seenPath, random.int(96));
+      });
       unknownGaps += 1;
     },
     async "full disk"() {
@@ -110,7 +114,11 @@ test.each(seeds)("seed %i: no entry is wrong, missing or doubled", async (seed) 
     async quorum() {
       const [, ...others] = hostsOfManagers();
       for (const host of others) host.killDaemon();
-      gaps.push(await withoutLeader(36_000, () => others.forEach((host) => void host.startDaemon())));
+      gaps.push(
+        await withoutLeader(36_000, () => {
+          for (const host of others) host.startDaemon();
+        }),
+      );
     },
   };
 

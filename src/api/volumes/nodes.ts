@@ -69,12 +69,12 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
       withinMs,
     }),
   ]);
-  const { buildSurvey } = await call.shared.modules.insight();
+  const insight = await call.shared.modules.insight();
   const ids = new Set(queriedRows.map(({ id }) => id));
   const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
   const found = [
-    ...buildSurvey(view, rowsOf(false), named, isBeingSaved),
-    ...buildSurvey(view, rowsOf(true), bound, isBeingSaved),
+    ...insight.buildSurvey(view, rowsOf(false), named, isBeingSaved),
+    ...insight.buildSurvey(view, rowsOf(true), bound, isBeingSaved),
   ];
   const shown = (copy: SwarmVolumeCopy): SwarmVolumeCopy =>
     seesLabelled(call.rights, copy.Labels) ? copy : { ...copy, Options: redactOptions(copy.Options) };

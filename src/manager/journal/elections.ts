@@ -25,7 +25,7 @@ export function electionWrite(nodeId: string, term: number, election: Election):
     const about = { ...aboutSwarm(tx), kind: "election", node } as const;
     const isLong = gapMs !== undefined && gapMs >= leaderlessMinMs;
     const gap = gapMs === undefined ? "an unknown time" : durationText(gapMs);
-    const cause = wasDown ? `The daemon on ${node} was down too.` : "Too few managers could reach each other.";
+    const cause = wasDown ? `At least the daemon on ${node} was down.` : "Too few managers could reach each other.";
     if (isLong) {
       const sinceMs = atMs - gapMs;
       const message = `No manager led the swarm for ${gap}. ${cause}`;

@@ -99,7 +99,10 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
         this.#writes.push(...this.#looks.next(store, this.modules.problems(scanAgeMaxMs), clock.now()));
       }
       const batch = this.#writes.splice(0, batchWritesMax);
-      if (batch.length > 0) await writer.update((tx) => batch.forEach((write) => void write(tx, clock.now())));
+      if (batch.length > 0)
+        await writer.update((tx) => {
+          for (const write of batch) write(tx, clock.now());
+        });
     } catch (error) {
       if (isLeadershipLost(error) || (error instanceof SwarmError && error.kind === "ResourceExhausted")) throw error;
       // @log Bug. `skep system history` may lack entries. Nothing else is affected.

@@ -40,7 +40,7 @@ export const oomKillsStep: MakeTaskStep = (task, { clock }) => {
         task.wake.notify();
       });
     },
-    release: () => void timer?.cancel(),
+    release: () => timer?.cancel(),
   };
 };
 

@@ -38,6 +38,6 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
       const { observed, isFresh } = task.container;
       if ("id" in observed && !isFresh) await copier.beforeRemoval(endedTask(observed.id), signal);
     },
-    release: () => void copier.released(taskId),
+    release: () => copier.released(taskId),
   };
 };

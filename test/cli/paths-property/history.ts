@@ -190,8 +190,8 @@ class History {
 
   /** A task may now follow the path to a clone. The model knows only the first checkout, so the history ends there. */
   async #restartWithoutPath(): Promise<void> {
-    const { cluster, seen } = this.#swarm;
-    const before = seen();
+    const { cluster } = this.#swarm;
+    const before = this.#swarm.seen();
     await this.#keepingWrites("compose restart");
     this.#hasLeftCheckout = cluster.hosts.some(({ name, engine }) => name === "w2" && engine.containers.length > 0);
     if (this.#hasLeftCheckout) await this.#requireWritesKept(before, []);

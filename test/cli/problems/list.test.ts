@@ -247,7 +247,7 @@ test("the problem of a full disk has the figures of that disk, also if it lacks 
   ];
   const volumes = { largest: [{ name: "mail", bytes: 2 ** 31, isPartial: true }], prunableBytes: 0 };
   control.diskContentsOf = () => ({ disks, volumes });
-  await change(rows["disk-unusable"].cause);
+  await change((...given) => rows["disk-unusable"].cause(...given));
   const [problem] = (await list()).Problems;
   expect(problem?.Message).toContain(
     "75% full, with 1 GiB left, and 100% of its inodes are in use. Largest volumes: mail (over 2 GiB).",

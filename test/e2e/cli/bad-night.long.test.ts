@@ -52,7 +52,9 @@ onRealHosts(...needs(["haproxy", "curl"], "a bad night"), () => {
     expect([kill.Object.Name, isNear(kill.Time, night.oomAt), others]).toEqual(["shop_worker", true, []]);
     const rows = await rowsOf(`service stats ${around(night.oomAt, 4)} shop_worker`);
     const peaks = rows.flatMap(({ PeakMemoryBytes }) => (PeakMemoryBytes ? PeakMemoryBytes / 2 ** 20 : []));
-    expect([peaks[0] < 10, Math.max(...peaks) > 50, peaks.at(-1) < 10]).toEqual([true, true, true]);
+    expect([peaks[0], Math.max(...peaks), peaks.at(-1)].map((mib = Number.NaN) => Math.floor(mib / 32))).toEqual([
+      0, 1, 0,
+    ]);
   });
 
   test("the journal has each deploy, the killed leader and the reboot of all hosts", async () => {
@@ -62,6 +64,6 @@ onRealHosts(...needs(["haproxy", "curl"], "a bad night"), () => {
     const outage = elections.findLast(({ Action }) => Action === "leaderless");
     expect([isNear(outage.Time, night.offAt), isNear(outage.LastTime, night.onAt)]).toEqual([true, true]);
     const rebooted = (await journal("node")).filter(({ Action }) => Action === "rebooted");
-    expect(rebooted.map(({ Node }) => Node).sort()).toEqual(["h1", "h2", "h3"]);
+    expect(rebooted.map(({ Node }) => String(Node)).sort()).toEqual(["h1", "h2", "h3"]);
   });
 });

@@ -105,7 +105,7 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
 
     test("a damaged file costs only its own lines, and the Docker CLI says so", async () => {
       const [first] = files(h2)
-        .filter((name) => /\.gz$/.test(name) && !name.includes("requests"))
+        .filter((name) => name.endsWith(".gz") && !name.includes("requests"))
         .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
       const path = `${h2.daemon.dataFolder}/retained-logs/${first}`;
       writeFileSync(path, readFileSync(path).subarray(0, 20));

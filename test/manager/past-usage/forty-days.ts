@@ -24,9 +24,9 @@ interface Term {
   readonly victim: HistoryManager;
   readonly random: SeededRandom;
   /** Lets the five minutes around these times be incomplete. */
-  excuse(fromMs: number, toMs?: number): void;
+  readonly excuse: (fromMs: number, toMs?: number) => void;
   /** A manager that is not the victim takes over. */
-  replaceLeader(): Promise<void>;
+  readonly replaceLeader: () => Promise<void>;
 }
 
 const faults: Readonly<Record<string, (term: Term) => Promise<void>>> = {

@@ -166,7 +166,7 @@ test("the periods cover the range, and are never more than were asked for", () =
       const { Times, StepSeconds } = periodsOf({ sinceMs, untilMs, points }, nowMs);
       const fromMs = Math.max(sinceMs, nowMs - 720 * hourMs);
       expect(Times.length).toBeLessThanOrEqual(points);
-      if (untilMs <= fromMs) return void expect(Times).toEqual([]);
+      if (untilMs <= fromMs) return expect(Times).toEqual([]);
       expect(1000 * (Times[0] ?? Infinity)).toBeLessThanOrEqual(fromMs);
       expect(1000 * ((Times.at(-1) ?? 0) + StepSeconds)).toBeGreaterThanOrEqual(untilMs);
     }),

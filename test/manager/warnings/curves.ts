@@ -33,7 +33,7 @@ export function shapes(seed: number) {
     /** Five in each day's working hours. */
     deploys: days.flatMap((start) => [9, 11, 13, 15, 17].map((at) => start + at * hour + between(0, hour))),
     sometimes: (count: number) => Array.from({ length: count }, () => between(0, month)),
-    poisson(rate: number): number {
+    poisson: (rate: number): number => {
       if (rate > 30) return Math.max(0, Math.round(rate + Math.sqrt(3 * rate) * between(-1, 1)));
       let count = 0;
       for (let product = random.next(); product > Math.exp(-rate); product *= random.next()) count += 1;

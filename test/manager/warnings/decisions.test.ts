@@ -173,10 +173,10 @@ test("failing paths are grouped, and keep no token, no query and no rare path", 
     "POST /api/v2/orders/*",
     "POST /reset/*/",
   ]);
-  const text = fc.string({ unit: fc.constantFrom(..."/ab1?.A@<\n\u001b%"), maxLength: 200 });
+  const text = fc.string({ unit: fc.constantFrom(..."/ab1?.A@<\n\u001b%".split("")), maxLength: 200 });
   fc.assert(
     fc.property(text, text, (Method, Path) => {
-      expect(failingPaths(Array(3).fill({ Method, Path }))[0]).toMatch(/^([A-Z]+|\*) \/[a-z.\/*]{0,90}$/);
+      expect(failingPaths(Array(3).fill({ Method, Path }))[0]).toMatch(/^([A-Z]+|\*) \/[a-z./*]{0,90}$/);
     }),
     { seed: freshSeed(1) },
   );

@@ -24,7 +24,7 @@ export const stats = verb({
     if (query) {
       const nodes = args.length > 0 ? named : await client.get<readonly Node[]>("/nodes");
       const objects = nodes.map(({ ID, Description }) => ({ id: ID, name: Description.Hostname ?? ID }));
-      return void io.stdout.write(await renderPast(nodeTable, objects, { client, query, format: flags.format }));
+      return io.stdout.write(await renderPast(nodeTable, objects, { client, query, format: flags.format }));
     }
     const ids = named.map(({ ID }) => ID);
     if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));

@@ -20,7 +20,7 @@ export const stats = verb({
     const query = pastQueryOf(flags, io.now());
     if (query) {
       const services = await namedServices(args, client);
-      return void io.stdout.write(await renderPast(serviceTable, services, { client, query, format: flags.format }));
+      return io.stdout.write(await renderPast(serviceTable, services, { client, query, format: flags.format }));
     }
     const ids: string[] = [];
     for (const name of args) ids.push((await client.get<Service>(`/services/${segment(name)}`)).ID);

@@ -26,7 +26,7 @@ export const ls = verb({
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites").catch(needsNewerManagers("site ls"));
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
     if (query && !quiet)
-      return void io.stdout.write(await renderPast(siteTable, servicesOf(sorted), { client, query, format }));
+      return io.stdout.write(await renderPast(siteTable, servicesOf(sorted), { client, query, format }));
     const hasGuards = all.some((route) => guardsText(route) !== "");
     io.stdout.write(renderListing(listing(io.now(), hasGuards), sorted, { format, quiet }));
   },

@@ -29,7 +29,8 @@ const warningsShownMax = 3;
 
 export const nodeKinds = {
   "node-not-ready": {
-    about: "A node is down, or has not connected within a minute. With early warnings, it is only a warning if the node was drained first.",
+    about:
+      "A node is down, or has not connected within a minute. With early warnings, it is only a warning if the node was drained first.",
     find(node, swarm) {
       const { nowMs } = swarm;
       const { state = NodeState.UNKNOWN, message = "" } = node.status ?? {};
@@ -127,7 +128,11 @@ export const nodeKinds = {
       if (manager?.reachability !== "unreachable") return undefined;
       const name = nodeName(node);
       if (isPlannedOutage(node, swarm))
-        return plannedOutage(node, swarm, `The manager ${name} is unreachable, so the swarm tolerates one fewer failure.`);
+        return plannedOutage(
+          node,
+          swarm,
+          `The manager ${name} is unreachable, so the swarm tolerates one fewer failure.`,
+        );
       return {
         severity: "failure",
         message: `The manager ${name} is unreachable.`,

@@ -121,7 +121,10 @@ export class UsageCopy implements LocalUsageCopy {
   #inTurn<T>(operation: (files: Map<string, number>) => Promise<T>): Promise<T | undefined> {
     const result = this.#queue
       .then(async () => (this.#isClosed ? undefined : operation((this.#files ??= await this.#list()))))
-      .catch((error: unknown) => void this.#writing.failed({ error: messageOf(error) }));
+      .catch((error: unknown) => {
+        this.#writing.failed({ error: messageOf(error) });
+        return undefined;
+      });
     this.#queue = result;
     return result;
   }

@@ -67,7 +67,7 @@ export class Slots {
     this.#words = new Uint32Array(this.bytes.buffer);
     this.#floats = new Float32Array(this.bytes.buffer);
     this.#width = slotBytesOf(kind) / 4;
-    this.#seed = [...name].reduce((hash, letter) => mixed(hash, letter.charCodeAt(0)), 1);
+    this.#seed = name.split("").reduce((hash, letter) => mixed(hash, letter.charCodeAt(0)), 1);
   }
 
   /** The ticks that the slot includes, if it is intact and has a number in this range. Otherwise 0. */

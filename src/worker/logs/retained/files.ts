@@ -154,7 +154,11 @@ export class RetainedFiles {
     // If a step fails, the next sweep removes whichever name is not in the list.
     this.#names?.add(oldName).add(newName);
     const file = await disk.open(this.#pathOf(oldName), { create: true });
-    await file.write(block, before.bytes).finally(() => file.close());
+    try {
+      await file.write(block, before.bytes);
+    } finally {
+      await file.close();
+    }
     await disk.rename(this.#pathOf(oldName), this.#pathOf(newName));
     this.#names?.delete(oldName);
     const at = this.#segments.indexOf(before);
