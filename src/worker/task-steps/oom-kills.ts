@@ -40,7 +40,9 @@ export const oomKillsStep: MakeTaskStep = (task, { clock }) => {
         task.wake.notify();
       });
     },
-    release: () => timer?.cancel(),
+    release(): undefined {
+      timer?.cancel();
+    },
   };
 };
 

@@ -38,6 +38,8 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
       const { observed, isFresh } = task.container;
       if ("id" in observed && !isFresh) await copier.beforeRemoval(endedTask(observed.id), signal);
     },
-    release: () => copier.released(taskId),
+    release(): undefined {
+      copier.released(taskId);
+    },
   };
 };
