@@ -217,6 +217,23 @@ test("a restart moves a service once to the clone that has its deleted directory
   expect(problems()).toContain("directory $PWD/conf had content on w1");
 });
 
+test("two services of a group whose directories are on different nodes settle there", async () => {
+  const services = { web: service(["./conf:/conf:ro"]), db: service(["./www:/www:ro"]) };
+  const swarm = await start("server", { services }, { "conf/a": "1", "www/a": "1" });
+  const { must, skep, join, realOn, checkout, cluster } = swarm;
+  await must("compose up -d");
+  await join("w2");
+  writeTree(realOn("w2")(checkout), { "www/a": "1" });
+  fs.rmSync(`${checkout}/www`, { recursive: true });
+  await cluster.advance(70_000);
+  await skep("compose restart db");
+  await cluster.advance(70_000);
+  const tasks = () => [...cluster.store.table("task").all()].map(({ id }) => id);
+  const settled = tasks();
+  await cluster.advance(300_000);
+  expect([tasks(), Object.keys(swarm.seen()).sort()]).toEqual([settled, ["db /www", "web /conf"]]);
+});
+
 test("a directory that got its home after the last backup of the files returns from its own backup", async () => {
   const swarm = await start("server", {}, { "up/logo": "1", "site/index": "1" });
   const { must, cluster } = swarm;

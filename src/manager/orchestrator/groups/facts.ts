@@ -121,14 +121,23 @@ export class GroupFacts {
     if (this.#mayTakeRoomOfOthers(task)) return false;
     const there = this.#tasksOn(node.id, task.slot);
     if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;
-    // The scheduler has placed it after the others, so it lacks a directory on their node. That holds even while the
-    // task that it replaces runs there: each further replacement would be placed here again.
-    if (task.filledFolders.length > 0 && there.every((each) => (each.groupEpoch ?? 0) < (task.groupEpoch ?? 0)))
-      return false;
+    if (this.#lacksDirectoryBeside(there, task)) return false;
     if (there.some(({ serviceId }) => serviceId === task.serviceId)) return true;
     const request = placementRequest(view, task.serviceId, this.#spec, task.networkIds);
     const from = view.table("node").get(task.nodeId);
     return firstFilterFailure(replacingOn(request, from ? [from] : []), nodeInfoOf(view, node)) === undefined;
+  }
+
+  /**
+   * Whether the scheduler has chosen this task's node for its slot after it placed the tasks `there`. Then their node
+   * lacks a directory, and every further replacement would be placed here again. A withdrawn replacement shows that too.
+   */
+  #lacksDirectoryBeside(there: readonly Task[], task: Task): boolean {
+    const epoch = Math.max(-1, ...there.map(({ groupEpoch = 0 }) => groupEpoch));
+    return [...this.#view.table("task").by("slot", slotKeyOf(task))].some(
+      ({ nodeId, filledFolders, groupEpoch = 0 }) =>
+        nodeId === task.nodeId && filledFolders.length > 0 && groupEpoch > epoch,
+    );
   }
 
   /** Whether a member that this service can do without is between two tasks. Its node only seems to have room then. */
