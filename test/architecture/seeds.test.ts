@@ -13,6 +13,8 @@ const seededBy: Readonly<Record<string, string>> = {
   "e2e/support/compose/story.ts": "e2e/clients/compose.long.test.ts",
   "e2e/upgrade/old-scripts/operations.ts": "e2e/upgrade/old-scripts/seeds.ts",
   "e2e/upgrade/old-scripts/script.ts": "e2e/upgrade/old-scripts/seeds.ts",
+  "manager/past-usage/forty-days.ts": "manager/past-usage/history.test.ts",
+  "manager/warnings/curves.ts": "manager/warnings/decisions.test.ts",
   "sim/copies/draw.ts": "sim/copies.test.ts",
 };
 

@@ -6,6 +6,7 @@ import { findService } from "../../../src/manager/control/index.js";
 import type { SimHost } from "../../../src/sim/cluster/host.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { SeededRandom } from "../../../src/sim/index.js";
+import { freshSeed } from "../../support/seeds.js";
 import { commandLineOf, transportOf } from "../support/cluster.js";
 
 const mib = 2 ** 20;
@@ -72,7 +73,7 @@ function shop(version: string): string {
 /** A task of shop:1.5 reaches its limit after `leakMs`. */
 function measure(cluster: SimCluster, host: SimHost, leakMs: number): void {
   const { clock } = cluster;
-  const random = new SeededRandom(Math.round(leakMs));
+  const random = new SeededRandom(freshSeed(1));
   const noise = (share: number): number => 1 + share * (random.int(2_001) / 1_000 - 1);
   const load = (): number => 1 + 0.6 * Math.sin((2 * Math.PI * clock.now()) / hourMs / 24);
   const counters = new Map<string, { readMs: number; cpuNanos: number; rxBytes: number; txBytes: number }>();

@@ -19,10 +19,10 @@ export const status = verb({
   name: "status",
   use: "[OPTIONS]",
   about: "Show the health of the cluster and of this node",
+  details: "To see what happened earlier, run 'skep system history'.",
   examples: [
     { about: "List current problems with suggested fixes", command: "skep system status" },
     { about: "Print the status as JSON", command: "skep system status --format json" },
-    { about: "See what happened earlier", command: "skep system history --since 12h" },
   ],
   args: noArguments,
   flags: { format: inspectFormat },
