@@ -166,9 +166,10 @@ test("the periods cover the range, and are never more than were asked for", () =
       const { Times, StepSeconds } = periodsOf({ sinceMs, untilMs, points }, nowMs);
       const fromMs = Math.max(sinceMs, nowMs - 720 * hourMs);
       expect(Times.length).toBeLessThanOrEqual(points);
-      if (untilMs <= fromMs) return expect(Times).toEqual([]);
+      if (untilMs <= fromMs) return Times.length === 0;
       expect(1000 * (Times[0] ?? Infinity)).toBeLessThanOrEqual(fromMs);
       expect(1000 * ((Times.at(-1) ?? 0) + StepSeconds)).toBeGreaterThanOrEqual(untilMs);
+      return true;
     }),
   );
 });
