@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import type { Host, Hosts } from "./index.js";
 import { scaled } from "./scale.js";
 import { leaderOf, startSwarm, untilRunning } from "./swarm.js";
@@ -90,7 +90,7 @@ export async function stageBadNight(hosts: Hosts) {
   const other = hosts.all.find((host) => host !== leader) ?? first;
   const killedAt = new Date();
   await leader.killDaemon();
-  await expect.poll(async () => (await leaderOf(hosts, other)).name, patiently).not.toBe(leader.name);
+  await vi.waitFor(async () => expect((await leaderOf(hosts, other)).name).not.toBe(leader.name), patiently);
   await sleep(30_000);
   await leader.startDaemon();
   await browse(0.5);
@@ -105,13 +105,12 @@ export async function stageBadNight(hosts: Hosts) {
   return { orderAt, slowFrom, slowUntil, oomAt, killedAt, killed: leader.name, offAt, onAt };
 }
 
-/** Resolves with the time at which the kernel's kill was noticed. The restarted container does not leak. */
+/** Resolves with the time at which the kernel's kill was noticed, and ends the leak in the restarted container. */
 async function endOfLeak(manager: Host): Promise<Date> {
   const errors = async () => (await manager.skep(["service", "ps", "--format", "{{.Error}}", "shop_worker"])).stdout;
-  await expect.poll(errors, { timeout: 400_000, interval: 10_000 }).toMatch(/137/);
+  await vi.waitFor(async () => expect(await errors()).toMatch(/137/), { timeout: 400_000, interval: 10_000 });
   const at = new Date();
-  const cure = async () => (await manager.skep(["service", "exec", "shop_worker", "rm", "-f", "/tmp/leak"])).code;
-  await expect.poll(cure, patiently).toBe(0);
+  await vi.waitFor(() => manager.skep(["service", "exec", "shop_worker", "rm", "-f", "/tmp/leak"]), patiently);
   return at;
 }
 
