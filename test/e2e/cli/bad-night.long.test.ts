@@ -32,8 +32,12 @@ onRealHosts(...needs(["haproxy", "curl"], "a bad night"), () => {
     const failed = await rowsOf("site logs --since 3h --status 500");
     expect(failed).toMatchObject([{ Path: `/cgi-bin/order/${failedOrder}` }]);
     expect(isNear(failed[0].Time, night.orderAt)).toBe(true);
-    expect(await skep("service logs --raw --grep ERROR shop_web")).toBe("");
-    expect(await skep("service logs --raw --grep ERROR --since 3h shop_web")).toMatch(/^ERROR order 4711 [^\n]*$/);
+    const errors = async (...flags: readonly string[]) =>
+      (await hosts.host(3).skep(["service", "logs", "--raw", "--grep", "ERROR", ...flags, "shop_web"])).stderr;
+    expect([await errors(), await errors("--since", "3h")]).toEqual([
+      "",
+      expect.stringMatching(/^ERROR order 4711 .*\n$/),
+    ]);
   });
 
   test("the site's latency shows when it became slow, and when it recovered", async () => {

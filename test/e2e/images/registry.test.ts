@@ -190,8 +190,11 @@ onRealHosts("images from a registry", () => {
     await compose("down -v", service);
     const local = { ...service, pull_policy: "never" };
     expect((await compose("up -d", local)).stderr).toContain("pull_policy: never forbids a pull");
-    await onNode(`pull ${image}`);
-    expect((await compose("up -d", local)).code).toBe(0);
+    await onNode(`login -u user -p ${password} ${registry}`);
+    expect(await onNode(`pull ${image}`)).toContain(image);
+    await onNode(`logout ${registry}`);
+    const { code, stderr } = await compose("up -d", local);
+    expect(code, stderr).toBe(0);
     await onNode(`tag web:1 ${image}`);
     await publish("3");
     await compose("pull", service);
