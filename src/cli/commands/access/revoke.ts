@@ -4,11 +4,11 @@ import type {
   AccessCredential,
   AuditRecord,
   BackupList,
+  Info,
   Payload,
   RegistryLogin,
   Service,
   SiteRoute,
-  Swarm,
 } from "../../../docker/index.js";
 import { splitLines } from "../../board/lines.js";
 import { type Client, filtersParam, segment } from "../../client.js";
@@ -81,14 +81,15 @@ async function withCreators(all: readonly AccessCredential[], client: Client): P
 }
 
 async function readSwarmSecrets(client: Client): Promise<SwarmSecrets> {
-  const [backups, swarm, secrets, services, logins, sites] = await Promise.all([
+  const [backups, info, secrets, services, logins, sites] = await Promise.all([
     client.get<BackupList>("/skep/v1/backups", { query: { names: "-" } }),
-    client.get<Swarm>("/swarm"),
+    // `/swarm` would reveal the join tokens, which the audit trail records.
+    client.get<Info>("/info"),
     client.get<readonly Payload[]>("/secrets"),
     client.get<readonly Service[]>("/services"),
     client.get<readonly RegistryLogin[]>("/skep/v1/registries"),
     client.get<readonly SiteRoute[]>("/skep/v1/sites"),
   ]);
-  const hasAutolock = swarm.Spec.EncryptionConfig?.AutoLockManagers === true;
+  const hasAutolock = info.Swarm.Cluster?.Spec.EncryptionConfig?.AutoLockManagers === true;
   return { hasBackups: backups.State !== "off", hasAutolock, secrets, services, logins, sites };
 }
