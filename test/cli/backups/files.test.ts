@@ -1,6 +1,6 @@
 // `backup files`: what the leader allows, and what a download may do to the user's disk.
 
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { chmodSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import fc from "fast-check";
@@ -90,6 +90,8 @@ describe("the download of a directory", () => {
   test("has the saved modes without setuid", async () => {
     const folder = newFolder();
     expect(await download(files, folder)).toEqual({ exit: 0, err: "" });
+    // Only root could clean up a read-only directory.
+    chmodSync(join(folder, "t/sub"), 0o700);
     expect(["t", "t/sub/f"].map((name) => statSync(join(folder, name)).mode & 0o7777)).toEqual([0o750, 0o755]);
   });
 
