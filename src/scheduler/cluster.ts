@@ -211,7 +211,7 @@ export class ClusterState {
     this.#regroup(serviceId);
   }
 
-  /** Queues the service's waiting tasks anew, because their groups hold requirements that have changed. */
+  /** Requeues the service's waiting tasks, because their groups hold requirements that have changed. */
   #regroup(serviceId: string): void {
     const waiting = [...this.#view.table("task").by("service", serviceId)].filter(
       (task) => isSchedulable(task) && !this.inFlight.has(task.id),

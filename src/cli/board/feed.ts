@@ -146,7 +146,7 @@ export class BoardFeed {
     }
   }
 
-  /** Undefined: there is no news, or the swarm has no journal yet. */
+  /** Undefined: nothing has changed, or the swarm has no journal yet. */
   async #readJournal(): Promise<BoardUpdate["journal"]> {
     const { client, io } = this.#modules;
     const last = this.#journal;

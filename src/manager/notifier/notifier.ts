@@ -73,7 +73,7 @@ export class Notifier extends LeaderLoop<NotifierModules> {
     const open = this.#openProblems();
     const timed = open ? this.#alertTimer.next(stored, open, clock.monotonic(), clock.now()) : stored;
     const outage = outageAlert(store);
-    // An outage from before this webhook is no news.
+    // Skip an outage from before this webhook was set.
     const isNews = outage && before.secret === secret && millis(outage.endedAt) !== millis(before.outageEndedAt);
     const alerts = isNews ? [...timed, outage.alert] : timed;
     const news = unsent(alerts);

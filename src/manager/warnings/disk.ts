@@ -3,7 +3,7 @@
 // - A temporary copy does not raise the lowest usage of a longer time. So each window counts with its most free space.
 // - A restore or a large image is one step. So the space must shrink from each window to the next, and the smallest of
 //   these steps is the rate.
-// - What a disk gives back every day, as a rotated log does, is no growth. So the rate is at most the loss since yesterday.
+// - Space that is freed daily, as by log rotation, is not growth. So the rate is at most the loss since yesterday.
 // - A few hours say nothing about three days. So the shortest windows look only one day ahead.
 // - A nightly copy needs its space too. So the forecast starts from the least free space of the last day.
 
@@ -17,7 +17,7 @@ const scales = [
 ];
 /** The warning ends when the losses of these spans all leave this much time. */
 const ending = { spans: [6 * hour, day], horizon: 7 * day };
-/** A full disk stops filling, which is no relief. */
+/** A full disk stops filling, but its warning must stay open. */
 const endingFreeShare = 0.05;
 
 export interface Forecast {

@@ -1,7 +1,7 @@
 // Decides whether a site's share of 5xx is far above its own usual share. Pure.
 //
 // - The usual share is that of a normal day's worst time, so errors that come every night are usual, and an outage is not.
-// - A window has five parts, and four must be bad, the last among them. So the blip of a deploy is no warning.
+// - A window has five parts, and four must be bad, the last among them. So a brief spike causes no warning.
 // - A handful of errors proves nothing. A site with few requests needs the longer window.
 
 import { periodsPerDay, type Series, sum, type Verdict, windowOf } from "./series.js";

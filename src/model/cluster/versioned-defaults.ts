@@ -73,7 +73,7 @@ export const defaultRows = {
   "early-warnings": {
     values: { "0.9": "off", "0.10": "on" },
     effect:
-      "A busy host, a filling disk, an overdue reboot and unusual 5xx are problems. A planned outage is no failure.",
+      "A busy host, a filling disk, an overdue reboot and unusual 5xx are problems. A planned outage is a warning.",
     override: "skep swarm update --early-warnings",
     page: "warnings.md",
     stored: ({ spec }) => spec?.earlyWarnings,

@@ -4,7 +4,7 @@ import type { AccessLogFilter } from "../../gen/skep/v1/sites.js";
 
 /** @limit Sites: duration from which a request counts as slow */
 const slowMs = 1_000;
-/** The connection became a WebSocket, so its duration is no latency. */
+/** The connection became a WebSocket, so its duration is not a latency. */
 const switchingProtocols = 101;
 
 /** The fields of a line that need no decoding. */

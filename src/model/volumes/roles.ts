@@ -35,7 +35,7 @@ export interface ProjectLayout {
 
 /** What a caller knows about a mount's source. */
 export interface SourceFacts {
-  /** It is mounted without `:ro`, or lies in a directory that is. */
+  /** It is mounted without `:ro`, or is inside a writable mount. */
   readonly isWritten: boolean;
   readonly isFile?: boolean | undefined;
   readonly isInProject?: boolean;

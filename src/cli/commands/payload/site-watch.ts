@@ -49,7 +49,7 @@ export async function watchSites(
   });
 }
 
-/** A swarm must stay usable while a host is off, so `unconfirmed` is no failure. */
+/** A swarm must stay usable while a host is off, so `unconfirmed` is not a failure. */
 function isFailing({ State, Fault }: SiteRoute): boolean {
   return (State === "failed" || State === "degraded") && Fault?.Kind !== "unconfirmed";
 }

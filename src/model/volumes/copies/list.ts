@@ -91,7 +91,7 @@ export function homeOf(copies: CopyList): string {
 
 /**
  * Changes the named records of these nodes, and moves them to the end, so that users see copies in the order of their
- * discovery. It adds the records that are missing, and drops those that become blank (L4). The ID "" is no node.
+ * discovery. It adds the records that are missing, and drops those that become blank (L4). An empty ID is ignored.
  */
 export function patched(
   copies: CopyList,
