@@ -23,20 +23,25 @@ const pauseSecondsMax = 2;
 
 interface Load {
   readonly name: string;
-  readonly folders: number;
-  readonly filesPerFolder: number;
+  readonly directories: number;
+  readonly filesPerDirectory: number;
   readonly fileBytes: number;
 }
 
-// The task writes to the first file of each folder.
+// The task writes to the first file of each directory.
 const loads: readonly Load[] = [
   {
     name: `${flags.megabytes} MB in 10 files`,
-    folders: 10,
-    filesPerFolder: 1,
+    directories: 10,
+    filesPerDirectory: 1,
     fileBytes: Number(flags.megabytes) * 1e5,
   },
-  { name: `${flags.files} small files`, folders: Number(flags.files) / 100, filesPerFolder: 100, fileBytes: 2_000 },
+  {
+    name: `${flags.files} small files`,
+    directories: Number(flags.files) / 100,
+    filesPerDirectory: 100,
+    fileBytes: 2_000,
+  },
 ];
 
 const found = realHosts();
@@ -68,7 +73,7 @@ async function measure(host: Host, load: Load, name: string): Promise<number[]> 
   await host.skep([...create.split(" "), busybox.name, "sh", "-c", script], { timeoutMs: withinMs });
   const pauses: number[] = [];
   for (let round = 1; round <= Number(flags.rounds); round++) {
-    const { stderr } = await host.skep(["volume", "backup", name, "-o", join(host.folder, "backup.tar")], {
+    const { stderr } = await host.skep(["volume", "backup", name, "-o", join(host.directory, "backup.tar")], {
       timeoutMs: withinMs,
     });
     pauses.push(Number(/paused for ([\d.]+) s/.exec(stderr)?.[1] ?? Number.POSITIVE_INFINITY));
@@ -78,10 +83,10 @@ async function measure(host: Host, load: Load, name: string): Promise<number[]> 
   return pauses;
 }
 
-function fill(volume: string, { folders, filesPerFolder, fileBytes }: Load): void {
-  for (let folder = 0; folder < folders; folder++) {
-    mkdirSync(join(volume, `d${folder}`));
-    for (let file = 0; file < filesPerFolder; file++)
-      writeFileSync(join(volume, `d${folder}/f${file}`), randomBytes(fileBytes));
+function fill(volume: string, { directories, filesPerDirectory, fileBytes }: Load): void {
+  for (let directory = 0; directory < directories; directory++) {
+    mkdirSync(join(volume, `d${directory}`));
+    for (let file = 0; file < filesPerDirectory; file++)
+      writeFileSync(join(volume, `d${directory}/f${file}`), randomBytes(fileBytes));
   }
 }

@@ -1,5 +1,5 @@
 // Compares a backup after 1 % of the files have changed with that of plain restic, which keeps its cache. A volume has
-// 2,000 folders, and each request to the S3 server waits 30 ms. Skep's backup of its own state is not counted.
+// 2,000 directories, and each request to the S3 server waits 30 ms. Skep's backup of its own state is not counted.
 //   npm run bench -- backup [--rounds 5] [--megabytes 1000,10000] [--wait] [--whole] [--beside COMMIT]
 // --wait: waits for a line of input after the setup, because only the rounds need a quiet machine.
 // --whole: compares a backup of new data, a check and a restore instead, at the first size. It also compares the
@@ -31,7 +31,7 @@ const { values: flags } = parseArgs({
 const rounds = Number(flags.rounds);
 const sizes = flags.megabytes.split(",").map(Number);
 const [megabytes = 0] = sizes;
-const folders = 2_000;
+const directories = 2_000;
 const ratiosMax = { changes: 1.5, whole: 1.3 };
 /** The heap varies by this much without any backup. */
 const growthMibMax = 20;
@@ -144,7 +144,7 @@ function costRows(all: readonly Round[], ratioMax: number): string[][] {
 async function sidesOf(name: string, { swarm, target, program }: Setup) {
   const env = { ...target.env, RESTIC_REPOSITORY: `${target.url}/plain-${name}`, RESTIC_PASSWORD: "plain" };
   const sh = (script: string) => {
-    const command = ["sh", "-ec", `cd "$0"; export RESTIC_CACHE_DIR=$0/cache; ${script}`, swarm.worker.folder];
+    const command = ["sh", "-ec", `cd "$0"; export RESTIC_CACHE_DIR=$0/cache; ${script}`, swarm.worker.directory];
     return swarm.worker.exec([...command, swarm.pathOf(name)], { env, timeoutMs: 600_000 });
   };
   const plain = (line: string) => costOf(swarm, `plain-${name}`, () => sh(`restic -q ${line}`));
@@ -183,11 +183,11 @@ async function runRound(name: string, setup: Setup): Promise<Round> {
 
 /** Gives the file of every `step`th folder a new content. A file repeats its first `periodBytes`. */
 function write(path: string, totalMegabytes: number, step: number, periodBytes = Number.POSITIVE_INFINITY): void {
-  const length = Math.round((totalMegabytes * 1e6) / folders);
-  for (let at = 0; at < folders; at += step) {
-    const folder = join(path, `folder${at}`);
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, "file"), Buffer.alloc(length, randomBytes(Math.min(length, periodBytes))));
+  const length = Math.round((totalMegabytes * 1e6) / directories);
+  for (let at = 0; at < directories; at += step) {
+    const directory = join(path, `folder${at}`);
+    mkdirSync(directory, { recursive: true });
+    writeFileSync(join(directory, "file"), Buffer.alloc(length, randomBytes(Math.min(length, periodBytes))));
   }
 }
 

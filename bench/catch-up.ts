@@ -28,7 +28,7 @@ const AGE = { clients: 64, updates: 100, paddingBytes: 16 * 1024 };
 
 const preload = `file://${resolve("bench/support/loop-turns.mjs")}`;
 await using managers = await startManagers("skep", 3, {
-  nodeArgs: (folder) => ["--import", `${preload}?out=${encodeURIComponent(join(folder, "lag"))}`],
+  nodeArgs: (directory) => ["--import", `${preload}?out=${encodeURIComponent(join(directory, "lag"))}`],
 });
 await managers.form();
 const leader = await managers.untilHealthy();
@@ -147,8 +147,11 @@ function longest(stallsMs: readonly number[]): readonly string[] {
     .map((ms) => ms.toFixed(1));
 }
 
-function stallsOf({ folder }: ManagerHost, since: number): readonly (readonly [byTheClock: number, itsOwn: number])[] {
-  return readFileSync(join(folder, "lag"), "utf8")
+function stallsOf(
+  { directory }: ManagerHost,
+  since: number,
+): readonly (readonly [byTheClock: number, itsOwn: number])[] {
+  return readFileSync(join(directory, "lag"), "utf8")
     .split("\n")
     .map((line) => line.split(" ").map(Number))
     .filter(([at = 0]) => at >= since)

@@ -92,10 +92,10 @@ async function publishImage(host: Host): Promise<void> {
     process.execPath,
     resolve("test/e2e/support/registry-server.mjs"),
     "5000",
-    join(host.folder, "registry"),
+    join(host.directory, "registry"),
     "",
   ];
-  await host.start(server, join(host.folder, "registry.log"));
+  await host.start(server, join(host.directory, "registry.log"));
   await host.docker(["tag", busybox.name, image], { to: "engine" });
   await eventually(() => host.docker(["push", image], { to: "engine" }), {
     what: "the registry takes the image",

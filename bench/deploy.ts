@@ -1,5 +1,5 @@
-// A one-line change in a large image, from the folder to running tasks on three nodes. Docker's way is `docker build`,
-// `docker push` to a registry and `docker stack deploy`; Skep's is `skep stack deploy`. A further host builds.
+// A one-line change in a large image, from the directory to running tasks on three nodes. Docker's way is `docker
+// build`, `docker push` to a registry and `docker stack deploy`; Skep's is `skep stack deploy`. A further host builds.
 // Skep also deploys an image of 10 MB, and with the containerd store of engine 28 it also uses a separate builder. All ways
 // take turns, so that a change of the machine's load hits each of them.
 //   npm run bench -- deploy [--rounds 5] [--megabytes 1000] [--engine 28] [--beside COMMIT]
@@ -106,10 +106,10 @@ async function skepWays(
   await first.skep(["swarm", "init", "--advertise-addr", first.address, "--dispatcher-heartbeat", "20s"]);
   for (const host of others) await joinSwarm(host, first, "manager");
   // The CLI caches the layers of its previous build, and each swarm has had another.
-  const swarm = { SKEP_HOST: `unix://${first.daemon.socketPath}`, XDG_CACHE_HOME: join(first.folder, "cache") };
+  const swarm = { SKEP_HOST: `unix://${first.daemon.socketPath}`, XDG_CACHE_HOME: join(first.directory, "cache") };
   return builders.flatMap((measure, at) =>
     Object.entries(projects).map(([side, project]): Way => {
-      const command = [...program, "stack", "deploy", "--detach", basename(project.folder)];
+      const command = [...program, "stack", "deploy", "--detach", basename(project.directory)];
       const deploy = () => project.with({ ...swarm, ...variables[at] }).exec(command, { timeoutMs: withinMs });
       return { side, measures: [measure], nodes, source: "build: .", project, deploy };
     }),
@@ -121,7 +121,7 @@ async function dockerWay(project: Project, nodes: readonly Host[], hosts: Hosts)
   const storage = `storage: { filesystem: { rootdirectory: ${join(hosts.run.path, "registry")} } }`;
   writeFileSync(settings, `version: 0.1\nlog: { level: error }\n${storage}\nhttp: { addr: "127.0.0.1:5000" }\n`);
   for (const host of [hosts.host(1), ...nodes])
-    await host.start(["docker-registry", "serve", settings], join(host.folder, "registry.log"));
+    await host.start(["docker-registry", "serve", settings], join(host.directory, "registry.log"));
   const { manager } = await startDockerSwarm(nodes, { managers: 3 });
   const deploy = async (): Promise<void> => {
     await project.exec(["docker-buildx", "build", "--load", "--provenance=false", "--tag", image, "."]);

@@ -26,7 +26,7 @@ const { values: flags } = parseArgs({
     /** The priority of managers and clients beside these processes. The default is that of the systemd unit. */
     nice: { type: "string", default: /^Nice=(.+)$/m.exec(readFileSync("packaging/skep.service", "utf8"))?.[1] ?? "0" },
     json: { type: "string" },
-    /** The folder for the managers' logs. */
+    /** The directory for the managers' logs. */
     logs: { type: "string" },
   },
 });
@@ -96,7 +96,8 @@ async function measure(kind: Kind): Promise<void> {
   if (flags.strokes.includes("break")) await breakConnections(kind, managers, load);
   await load.stop();
   if (flags.logs !== undefined) {
-    for (const { name, folder } of managers.all) cpSync(join(folder, `${kind}.log`), join(flags.logs, `${name}.log`));
+    for (const { name, directory } of managers.all)
+      cpSync(join(directory, `${kind}.log`), join(flags.logs, `${name}.log`));
   }
   const { acknowledged, lost, belied } = await load.account(await managers.untilHealthy());
   console.log(
@@ -184,8 +185,8 @@ function termOf(kind: Kind, managers: Managers): number {
 /** The terms that had a leader, according to the managers' logs. */
 function leaderTerms(kind: Kind, managers: Managers): ReadonlySet<number> {
   const line = kind === "skep" ? / raft leader term=(\d+)/g : /elected leader .*? at term (\d+)/g;
-  const terms = managers.all.flatMap(({ folder }) => {
-    const log = readFileSync(join(folder, `${kind}.log`), "utf8");
+  const terms = managers.all.flatMap(({ directory }) => {
+    const log = readFileSync(join(directory, `${kind}.log`), "utf8");
     return [...log.matchAll(line)].map(([, term]) => Number(term));
   });
   return new Set(terms);

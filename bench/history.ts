@@ -102,8 +102,8 @@ async function month(): Promise<readonly Figure[]> {
   for (const name of names) {
     const bytes = monthOf(`service.${name}`);
     for (const { daemon } of hosts.all) {
-      mkdirSync(join(daemon.dataFolder, "usage"), { recursive: true });
-      writeFileSync(join(daemon.dataFolder, "usage", `service.${name}`), bytes);
+      mkdirSync(join(daemon.dataDirectory, "usage"), { recursive: true });
+      writeFileSync(join(daemon.dataDirectory, "usage", `service.${name}`), bytes);
     }
   }
   await Promise.all(hosts.all.map(({ daemon }) => daemon.start()));

@@ -78,7 +78,7 @@ async function pauseRound(): Promise<readonly number[]> {
 
 /** The worker loses its data, and gets it back. */
 async function restoreRound(): Promise<readonly number[]> {
-  const copy = join(worker.folder, "plain");
+  const copy = join(worker.directory, "plain");
   const env = { ...target.env, RESTIC_PASSWORD: readFileSync(keyFile, "utf8").trim() };
   const plain = await timed(async () => {
     for (const name of volumes.map(volumeRepositoryName)) {

@@ -61,7 +61,7 @@ process.exitCode = missed(copies, sides, bars).length > 0 ? 1 : 0;
 async function prepare(side: Side): Promise<void> {
   // On the disk, where flushes have their real cost.
   for (const host of side.swarm.hosts.all)
-    await host.exec(["sh", "-ec", 'mkdir "$0"; mount --bind "$0" /srv', join(host.folder, "srv")]);
+    await host.exec(["sh", "-ec", 'mkdir "$0"; mount --bind "$0" /srv', join(host.directory, "srv")]);
   await skep(side, "swarm update --dispatcher-heartbeat 30s");
   await writeProject(side, "other", 1, ":ro");
   await deploy(side, "other");
@@ -100,7 +100,7 @@ async function measureRestart(side: Side, round: number): Promise<void> {
 }
 
 async function writeProject(side: Side, stack: string, mounts: number, options: string): Promise<void> {
-  const project = join(side.swarm.h(1).folder, "srv", stack);
+  const project = join(side.swarm.h(1).directory, "srv", stack);
   const names = Array.from({ length: mounts }, (_, at) => `m${at}`);
   for (const name of ["", ...names]) mkdirSync(join(project, name));
   const files = Number(flags.files) / Number(flags.mounts);

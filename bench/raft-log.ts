@@ -61,7 +61,7 @@ const cases: Readonly<Record<string, { readonly title: string; readonly run: Cas
 async function alone(root: string, writers: number, delayMs: number): Promise<Figures> {
   const disk = openDisk(root);
   const member = new RaftMember(
-    { id: 1, folder: "raft", bootstrap: true },
+    { id: 1, directory: "raft", bootstrap: true },
     {
       disk: delayMs > 0 ? delayed(disk, systemClock, delayMs) : disk,
       sealer: aesSealer(new Uint8Array(32)),

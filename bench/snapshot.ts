@@ -68,7 +68,7 @@ interface End {
   readonly id: number;
   readonly member: RaftMember;
   readonly store: Store;
-  readonly folder: string;
+  readonly directory: string;
 }
 
 const root = fs.mkdtempSync(path.join(process.env["SKEP_BENCH_DIR"] ?? os.tmpdir(), "skep-snapshot-"));
@@ -82,7 +82,7 @@ function transport(): Transport {
   };
 }
 
-function open(id: number, folder = fs.mkdtempSync(path.join(root, "member-"))): End {
+function open(id: number, directory = fs.mkdtempSync(path.join(root, "member-"))): End {
   const store: Store = new Store(
     {},
     {
@@ -92,9 +92,9 @@ function open(id: number, folder = fs.mkdtempSync(path.join(root, "member-"))): 
     },
   );
   const member: RaftMember = new RaftMember(
-    { id, folder: "raft", bootstrap: id === 1, join: id !== 1, snapshotEntries },
+    { id, directory: "raft", bootstrap: id === 1, join: id !== 1, snapshotEntries },
     {
-      disk: openDisk(folder),
+      disk: openDisk(directory),
       sealer: aesSealer(new Uint8Array(32)),
       clock: systemClock,
       random: systemRandom,
@@ -109,7 +109,7 @@ function open(id: number, folder = fs.mkdtempSync(path.join(root, "member-"))): 
       },
     },
   );
-  const end = { id, member, store, folder };
+  const end = { id, member, store, directory };
   ends.set(id, end);
   return end;
 }
@@ -215,7 +215,7 @@ try {
   let startedMs = performance.now();
   await until("a snapshot", () => leader.member.status.snapshotIndex > before);
   report("making a snapshot", performance.now() - startedMs);
-  const { size } = fs.statSync(path.join(leader.folder, "raft", "snapshot"));
+  const { size } = fs.statSync(path.join(leader.directory, "raft", "snapshot"));
   console.log(`  it has ${(size / 2 ** 20).toFixed(1)} MiB`);
 
   startedMs = performance.now();
@@ -231,7 +231,7 @@ try {
   for (const { member } of ends.values()) await member.stop();
   startedMs = performance.now();
   stalls.take();
-  const again = open(2, joiner.folder);
+  const again = open(2, joiner.directory);
   await again.member.start();
   console.log(`${"starting from it".padEnd(26)} ${(performance.now() - startedMs).toFixed(0)} ms; ${stalls.take()}`);
   await again.member.stop();

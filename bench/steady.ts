@@ -68,10 +68,10 @@ async function end(): Promise<void> {
 }
 
 async function start(name: string): Promise<Node> {
-  const folder = join(root, name);
-  const probe = new FootprintProbe(folder);
+  const directory = join(root, name);
+  const probe = new FootprintProbe(directory);
   const nodeFlags = [...flags.heap.split(" ").filter((each) => each !== ""), ...probe.flags];
-  const node = { daemon: await LoopbackManager.start({ name, folder, nodeFlags }), probe, looks: [] };
+  const node = { daemon: await LoopbackManager.start({ name, directory, nodeFlags }), probe, looks: [] };
   nodes.push(node);
   return node;
 }

@@ -55,7 +55,7 @@ if (flags.only.includes("near")) {
   await compare("1,000 queries", forwarded("ask", 1_000), { atMost: 1.5 });
   await fourAtOnce(Number(flags.megabytes));
 }
-if (/far|image|move/.test(flags.only)) await manager.network.delay(manager.number, 50, manager.folder);
+if (/far|image|move/.test(flags.only)) await manager.network.delay(manager.number, 50, manager.directory);
 if (flags.only.includes("far")) await streams(", 100 ms", Number(flags.megabytes) / 10);
 if (/image|move/.test(flags.only)) await copies(Number(flags.megabytes) / 10);
 notePeaks("after");
@@ -68,7 +68,7 @@ async function serve(): Promise<void> {
   const [task] = await worker.containers();
   const { json } = await worker.engine.http.ok("GET", `/containers/${task?.id}/json`);
   const start = (host: Host, line: string) =>
-    host.start(["sh", "-c", `exec ${line}`], join(host.folder, "streams.log"));
+    host.start(["sh", "-c", `exec ${line}`], join(host.directory, "streams.log"));
   await start(worker, `nsenter -n -t ${(json as { State: { Pid: number } }).State.Pid} ${peer} serve 7000`);
   await start(worker, `${peer} serve 7000`);
   await start(laptop, `${skep} service port-forward app 7001:7000`);
@@ -115,11 +115,11 @@ async function copies(megabytes: number): Promise<void> {
     const copy = join(hosts.run.path, "copy");
     return timed(from, `rm -f ${copy}; rsync -e '${shell.reverse().join(" ")}' ${file} ${target}:${copy}`);
   };
-  const file = join(laptop.folder, "layer");
+  const file = join(laptop.directory, "layer");
   const push = async () => {
     writeFileSync(file, randomBytes(megabytes * 1e6));
     const docker = `env DOCKER_HOST=unix://${laptop.engine.socketPath}`;
-    await timed(laptop, `tar -C ${laptop.folder} -c layer | ${docker} docker import - big:1`);
+    await timed(laptop, `tar -C ${laptop.directory} -c layer | ${docker} docker import - big:1`);
     return timed(laptop, `${docker} ${skep} image push -q big:1`);
   };
   writeFileSync(file, randomBytes(megabytes * 1e6));

@@ -28,7 +28,7 @@ const sides = ["tar | ssh | tar", "skep"] as const;
 
 interface Load {
   readonly name: string;
-  readonly fill: (folder: string) => void;
+  readonly fill: (directory: string) => void;
   /** A script of the task that changes 1 %. */
   readonly change: string;
 }
@@ -80,8 +80,8 @@ async function measure(hosts: Hosts, load: Load, name: string, ssh: string): Pro
   const first = hosts.host(2);
   const second = hosts.host(3);
   const { json } = await first.engine.http.ok("POST", "/volumes/create", { body: { Name: name } });
-  const folder = (json as { Mountpoint: string }).Mountpoint;
-  load.fill(folder);
+  const directory = (json as { Mountpoint: string }).Mountpoint;
+  load.fill(directory);
   const script = `cd /data; change() { ${load.change}; }; trap 'change; exit 0' TERM; sleep 9999 & wait`;
   await leader.skep([
     ...["service", "create", "-q", "--name", name, "--no-resolve-image", "--mount", `src=${name},dst=/data`],
@@ -89,10 +89,10 @@ async function measure(hosts: Hosts, load: Load, name: string, ssh: string): Pro
     ...["--stop-grace-period", "2m", busybox.name, "sh", "-c", script],
   ]);
   for (let round = 1; round <= Number(flags.rounds); round++) {
-    const plain = join(second.folder, `${name}-${round}`);
+    const plain = join(second.directory, `${name}-${round}`);
     mkdirSync(plain);
-    await first.exec(["sync", "-f", folder], { timeoutMs: withinMs });
-    const pipe = `tar -C ${folder} -cf - . | ${ssh} tar -C ${plain} -xf -`;
+    await first.exec(["sync", "-f", directory], { timeoutMs: withinMs });
+    const pipe = `tar -C ${directory} -cf - . | ${ssh} tar -C ${plain} -xf -`;
     const tarMs = await timed(() => first.exec(["bash", "-o", "pipefail", "-c", pipe], { timeoutMs: withinMs }));
     const syncMs = await timed(() => second.exec(["sync", "-f", plain], { timeoutMs: withinMs }));
     let moveMs = 0;
@@ -152,20 +152,20 @@ function large(megabytes: number): Load {
   const write = "dd if=/dev/urandom of=$f bs=50000 count=1 seek=$at conv=notrunc 2>/dev/null";
   return {
     name: `${megabytes} MB in 10 files`,
-    fill: (folder) => {
-      for (let file = 0; file < 10; file++) writeFileSync(join(folder, `f${file}`), randomBytes(pieces * 50_000));
+    fill: (directory) => {
+      for (let file = 0; file < 10; file++) writeFileSync(join(directory, `f${file}`), randomBytes(pieces * 50_000));
     },
     change: `for f in f*; do for at in $(seq 7 100 ${pieces - 1}); do ${write}; done; done`,
   };
 }
 
-/** Folders of 100 files of 1 to 4 kB. The change hits one file in every folder. */
+/** Directories of 100 files of 1 to 4 kB. The change hits one file in every directory. */
 function small(files: number): Load {
   return {
     name: `${files} small files`,
-    fill: (folder) => {
+    fill: (directory) => {
       for (let file = 0; file < files; file++) {
-        const parent = join(folder, `d${Math.floor(file / 100)}`);
+        const parent = join(directory, `d${Math.floor(file / 100)}`);
         if (file % 100 === 0) mkdirSync(parent);
         writeFileSync(join(parent, `f${file % 100}`), randomBytes(1_000 + (file % 4) * 1_000));
       }

@@ -105,11 +105,11 @@ async function main({ managers, workers }: LoopbackSwarm): Promise<void> {
 }
 
 function nodeFlags(name: string): readonly string[] {
-  const folder = flags["cpu-prof"];
-  const profiled = ["--cpu-prof", "--cpu-prof-interval", "500", "--cpu-prof-dir", folder ?? "", "--cpu-prof-name"];
+  const directory = flags["cpu-prof"];
+  const profiled = ["--cpu-prof", "--cpu-prof-interval", "500", "--cpu-prof-dir", directory ?? "", "--cpu-prof-name"];
   return [
     ...(name.startsWith("workers") ? workersFlags : []),
-    ...(folder === undefined ? [] : [...profiled, `${name}.cpuprofile`]),
+    ...(directory === undefined ? [] : [...profiled, `${name}.cpuprofile`]),
   ];
 }
 

@@ -55,7 +55,7 @@ async function main(): Promise<void> {
       console.log(`${name}: ${flags.managers} managers are up`);
     }
   }
-  const disk = syncMs(swarms[0]?.[1].all[0]?.folder ?? ".");
+  const disk = syncMs(swarms[0]?.[1].all[0]?.directory ?? ".");
   console.log(`client: Node ${process.version}, a keep-alive connection to the unix socket for each, nothing shared`);
   console.log(`disk: write + fdatasync ${disk.toFixed(3)} ms (median of 1,000)\n`);
   for (const clients of flags.clients.split(",").map(Number)) {

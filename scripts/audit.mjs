@@ -18,7 +18,7 @@ if (vulnerabilities === undefined) fail(`the registry gave no advisories: ${mess
 
 // An entry of `via` that is only a name points to the advisory of another package.
 const found = Object.values(vulnerabilities)
-  .filter(({ nodes }) => nodes.some((folder) => bundled.has(folder)))
+  .filter(({ nodes }) => nodes.some((directory) => bundled.has(directory)))
   .flatMap(({ via }) => via.filter((advisory) => typeof advisory === "object"));
 for (const { name, severity, title, url } of found) console.error(`${name}: ${severity}: ${title} (${url})`);
 if (found.length > 0) fail("update these libraries before a release");

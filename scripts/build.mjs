@@ -76,8 +76,8 @@ const names = await build({
   outfile: "dist/names.cjs",
 });
 
-// The package needs no others, and so no install script. The native part of classic-level looks in these folders beside
-// daemon.js. `build` exists only if npm had to compile it.
+// The package needs no others, and so no install script. The native part of classic-level looks in these directories
+// beside daemon.js. `build` exists only if npm had to compile it.
 const native = "node_modules/classic-level";
 for (const name of ["build/Release", "prebuilds"]) {
   if (existsSync(`${root}${native}/${name}`))

@@ -9,7 +9,7 @@ import { notInstalled } from "./installed.mjs";
 
 await import("esbuild").catch(notInstalled());
 
-// Biome makes a folder in the cache, and the checks change nothing outside the checkout.
+// Biome makes a directory in the cache, and the checks change nothing outside the checkout.
 process.env.XDG_CACHE_HOME = resolve(".cache");
 
 const bin = (name) => `node_modules/.bin/${name}`;

@@ -7,10 +7,10 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 
-const [redSteps, folder] = process.argv.slice(2);
+const [redSteps, directory] = process.argv.slice(2);
 const read = (ending) =>
-  readdirSync(folder).flatMap((name) =>
-    name.endsWith(ending) ? JSON.parse(readFileSync(join(folder, name), "utf8")) : [],
+  readdirSync(directory).flatMap((name) =>
+    name.endsWith(ending) ? JSON.parse(readFileSync(join(directory, name), "utf8")) : [],
   );
 const reports = read(".json");
 const results = [...reports, ...read(".again")].flatMap(({ testResults = [] }) => testResults);

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Builds the files of a freshly rented server with Debian 13 in FOLDER, for test hosts. It needs root and mmdebstrap.
-#   debian-root.sh FOLDER
-# The packages that Skep needs are not installed. They lie in the server's only apt source, a folder of its own.
+# Builds the files of a freshly rented server with Debian 13 in DIRECTORY, for test hosts. It needs root and mmdebstrap.
+#   debian-root.sh DIRECTORY
+# The packages that Skep needs are not installed. They lie in the server's only apt source, a directory of its own.
 set -euo pipefail
-folder=${1:?usage: debian-root.sh FOLDER}
+directory=${1:?usage: debian-root.sh DIRECTORY}
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
 [ -n "$mirror" ] || { echo "apt knows no Debian mirror. Run 'apt-get update' on a Debian machine." >&2; exit 1; }
 
-mkdir -p "$(dirname "$folder")"
-root=$(mktemp -d "$folder.XXXXXX")
+mkdir -p "$(dirname "$directory")"
+root=$(mktemp -d "$directory.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 
 installed=systemd,procps,curl,iproute2,iptables,runc,docker-cli,openssh-server,sudo
@@ -31,4 +31,4 @@ echo "nameserver 127.0.0.1" >"$root/etc/resolv.conf"
 echo "127.0.0.1 localhost" >"$root/etc/hosts"
 chmod 755 "$root"
 # Another run may have built it meanwhile.
-[ -d "$folder" ] || mv -T "$root" "$folder"
+[ -d "$directory" ] || mv -T "$root" "$directory"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Reads other Debian suites than the machine's own, from the mirror that its apt uses. The caller sets $work to an empty folder.
+# Reads other Debian suites than the machine's own, from the mirror that its apt uses. The caller sets $work to an empty directory.
 
 # read_suite SUITE [BASE]: BASE has the packages that SUITE lacks, as sid does for experimental.
 # Uses a separate apt configuration in $work, so that the machine's sources and lists stay as they are.

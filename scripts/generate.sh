@@ -12,7 +12,7 @@ main() {
   esac
 }
 
-# Writes src/gen below the folder $1.
+# Writes src/gen below the directory $1.
 generate() {
   buf generate -o "$1"
   node scripts/rewrite-generated.mjs "$1/src/gen"

@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { condaFolder, missingPrograms, programs, whichAll } from "./programs.mjs";
+import { condaDirectory, missingPrograms, programs, whichAll } from "./programs.mjs";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const flags = process.argv.slice(2);
@@ -67,14 +67,14 @@ function installFromConda(names) {
     return;
   }
   for (const name of names) {
-    console.log(`Installing ${programs[name].conda} into ${condaFolder(name)}`);
+    console.log(`Installing ${programs[name].conda} into ${condaDirectory(name)}`);
     const channel = ["--override-channels", "--channel", "conda-forge"];
-    run("micromamba", "create", "--yes", "--quiet", "--prefix", condaFolder(name), ...channel, programs[name].conda);
+    run("micromamba", "create", "--yes", "--quiet", "--prefix", condaDirectory(name), ...channel, programs[name].conda);
   }
 }
 
 function hasUnit(unit) {
-  return ["/lib", "/etc"].some((folder) => existsSync(`${folder}/systemd/system/${unit}`));
+  return ["/lib", "/etc"].some((directory) => existsSync(`${directory}/systemd/system/${unit}`));
 }
 
 /** A failure shows on stderr, and in the list of the programs that are still missing. */

@@ -23,14 +23,14 @@ console.log(`lint: ${project.files} files clean; the planted mistakes were found
 
 /** Runs the project's own rules on the planted file, which they otherwise ignore. */
 function lintPlanted() {
-  const folder = mkdtempSync(join(tmpdir(), "skep-lint-"));
+  const directory = mkdtempSync(join(tmpdir(), "skep-lint-"));
   try {
     const rules = JSON.parse(readFileSync(".oxlintrc.json", "utf8"));
-    const config = join(folder, "oxlintrc.json");
+    const config = join(directory, "oxlintrc.json");
     writeFileSync(config, JSON.stringify({ ...rules, ignorePatterns: [] }));
     return oxlint(["-c", config, PLANTED]);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Builds the Debian 13 that test/e2e/install/machine.long.test.ts boots: disk, kernel, initrd and host-key.pub in FOLDER.
-#   machine-image.sh FOLDER
+# Builds the Debian 13 that test/e2e/install/machine.long.test.ts boots: disk, kernel, initrd and host-key.pub in DIRECTORY.
+#   machine-image.sh DIRECTORY
 # The packages come from the Debian mirror that this machine's apt uses. It needs root.
 set -euo pipefail
-folder=${1:?usage: machine-image.sh FOLDER}
+directory=${1:?usage: machine-image.sh DIRECTORY}
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
 [ -n "$mirror" ] || { echo "apt knows no Debian mirror. Run 'apt-get update' on a Debian machine." >&2; exit 1; }
 
-mkdir -p "$(dirname "$folder")"
-work=$(mktemp -d "$folder.XXXXXX")
+mkdir -p "$(dirname "$directory")"
+work=$(mktemp -d "$directory.XXXXXX")
 trap 'rm -rf --one-file-system "$work"' EXIT
 root=$work/root
 
@@ -45,4 +45,4 @@ cp "$root"/boot/vmlinuz-* "$work/image/kernel"
 cp "$root"/boot/initrd.img-* "$work/image/initrd"
 cp "$root/etc/ssh/ssh_host_ed25519_key.pub" "$work/image/host-key.pub"
 mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 -d "$root" "$work/image/disk" 6G
-mv -T "$work/image" "$folder"
+mv -T "$work/image" "$directory"

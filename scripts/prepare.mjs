@@ -1,6 +1,7 @@
 // npm runs this after `npm ci`, before it packs, and for a package that is installed from a git repository.
 // `npm install --global git+…` puts no packages into its clone. It then leaves a link to the clone where the package
-// belongs, and removes the clone (npm/cli#6984). So this installs the packages, and puts a folder in place of that link.
+// belongs, and removes the clone (npm/cli#6984). So this installs the packages, and puts a directory in place of that
+// link.
 import { spawnSync } from "node:child_process";
 import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync } from "node:fs";
 import process from "node:process";

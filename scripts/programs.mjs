@@ -75,7 +75,7 @@ export const programs = {
   openssl: { debian: "openssl" },
   pebble: { debian: "pebble" },
   perl: { debian: "perl-base" },
-  // `initdb`, `psql` and `pgbench` are in the same folder.
+  // `initdb`, `psql` and `pgbench` are in the same directory.
   postgres: {
     debian: "postgresql",
     units: ["postgresql.service"],
@@ -113,7 +113,7 @@ export const programs = {
     conda: "terraform-provider-docker=4.2.0",
     only: "apps",
     find: () =>
-      below(join(condaFolder("terraform-provider-docker"), providerFolder), "terraform-provider-docker_v4.2.0"),
+      below(join(condaDirectory("terraform-provider-docker"), providerDirectory), "terraform-provider-docker_v4.2.0"),
   },
   tmux: { debian: "tmux" },
   tofu: { conda: "opentofu=1", file: "tofu", only: "apps" },
@@ -129,13 +129,13 @@ export const programs = {
   zsh: { debian: "zsh" },
 };
 
-const providerFolder = "plugins/registry.terraform.io/hashicorp/docker/4.2.0";
+const providerDirectory = "plugins/registry.terraform.io/hashicorp/docker/4.2.0";
 const importsDocker = "import importlib.util, sys; sys.exit(importlib.util.find_spec('docker') is None)";
 
 /** The path of a program of the list, or undefined if the program is not installed. */
 export function findProgram(name) {
   const { file, find } = programs[name];
-  if (file !== undefined) return [join(condaFolder(name), "bin", file)].find(existsSync);
+  if (file !== undefined) return [join(condaDirectory(name), "bin", file)].find(existsSync);
   return find === undefined ? whichAll(name)[0] : find();
 }
 
@@ -146,14 +146,14 @@ export function missingPrograms(groups = []) {
   );
 }
 
-export function condaFolder(name) {
+export function condaDirectory(name) {
   return resolve(".cache/programs", name);
 }
 
-/** The files of that name in PATH, and in the sbin folders, which a user's PATH may lack. */
+/** The files of that name in PATH, and in the sbin directories, which a user's PATH may lack. */
 export function whichAll(name) {
-  const folders = [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/sbin", "/usr/bin", "/bin"];
-  return [...new Set(folders.map((folder) => join(folder, name)).filter(existsSync))];
+  const directories = [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin", "/sbin", "/usr/bin", "/bin"];
+  return [...new Set(directories.map((directory) => join(directory, name)).filter(existsSync))];
 }
 
 /** The name of the archive that `swarm init ssh://…` downloads for a host like this machine. */
@@ -167,8 +167,8 @@ function cached(path) {
 }
 
 function below(parent, path) {
-  const folders = existsSync(parent) ? readdirSync(parent) : [];
-  return folders.map((folder) => join(parent, folder, path)).findLast(existsSync);
+  const directories = existsSync(parent) ? readdirSync(parent) : [];
+  return directories.map((directory) => join(parent, directory, path)).findLast(existsSync);
 }
 
 function succeeds(program, ...args) {

@@ -19,11 +19,11 @@ const noEngine = "unix:///no/docker.sock";
 
 await using story = await Tmux.start(columns, storyRows);
 await using board = await Tmux.start(columns, boardRows);
-const folder = mkdtempSync(join(tmpdir(), "skep-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-"));
 try {
-  await story.press(`DOCKER_HOST=${noEngine} TMPDIR=${folder} node scripts/run.mjs scripts/demo.ts`, "Enter");
+  await story.press(`DOCKER_HOST=${noEngine} TMPDIR=${directory} node scripts/run.mjs scripts/demo.ts`, "Enter");
   // The board asks m2, because the demo kills m1.
-  await board.press(`until node bin/skep.js -H unix://$(echo ${folder}/*/m2.sock) top; do sleep 0.3; done`, "Enter");
+  await board.press(`until node bin/skep.js -H unix://$(echo ${directory}/*/m2.sock) top; do sleep 0.3; done`, "Enter");
   await board.shows("SERVICE");
   const svg = animatedSvg(await record(), columns);
   writeFileSync(target, svg);
@@ -31,7 +31,7 @@ try {
 } finally {
   await story.press("C-c");
   await story.shows("daemons ended").catch(console.error);
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 }
 
 /** Ends with the story's summary. The hints after the summary name temporary files. */

@@ -1,4 +1,5 @@
-// Records what a release stores, for test/e2e/upgrade/old-data.test.ts: a data folder, a backup and the API's answers.
+// Records what a release stores, for test/e2e/upgrade/old-data.test.ts: a data directory, a backup and the API's
+// answers.
 //   node scripts/run.mjs scripts/record-old-data.ts COMMIT
 // All keys in the result are made here, and protect nothing.
 
@@ -6,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { LoneManager, managerAddress, oldDataFolder } from "../test/e2e/support/old-data.js";
+import { LoneManager, managerAddress, oldDataDirectory } from "../test/e2e/support/old-data.js";
 import { run } from "../test/e2e/support/process.js";
 import { firstRelease, releasedProgram } from "../test/e2e/support/release.js";
 
@@ -36,16 +37,16 @@ if (commit !== firstRelease) {
   paths.push("/networks/back", "/networks/ingress", "/secrets", "/configs");
 }
 
-const folder = mkdtempSync(join(tmpdir(), "skep-old-data-"));
-const manager = await LoneManager.start(releasedProgram(commit), folder);
+const directory = mkdtempSync(join(tmpdir(), "skep-old-data-"));
+const manager = await LoneManager.start(releasedProgram(commit), directory);
 try {
   for (const step of steps) await manager.skep(step, { input: "recorded" });
-  await manager.skep(`system backup ${join(folder, "backup")}`);
-  writeFileSync(join(folder, "answers.json"), JSON.stringify(await manager.answers(paths), undefined, 2));
+  await manager.skep(`system backup ${join(directory, "backup")}`);
+  writeFileSync(join(directory, "answers.json"), JSON.stringify(await manager.answers(paths), undefined, 2));
   await manager[Symbol.asyncDispose]();
-  mkdirSync(oldDataFolder, { recursive: true });
-  await run(["tar", "-czf", `${oldDataFolder}/${commit}.tar.gz`, "-C", folder, "data", "backup", "answers.json"]);
+  mkdirSync(oldDataDirectory, { recursive: true });
+  await run(["tar", "-czf", `${oldDataDirectory}/${commit}.tar.gz`, "-C", directory, "data", "backup", "answers.json"]);
 } finally {
   await manager[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 }

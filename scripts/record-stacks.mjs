@@ -10,8 +10,8 @@ import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
 
 const stacks = "test/compose/stacks";
-const folder = mkdtempSync(join(tmpdir(), "skep-stacks-"));
-const socket = join(folder, "docker.sock");
+const directory = mkdtempSync(join(tmpdir(), "skep-stacks-"));
+const socket = join(directory, "docker.sock");
 let created;
 
 /** Answers as an empty swarm that keeps what it is sent. */
@@ -39,5 +39,5 @@ try {
   }
 } finally {
   server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 }

@@ -64,7 +64,7 @@ function release(flags) {
       const tree = join(work, node.arch, "skep");
       layOutTree(tree, node, restics.get(node.arch));
       const kinds = flags.only === undefined ? Object.keys(packers) : [flags.only];
-      return kinds.map((kind) => packers[kind]({ tree, node, folder: work, isQuick: flags.quick }));
+      return kinds.map((kind) => packers[kind]({ tree, node, directory: work, isQuick: flags.quick }));
     });
     writeFileSync(join(work, "SHA256SUMS"), names.map((name) => `${sha256(join(work, name))}  ${name}\n`).join(""));
     for (const name of [...names, "SHA256SUMS"]) {

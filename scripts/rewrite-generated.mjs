@@ -43,10 +43,10 @@ function copyUnknown({ _unknownFields }: { _unknownFields?: unknown }, message: 
 const grpcTypes =
   /^ {2}(handle\w+Call|UntypedServiceImplementation|(?:Call|Client)Options|ClientUnaryCall|Client\w+Stream|ChannelCredentials|ServiceError|Metadata),/gm;
 
-const [folder] = process.argv.slice(2);
-for (const name of readdirSync(folder, { encoding: "utf8", recursive: true })) {
+const [directory] = process.argv.slice(2);
+for (const name of readdirSync(directory, { encoding: "utf8", recursive: true })) {
   if (!name.endsWith(".ts")) continue;
-  const file = path.join(folder, name);
+  const file = path.join(directory, name);
   const text = withUnknownFields(readFileSync(file, "utf8"), name)
     // Comparing a Long with a number makes another Long, twice for each decoded integer. Plain numbers compare the same.
     .replace(/long\.gt\((globalThis[^)]*)\)/g, "long.toNumber() > $1")

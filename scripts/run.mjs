@@ -1,6 +1,7 @@
 // Runs a TypeScript entry of this repository on plain Node: esbuild bundles it first, without its packages.
 //   node scripts/run.mjs bench/swarm.ts [argument…]
-//   node scripts/run.mjs bench [swarm [argument…]]       by its name in a folder; without a name it lists the entries
+//   node scripts/run.mjs bench [swarm [argument…]]       by its name in a directory; without a name it lists the
+//   entries
 // The entry runs in this process, so that every signal reaches it.
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { basename, resolve } from "node:path";

@@ -14,7 +14,9 @@ import { Pebble } from "../test/e2e/support/pebble.js";
 import { setHeartbeat, startSwarm } from "../test/e2e/support/swarm.js";
 import { takeNight } from "./screenshots/night.js";
 
-const { all: folder, night } = parseArgs({ options: { all: { type: "string" }, night: { type: "boolean" } } }).values;
+const { all: directory, night } = parseArgs({
+  options: { all: { type: "string" }, night: { type: "boolean" } },
+}).values;
 
 const site = "shop.example.com";
 
@@ -34,7 +36,7 @@ const clicks = {
   plan: ["Roll back"],
 };
 
-await takeNight(folder);
+await takeNight(directory);
 if (night) process.exit();
 
 await using hosts = await startHosts(5, { images: [web("1.4"), web("1.5")] });
@@ -54,7 +56,7 @@ try {
   await page.getByRole("link", { name: "Backups" }).click();
   await page.getByText("shop_data", { exact: true }).waitFor();
   await page.screenshot({ path: "docs/images/backups.png", clip: { x: 0, y: 0, width: 1440, height: 340 } });
-  if (folder !== undefined) await takeAll(page, folder);
+  if (directory !== undefined) await takeAll(page, directory);
 } finally {
   await ui.stop();
 }
@@ -70,11 +72,11 @@ async function deploy(hosts: Hosts): Promise<void> {
   await h1.skep("service create -d --name reports --replicas 2 --network shop_back web:1.4".split(" "));
   const { url, envFile } = await startBucket(hosts);
   await eventually(() => pebble.fetch(site, h1), { what: "the site has a certificate", withinMs: 180_000 });
-  await h1.skep(["backup", "init", url, "--env-file", envFile, "--recovery-key-file", `${h1.folder}/recovery.key`]);
+  await h1.skep(["backup", "init", url, "--env-file", envFile, "--recovery-key-file", `${h1.directory}/recovery.key`]);
   await h1.skep(["backup", "run"]);
 }
 
-async function takeAll(page: Page, folder: string): Promise<void> {
+async function takeAll(page: Page, directory: string): Promise<void> {
   for (const [name, texts] of Object.entries(clicks)) {
     for (const text of texts) await page.locator("a, button").getByText(text, { exact: true }).first().click();
     for (const width of [390, 1440]) {
@@ -82,7 +84,7 @@ async function takeAll(page: Page, folder: string): Promise<void> {
       await page.waitForTimeout(700);
       for (const colorScheme of ["dark", "light"] as const) {
         await page.emulateMedia({ colorScheme });
-        await page.screenshot({ path: `${folder}/${name}-${width}-${colorScheme}.png`, fullPage: true });
+        await page.screenshot({ path: `${directory}/${name}-${width}-${colorScheme}.png`, fullPage: true });
       }
     }
   }

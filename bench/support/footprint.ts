@@ -17,15 +17,15 @@ export interface Footprint {
   readonly logLines: number;
 }
 
-/** Measures a daemon that was started with `flags` and keeps its data and log in `folder`. */
+/** Measures a daemon that was started with `flags` and keeps its data and log in `directory`. */
 export class FootprintProbe {
   readonly flags: readonly string[];
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #out: string;
 
-  constructor(folder: string) {
-    this.#folder = folder;
-    this.#out = join(folder, "memory.json");
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.#out = join(directory, "memory.json");
     const probe = resolve("bench/support/memory-probe.mjs");
     this.flags = ["--import", `file://${probe}?out=${encodeURIComponent(this.#out)}`];
   }
@@ -40,9 +40,9 @@ export class FootprintProbe {
     return {
       resident,
       live: (heapUsed + external) / mib,
-      disk: bytesIn(join(this.#folder, "data")) / mib,
+      disk: bytesIn(join(this.#directory, "data")) / mib,
       descriptors: readdirSync(`/proc/${pid}/fd`).length,
-      logLines: readFileSync(join(this.#folder, "skep.log"), "utf8").split("\n").length - 1,
+      logLines: readFileSync(join(this.#directory, "skep.log"), "utf8").split("\n").length - 1,
     };
   }
 }
@@ -52,10 +52,10 @@ export function residentMiB(pid: number): number {
 }
 
 /** Files may appear and disappear meanwhile. */
-function bytesIn(folder: string): number {
+function bytesIn(directory: string): number {
   let sum = 0;
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
     sum += entry.isDirectory() ? bytesIn(path) : (statSync(path, { throwIfNoEntry: false })?.size ?? 0);
   }
   return sum;

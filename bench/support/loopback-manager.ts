@@ -14,7 +14,7 @@ const startMs = 60_000;
 
 export interface LoopbackManagerOptions {
   readonly name: string;
-  readonly folder: string;
+  readonly directory: string;
   /** More arguments for node. They override those of the program itself. */
   readonly nodeFlags: readonly string[];
 }
@@ -33,19 +33,19 @@ export class LoopbackManager {
   readonly #logPath: string;
   readonly #process: ChildProcess;
 
-  private constructor({ name, folder, nodeFlags }: LoopbackManagerOptions, port: number) {
+  private constructor({ name, directory, nodeFlags }: LoopbackManagerOptions, port: number) {
     this.name = name;
     this.addr = `127.0.0.1:${port}`;
-    mkdirSync(folder, { recursive: true });
-    this.#lagPath = join(folder, "lag");
-    this.http = new DockerHttp(join(folder, "skep.sock"));
+    mkdirSync(directory, { recursive: true });
+    this.#lagPath = join(directory, "lag");
+    this.http = new DockerHttp(join(directory, "skep.sock"));
     const preload = `file://${resolve("bench/support/loop-turns.mjs")}?out=${encodeURIComponent(this.#lagPath)}`;
     const [node = "node", ...own] = skepProgram;
     const ownFlags = own.slice(0, own.indexOf("--"));
     const program = own.slice(own.indexOf("--"));
-    this.#logPath = join(folder, "skep.log");
+    this.#logPath = join(directory, "skep.log");
     const log = openSync(this.#logPath, "w");
-    const data = ["--data-dir", join(folder, "data"), "--host", `unix://${this.http.socketPath}`];
+    const data = ["--data-dir", join(directory, "data"), "--host", `unix://${this.http.socketPath}`];
     // No process outlives the bench, however the bench ends.
     process.once("exit", () => this.#process.kill("SIGKILL"));
     this.#process = spawn(

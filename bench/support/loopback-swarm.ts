@@ -15,7 +15,7 @@ const complaintsMax = 20;
 export type Workers = readonly ReturnType<typeof workerProcess>[];
 
 export interface LoopbackSwarmOptions {
-  /** The prefix of the folder's name in SKEP_BENCH_DIR or else in the system's temporary folder. */
+  /** The prefix of the directory's name in SKEP_BENCH_DIR or else in the system's temporary directory. */
   readonly prefix: string;
   readonly managers: number;
   readonly nodes: number;
@@ -51,7 +51,9 @@ export async function withLoopbackSwarm(
   try {
     for (let at = 1; at <= options.managers; at += 1) {
       const name = `m${at}`;
-      managers.push(await LoopbackManager.start({ name, folder: path.join(root, name), nodeFlags: nodeFlags(name) }));
+      managers.push(
+        await LoopbackManager.start({ name, directory: path.join(root, name), nodeFlags: nodeFlags(name) }),
+      );
     }
     const first = await formManagers(managers);
     for (let at = 1; at <= options.hosts; at += 1) workers.push(workerProcess(nodeFlags(`workers-${at}`)));
@@ -71,7 +73,7 @@ export async function withLoopbackSwarm(
 }
 
 async function joinAll(
-  folder: string,
+  directory: string,
   leader: LoopbackManager,
   workers: Workers,
   { nodes, hosts, isSimulated = false, dialsMax = Number.MAX_SAFE_INTEGER }: LoopbackSwarmOptions,
@@ -83,7 +85,7 @@ async function joinAll(
     workers.map((worker, at) =>
       worker.ask("start", {
         names: names.filter((_, index) => index % hosts === at),
-        folder,
+        directory,
         addr: leader.addr,
         token,
         subnet: at + 1,

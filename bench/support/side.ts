@@ -43,7 +43,7 @@ export const skep: Side = {
   async clear(host) {
     await host.daemon.http.post("/swarm/leave?force=1").catch(() => undefined);
     await host.killDaemon("SIGTERM");
-    rmSync(host.daemon.dataFolder, { recursive: true, force: true });
+    rmSync(host.daemon.dataDirectory, { recursive: true, force: true });
     await removeContainers(host);
   },
 };

@@ -7,7 +7,7 @@ import { programPath } from "../../test/support/programs.js";
 
 /** Returns the start of a shell command that runs its arguments on the host. */
 export async function startSsh(host: Host): Promise<string> {
-  const path = (name: string): string => join(host.folder, name);
+  const path = (name: string): string => join(host.directory, name);
   for (const key of ["host-key", "key"])
     await host.exec(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", path(key)]);
   const config = [

@@ -7,9 +7,9 @@ import { median } from "./cluster.js";
 const SYNCS = 1_000;
 const RECORD_BYTES = 256;
 
-/** The median time of an overwrite with its fdatasync in `folder`, in milliseconds. They run one after the other. */
-export function syncMs(folder: string): number {
-  const file = path.join(folder, "sync-time");
+/** The median time of an overwrite with its fdatasync in `directory`, in milliseconds. They run one after the other. */
+export function syncMs(directory: string): number {
+  const file = path.join(directory, "sync-time");
   const fd = fs.openSync(file, "w+", 0o600);
   fs.writeSync(fd, new Uint8Array(SYNCS * RECORD_BYTES));
   fs.fsyncSync(fd);

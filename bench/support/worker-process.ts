@@ -34,7 +34,7 @@ const environment = { clock: systemClock, random: systemRandom, log: silentLog }
 
 interface Start {
   readonly names: readonly string[];
-  readonly folder: string;
+  readonly directory: string;
   /** host:port of the leader. */
   readonly addr: string;
   readonly token: string;
@@ -86,7 +86,7 @@ class Workers {
   }
 
   async #join(name: string, door: string, options: Start): Promise<void> {
-    const { folder, token } = options;
+    const { directory, token } = options;
     const { identity } = await joinSwarm(
       {
         remoteAddrs: [door],
@@ -95,7 +95,7 @@ class Workers {
         hostname: name,
         signal: AbortSignal.timeout(joinMs),
       },
-      { ...environment, disk: openDisk(join(folder, name)), pki },
+      { ...environment, disk: openDisk(join(directory, name)), pki },
     );
     this.#run(name, options, identity.current, identity.tlsInfo);
   }

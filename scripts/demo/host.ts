@@ -1,4 +1,4 @@
-// One host of the demo: a real daemon with its own data folder and socket, and the `skep` command for it.
+// One host of the demo: a real daemon with its own data directory and socket, and the `skep` command for it.
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { open, readFile } from "node:fs/promises";
@@ -14,8 +14,8 @@ export interface HostOptions {
   readonly name: string;
   /** host:port of its node-to-node port. */
   readonly address: string;
-  /** The folder for its data, socket and log. */
-  readonly folder: string;
+  /** The directory for its data, socket and log. */
+  readonly directory: string;
   /** The value for `skep daemon --engine`. */
   readonly engine: string;
   /** Ends the running commands. */
@@ -36,7 +36,7 @@ export class Host {
     this.#options = options;
     this.name = options.name;
     this.address = options.address;
-    this.socket = join(options.folder, `${options.name}.sock`);
+    this.socket = join(options.directory, `${options.name}.sock`);
   }
 
   get isUp(): boolean {
@@ -45,12 +45,12 @@ export class Host {
 
   /** Starts the daemon and waits until it answers. Returns how long that took, in milliseconds. */
   async start(): Promise<number> {
-    const { name, folder, engine, signal } = this.#options;
+    const { name, directory, engine, signal } = this.#options;
     const from = performance.now();
     const log = await open(this.#logFile, "a");
     if (signal.aborted) await log.close();
     signal.throwIfAborted();
-    const flags = ["--name", name, "--data-dir", join(folder, name), "--host", `unix://${this.socket}`];
+    const flags = ["--name", name, "--data-dir", join(directory, name), "--host", `unix://${this.socket}`];
     // The daemon is not in the terminal's process group, so Ctrl-C reaches only the demo. The demo then ends its
     // daemons and their containers.
     const daemon = spawn(process.execPath, [program, "daemon", ...flags, "--engine", engine], {
@@ -104,7 +104,7 @@ export class Host {
   }
 
   get #logFile(): string {
-    return join(this.#options.folder, `${this.name}.log`);
+    return join(this.#options.directory, `${this.name}.log`);
   }
 
   #answers(): Promise<boolean> {

@@ -76,7 +76,7 @@ export async function ready(swarm: DemoSwarm, tell: Narrator): Promise<void> {
     console.log(`    ${line}`);
   }
   console.log(`\nThe live board: node bin/skep.js -H unix://${swarm.manager.socket} top`);
-  console.log(`\nEach host's log: ${swarm.folder}/*.log. Ctrl-C cleans everything up.`);
+  console.log(`\nEach host's log: ${swarm.directory}/*.log. Ctrl-C cleans everything up.`);
   await new Promise<void>((resolve) => {
     const alive = setInterval(() => {}, 60_000);
     const end = (): void => {

@@ -12,7 +12,7 @@ import { ask } from "./http.js";
 import { hangsMs } from "./patience.js";
 
 export class DemoSwarm {
-  readonly folder: string;
+  readonly directory: string;
   readonly managers: readonly Host[];
   readonly workers: readonly Host[];
   readonly #engine: DemoEngine;
@@ -20,8 +20,8 @@ export class DemoSwarm {
   #clusterId: string | undefined;
   readonly #hostOfNode = new Map<string, Host>();
 
-  private constructor(folder: string, engine: DemoEngine, managers: readonly Host[], workers: readonly Host[]) {
-    this.folder = folder;
+  private constructor(directory: string, engine: DemoEngine, managers: readonly Host[], workers: readonly Host[]) {
+    this.directory = directory;
     this.#engine = engine;
     this.managers = managers;
     this.workers = workers;
@@ -32,13 +32,13 @@ export class DemoSwarm {
     names: { readonly managers: readonly string[]; readonly workers: readonly string[] },
     ends: Pick<HostOptions, "signal" | "onDeath">,
   ): Promise<DemoSwarm> {
-    const folder = await mkdtemp(join(tmpdir(), "skep-demo-"));
+    const directory = await mkdtemp(join(tmpdir(), "skep-demo-"));
     const all = [...names.managers, ...names.workers];
     const ports = await freePorts(all.length);
     const hosts = all.map(
-      (name, at) => new Host({ name, address: `127.0.0.1:${ports[at]}`, folder, engine: engine.address, ...ends }),
+      (name, at) => new Host({ name, address: `127.0.0.1:${ports[at]}`, directory, engine: engine.address, ...ends }),
     );
-    return new DemoSwarm(folder, engine, hosts.slice(0, names.managers.length), hosts.slice(names.managers.length));
+    return new DemoSwarm(directory, engine, hosts.slice(0, names.managers.length), hosts.slice(names.managers.length));
   }
 
   /** The manager that answers questions, unless another is named. */
@@ -130,7 +130,7 @@ export class DemoSwarm {
   }
 
   /**
-   * Ends every process and removes every container and the folder. Returns a text about it. Needs no running daemon.
+   * Ends every process and removes every container and the directory. Returns a text about it. Needs no running daemon.
    */
   async cleanUp({ keepsLogs }: { readonly keepsLogs: boolean }): Promise<string> {
     const daemons = this.hosts.filter(({ isUp }) => isUp).length;
@@ -138,10 +138,10 @@ export class DemoSwarm {
     const { socket, image } = this.#engine;
     const isClean = socket === undefined || this.#clusterId === undefined;
     const containers = isClean ? 0 : await removeAll(socket, image, () => this.containers());
-    const inside = (await readdir(this.folder)).filter((name) => !name.endsWith(".log"));
-    const paths = keepsLogs ? inside.map((name) => join(this.folder, name)) : [this.folder];
+    const inside = (await readdir(this.directory)).filter((name) => !name.endsWith(".log"));
+    const paths = keepsLogs ? inside.map((name) => join(this.directory, name)) : [this.directory];
     for (const path of paths) await rm(path, { recursive: true, force: true });
-    const files = keepsLogs ? `the logs stay in ${this.folder}` : `${this.folder} removed`;
+    const files = keepsLogs ? `the logs stay in ${this.directory}` : `${this.directory} removed`;
     return `${daemons} daemons ended, ${containers} containers removed, ${files}`;
   }
 

@@ -523,8 +523,8 @@ export interface Operations {
    */
   "POST /volumes/{id}/convert": { query: { name?: string }; answer: Bytes };
   /**
-   * Shows how a deploy would affect persistent data. `Folders` maps each bind mount's path to the suffix that is the
-   * same in every checkout.
+   * Shows how a deploy would affect persistent data. `Folders` maps each bind mount's path to the suffix that is
+   * the same in every checkout.
    */
   "POST /stacks/{id}/data-plan": {
     body: { Services: api.ServiceSpec[]; Prune?: boolean; Folders?: Record<string, string> };

@@ -1,4 +1,5 @@
-// Packs the folder of a release with tar and dpkg-deb. Each function writes one file into `folder`, and returns its name.
+// Packs the directory of a release with tar and dpkg-deb. Each function writes one file into `directory`, and returns
+// its name.
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -11,11 +12,21 @@ const epoch =
   spawnSync("git", ["log", "-1", "--format=%ct"], { cwd: root, encoding: "utf8" }).stdout?.trim() ||
   String(Math.floor(Date.now() / 1000));
 
-export function packTarball({ tree, node, folder, isQuick }) {
+export function packTarball({ tree, node, directory, isQuick }) {
   const name = `skep-${manifest.version}-linux-${node.arch}.tar.gz`;
   const fixed = ["--sort=name", "--owner=0", "--group=0", "--numeric-owner", `--mtime=@${epoch}`];
   const gzip = `--use-compress-program=gzip -n -${isQuick ? 1 : 9}`;
-  run("tar", ["--create", "--force-local", "--file", join(folder, name), ...fixed, gzip, "-C", dirname(tree), "skep"]);
+  run("tar", [
+    "--create",
+    "--force-local",
+    "--file",
+    join(directory, name),
+    ...fixed,
+    gzip,
+    "-C",
+    dirname(tree),
+    "skep",
+  ]);
   return name;
 }
 
@@ -27,7 +38,7 @@ const debLinks = {
   "usr/share/fish/vendor_completions.d/skep.fish": "completions/skep.fish",
 };
 
-export function packDeb({ tree, node, folder, isQuick }) {
+export function packDeb({ tree, node, directory, isQuick }) {
   // A tilde sorts a pre-release before its release.
   const version = manifest.version.replace("-", "~");
   const name = `skep_${version}_${node.arch}.deb`;
@@ -56,7 +67,7 @@ export function packDeb({ tree, node, folder, isQuick }) {
   run("chmod", ["-R", "u=rwX,go=rX,g-s", stage]);
   // Older releases of dpkg read no zstd.
   const compression = isQuick ? ["-Zgzip", "-z1"] : ["-Zxz"];
-  run("dpkg-deb", ["--root-owner-group", ...compression, "--build", stage, join(folder, name)]);
+  run("dpkg-deb", ["--root-owner-group", ...compression, "--build", stage, join(directory, name)]);
   return name;
 }
 

@@ -10,16 +10,16 @@ import { root } from "./tree.mjs";
 const cache = join(root, ".cache/packed");
 const fetchSeconds = 600;
 
-/** Returns the unpacked folder. NODEJS_ORG_MIRROR names another server, as for nvm. */
+/** Returns the unpacked directory. NODEJS_ORG_MIRROR names another server, as for nvm. */
 export function fetchNode(arch) {
   const source = `${process.env.NODEJS_ORG_MIRROR || "https://nodejs.org/dist"}/latest-v${ltsMajor}.x`;
   const line = new RegExp(`^([\\da-f]{64})  (node-v[\\d.]+-linux-${architectures[arch].nodeName})\\.tar\\.gz$`, "m");
   const [, sum, name] = line.exec(download(`${source}/SHASUMS256.txt`)) ?? [];
   if (name === undefined) throw new Error(`${source} has no Node for ${arch}`);
-  const folder = join(cache, name);
-  if (existsSync(folder)) return folder;
+  const directory = join(cache, name);
+  if (existsSync(directory)) return directory;
   mkdirSync(cache, { recursive: true });
-  const work = mkdtempSync(`${folder}.making-`);
+  const work = mkdtempSync(`${directory}.making-`);
   try {
     const file = join(work, "node.tar.gz");
     download(`${source}/${name}.tar.gz`, "--output", file);
@@ -29,8 +29,8 @@ export function fetchNode(arch) {
     const parts = ["bin/node", "LICENSE", "include/node/node_version.h"].map((path) => `${name}/${path}`);
     execFileSync("tar", ["-xzf", "node.tar.gz", "--no-same-owner", ...parts], { cwd: work });
     // Another run may have fetched it meanwhile.
-    if (!existsSync(folder)) renameSync(join(work, name), folder);
-    return folder;
+    if (!existsSync(directory)) renameSync(join(work, name), directory);
+    return directory;
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

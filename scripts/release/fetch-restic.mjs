@@ -19,13 +19,13 @@ import { root } from "./tree.mjs";
 
 const fetchMs = 300_000;
 
-/** Returns a folder with `restic` and its `LICENSE`. If that fails, it prints why and returns undefined. */
+/** Returns a directory with `restic` and its `LICENSE`. If that fails, it prints why and returns undefined. */
 export function fetchRestic(arch) {
   const wanted = programs.restic.conda;
-  const folder = join(root, ".cache/packed", `${wanted.replace("=", "-")}-${arch}`);
-  if (existsSync(folder)) return folder;
-  mkdirSync(dirname(folder), { recursive: true });
-  const work = mkdtempSync(`${folder}.making-`);
+  const directory = join(root, ".cache/packed", `${wanted.replace("=", "-")}-${arch}`);
+  if (existsSync(directory)) return directory;
+  mkdirSync(dirname(directory), { recursive: true });
+  const work = mkdtempSync(`${directory}.making-`);
   try {
     const prefix = join(work, "prefix");
     const source = ["--override-channels", "--channel", "conda-forge", "--platform", architectures[arch].condaName];
@@ -42,8 +42,8 @@ export function fetchRestic(arch) {
     cpSync(join(prefix, "bin/restic"), join(work, "files/restic"), { dereference: true });
     writeFileSync(join(work, "files/LICENSE"), licencesIn(prefix));
     // Another run may have fetched it meanwhile.
-    if (!existsSync(folder)) renameSync(join(work, "files"), folder);
-    return folder;
+    if (!existsSync(directory)) renameSync(join(work, "files"), directory);
+    return directory;
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
@@ -53,10 +53,13 @@ export function fetchRestic(arch) {
 function licencesIn(prefix) {
   const records = join(prefix, "conda-meta");
   const record = readdirSync(records).find((name) => name.startsWith("restic-"));
-  const folder = join(JSON.parse(readFileSync(join(records, record), "utf8")).extracted_package_dir, "info/licenses");
-  return readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((name) => /(^|\/)(LICEN[CS]E|COPYING|NOTICE)[^/]*$/i.test(name) && statSync(join(folder, name)).isFile())
+  const directory = join(
+    JSON.parse(readFileSync(join(records, record), "utf8")).extracted_package_dir,
+    "info/licenses",
+  );
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .filter((name) => /(^|\/)(LICEN[CS]E|COPYING|NOTICE)[^/]*$/i.test(name) && statSync(join(directory, name)).isFile())
     .sort()
-    .map((name) => `${name}\n\n${readFileSync(join(folder, name), "utf8")}`)
+    .map((name) => `${name}\n\n${readFileSync(join(directory, name), "utf8")}`)
     .join(`\n${"-".repeat(80)}\n`);
 }

@@ -1,4 +1,4 @@
-// Lays out the folder `skep`. The tarball and the .deb hold the same folder, and Skep runs from it anywhere.
+// Lays out the directory `skep`. The tarball and the .deb hold the same directory, and Skep runs from it anywhere.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -225,7 +225,7 @@ export interface SwarmNode {
   join(options: JoinOptions): Promise<void>;
   /** Whether this node is a member without a session. `join` then tells it a manager's new address. */
   isStranded?(): boolean;
-  /** The volumes and folders whose home this node is. */
+  /** The volumes and directories whose home this node is. */
   onlyCopies?(): readonly string[];
   /** Leaves the swarm and deletes its data. The API has already refused what needs force. */
   leave(force: boolean): Promise<void>;

@@ -1,5 +1,5 @@
 // The part of a file system that durable state needs. A simulated disk implements it, too, and can forget writes that
-// were not synced. Paths are relative to the root at which the disk was opened; "/" separates folders.
+// were not synced. Paths are relative to the root at which the disk was opened; "/" separates directories.
 
 /** An open file that is written at given positions. Only one writer at a time. */
 export interface DiskFile {
@@ -26,19 +26,19 @@ export interface Disk {
   /** The whole content, or undefined when there is no such file. */
   readFile(path: string): Promise<Uint8Array | undefined>;
   /**
-   * Replaces a file: writes a new one beside it, syncs, renames, and syncs the folder. After a crash either the old or
-   * the new file is complete.
+   * Replaces a file: writes a new one beside it, syncs, renames, and syncs the directory. After a crash either the old
+   * or the new file is complete.
    */
   replaceFile(path: string, data: Uint8Array): Promise<void>;
-  /** Names in a folder, sorted; empty when it does not exist. */
-  list(folder: string): Promise<readonly string[]>;
-  /** Makes the folder and its missing parents. They survive a crash once this resolves. */
-  makeFolder(folder: string): Promise<void>;
+  /** Names in a directory, sorted; empty when it does not exist. */
+  list(directory: string): Promise<readonly string[]>;
+  /** Makes the directory and its missing parents. They survive a crash once this resolves. */
+  makeDirectory(directory: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Gives a file a second name. Absent if the disk cannot do that. */
   link?(from: string, to: string): Promise<void>;
-  /** Removes a file, or a folder with its contents. A missing path is not an error. */
+  /** Removes a file, or a directory with its contents. A missing path is not an error. */
   remove(path: string): Promise<void>;
-  /** Once this resolves, creations, renames and removals in this folder survive a crash. */
-  syncFolder(folder: string): Promise<void>;
+  /** Once this resolves, creations, renames and removals in this directory survive a crash. */
+  syncDirectory(directory: string): Promise<void>;
 }

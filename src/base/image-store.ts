@@ -5,7 +5,7 @@ import { isRecord } from "./json.js";
 /** An engine before 27 does not name its containerd. Without a flag, it uses this socket. */
 const usualSocket = "/run/containerd/containerd.sock";
 
-/** The socket of that containerd. Undefined: the engine keeps the images in its own folder. */
+/** The socket of that containerd. Undefined: the engine keeps the images in its own directory. */
 export function imageStoreSocketOf(info: Readonly<Record<string, unknown>>): string | undefined {
   const status = info["DriverStatus"];
   const containerd = info["Containerd"];

@@ -123,14 +123,14 @@ function movedManager(own: Address, env: Io["env"]): { readonly host: string; re
   return { host, address: { kind: "tcp", ...named, tls: { ...own.tls, acceptsAnyManager: true } } };
 }
 
-export function dockerConfigFolder(env: Io["env"]): string {
+export function dockerConfigDirectory(env: Io["env"]): string {
   return env["DOCKER_CONFIG"] || `${env["HOME"] ?? ""}/.docker`;
 }
 
 /** The context that Docker's config names. Docker also ignores a file that it cannot read. */
 export async function currentContext(io: Io): Promise<string> {
   const config = tryParseJson(
-    await readTextFile(`${dockerConfigFolder(io.env)}/config.json`, io, decodeLeniently).catch(() => ""),
+    await readTextFile(`${dockerConfigDirectory(io.env)}/config.json`, io, decodeLeniently).catch(() => ""),
   );
   const name = isRecord(config) ? config["currentContext"] : undefined;
   return typeof name === "string" && name !== "" ? name : "default";
@@ -138,8 +138,8 @@ export async function currentContext(io: Io): Promise<string> {
 
 export async function readContext(name: string, io: Io): Promise<Endpoint> {
   const id = createHash("sha256").update(name).digest("hex");
-  const folder = `${dockerConfigFolder(io.env)}/contexts`;
-  const file = `${folder}/meta/${id}/meta.json`;
+  const directory = `${dockerConfigDirectory(io.env)}/contexts`;
+  const file = `${directory}/meta/${id}/meta.json`;
   const text = await readTextFile(file, io, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`context ${JSON.stringify(name)}: context not found: ${fileErrorText(file, error)}`);
   });
@@ -150,7 +150,7 @@ export async function readContext(name: string, io: Io): Promise<Endpoint> {
     throw new CliError(`context ${JSON.stringify(name)}: ${file} does not define a Docker endpoint`);
   const files: Record<string, string> = {};
   for (const kind of ["ca", "cert", "key"]) {
-    const path = `${folder}/tls/${id}/docker/${kind}.pem`;
+    const path = `${directory}/tls/${id}/docker/${kind}.pem`;
     if (await io.exists(path)) files[kind] = path;
   }
   const verify = field(endpoint, "SkipTLSVerify") !== true;

@@ -15,11 +15,11 @@ type Env = Readonly<Record<string, string | undefined>>;
 export function tlsFiles(flags: TlsFlags, env: Env): TlsFiles | undefined {
   const verify = flags.tlsverify ?? (env["DOCKER_TLS_VERIFY"] ?? "") !== "";
   if (!verify && flags.tls !== true) return undefined;
-  const folder = env["DOCKER_CERT_PATH"] || `${env["HOME"] ?? ""}/.docker`;
+  const directory = env["DOCKER_CERT_PATH"] || `${env["HOME"] ?? ""}/.docker`;
   return {
     verify,
-    ca: flags.tlscacert ?? `${folder}/ca.pem`,
-    cert: flags.tlscert ?? `${folder}/cert.pem`,
-    key: flags.tlskey ?? `${folder}/key.pem`,
+    ca: flags.tlscacert ?? `${directory}/ca.pem`,
+    cert: flags.tlscert ?? `${directory}/cert.pem`,
+    key: flags.tlskey ?? `${directory}/key.pem`,
   };
 }

@@ -26,9 +26,9 @@ import {
 } from "./tree.js";
 
 export interface LoadOptions {
-  /** Empty: `COMPOSE_FILE`, otherwise the usual file names in the working folder. */
+  /** Empty: `COMPOSE_FILE`, otherwise the usual file names in the working directory. */
   readonly paths: readonly string[];
-  readonly workingFolder: string;
+  readonly workingDirectory: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly name?: string | undefined;
   readonly envFiles?: readonly string[] | undefined;
@@ -36,7 +36,7 @@ export interface LoadOptions {
   readonly skipsInterpolation?: boolean | undefined;
   /** Follows Docker Compose: searches the parent directories, and names the project after its directory. */
   readonly findsProject?: boolean;
-  readonly projectFolder?: string | undefined;
+  readonly projectDirectory?: string | undefined;
   /** Keeps the networks and volumes that no service uses. */
   readonly allResources?: boolean | undefined;
   /** Services that the command line names. Their profiles are enabled. */
@@ -96,14 +96,14 @@ export async function loadProject(
   { read, warnings, onName }: LoadModules,
   again?: ReloadOptions & { readonly parsed: Includes["parsed"] },
 ): Promise<Project> {
-  const { workingFolder, env } = options;
+  const { workingDirectory, env } = options;
   const quirks = again?.quirks;
   const budget = new Budget();
   const start: ReadContext = {
-    files: new Files(workingFolder, { read, budget }),
+    files: new Files(workingDirectory, { read, budget }),
     budget,
     warnings,
-    folder: workingFolder,
+    directory: workingDirectory,
     lookup: (name) => (Object.hasOwn(env, name) ? env[name] : undefined),
     interpolates: options.skipsInterpolation !== true,
     quirks,
@@ -114,9 +114,9 @@ export async function loadProject(
     needsInputs: () => true,
   };
   if (options.name) onName?.(options.name);
-  const { paths, override, sources, envFiles, folder, lookup } = await locateProject(options, start);
+  const { paths, override, sources, envFiles, directory, lookup } = await locateProject(options, start);
   const given = options.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
-  const fallback = options.findsProject ? fittedName(folder.split("/").at(-1) ?? "") : undefined;
+  const fallback = options.findsProject ? fittedName(directory.split("/").at(-1) ?? "") : undefined;
   if (onName) {
     const likely = given ?? (await nameLineIn(sources, start.files)) ?? fallback;
     if (likely) onName(likely);
@@ -129,7 +129,7 @@ export async function loadProject(
   const chosenJobs = new Set<string | undefined>();
   const reading: ReadContext = {
     ...start,
-    folder,
+    directory,
     chosenValues: await readDotenvFiles(envFiles, start),
     lookup: (variable) => (variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable)),
     isActive: (service) =>

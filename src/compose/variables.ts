@@ -37,8 +37,8 @@ export function variablesOf({ merged, allServices, reading }: Project): readonly
 
 /** `NAME=VALUE` for the variables of the shell, and of `.env` or the files in its place. */
 export async function environmentOf({ reading }: Project, shell: readonly string[]): Promise<readonly string[]> {
-  const { chosenValues, folder, files, lookup } = reading;
-  const path = resolvePath(folder, ".env");
+  const { chosenValues, directory, files, lookup } = reading;
+  const path = resolvePath(directory, ".env");
   const values = chosenValues?.size
     ? chosenValues
     : await readDotenvFiles((await files.exists(path)) ? [{ path }] : [], reading);

@@ -22,7 +22,7 @@ import {
   measureDisk,
   memoryRoot,
   openHostNetwork,
-  privateMemoryFolder,
+  privateMemoryDirectory,
   RealFiles,
   readHostCounters,
   readRebootRequest,
@@ -33,16 +33,16 @@ import {
 import { type ApiSocket, MemoryProxy, memoryVolumeFiles, unreadableMarks, type WorkerHost } from "../worker/index.js";
 import { findApiSocket } from "./api/socket-path.js";
 import type { DaemonOptions } from "./flags.js";
-import { memoryFolderOf, openPayloadFolder } from "./storage/payload-folder.js";
-import { folders } from "./storage/state.js";
+import { memoryDirectoryOf, openPayloadDirectory } from "./storage/payload-directory.js";
+import { directories } from "./storage/state.js";
 
-type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks" | "logFolder" | "retainedLogFolder">;
+type Shared = ManagerHost & Pick<WorkerHost, "restic" | "disks" | "logDirectory" | "retainedLogDirectory">;
 
 /** No module is optional, so a daemon that lacks a module does not compile. */
 type HostModules = Shared &
   (
     | ({ readonly engineKind: "local"; readonly apiSocket: () => ApiSocket | undefined } & WorkerHost)
-    | ({ readonly engineKind: "remote" } & Pick<WorkerHost, "marks" | "files" | "payloadFolder" | "sentCopies">)
+    | ({ readonly engineKind: "remote" } & Pick<WorkerHost, "marks" | "files" | "payloadDirectory" | "sentCopies">)
     | ({ readonly engineKind: "embedded" } & Pick<WorkerHost, "volumeFiles" | "proxy" | "roleSockets">)
   );
 
@@ -51,7 +51,7 @@ interface DaemonParts extends Pick<WorkerHost, "roleSockets"> {
   readonly log: Log;
 }
 
-const proxyFolderPrefix = "skep-proxy-";
+const proxyDirectoryPrefix = "skep-proxy-";
 
 export async function openHostModules(
   options: DaemonOptions,
@@ -59,21 +59,21 @@ export async function openHostModules(
   { roleSockets, sentFiles, log }: DaemonParts,
 ): Promise<HostModules> {
   const { dataDir } = options;
-  const inMemory = (prefix: string) => () => privateMemoryFolder(prefix, memoryFolderOf(options));
+  const inMemory = (prefix: string) => () => privateMemoryDirectory(prefix, memoryDirectoryOf(options));
   const shared: Shared = {
     disks: {
       dataDir,
       seesEngine: address.kind === "unix",
       measure: measureDisk,
       devicesOf,
-      containerdFolder: containerdFinder(),
+      containerdDirectory: containerdFinder(),
       files: openDisk(dataDir),
     },
-    logFolder: { disk: openDisk(dataDir), path: folders.failedLogs },
-    retainedLogFolder: { disk: openDisk(dataDir), path: folders.retainedLogs },
+    logDirectory: { disk: openDisk(dataDir), path: directories.failedLogs },
+    retainedLogDirectory: { disk: openDisk(dataDir), path: directories.retainedLogs },
     restic: new HostRestic({
       scratch: [
-        { open: () => Promise.resolve(`${dataDir}/${folders.restic}`), isMemory: false },
+        { open: () => Promise.resolve(`${dataDir}/${directories.restic}`), isMemory: false },
         { open: inMemory("skep-restic-cache-"), isMemory: true },
       ],
     }),
@@ -87,7 +87,7 @@ export async function openHostModules(
     const volumeFiles = memoryVolumeFiles(systemClock);
     return { ...shared, engineKind: "embedded", volumeFiles, proxy: new MemoryProxy(), roleSockets };
   }
-  const payloadFolder = await openPayloadFolder(options);
+  const payloadDirectory = await openPayloadDirectory(options);
   // An engine behind a TCP address may belong to another host.
   if (address.kind === "tcp")
     return {
@@ -96,7 +96,7 @@ export async function openHostModules(
       marks: unreadableMarks,
       files: remoteFiles,
       sentCopies: remoteSentCopies,
-      payloadFolder,
+      payloadDirectory,
     };
   const syncedDirectories = new HostSyncedDirectories(`${dataDir}/laid-files`, log);
   void syncedDirectories.pruneRecords();
@@ -104,21 +104,21 @@ export async function openHostModules(
     ...shared,
     ...openHostNetwork(dataDir, log),
     engineKind: "local",
-    payloadFolder,
+    payloadDirectory,
     roleSockets,
     readHostCounters,
     readRebootRequest,
     apiSocket: () => findApiSocket(options),
     files: new RealFiles(syncedDirectories),
     syncedDirectories,
-    sentCopies: new HostSentCopies(`${dataDir}/${folders.sentFiles}`, sentFiles),
+    sentCopies: new HostSentCopies(`${dataDir}/${directories.sentFiles}`, sentFiles),
     marks: new HostVolumeMarks(dataDir, systemRandom, systemClock),
-    volumeFiles: new HostVolumeFiles(`${dataDir}/${folders.transfers}`, inMemory("skep-transfers-")),
+    volumeFiles: new HostVolumeFiles(`${dataDir}/${directories.transfers}`, inMemory("skep-transfers-")),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
-    execs: new HostExecs(`${dataDir}/${folders.dumps}`),
+    execs: new HostExecs(`${dataDir}/${directories.dumps}`),
     proxy: new Haproxy({
-      locate: () => memoryRoot(proxyFolderPrefix, memoryFolderOf(options)),
-      open: inMemory(proxyFolderPrefix),
+      locate: () => memoryRoot(proxyDirectoryPrefix, memoryDirectoryOf(options)),
+      open: inMemory(proxyDirectoryPrefix),
       log,
     }),
   };

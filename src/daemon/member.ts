@@ -276,7 +276,7 @@ export class Member {
 
   /**
    * Ends everything without telling anybody. Containers keep running. Once it resolves, nothing writes to the data
-   * folder.
+   * directory.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();

@@ -75,7 +75,7 @@ export class LocalNode implements SwarmNode {
   #phase: Phase = { kind: "inactive" };
   /** Ends the current attempt to start, if the node leaves meanwhile. */
   #attempt = new AbortController();
-  /** Settles once no attempt to start writes to the data folder. */
+  /** Settles once no attempt to start writes to the data directory. */
   #startSettled: Promise<unknown> = Promise.resolve();
 
   constructor(modules: LocalNodeModules) {

@@ -1,5 +1,5 @@
-// The lifecycle of the daemon: flags, the data folder and its lock, the engine, the API, the membership; then signals
-// and the end.
+// The lifecycle of the daemon: flags, the data directory and its lock, the engine, the API, the membership; then
+// signals and the end.
 
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
@@ -29,7 +29,7 @@ import { inheritedSockets } from "./process/socket-activation.js";
 import { machineIsStopping, notifySystemd } from "./process/systemd.js";
 import { MemberStarter, type MemberStarterModules } from "./start.js";
 import { retryWhileDiskFull } from "./storage/free-space.js";
-import { memoryFolderOf } from "./storage/payload-folder.js";
+import { memoryDirectoryOf } from "./storage/payload-directory.js";
 import { makePrivate } from "./storage/permissions.js";
 import { openState, type State } from "./storage/state.js";
 
@@ -156,7 +156,7 @@ class Daemon {
       const engine = await engineAt(address, (...pull) => registry.serve(...pull));
       opened.unshift(() => engine.close());
       const version = SKEP_VERSION;
-      const roleSockets = new HostRoleSockets(memoryFolderOf(options), (taskId, name) =>
+      const roleSockets = new HostRoleSockets(memoryDirectoryOf(options), (taskId, name) =>
         api.taskServer({ taskId, name }),
       );
       const host = await openHostModules(options, address, { roleSockets, sentFiles, log });

@@ -24,7 +24,7 @@ import { type Bootstrap, findOriginal, ManagerSupervisor, newRaftId } from "./ma
 import { isManager, Member, type MemberModules, type MemberOptions } from "./member.js";
 import { sha256 } from "./storage/digest.js";
 import { MembershipRecord, withAdvertiseAddr } from "./storage/membership-record.js";
-import { folders, type State, type SwarmMembership } from "./storage/state.js";
+import { directories, type State, type SwarmMembership } from "./storage/state.js";
 
 /** A new swarm must have a leader and a ready first node within this time. */
 const initTimeoutMs = 20_000;
@@ -200,7 +200,7 @@ export class MemberStarter {
     };
     const seed = { disk, log, sealer: keyRing.managerKeys.newSealer() };
     const drill = options.isDrill ? { nowMs, ingressId: newId(random) } : undefined;
-    await seedMember({ id: raftId, folder: folders.raft }, seed, await restoredSnapshot(read, manager, drill));
+    await seedMember({ id: raftId, directory: directories.raft }, seed, await restoredSnapshot(read, manager, drill));
     // The certificate comes last, so that a worker that crashes earlier is still a worker.
     const identity = await adopt(cluster, { ...this.#modules, keyAtRest: keyRing });
     const record = this.#newRecord({
@@ -309,7 +309,9 @@ export class MemberStarter {
     this.#keyRing = undefined;
   }
 
-  /** Loads keys and identity from the data folder. Rejects with NodeLockedError when it needs an unlock key first. */
+  /**
+   * Loads keys and identity from the data directory. Rejects with NodeLockedError when it needs an unlock key first.
+   */
   async #loadStoredIdentity(): Promise<{ readonly keyRing: KeyRing; readonly identity: NodeIdentity }> {
     this.#keyRing ??= await KeyRing.open(undefined, this.#modules);
     const keyRing = this.#keyRing;
@@ -370,7 +372,7 @@ export class MemberStarter {
   async #startMember(parts: Parts): Promise<Member> {
     const { state } = this.#modules;
     try {
-      const workerState = await LevelState.open(join(state.dataDir, folders.worker), this.#modules.log);
+      const workerState = await LevelState.open(join(state.dataDir, directories.worker), this.#modules.log);
       const member = new Member(this.#options, { ...this.#modules, ...parts, workerState });
       member.start();
       return member;

@@ -75,7 +75,7 @@ export { countFailing, countTasks } from "./task-counts.js";
 export * from "./task-spec.js";
 export type * from "./usage.js";
 export * from "./volumes/archive.js";
-export * from "./volumes/folders.js";
+export * from "./volumes/directories.js";
 export * from "./volumes/move.js";
 export { type CopyPlace, copyRemedy, withNestedProblems } from "./volumes/problems.js";
 export * from "./volumes/record.js";

@@ -204,8 +204,8 @@ export interface AnonymousMount {
   readonly name: string;
   /** In the container. */
   readonly path: string;
-  /** The volume's folder on the host. */
-  readonly folder: string;
+  /** The volume's directory on the host. */
+  readonly directory: string;
   /** Whether it is below a mount with a source. */
   readonly isNested: boolean;
   /** Whether Skep has given it a name, so that it outlives the container. */
@@ -252,7 +252,7 @@ export interface ContainerSummary {
   readonly labels: Readonly<Record<string, string>>;
   /** Docker's State column: created, running, paused, restarting, removing, exited, dead. */
   readonly state: string;
-  /** The names of the volumes and the paths of the bind folders that it can write. */
+  /** The names of the volumes and the paths of the bind directories that it can write. */
   readonly writable: readonly string[];
 }
 
@@ -390,8 +390,8 @@ export interface Engine {
   /** Creates a container and returns its id. AlreadyExists when the name is taken. */
   create(name: string, config: CreateContainer, signal: AbortSignal): Promise<string>;
   /**
-   * Makes a symbolic link in a container, and its missing folders. Both paths are absolute and have at most 100 bytes.
-   * Absent: containers have no files.
+   * Makes a symbolic link in a container, and its missing directories. Both paths are absolute and have at most 100
+   * bytes. Absent: containers have no files.
    */
   link?(id: string, path: string, target: string, signal: AbortSignal): Promise<void>;
   /** Starting a running container is not an error. */

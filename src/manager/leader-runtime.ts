@@ -19,7 +19,7 @@ import {
   PreviewLoop,
   ProvisionalHomes,
   ReleaseLoop,
-  SharedFolderWatcher,
+  SharedDirectoryWatcher,
   VersionReaper,
 } from "./control/index.js";
 import { Dispatcher, findOnNodes, findTaggedOnNodes, taskAssignment } from "./dispatcher/index.js";
@@ -213,7 +213,7 @@ export class LeaderRuntime {
             ({ Kind, Object: { ID } }) => Kind === "clock-skew" && ID === modules.self.nodeId,
           ),
       }),
-      sharedFolders: new SharedFolderWatcher(featureOf("control")),
+      sharedDirectories: new SharedDirectoryWatcher(featureOf("control")),
       provisionalHomes: this.provisionalHomes,
       versions: new VersionReaper(featureOf("versions")),
       logins: new LoginRefresher(featureOf("logins")),

@@ -123,7 +123,7 @@ export class Manager {
       {
         ...raftSizes,
         id: raftId,
-        folder: "raft",
+        directory: "raft",
         bootstrap: newSwarm !== undefined,
         join,
         forceNewCluster,
@@ -446,7 +446,9 @@ export class Manager {
     });
   }
 
-  /** Refuses another node's log. A copied data folder would make this manager pose as the node it was copied from. */
+  /**
+   * Refuses another node's log. A copied data directory would make this manager pose as the node it was copied from.
+   */
   #checkLogOwner(): void {
     const { nodeId, raftId } = this.#self;
     const { clusterId } = this.#options;

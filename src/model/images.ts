@@ -52,10 +52,12 @@ export interface BlobUpload {
   readonly bytesMax: number;
 }
 
-/** A manager's blobs as whole folders, for backups. */
-export interface BlobFolders {
-  /** Calls `use` with a folder that has these blobs, and that nobody changes meanwhile. NotFound: a blob is missing. */
-  lend<T>(digests: readonly string[], use: (folder: string) => Promise<T>): Promise<T>;
-  /** Lets `fill` put at most `bytes` into a folder in the form of `lend`, and keeps the wanted blobs. */
-  adopt(digests: readonly string[], bytes: number, fill: (folder: string) => Promise<void>): Promise<void>;
+/** A manager's blobs as whole directories, for backups. */
+export interface BlobDirectories {
+  /**
+   * Calls `use` with a directory that has these blobs, and that nobody changes meanwhile. NotFound: a blob is missing.
+   */
+  lend<T>(digests: readonly string[], use: (directory: string) => Promise<T>): Promise<T>;
+  /** Lets `fill` put at most `bytes` into a directory in the form of `lend`, and keeps the wanted blobs. */
+  adopt(digests: readonly string[], bytes: number, fill: (directory: string) => Promise<void>): Promise<void>;
 }

@@ -228,7 +228,7 @@ export {
 export { type KnownNodes, withSuspects } from "./volumes/copies/suspects.js";
 export type { FoundCopy } from "./volumes/copies/transitions.js";
 export * from "./volumes/data.js";
-export * from "./volumes/folders.js";
+export * from "./volumes/directories.js";
 export * from "./volumes/home-copy.js";
 export * from "./volumes/left-behind.js";
 export { validateMount } from "./volumes/mounts.js";

@@ -1,6 +1,7 @@
 // The files of a project that a deploy has sent. The managers store each path as an image. That has one layer, a tar
 // archive, or for a large path the layers that file-index.ts describes.
-// A read-only mount names that image as its source. A bind mount names it in `files`, and stays a folder of its node.
+// A read-only mount names that image as its source. A bind mount names it in `files`, and stays a directory of its
+// node.
 
 import { isStoredImage, storedImageId } from "../base/index.js";
 import type { Image } from "../gen/skep/v1/images.js";
@@ -15,15 +16,15 @@ export const archiveBytesMax = 100 * 1024 * 1024;
 /** @limit Stacks: files, directories and links of a mount that a CLI before 0.8 can use */
 export const archiveEntriesMax = 10_000;
 
-/** The archive's first entry, which is the mounted folder or file. */
+/** The archive's first entry, which is the mounted directory or file. */
 export const sentRootName = "files";
 const sentArchitecture = "files";
 /** A manager of 0.7 does not take this for project files, and so refuses to mount it. */
 const indexedArchitecture = "indexed-files";
 
-/** Tells sent files from an image that an engine can run, and a single file from a folder. */
-export function sentPlatform(isFolder: boolean, isIndexed = false): Platform {
-  return { architecture: isIndexed ? indexedArchitecture : sentArchitecture, os: isFolder ? "folder" : "file" };
+/** Tells sent files from an image that an engine can run, and a single file from a directory. */
+export function sentPlatform(isDirectory: boolean, isIndexed = false): Platform {
+  return { architecture: isIndexed ? indexedArchitecture : sentArchitecture, os: isDirectory ? "folder" : "file" };
 }
 
 export function holdsSentFiles({ platforms }: Pick<Image, "platforms">): boolean {

@@ -21,7 +21,7 @@ import type { StateMachine } from "./types.js";
 export interface Storage {
   readonly disk: Disk;
   readonly log: Log;
-  readonly folder: string;
+  readonly directory: string;
   readonly raftLog: RaftLog;
   readonly snapshots: Snapshots;
 }
@@ -40,12 +40,12 @@ export interface Loaded {
 }
 
 export async function load(options: LoadOptions, storage: Storage, stateMachine: StateMachine): Promise<Loaded> {
-  await storage.disk.makeFolder(storage.folder);
+  await storage.disk.makeDirectory(storage.directory);
   await storage.snapshots.clean();
   const meta = await restoreSnapshot(storage.snapshots, stateMachine);
   const position = meta?.position ?? { index: 0, term: 0 };
   const found = await storage.raftLog.open(position);
-  if (found.isNew && meta) throw new LogDamagedError(storage.folder, 0, "there is a Raft snapshot but no Raft log");
+  if (found.isNew && meta) throw new LogDamagedError(storage.directory, 0, "there is a Raft snapshot but no Raft log");
   const membership = meta?.membership ?? emptyMembership;
   const initialLog = found.isNew ? await bootstrapLog(options, storage) : found;
   const log = options.forceNewCluster
@@ -112,7 +112,7 @@ async function bootstrapLog(options: LoadOptions, storage: Storage): Promise<Ini
     storage.log.info("empty raft log created, waiting for the leader", { id: options.id });
     return { ...emptyBatch, base: { index: 0, term: 0 } };
   }
-  if (!options.bootstrap) throw new SwarmError("FailedPrecondition", `there is no Raft log in ${storage.folder}`);
+  if (!options.bootstrap) throw new SwarmError("FailedPrecondition", `there is no Raft log in ${storage.directory}`);
   const change = ConfChange.encode({ kind: ConfChangeKind.ADD_VOTER, member: options.id }).finish();
   const entry: Entry = { term: 1, index: 1, kind: EntryKind.CONF_CHANGE, data: Buffer.from(change) };
   const batch = { hardState: { term: 1, vote: 0, commit: 1 }, entries: [entry] };

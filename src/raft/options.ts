@@ -5,11 +5,11 @@ import type { Ticks } from "./core/types.js";
 export interface RaftOptions {
   /** Raft id of this member, 1 … 2^52. */
   readonly id: number;
-  /** Folder on the disk that holds `log/` and `snapshot`. */
-  readonly folder: string;
-  /** If the folder is empty, a new log begins with this member as its only voter. Otherwise the start is refused. */
+  /** Directory on the disk that holds `log/` and `snapshot`. */
+  readonly directory: string;
+  /** If the directory is empty, a new log begins with this member as its only voter. Otherwise the start is refused. */
   readonly bootstrap: boolean;
-  /** If the folder is empty, an empty log begins. The leader of the cluster that this member joins will fill it. */
+  /** If the directory is empty, an empty log begins. The leader of the cluster that this member joins will fill it. */
   readonly join?: boolean;
   /**
    * Removes every other member at the start, on disk, before anything else. This member continues alone with its log.

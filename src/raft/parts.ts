@@ -54,14 +54,14 @@ export function createParts(
   modules: RaftModules,
   onBug: (error: Error) => void,
 ): Parts {
-  const { folder, segmentBytes, tickMs, electionTicks } = options;
+  const { directory, segmentBytes, tickMs, electionTicks } = options;
   const { disk, sealer, log, metrics, stateMachine, transport = noTransport } = modules;
-  const raftLog = new RaftLog({ folder: `${folder}/log`, segmentBytes }, { disk, sealer, log });
-  const snapshots = new Snapshots(folder, { disk, sealer });
+  const raftLog = new RaftLog({ directory: `${directory}/log`, segmentBytes }, { disk, sealer, log });
+  const snapshots = new Snapshots(directory, { disk, sealer });
   const proposals = new Proposals(options);
   const shared = { snapshots, raftLog, log, stateMachine, transport };
   return {
-    storage: { disk, log, folder, raftLog, snapshots },
+    storage: { disk, log, directory, raftLog, snapshots },
     transport,
     proposals,
     snapshotter: new Snapshotter(options, { ...shared, onBug }),

@@ -1,5 +1,5 @@
-// Makes a member from a state instead of a log. It writes the folder of a cluster with this member as the only voter,
-// whose first snapshot holds the state. A restored backup begins this way.
+// Makes a member from a state instead of a log. It writes the directory of a cluster with this member as the only
+// voter, whose first snapshot holds the state. A restored backup begins this way.
 
 import { type LogModules, RaftLog } from "./log/log.js";
 import { raftDefaults } from "./options.js";
@@ -14,20 +14,20 @@ export interface SeedOptions {
    * Must be empty or absent. After a crash within `seedMember`, remove it: otherwise a member may start from it without
    * any state.
    */
-  readonly folder: string;
+  readonly directory: string;
 }
 
 /** Writes a member's first state durably. A RaftMember with the same id then starts from it. */
 export async function seedMember(
-  { id, folder }: SeedOptions,
+  { id, directory }: SeedOptions,
   { disk, sealer, log }: LogModules,
   chunks: Iterable<Uint8Array>,
 ): Promise<void> {
-  await disk.makeFolder(folder);
+  await disk.makeDirectory(directory);
   const meta = { position, membership: { voters: [id], learners: [] } };
-  await new Snapshots(folder, { disk, sealer }).write(meta, chunks, new AbortController().signal);
+  await new Snapshots(directory, { disk, sealer }).write(meta, chunks, new AbortController().signal);
   const { segmentBytes } = raftDefaults;
-  const raftLog = new RaftLog({ folder: `${folder}/log`, segmentBytes }, { disk, sealer, log });
+  const raftLog = new RaftLog({ directory: `${directory}/log`, segmentBytes }, { disk, sealer, log });
   await raftLog.open({ index: 0, term: 0 });
   raftLog.startAfter(position);
   await raftLog.append({ hardState: { term: position.term, vote: 0, commit: position.index }, entries: [] });

@@ -11,18 +11,18 @@ export interface Access {
   readonly env: Readonly<Record<string, string>>;
   /** The value of `--option`. Empty: none. */
   readonly option: string;
-  /** The contents of the files that must be in the folder, by name. */
+  /** The contents of the files that must be in the directory, by name. */
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** `folder` has no spaces. @throws InvalidArgument for a target that `backup init` would refuse */
-export function accessOf(repository: Repository, folder: string): Access {
+/** `directory` has no spaces. @throws InvalidArgument for a target that `backup init` would refuse */
+export function accessOf(repository: Repository, directory: string): Access {
   const target = parseBackupTarget(repository.url, repository.env);
   const { SFTP_PRIVATE_KEY: key = "", SFTP_HOST_KEY: hostKeys = "", TLS_CA_CERT: ca, ...rest } = target.env;
   const env = {
     ...rest,
     ...(rest["AWS_REGION"] && { AWS_DEFAULT_REGION: rest["AWS_REGION"] }),
-    ...(ca && { RESTIC_CACERT: `${folder}/ca` }),
+    ...(ca && { RESTIC_CACERT: `${directory}/ca` }),
     RESTIC_REPOSITORY: placeOf(repository),
     RESTIC_PASSWORD: repository.password,
     RESTIC_KEY_HINT: repository.keyId,
@@ -35,14 +35,14 @@ export function accessOf(repository: Repository, folder: string): Access {
     "CheckHostIP=no",
     "UpdateHostKeys=no",
     "HostKeyAlias=target",
-    `UserKnownHostsFile=${folder}/hosts`,
+    `UserKnownHostsFile=${directory}/hosts`,
     "GlobalKnownHostsFile=/dev/null",
     "ConnectTimeout=30",
     "ServerAliveInterval=15",
   ];
   return {
     env,
-    option: `sftp.args=-F /dev/null -E ${folder}/${sshLogName} -i ${folder}/key ${settings.map((each) => `-o${each}`).join(" ")}`,
+    option: `sftp.args=-F /dev/null -E ${directory}/${sshLogName} -i ${directory}/key ${settings.map((each) => `-o${each}`).join(" ")}`,
     files: { key, hosts: `${hostKeys.replace(/^/gm, "target ")}\n` },
   };
 }

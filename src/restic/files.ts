@@ -3,7 +3,7 @@
 import type { SavedFile } from "../model/index.js";
 import { countOf, fieldOf } from "./tags.js";
 
-/** The top folder of each snapshot of a volume. */
+/** The top directory of each snapshot of a volume. */
 export const treeName = "tree";
 
 const types = new Map<unknown, SavedFile["type"]>([

@@ -17,8 +17,8 @@ import {
 } from "../model/index.js";
 import { placeOf, ResticFailure } from "./failures.js";
 
-/** Turns the folders of one host into bytes, and back. */
-export interface MemoryFolders {
+/** Turns the directories of one host into bytes, and back. */
+export interface MemoryDirectories {
   read(path: string): Uint8Array;
   write(path: string, content: Uint8Array): void;
 }
@@ -36,19 +36,22 @@ interface Storage {
   snapshotCount: number;
 }
 
-/** A saved folder appears as one file of this name, which has the folder's bytes. */
+/** A saved directory appears as one file of this name, which has the directory's bytes. */
 const fileName = "content";
-const noFolders: MemoryFolders = { read: () => new Uint8Array(), write: () => {} };
+const noDirectories: MemoryDirectories = { read: () => new Uint8Array(), write: () => {} };
 
 export class MemoryRestic implements Restic {
   readonly storage: Storage;
-  readonly #folders: MemoryFolders;
+  readonly #directories: MemoryDirectories;
   /** The last draft of each repository. */
   readonly #drafts = new Map<Stored, Uint8Array>();
 
   /** Hosts that get the same `storage` reach the same targets. */
-  constructor(folders = noFolders, storage: Storage = { repositories: new Map(), before: () => {}, snapshotCount: 0 }) {
-    this.#folders = folders;
+  constructor(
+    directories = noDirectories,
+    storage: Storage = { repositories: new Map(), before: () => {}, snapshotCount: 0 },
+  ) {
+    this.#directories = directories;
     this.storage = storage;
   }
 
@@ -76,17 +79,22 @@ export class MemoryRestic implements Restic {
     return [...snapshots.values()].map(({ snapshot }) => snapshot).toSorted(bySnapshotOrder);
   }
 
-  async saveFolder(
+  async saveDirectory(
     repository: Repository,
     path: string,
     facts: SnapshotFacts,
     call: ResticCall,
   ): Promise<UploadedSnapshot> {
-    return this.#save(await this.#open("saveFolder", repository, call.signal), this.#folders.read(path), facts, call);
+    return this.#save(
+      await this.#open("saveDirectory", repository, call.signal),
+      this.#directories.read(path),
+      facts,
+      call,
+    );
   }
 
   async saveDraft(repository: Repository, path: string, _pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
-    const content = this.#folders.read(path);
+    const content = this.#directories.read(path);
     this.#drafts.set(await this.#open("saveDraft", repository, call.signal), content);
     return { id: "draft", bytes: content.length, addedBytes: content.length, isComplete: true };
   }
@@ -116,9 +124,9 @@ export class MemoryRestic implements Restic {
     return this.#save(stored, content, facts, call);
   }
 
-  async restoreFolder(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void> {
-    const content = contentOf(await this.#open("restoreFolder", repository, call.signal), repository, snapshotId);
-    this.#folders.write(path, content);
+  async restoreDirectory(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void> {
+    const content = contentOf(await this.#open("restoreDirectory", repository, call.signal), repository, snapshotId);
+    this.#directories.write(path, content);
     call.onProgress?.({ doneBytes: content.length, totalBytes: content.length });
   }
 

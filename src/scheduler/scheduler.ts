@@ -186,7 +186,7 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
       if (task === undefined || !isSchedulable(task)) continue;
       const locations: DataLocations = {
         of: (data) => this.#locator.find(data, task),
-        inFolder: (path, id) => this.#locator.findFolder(path, id),
+        inDirectory: (path, id) => this.#locator.findDirectory(path, id),
         isCurrent: (row) => this.#verifier.isCurrent(row),
       };
       this.#cluster.reservations.without(task, () => round.decideLocalDataTask(task, locations, clock.now()));

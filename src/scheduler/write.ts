@@ -10,9 +10,9 @@ import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
 import { groupFieldsOf } from "./groups/recheck.js";
 import { type DecisionInputs } from "./homes/decision.js";
-import { type DataWarning, filledFoldersOn, recordHomes } from "./homes/record.js";
+import { type DataWarning, filledDirectoriesOn, recordHomes } from "./homes/record.js";
 import { isDecisionCurrent } from "./homes/signature.js";
-import { localFoldersOn } from "./homes/split.js";
+import { localDirectoriesOn } from "./homes/split.js";
 import type { WaitDetails } from "./homes/waits.js";
 
 /** A placement, with the task's needs. */
@@ -49,8 +49,8 @@ export function assign(
     nodeId: assignment.info.id,
     assignedGeneric: assignment.generic,
     wait: undefined,
-    filledFolders: inputs ? filledFoldersOn(tx, task, info.id, inputs) : [],
-    localFolders: inputs ? localFoldersOn(tx, task, info.id, inputs) : [],
+    filledFolders: inputs ? filledDirectoriesOn(tx, task, info.id, inputs) : [],
+    localFolders: inputs ? localDirectoriesOn(tx, task, info.id, inputs) : [],
     status: {
       timestamp: now,
       state: TaskState.ASSIGNED,

@@ -28,7 +28,7 @@ type Unsynced =
   | { readonly kind: "truncate"; readonly length: number };
 
 export class Inode {
-  readonly isFolder: boolean;
+  readonly isDirectory: boolean;
   #content: Uint8Array<ArrayBufferLike> = new Uint8Array(0);
   /** `#content` may be larger, so that an append need not copy it each time. */
   #length = 0;
@@ -36,8 +36,8 @@ export class Inode {
   #unsynced: Unsynced[] = [];
   #syncedChanges = 0;
 
-  constructor(isFolder: boolean) {
-    this.isFolder = isFolder;
+  constructor(isDirectory: boolean) {
+    this.isDirectory = isDirectory;
   }
 
   /** The content as a reader sees it. It is not a copy. */

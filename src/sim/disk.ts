@@ -1,4 +1,4 @@
-// A disk in memory that forgets unsynced writes. Contents are synced by file, and names by folder. A crash decides
+// A disk in memory that forgets unsynced writes. Contents are synced by file, and names by directory. A crash decides
 // which unsynced writes survive. Tests can also flip bits, limit the space, and let operations take virtual time.
 
 import { type Clock, type Disk, type DiskFile, invariant, sleep } from "../base/index.js";
@@ -16,11 +16,11 @@ export interface SimDiskOptions {
   readonly work?: { count: number };
 }
 
-export type DiskOperation = "open" | "write" | "read" | "truncate" | "sync" | "rename" | "remove" | "syncFolder";
+export type DiskOperation = "open" | "write" | "read" | "truncate" | "sync" | "rename" | "remove" | "syncDirectory";
 
-/** A change of a folder that is not yet synced. */
+/** A change of a directory that is not yet synced. */
 interface NameChange {
-  readonly folders: ReadonlySet<string>;
+  readonly directories: ReadonlySet<string>;
   apply(names: Map<string, Inode>): void;
 }
 
@@ -50,7 +50,7 @@ export class SimDisk implements Disk {
     this.#clock = options.clock;
     this.#work = options.work ?? { count: 0 };
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
-    this.counts = { open: 0, write: 0, read: 0, truncate: 0, sync: 0, rename: 0, remove: 0, syncFolder: 0 };
+    this.counts = { open: 0, write: 0, read: 0, truncate: 0, sync: 0, rename: 0, remove: 0, syncDirectory: 0 };
   }
 
   /** The number of operations since the last crash. */
@@ -104,18 +104,18 @@ export class SimDisk implements Disk {
       open: (path, options) => alive(() => this.open(path, options)),
       readFile: (path) => alive(() => this.readFile(path)),
       replaceFile: (path, data) => alive(() => this.replaceFile(path, data)),
-      list: (folder) => alive(() => this.list(folder)),
-      makeFolder: (folder) => alive(() => this.makeFolder(folder)),
+      list: (directory) => alive(() => this.list(directory)),
+      makeDirectory: (directory) => alive(() => this.makeDirectory(directory)),
       rename: (from, to) => alive(() => this.rename(from, to)),
       remove: (path) => alive(() => this.remove(path)),
-      syncFolder: (folder) => alive(() => this.syncFolder(folder)),
+      syncDirectory: (directory) => alive(() => this.syncDirectory(directory)),
     };
   }
 
   /** All files, sorted. */
   files(): readonly string[] {
     return [...this.#names]
-      .filter(([, inode]) => !inode.isFolder)
+      .filter(([, inode]) => !inode.isDirectory)
       .map(([name]) => name)
       .sort();
   }
@@ -135,7 +135,7 @@ export class SimDisk implements Disk {
     let inode = this.#names.get(path);
     if (!inode) {
       if (!options.create) throw diskError("ENOENT", `open '${path}'`);
-      this.#requireFolder(path);
+      this.#requireDirectory(path);
       const created = new Inode(false);
       this.#change([path], (names) => names.set(path, created));
       inode = created;
@@ -146,7 +146,7 @@ export class SimDisk implements Disk {
   async readFile(path: string): Promise<Uint8Array | undefined> {
     await this.#operate("read");
     const inode = this.#names.get(path);
-    return inode && !inode.isFolder ? inode.content.slice() : undefined;
+    return inode && !inode.isDirectory ? inode.content.slice() : undefined;
   }
 
   async replaceFile(path: string, data: Uint8Array): Promise<void> {
@@ -157,19 +157,22 @@ export class SimDisk implements Disk {
     await file.sync();
     await file.close();
     await this.rename(beside, path);
-    await this.syncFolder(folderOf(path));
+    await this.syncDirectory(directoryOf(path));
   }
 
-  async list(folder: string): Promise<readonly string[]> {
+  async list(directory: string): Promise<readonly string[]> {
     await this.#operate("read");
-    const inside = [...this.#names.keys()].filter((name) => name !== "" && folderOf(name) === folder);
-    return inside.map((name) => name.slice(folder === "" ? 0 : folder.length + 1)).sort();
+    const inside = [...this.#names.keys()].filter((name) => name !== "" && directoryOf(name) === directory);
+    return inside.map((name) => name.slice(directory === "" ? 0 : directory.length + 1)).sort();
   }
 
-  /** Makes a folder, which is durable at once. No caller depends on the opposite, and an empty folder does no harm. */
-  async makeFolder(folder: string): Promise<void> {
+  /**
+   * Makes a directory, which is durable at once. No caller depends on the opposite, and an empty directory does no
+   * harm.
+   */
+  async makeDirectory(directory: string): Promise<void> {
     await this.#operate("open");
-    for (let name = folder; name !== ""; name = folderOf(name)) {
+    for (let name = directory; name !== ""; name = directoryOf(name)) {
       if (this.#names.has(name)) continue;
       const inode = new Inode(true);
       this.#names.set(name, inode);
@@ -199,9 +202,9 @@ export class SimDisk implements Disk {
     await this.#end("remove", dead);
   }
 
-  async syncFolder(folder: string): Promise<void> {
-    await this.#operate("syncFolder");
-    const isHere = (change: NameChange): boolean => change.folders.has(folder);
+  async syncDirectory(directory: string): Promise<void> {
+    await this.#operate("syncDirectory");
+    const isHere = (change: NameChange): boolean => change.directories.has(directory);
     for (const change of this.#changes.filter(isHere)) change.apply(this.#durableNames);
     this.#changes = this.#changes.filter((change) => !isHere(change));
   }
@@ -281,7 +284,7 @@ export class SimDisk implements Disk {
 
   #change(paths: readonly string[], apply: (names: Map<string, Inode>) => void): void {
     apply(this.#names);
-    this.#changes.push({ folders: new Set(paths.map(folderOf)), apply });
+    this.#changes.push({ directories: new Set(paths.map(directoryOf)), apply });
   }
 
   #requireSpace(inode: Inode, length: number): void {
@@ -292,9 +295,9 @@ export class SimDisk implements Disk {
     if (used + more > this.capacityBytes) throw diskError("ENOSPC", "write");
   }
 
-  #requireFolder(path: string): void {
-    const folder = folderOf(path);
-    if (folder !== "" && !this.#names.get(folder)?.isFolder) throw diskError("ENOENT", `open '${path}'`);
+  #requireDirectory(path: string): void {
+    const directory = directoryOf(path);
+    if (directory !== "" && !this.#names.get(directory)?.isDirectory) throw diskError("ENOENT", `open '${path}'`);
   }
 
   #file(path: string): Inode {
@@ -304,7 +307,7 @@ export class SimDisk implements Disk {
   }
 }
 
-function folderOf(path: string): string {
+function directoryOf(path: string): string {
   const slash = path.lastIndexOf("/");
   return slash < 0 ? "" : path.slice(0, slash);
 }

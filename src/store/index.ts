@@ -31,7 +31,7 @@ export {
   declinesBackup,
   homedDirectories,
 } from "./backups/checkouts.js";
-export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData, savesFolder } from "./backups/plans.js";
+export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData, savesDirectory } from "./backups/plans.js";
 export { type AccountBinding, accountBindingOf, checkAccountBinding } from "./certificates/binding.js";
 export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificates/bundle.js";
 export {

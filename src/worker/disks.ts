@@ -1,9 +1,9 @@
-// Watches the disks of Skep's folder and of the engine's folders, and says when the node cannot use one of them.
+// Watches the disks of Skep's directory and of the engine's directories, and says when the node cannot use one of them.
 // It also measures the other disks to which tasks write. Those never keep tasks off the node.
 
 import { type Clock, type Log, type Metrics, sleep } from "../base/index.js";
 import type { DiskReport, DiskSpace } from "../gen/skep/v1/dispatcher.js";
-import { diskFolderText, diskUse, isBindFolder, type LocalUsageCopy, reportedDisksMax } from "../model/index.js";
+import { diskDirectoryText, diskUse, isBindDirectory, type LocalUsageCopy, reportedDisksMax } from "../model/index.js";
 import type { LedgerFiles } from "./images/ledger.js";
 
 const samplePeriodMs = 2_000;
@@ -33,16 +33,16 @@ export interface DiskFacts {
 
 export interface HostDisks {
   readonly dataDir: string;
-  /** False: the engine's folder is on another host, or there is none. */
+  /** False: the engine's directory is on another host, or there is none. */
   readonly seesEngine: boolean;
-  /** The files in Skep's folder. Absent: the node removes no images. */
+  /** The files in Skep's directory. Absent: the node removes no images. */
   readonly files?: LedgerFiles;
-  /** Undefined: the daemon cannot see the folder. */
+  /** Undefined: the daemon cannot see the directory. */
   measure(path: string): Promise<DiskFacts | undefined>;
   /** Names the file system of each path, and leaves out missing paths and network file systems. */
   devicesOf?(paths: readonly string[]): Promise<ReadonlyMap<string, number>>;
-  /** The folder of the containerd that listens on this socket. Undefined: the daemon cannot see it. */
-  containerdFolder?(socket: string): Promise<string | undefined>;
+  /** The directory of the containerd that listens on this socket. Undefined: the daemon cannot see it. */
+  containerdDirectory?(socket: string): Promise<string | undefined>;
 }
 
 export interface DiskWatchModules {
@@ -50,10 +50,10 @@ export interface DiskWatchModules {
   readonly log: Log;
   /** Absent: only a failed write shows a fault. */
   readonly disks?: HostDisks | undefined;
-  readonly engineFolder: () => string | undefined;
-  /** Undefined: the engine keeps its images in its own folder. */
+  readonly engineDirectory: () => string | undefined;
+  /** Undefined: the engine keeps its images in its own directory. */
   readonly imageStoreSocket?: () => string | undefined;
-  /** The names of the volumes and the paths of the folders that the tasks write. */
+  /** The names of the volumes and the paths of the directories that the tasks write. */
   readonly writtenData: () => readonly string[];
   /** Why the node cannot store the states of its tasks; undefined: it can. */
   readonly writeError: () => string | undefined;
@@ -95,11 +95,11 @@ export class DiskWatch {
     }
   }
 
-  /** Measures each further disk through one of its folders, and returns the fullest disks. */
+  /** Measures each further disk through one of its directories, and returns the fullest disks. */
   async #measureData(disks: HostDisks): Promise<readonly DiskSpace[]> {
-    const root = this.#modules.engineFolder();
+    const root = this.#modules.engineDirectory();
     if (!root) return this.#dataDisks;
-    const paths = this.#modules.writtenData().map((id) => (isBindFolder(id) ? id : `${root}/volumes/${id}/_data`));
+    const paths = this.#modules.writtenData().map((id) => (isBindDirectory(id) ? id : `${root}/volumes/${id}/_data`));
     if (paths.length === 0) return [];
     const own = [...new Set([disks.dataDir, root, ...this.#samples.map(({ space }) => space.path)])];
     const devices = await disks.devicesOf?.([...own, ...paths.sort()]);
@@ -134,14 +134,14 @@ export class DiskWatch {
     return sample && diskUse(sample.space).percent;
   }
 
-  /** The engine's folder, and then containerd's if that has the images on another disk. It ignores `data-root`. */
+  /** The engine's directory, and then containerd's if that has the images on another disk. It ignores `data-root`. */
   async #sampleEngine(): Promise<readonly Sample[]> {
-    const { disks, engineFolder, imageStoreSocket } = this.#modules;
+    const { disks, engineDirectory, imageStoreSocket } = this.#modules;
     if (!disks?.seesEngine) return [];
-    const engine = await this.#sample(disks, "engine", engineFolder());
+    const engine = await this.#sample(disks, "engine", engineDirectory());
     const socket = imageStoreSocket?.();
     if (socket === undefined) return engine;
-    const images = await this.#sample(disks, "images", await disks.containerdFolder?.(socket));
+    const images = await this.#sample(disks, "images", await disks.containerdDirectory?.(socket));
     return [...engine, ...images.filter(({ device }) => device !== engine[0]?.device)];
   }
 
@@ -188,11 +188,11 @@ export class DiskWatch {
 
   get #fault(): string {
     const { disks, writeError } = this.#modules;
-    const faults = this.#samples.flatMap(({ space, fault }) => (fault ? `${diskFolderText(space)} ${fault}` : []));
+    const faults = this.#samples.flatMap(({ space, fault }) => (fault ? `${diskDirectoryText(space)} ${fault}` : []));
     const error = writeError();
     const isExplained = this.#samples.some(({ space, fault }) => space.use === "skep" && fault);
     if (error !== undefined && !isExplained)
-      faults.unshift(`${diskFolderText({ use: "skep", path: disks?.dataDir ?? "" })} is not writable (${error})`);
+      faults.unshift(`${diskDirectoryText({ use: "skep", path: disks?.dataDir ?? "" })} is not writable (${error})`);
     return faults.join(", and ");
   }
 

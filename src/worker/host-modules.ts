@@ -4,9 +4,9 @@ import type { Restic } from "../model/index.js";
 import type { MarkedExecs } from "./backups/steps.js";
 import type { RoleSockets } from "./container/role-socket.js";
 import type { HostDisks } from "./disks.js";
-import type { LogFolder } from "./logs/failed-logs.js";
+import type { LogDirectory } from "./logs/failed-logs.js";
 import type { HostNetwork } from "./network/index.js";
-import type { PayloadFolder } from "./payloads/folder.js";
+import type { PayloadDirectory } from "./payloads/directory.js";
 import type { SentCopies, SyncedDirectories } from "./project-files/storage.js";
 import type { ReadRebootRequest } from "./reboot-watch.js";
 import type { Proxy } from "./sites/proxy.js";
@@ -18,15 +18,15 @@ import type { PauseGuard } from "./volumes/transfer/pause-guard.js";
 
 export interface WorkerHost extends HostNetwork {
   /** Without it, secrets and configs get no real files. */
-  readonly payloadFolder: PayloadFolder;
+  readonly payloadDirectory: PayloadDirectory;
   readonly files: HostFiles;
   readonly sentCopies: SentCopies;
   readonly syncedDirectories: SyncedDirectories;
   readonly disks: HostDisks;
   /** For the last lines of failed tasks. */
-  readonly logFolder: LogFolder;
+  readonly logDirectory: LogDirectory;
   /** For what `--log-retention` keeps. */
-  readonly retainedLogFolder: LogFolder;
+  readonly retainedLogDirectory: LogDirectory;
   readonly readHostCounters: ReadHostCounters;
   readonly readRebootRequest: ReadRebootRequest;
   /** Without them, no task waits for a missing volume. */

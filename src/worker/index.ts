@@ -39,7 +39,7 @@ export type {
   Tables,
 } from "./network/index.js";
 export { bridgeName } from "./network/index.js";
-export { MemoryFolder, type PayloadFolder } from "./payloads/folder.js";
+export { MemoryDirectory, type PayloadDirectory } from "./payloads/directory.js";
 export type { ProbeRequest, ProbeResult } from "./probe/probe.js";
 export { MemoryProxy } from "./sites/memory.js";
 export { type LocalContent, type LocalState, MemoryState } from "./state.js";

@@ -76,7 +76,7 @@ export class Worker {
     this.#engineWatch = new EngineWatch({ ...modules, isEngineShared, onChange: () => this.#engineChanged() });
     this.#diskWatch = new DiskWatch({
       ...modules,
-      engineFolder: () => this.#engineWatch.info?.dataRoot,
+      engineDirectory: () => this.#engineWatch.info?.dataRoot,
       imageStoreSocket: () => this.#engineWatch.info?.imageStoreSocket,
       writtenData: () => this.#tasks.writtenData,
       writeError: () => this.#tasks.journal.error,
@@ -96,8 +96,8 @@ export class Worker {
     const anonymous = files && volumeFiles && new AnonymousKeeper({ ...modules, files, volumeFiles });
     this.#anonymous = anonymous;
     this.#newerCopies = new NewerCopies(options.nodeId, modules);
-    this.#failedLogs = modules.logFolder && new FailedLogs(modules.logFolder, modules);
-    const retainedLogs = modules.retainedLogFolder && new RetainedLogs(modules.retainedLogFolder, modules);
+    this.#failedLogs = modules.logDirectory && new FailedLogs(modules.logDirectory, modules);
+    const retainedLogs = modules.retainedLogDirectory && new RetainedLogs(modules.retainedLogDirectory, modules);
     this.#retainedLogs = retainedLogs;
     const node = () => this.#tasks.nodeFacts();
     const projectFiles = modules.sentCopies && new ProjectFiles({ ...modules, copies: modules.sentCopies, node });

@@ -11,9 +11,9 @@ import { apiFixture, type Fixture, serviceBody } from "./fixture.js";
 
 describe(...needs(["openssl"], "certificates of sites"), () => {
   if (!has("openssl")) return;
-  const folder = mkdtempSync(join(tmpdir(), "skep-certificates-"));
-  afterAll(() => rmSync(folder, { recursive: true }));
-  const authority = new SiteAuthority(folder);
+  const directory = mkdtempSync(join(tmpdir(), "skep-certificates-"));
+  afterAll(() => rmSync(directory, { recursive: true }));
+  const authority = new SiteAuthority(directory);
 
   let fixture: Fixture;
   beforeEach(async () => {

@@ -109,8 +109,8 @@ export interface FixtureOptions {
 }
 
 export async function apiFixture(options: FixtureOptions = {}): Promise<Fixture> {
-  const folder = mkdtempSync(join(tmpdir(), "skep-api-"));
-  const socketPath = join(folder, "skep.sock");
+  const directory = mkdtempSync(join(tmpdir(), "skep-api-"));
+  const socketPath = join(directory, "skep.sock");
   const leading = new AbortController();
   const { store, writer, control } = await swarmOfTwo(leading.signal);
   const node = new FakeNode();
@@ -125,7 +125,7 @@ export async function apiFixture(options: FixtureOptions = {}): Promise<Fixture>
     },
     {
       node,
-      engine: options.engine ?? { kind: "socket", path: join(folder, "no-engine.sock") },
+      engine: options.engine ?? { kind: "socket", path: join(directory, "no-engine.sock") },
       clock: systemClock,
       log: silentLog,
       metrics: silentMetrics,
@@ -150,7 +150,7 @@ export async function apiFixture(options: FixtureOptions = {}): Promise<Fixture>
     close: async () => {
       leading.abort(new Error("the test is over"));
       await server.close();
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     },
   };
 }

@@ -30,11 +30,11 @@ const engine = createServer((request, response) => {
   response.writeHead(found ? 200 : 404).end(JSON.stringify(found ?? {}));
 });
 
-const folder = mkdtempSync(join(tmpdir(), "skep-engine-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-engine-"));
 let api: Fixture;
 
 beforeAll(async () => {
-  const path = join(folder, "engine.sock");
+  const path = join(directory, "engine.sock");
   await new Promise<void>((resolve) => engine.listen(path, resolve));
   api = await apiFixture({ engine: { kind: "socket", path } });
 });
@@ -42,7 +42,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await api.close();
   engine.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const create = (body: object, prefix = "") =>

@@ -7,9 +7,9 @@ const loops = ["src/manager/orchestrator", "src/manager/autoscaler", "src/manage
 const asksItself = (source: string): boolean => /\bis(Stopped|Staged)\(|\.stoppedAt\b|\.isHeld\b/.test(source);
 
 test("no control loop asks by itself whether a service is stopped or staged", () => {
-  const files = loops.flatMap((folder) =>
-    readdirSync(folder, { recursive: true, encoding: "utf8" }).flatMap((path) =>
-      path.endsWith(".ts") ? `${folder}/${path}` : [],
+  const files = loops.flatMap((directory) =>
+    readdirSync(directory, { recursive: true, encoding: "utf8" }).flatMap((path) =>
+      path.endsWith(".ts") ? `${directory}/${path}` : [],
     ),
   );
 

@@ -16,21 +16,21 @@ describe("the summary line of CI", () => {
     { title: "a red step without one", redSteps: 2, reports: [good], line: "7 passed, 2 failed, 3 skipped", status: 1 },
     { title: "nothing at all", redSteps: 0, reports: [], line: "0 passed, 0 failed, 0 skipped", status: 1 },
   ])("$title", ({ redSteps, reports, line, status }) => {
-    const folder = mkdtempSync(join(tmpdir(), "skep-ci-sum-"));
-    reports.forEach((report, at) => writeFileSync(join(folder, `${at}.json`), JSON.stringify(report)));
-    const run = spawnSync(process.execPath, ["scripts/ci-sum.mjs", String(redSteps), folder], { encoding: "utf8" });
-    rmSync(folder, { recursive: true });
+    const directory = mkdtempSync(join(tmpdir(), "skep-ci-sum-"));
+    reports.forEach((report, at) => writeFileSync(join(directory, `${at}.json`), JSON.stringify(report)));
+    const run = spawnSync(process.execPath, ["scripts/ci-sum.mjs", String(redSteps), directory], { encoding: "utf8" });
+    rmSync(directory, { recursive: true });
     expect(run.stdout.trimEnd().split("\n").at(-1)).toBe(line);
     expect(run.stdout.includes("adds: 1 is not 2")).toBe(reports.includes(red));
     expect(run.status).toBe(status);
   });
 
   test("names a failure of a second run, and counts only its step", () => {
-    const folder = mkdtempSync(join(tmpdir(), "skep-ci-sum-"));
-    writeFileSync(join(folder, "0.json"), JSON.stringify(good));
-    writeFileSync(join(folder, "haproxy.again"), JSON.stringify(red));
-    const { stdout } = spawnSync(process.execPath, ["scripts/ci-sum.mjs", "1", folder], { encoding: "utf8" });
-    rmSync(folder, { recursive: true });
+    const directory = mkdtempSync(join(tmpdir(), "skep-ci-sum-"));
+    writeFileSync(join(directory, "0.json"), JSON.stringify(good));
+    writeFileSync(join(directory, "haproxy.again"), JSON.stringify(red));
+    const { stdout } = spawnSync(process.execPath, ["scripts/ci-sum.mjs", "1", directory], { encoding: "utf8" });
+    rmSync(directory, { recursive: true });
     expect(stdout).toMatch(/adds: 1 is not 2\n7 passed, 1 failed, 3 skipped\n$/);
   });
 });

@@ -52,7 +52,7 @@ const restatesRule =
 
 test("no other file restates the rule for a path's role", () => {
   const planted = [
-    sourceFile("scheduler/a.ts", "return isWritten && isBindFolder(id) && isDataSource(id);"),
+    sourceFile("scheduler/a.ts", "return isWritten && isBindDirectory(id) && isDataSource(id);"),
     sourceFile("store/b.ts", "if (!isDataSource(copy.name) || copy.isFile) return false;"),
   ];
   const found = [...files, ...planted].filter(({ path, code }) => restatesRule.test(code) && !independent.test(path));
@@ -70,7 +70,7 @@ function unresolvedReaders(sources: readonly { path: string; text: string }[]): 
 
 test("code that asks for a service's data never reads a stored revision directly", () => {
   // The first looks only at bind mounts, and the second only at the ids of revisions.
-  const harmless = ["manager/control/volumes/mounted-folders.ts", "scheduler/cluster.ts"];
+  const harmless = ["manager/control/volumes/mounted-directories.ts", "scheduler/cluster.ts"];
   const planted = { path: "scheduler/other.ts", text: 'localDataOf(view.table("revision").get(id).spec, id, 1)' };
   const texts = files.map(({ path }) => ({ path, text: readFileSync(`src/${path}`, "utf8") }));
   expect(unresolvedReaders([...texts, planted]).toSorted()).toEqual([...harmless, planted.path]);

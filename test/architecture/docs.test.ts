@@ -98,6 +98,8 @@ function read(path: string): string {
   return readFileSync(join(root, path), "utf8");
 }
 
-function below(folder: string): readonly string[] {
-  return readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((path) => `${folder}/${path}`);
+function below(directory: string): readonly string[] {
+  return readdirSync(join(root, directory), { recursive: true, encoding: "utf8" }).map(
+    (path) => `${directory}/${path}`,
+  );
 }

@@ -7,20 +7,20 @@ import { expect, test } from "vitest";
 /** The messages of the project's own rules for this text. */
 function lint(text: string): string {
   const { linter, plugins } = JSON.parse(readFileSync("biome.json", "utf8")) as { linter: object; plugins: string[] };
-  const folder = mkdtempSync(join(tmpdir(), "skep-lint-"));
+  const directory = mkdtempSync(join(tmpdir(), "skep-lint-"));
   try {
     writeFileSync(
-      join(folder, "biome.json"),
+      join(directory, "biome.json"),
       JSON.stringify({ linter, plugins: plugins.map((path) => resolve(path)) }),
     );
-    writeFileSync(join(folder, "planted.ts"), text);
+    writeFileSync(join(directory, "planted.ts"), text);
     const { stdout, stderr } = spawnSync(resolve("node_modules/.bin/biome"), ["lint"], {
-      cwd: folder,
+      cwd: directory,
       encoding: "utf8",
     });
     return stdout + stderr;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -11,7 +11,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** conda-forge's programs are looked for below the current folder. */
+/** conda-forge's programs are looked for below the current directory. */
 function withoutTraefik(realHosts: string): void {
   vi.spyOn(process, "cwd").mockReturnValue("/nonexistent");
   vi.stubEnv("SKEP_REAL_HOSTS", realHosts);

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-release-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "skep-release-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** An ELF file that has only a header, its strings and the list of its libraries. */
 function elf(machine: number, libraries: readonly string[]): Buffer {
@@ -62,7 +62,7 @@ test.each([
   ["an old version", { "include/node/node_version.h": header(20, 9) }, "is Node 20.9.1, and Skep needs >=20.19"],
   ["another program's licence", { LICENSE: "MIT" }, "Node's licence is missing"],
 ])("a Node with %s makes no release", (name, changes, message) => {
-  const home = lay(join(folder, name), { ...good, ...changes });
+  const home = lay(join(directory, name), { ...good, ...changes });
   const flags = ["--node-amd64", home, "--out", join(home, "out")];
   const { status, stderr } = spawnSync(process.execPath, ["scripts/release.mjs", ...flags], { encoding: "utf8" });
   expect(stderr).toContain(message);
@@ -79,7 +79,7 @@ test.each([
   ["libraries", { restic: restic(amd64, undefined, ["libc.so.6"]) }, "needs libc.so.6"],
   ["another program's licence", { restic: restic(amd64) }, "restic's licence is missing"],
 ])("a restic with %s makes no release", (name, files, message) => {
-  const home = lay(join(folder, `restic with ${name}`), { ...good, ...files });
+  const home = lay(join(directory, `restic with ${name}`), { ...good, ...files });
   const flags = ["--node-amd64", home, "--restic-amd64", home, "--out", join(home, "out")];
   const { status, stderr } = spawnSync(process.execPath, ["scripts/release.mjs", ...flags], { encoding: "utf8" });
   expect([status, stderr]).toEqual([1, expect.stringContaining(message)]);
@@ -95,7 +95,7 @@ function lay(home: string, files: Readonly<Record<string, string | Buffer>>): st
 
 /** Runs as far as the choice of the Nodes, because the restic is missing. */
 function chooseNodes(flags: readonly string[], env = {}): string {
-  const words = ["scripts/release.mjs", ...flags, "--restic-amd64", join(folder, "none")];
+  const words = ["scripts/release.mjs", ...flags, "--restic-amd64", join(directory, "none")];
   return spawnSync(process.execPath, words, { encoding: "utf8", env: { ...process.env, ...env } }).stderr;
 }
 
@@ -104,7 +104,7 @@ test.each([
   [25, true],
   [40, false],
 ])("Node %i gets a warning: %s", (major, isWarned) => {
-  const home = lay(join(folder, `node ${major}`), { ...good, "include/node/node_version.h": header(major, 19) });
+  const home = lay(join(directory, `node ${major}`), { ...good, "include/node/node_version.h": header(major, 19) });
   const said = chooseNodes(["--node-amd64", home]);
   expect(said).toContain("none does not exist");
   expect(said.includes(`WARNING: the files for amd64 get Node ${major}.19.1`)).toBe(isWarned);
@@ -113,11 +113,11 @@ test.each([
 test("--fetch-node takes CI's LTS release for both architectures, and checks the downloads", () => {
   const major = /ltsMajor = (\d+)/.exec(readFileSync("scripts/release/node.mjs", "utf8"))?.[1];
   // This stand-in for curl reads the files of the mirror.
-  const bin = join(folder, "bin");
+  const bin = join(directory, "bin");
   const curl = 'for url; do [ "$before" != --output ] || exec >"$url"; before=$url; done; cat "$url"';
   mkdirSync(bin);
   writeFileSync(join(bin, "curl"), `#!/bin/sh\n${curl}\n`, { mode: 0o755 });
-  const env = { PATH: `${bin}:${process.env["PATH"]}`, NODEJS_ORG_MIRROR: join(folder, "mirror") };
+  const env = { PATH: `${bin}:${process.env["PATH"]}`, NODEJS_ORG_MIRROR: join(directory, "mirror") };
   const source = join(env.NODEJS_ORG_MIRROR, `latest-v${major}.x`);
   const sums = Object.entries({ x64: amd64, arm64 }).map(([arch, machine]) => {
     const name = `node-v0.0.${process.pid}-linux-${arch}`;

@@ -8,7 +8,7 @@ export type Violation = string;
 
 const manager = ["base", "gen", "model", "store"];
 
-/** Area → areas it may import besides itself. `manager/*` stands for every folder of manager. */
+/** Area → areas it may import besides itself. `manager/*` stands for every directory of manager. */
 export const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
   gen: [],
@@ -188,14 +188,14 @@ const rules: readonly ((file: SourceFile) => Violation[])[] = [
   readsReplacementsInOnePlace,
 ];
 
-/** `store/log.ts` → `store`; a folder of manager is an area of its own. */
+/** `store/log.ts` → `store`; a directory of manager is an area of its own. */
 export function areaOf(path: string): string {
   const [first = "", second = "", third] = path.split("/");
   if (first === "migration") return migrationParts[second] ?? first;
   return first === "manager" && third !== undefined ? `${first}/${second}` : first;
 }
 
-/** Folders that may touch the outside world. */
+/** Directories that may touch the outside world. */
 export function isEdge(path: string): boolean {
   return /(^|\/)host\//.test(path) || /^(engine\/docker|rpc|daemon|cli|migration\/cli)\//.test(path);
 }

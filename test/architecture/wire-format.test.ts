@@ -18,7 +18,7 @@ describe(...needs(["git"], "proto/"), () => {
     ["sites", "ProxyRoute", "path"],
     ["specs", "ServiceSpec", "is_pinned"],
   ])("may not give a new number in %s.proto to %s.%s", (file, message, field) => {
-    const copy = temporaryFolder();
+    const copy = temporaryDirectory();
     for (const name of ["proto", "buf.yaml"]) cpSync(name, join(copy, name), { recursive: true });
     const path = join(copy, `proto/skep/v1/${file}.proto`);
     const number = new RegExp(`(?<=^message ${message} \\{.*? ${field} = )\\d+`, "ms");
@@ -41,7 +41,7 @@ function lastReleases(): readonly string[] {
 
 function breaks(checkout: string): readonly string[] {
   return lastReleases().flatMap((release) => {
-    const baseline = temporaryFolder();
+    const baseline = temporaryDirectory();
     const archive = execFileSync("git", ["archive", "--format=tar", release, "proto", "buf.yaml"]);
     execFileSync("tar", ["-x", "-C", baseline], { input: archive });
     const { status, stdout, stderr } = spawnSync(
@@ -56,8 +56,8 @@ function breaks(checkout: string): readonly string[] {
   });
 }
 
-function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "skep-proto-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "skep-proto-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
 }

@@ -5,18 +5,18 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { credentialHelpers } from "../../src/base/host/index.js";
 import { VirtualClock } from "../../src/sim/index.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-helper-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-helper-"));
 const clock = new VirtualClock();
 
-// The user's own PATH may have a folder that the user cannot enter. A missing program then gives EACCES.
-beforeAll(() => void vi.stubEnv("PATH", `${folder}:/usr/bin:/bin`));
+// The user's own PATH may have a directory that the user cannot enter. A missing program then gives EACCES.
+beforeAll(() => void vi.stubEnv("PATH", `${directory}:/usr/bin:/bin`));
 afterAll(() => {
   vi.unstubAllEnvs();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 function ask(script: string, helper = "test") {
-  writeFileSync(join(folder, "docker-credential-test"), `#!/bin/sh\n${script}\n`, { mode: 0o700 });
+  writeFileSync(join(directory, "docker-credential-test"), `#!/bin/sh\n${script}\n`, { mode: 0o700 });
   return credentialHelpers(clock)(helper, "r.example").catch(String);
 }
 

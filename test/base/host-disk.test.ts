@@ -21,7 +21,7 @@ diskContract(() => openDisk(aRoot()));
 test("only the owner can access files and folders", async () => {
   const root = path.join(aRoot(), "deep/down");
   const disk = openDisk(root);
-  await disk.makeFolder("x");
+  await disk.makeDirectory("x");
   await disk.open("x/a", { create: true });
   const mode = (name: string): number => fs.statSync(path.join(root, name)).mode & 0o777;
   expect([mode(""), mode("x"), mode("x/a")]).toEqual([0o700, 0o700, 0o600]);

@@ -11,15 +11,15 @@ const { packArchive, loadArchive } = createRequire(import.meta.url)("../../bin/a
   loadArchive: (path: string) => { text(): string };
 };
 
-let folder: string;
+let directory: string;
 let path: string;
 
 beforeEach(() => {
-  folder = fs.mkdtempSync(join(tmpdir(), "skep-archive-"));
-  path = join(folder, "daemon.js");
+  directory = fs.mkdtempSync(join(tmpdir(), "skep-archive-"));
+  path = join(directory, "daemon.js");
   fs.writeFileSync(path, release("old →"));
 });
-afterEach(() => fs.rmSync(folder, { recursive: true }));
+afterEach(() => fs.rmSync(directory, { recursive: true }));
 
 /** An archive whose text comes from a chunk that loads on demand. */
 function release(text: string): string {
@@ -31,7 +31,7 @@ function release(text: string): string {
 
 test("loading writes nothing into the installation", () => {
   expect(loadArchive(path).text()).toBe("old →");
-  expect(fs.readdirSync(folder)).toEqual(["daemon.js"]);
+  expect(fs.readdirSync(directory)).toEqual(["daemon.js"]);
 });
 
 test("a process keeps loading its own release after an upgrade replaced the file", () => {

@@ -9,12 +9,15 @@ import { users } from "../worker/sites/support.js";
 import { commandLineOf } from "./support/cluster.js";
 
 const read = (path: string): string => readFileSync(path, "utf8");
-const filesIn = (folder: string, ending: string): readonly string[] =>
-  readdirSync(folder)
+const filesIn = (directory: string, ending: string): readonly string[] =>
+  readdirSync(directory)
     .filter((name) => name.endsWith(ending))
-    .map((name) => `${folder}/${name}`);
+    .map((name) => `${directory}/${name}`);
 
-const pages = ["README.md", ...["learn", "guides", "reference"].flatMap((folder) => filesIn(`docs/${folder}`, ".md"))];
+const pages = [
+  "README.md",
+  ...["learn", "guides", "reference"].flatMap((directory) => filesIn(`docs/${directory}`, ".md")),
+];
 const stackFiles = filesIn("docs/guides/stacks", ".yaml");
 const blocks = pages.flatMap((page) => blocksOf(read(page), "yaml").map((text) => ({ page, text })));
 const wholeBlocks = blocks.filter(({ text }) => /^services:/m.test(text));

@@ -7,26 +7,26 @@ import { delimiter, join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
 const daemon = ["daemon", "--data-dir", "a b"];
-let folder: string;
+let directory: string;
 
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), "skep-heap-"));
+  directory = mkdtempSync(join(tmpdir(), "skep-heap-"));
   // This stands in for node and prints its arguments.
-  writeFileSync(join(folder, "node"), '#!/bin/sh\nprintf "%s\\n" "$@"\n');
-  chmodSync(join(folder, "node"), 0o755);
+  writeFileSync(join(directory, "node"), '#!/bin/sh\nprintf "%s\\n" "$@"\n');
+  chmodSync(join(directory, "node"), 0o755);
   // A link, as npm installs it.
-  symlinkSync(resolve("bin/skep"), join(folder, "skep"));
+  symlinkSync(resolve("bin/skep"), join(directory, "skep"));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function started(
   memory: string,
   args = daemon,
   { link = "skep", NODE_OPTIONS = "" } = {},
 ): Promise<{ readonly args: readonly string[]; readonly said: string }> {
-  const env = { PATH: `${folder}${delimiter}${process.env["PATH"]}`, SKEP_MEMORY_MIB: memory, NODE_OPTIONS };
+  const env = { PATH: `${directory}${delimiter}${process.env["PATH"]}`, SKEP_MEMORY_MIB: memory, NODE_OPTIONS };
   return new Promise((done) => {
-    execFile(join(folder, link), args, { env }, (_error, stdout, stderr) =>
+    execFile(join(directory, link), args, { env }, (_error, stdout, stderr) =>
       done({ args: stdout.trimEnd().split("\n"), said: stderr }),
     );
   });

@@ -84,11 +84,11 @@ describe("an ssh address", () => {
 describe("choosing a package", () => {
   const names = ["skep-1.0.0-linux-amd64.tar.gz", "skep-1.0.0-linux-arm64.tar.gz", "skep_1.0.0_amd64.deb"];
   const sum = (name: string) => createHash("sha256").update(name).digest("hex");
-  const folder = (listed = names, end = "\n") => ({
+  const directory = (listed = names, end = "\n") => ({
     ...Object.fromEntries(listed.map((name) => [`r/${name}`, name])),
     "r/SHA256SUMS": listed.map((name) => `${sum(name)}  ${name}${end}`).join(""),
   });
-  const choose = (path: string | undefined, arch: string, kind?: string, files: Record<string, string> = folder()) =>
+  const choose = (path: string | undefined, arch: string, kind?: string, files: Record<string, string> = directory()) =>
     new Releases(path, fakeIo({ transport: noDaemon, files })).packageFor("h", {
       arch,
       release: kind && { kind },
@@ -101,17 +101,17 @@ describe("choosing a package", () => {
     [`r/${names[2]}`, "amd64", undefined, names[2]],
   ])("%s gives a host with %s and %s the file %s", async (path, arch, kind, name) => {
     expect((await choose(path, arch, kind)).name).toBe(name);
-    expect((await choose(path, arch, kind, folder(names, "\r\n"))).name).toBe(name);
+    expect((await choose(path, arch, kind, directory(names, "\r\n"))).name).toBe(name);
   });
 
   it.each([
-    [`r/${names[0]}`, "arm64", undefined, folder(), "h needs skep-VERSION-linux-arm64.tar.gz, which is not in r/"],
-    ["r", "arm64", "deb", folder(), "h needs skep_VERSION_arm64.deb"],
-    [undefined, "amd64", undefined, folder(), "specify the package or its directory with --release"],
+    [`r/${names[0]}`, "arm64", undefined, directory(), "h needs skep-VERSION-linux-arm64.tar.gz, which is not in r/"],
+    ["r", "arm64", "deb", directory(), "h needs skep_VERSION_arm64.deb"],
+    [undefined, "amd64", undefined, directory(), "specify the package or its directory with --release"],
     ["r", "amd64", undefined, {}, "--release needs the release's checksums: open r/SHA256SUMS"],
-    ["r/other.deb", "amd64", undefined, folder(), "has no checksum for a package named other.deb"],
-    ["r", "amd64", undefined, { ...folder(), [`r/${names[0]}`]: "cut" }, "does not match its checksum"],
-    ["r", "amd64", undefined, folder([...names, "skep-1.1.0-linux-amd64.tar.gz"]), "several packages for amd64"],
+    ["r/other.deb", "amd64", undefined, directory(), "has no checksum for a package named other.deb"],
+    ["r", "amd64", undefined, { ...directory(), [`r/${names[0]}`]: "cut" }, "does not match its checksum"],
+    ["r", "amd64", undefined, directory([...names, "skep-1.1.0-linux-amd64.tar.gz"]), "several packages for amd64"],
   ])("refuses %s for %s and %s", async (path, arch, kind, files, message) => {
     await expect(choose(path, arch, kind, files)).rejects.toThrow(message);
   });

@@ -11,13 +11,15 @@ import { commandLineOf } from "./support/cluster.js";
 import { answer } from "./support/io.js";
 import { withProblems } from "./support/problems.js";
 
-const folder = "examples/postgres";
+const directory = "examples/postgres";
 
 test("the example and the guide's application deploy without a warning or a problem, and one member is saved", async () => {
   const cluster = await SimCluster.start({ hosts: 3, isSilent: true });
   const registry = () => answer(200, { Descriptor: { digest: `sha256:${"1".repeat(64)}` } });
   const skep = commandLineOf(cluster, { registry });
-  const own = Object.fromEntries(readdirSync(folder).map((name) => [name, readFileSync(`${folder}/${name}`, "utf8")]));
+  const own = Object.fromEntries(
+    readdirSync(directory).map((name) => [name, readFileSync(`${directory}/${name}`, "utf8")]),
+  );
   const shop = blocksOf(readFileSync("docs/guides/postgres.md", "utf8"), "yaml")[0] ?? "";
   // This cluster builds nothing.
   const compose = own["compose.yaml"]?.replace("build: .", "image: database") ?? "";
@@ -41,12 +43,12 @@ test.each([
   const secrets = mkdtempSync(join(tmpdir(), "skep-secrets-"));
   onTestFinished(() => rmSync(secrets, { recursive: true }));
   for (const name of ["admin", "app"]) writeFileSync(join(secrets, `${name}_password`), saved);
-  const script = readFileSync(`${folder}/cluster`, "utf8").replace("/run/secrets", secrets);
+  const script = readFileSync(`${directory}/cluster`, "utf8").replace("/run/secrets", secrets);
   const withPsql = `psql() { printf %s "$PGPASSWORD"; }\n${script}`;
   const { status, stdout, stderr } = spawnSync("bash", ["-c", withPsql, "cluster", "psql"], { encoding: "utf8" });
   expect(status === 0 ? stdout : stderr.slice(0, expected.length)).toBe(expected);
 });
 
 test.each(["cluster", "start-etcd"])("bash reads the script %s", (name) => {
-  expect(() => execFileSync("bash", ["-n", `${folder}/${name}`])).not.toThrow();
+  expect(() => execFileSync("bash", ["-n", `${directory}/${name}`])).not.toThrow();
 });

@@ -6,15 +6,15 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { openFile } from "../../src/cli/host/files.js";
 import { httpTransport } from "../../src/cli/host/transport.js";
 
-let folder: string;
+let directory: string;
 let server: http.Server;
 let seen: { method?: string | undefined; url?: string | undefined; body: string; length?: string | undefined }[];
 
 beforeEach(async () => {
-  folder = mkdtempSync(path.join(tmpdir(), "skep-cli-"));
+  directory = mkdtempSync(path.join(tmpdir(), "skep-cli-"));
   seen = [];
   server = http.createServer((request, response) => void respond(request, response));
-  await new Promise<void>((resolve) => server.listen(path.join(folder, "s.sock"), resolve));
+  await new Promise<void>((resolve) => server.listen(path.join(directory, "s.sock"), resolve));
 });
 
 async function respond(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
@@ -31,13 +31,13 @@ async function respond(request: http.IncomingMessage, response: http.ServerRespo
 afterEach(() => {
   server.close();
   server.closeAllConnections();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 describe("HTTP over a unix socket", () => {
   it("sends bodies with their length in bytes, and streams the answer", async () => {
     const send = httpTransport();
-    const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
+    const address = { kind: "unix", path: path.join(directory, "s.sock") } as const;
     const response = await send(address, { method: "POST", path: "/x?a=b", headers: {}, body: '{"ü":1}' });
     let text = "";
     for await (const chunk of response.body) text += Buffer.from(chunk).toString();
@@ -50,7 +50,7 @@ describe("HTTP over a unix socket", () => {
   });
 
   it("rejects with the system's error code when nothing listens", async () => {
-    const missing = { kind: "unix", path: path.join(folder, "none.sock") } as const;
+    const missing = { kind: "unix", path: path.join(directory, "none.sock") } as const;
     await expect(httpTransport()(missing, { method: "GET", path: "/", headers: {} })).rejects.toMatchObject({
       code: "ENOENT",
     });
@@ -59,14 +59,14 @@ describe("HTTP over a unix socket", () => {
   it("stops when the signal aborts", async () => {
     const stop = new AbortController();
     stop.abort(new Error("enough"));
-    const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
+    const address = { kind: "unix", path: path.join(directory, "s.sock") } as const;
     await expect(
       httpTransport()(address, { method: "GET", path: "/", headers: {}, signal: stop.signal }),
     ).rejects.toThrow();
   });
 
   it("times out a silent daemon, unless the request allows silence", async () => {
-    const address = { kind: "unix", path: path.join(folder, "s.sock") } as const;
+    const address = { kind: "unix", path: path.join(directory, "s.sock") } as const;
     const call = { method: "GET", headers: {} };
     const send = httpTransport();
     await expect(send(address, { ...call, path: "/silent", silenceMaxMs: 100 })).rejects.toThrow(
@@ -86,5 +86,5 @@ describe("HTTP over a unix socket", () => {
 });
 
 it("a folder is refused before anything is sent", async () => {
-  await expect(openFile(folder)).rejects.toMatchObject({ code: "EISDIR" });
+  await expect(openFile(directory)).rejects.toMatchObject({ code: "EISDIR" });
 });

@@ -12,13 +12,13 @@ const { packArchive } = createRequire(import.meta.url)("../../bin/archive.js") a
 };
 
 function run(main: string, env = {}) {
-  const folder = mkdtempSync(join(tmpdir(), "skep-uncaught-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  cpSync("bin", join(folder, "bin"), { recursive: true });
-  mkdirSync(join(folder, "dist"));
+  const directory = mkdtempSync(join(tmpdir(), "skep-uncaught-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  cpSync("bin", join(directory, "bin"), { recursive: true });
+  mkdirSync(join(directory, "dist"));
   const chunk = `exports.main = async () => { ${main} };`;
-  writeFileSync(join(folder, "dist/cli.js"), packArchive([["./index.js", chunk]]));
-  const { status, stderr } = spawnSync(process.execPath, [join(folder, "bin/skep.js")], { encoding: "utf8", env });
+  writeFileSync(join(directory, "dist/cli.js"), packArchive([["./index.js", chunk]]));
+  const { status, stderr } = spawnSync(process.execPath, [join(directory, "bin/skep.js")], { encoding: "utf8", env });
   return { status, stderr };
 }
 

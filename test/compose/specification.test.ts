@@ -83,15 +83,15 @@ describe.skipIf(!hasPublicStacks)(`the specification's cases ${whereAbsent}`, ()
   });
 
   test.each(publicNames("spec/conformance"))("conformance: %s", async (name) => {
-    const loaded = await load({}, { workingFolder: `${publicStacks}/spec/conformance/${name}` });
+    const loaded = await load({}, { workingDirectory: `${publicStacks}/spec/conformance/${name}` });
     expect((await loaded.stack()).services).toHaveLength(Object.keys(loaded.model.services).length);
   });
 
-  const workingFolder = `${publicStacks}/spec/docker-cli`;
+  const workingDirectory = `${publicStacks}/spec/docker-cli`;
 
   test("named resources get the names that the stock CLI gives them", async () => {
     const options = {
-      workingFolder,
+      workingDirectory,
       paths: ["stack-with-named-resources.yml", "over"],
       name: "test-stack-deploy-with-names",
     };
@@ -108,7 +108,7 @@ describe.skipIf(!hasPublicStacks)(`the specification's cases ${whereAbsent}`, ()
         (name) => [name, publicText(`spec/docker-cli/${name}`)] as const,
       );
       const env = { HOME: "/bar", QUX: "qux_from_environment" };
-      const { model } = await load(Object.fromEntries(copied), { workingFolder: "/foo", paths: [path], env });
+      const { model } = await load(Object.fromEntries(copied), { workingDirectory: "/foo", paths: [path], env });
       // The stock CLI loses the first two keys, and prints the others in other units.
       return compact([model.services, model.networks], ["host_ip", "create_host_path", "memory", "monitor", "window"]);
     };

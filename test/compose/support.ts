@@ -17,8 +17,8 @@ export const hasPublicStacks = existsSync(publicStacks);
 export const whereAbsent = "(skipped where ../shared/stacks is absent)";
 
 export const publicText = (path: string): string => readFileSync(`${publicStacks}/${path}`, "utf8");
-export const publicNames = (folder: string): string[] =>
-  hasPublicStacks ? readdirSync(`${publicStacks}/${folder}`) : [];
+export const publicNames = (directory: string): string[] =>
+  hasPublicStacks ? readdirSync(`${publicStacks}/${directory}`) : [];
 export const realNames = publicNames("real").flatMap((name) => /^([^.]+)\.yml$/.exec(name)?.[1] ?? []);
 
 export function varsOf(name: string): Record<string, string> {
@@ -28,15 +28,15 @@ export function varsOf(name: string): Record<string, string> {
   return Object.fromEntries(lines.map((line) => line.split(/=(.*)/, 2) as [string, string]));
 }
 
-/** A text is the file /app/compose.yaml. The names in a set are relative to the working folder. */
+/** A text is the file /app/compose.yaml. The names in a set are relative to the working directory. */
 export async function load(given: string | FileSet, options: Partial<LoadOptions> = {}) {
-  const { workingFolder = "/app" } = options;
+  const { workingDirectory = "/app" } = options;
   const named = Object.entries(typeof given === "string" ? { "compose.yaml": given } : given);
-  const files = new Map(named.map(([name, content]) => [resolve(workingFolder, name), Buffer.from(content)]));
+  const files = new Map(named.map(([name, content]) => [resolve(workingDirectory, name), Buffer.from(content)]));
   const read = async (path: string) =>
     files.get(path) ?? (path.startsWith(publicStacks) && existsSync(path) ? readFileSync(path) : undefined);
   const warnings = new Warnings();
-  const project = await loadProject({ paths: [], env: {}, workingFolder, ...options }, { read, warnings });
+  const project = await loadProject({ paths: [], env: {}, workingDirectory, ...options }, { read, warnings });
   return {
     warnings,
     yaml: () => printProject(project, "yaml"),
@@ -49,7 +49,7 @@ type Section = Record<string, Record<string, unknown>>;
 export type Model = { services: Section } & Partial<Record<"networks" | "volumes" | "secrets" | "configs", Section>>;
 
 export function loadReal(name: string, files: FileSet = {}, path = `${name}.yml`) {
-  return load(files, { paths: [path], workingFolder: `${publicStacks}/real`, env: varsOf(name) });
+  return load(files, { paths: [path], workingDirectory: `${publicStacks}/real`, env: varsOf(name) });
 }
 
 /** Leaves out empty values, which mean the same as absent values, and the keys in `without`. */

@@ -14,7 +14,7 @@ async function warningsOf(stock: string, file: string, others: Record<string, st
     if (path === "-") files.delete(path);
     return text === undefined ? undefined : Buffer.from(text);
   };
-  const options = { paths, workingFolder: "/app", env: { SHELL: "sh" } };
+  const options = { paths, workingDirectory: "/app", env: { SHELL: "sh" } };
   const project = await loadProject(options, { read, warnings: new Warnings() });
   return (await analyzeTakeover(project, await convertStack(project, "demo"), present)).warnings;
 }
@@ -93,7 +93,7 @@ test.each([
 ])("for %s, ranges are written out %i more times", async (keys, count) => {
   const present = (await (await load(web("ports: ['1-500:1-500', '501-1000:80']"))).stack()).services;
   const read = async (path: string) => (path === "-" ? Buffer.from(web(keys)) : undefined);
-  const options = { paths: ["-"], workingFolder: "/app", env: {} };
+  const options = { paths: ["-"], workingDirectory: "/app", env: {} };
   const project = await loadProject(options, { read, warnings: new Warnings() });
   const sizes: number[] = [];
   const reload: typeof project.reload = async (rereading) => {

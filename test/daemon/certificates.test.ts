@@ -17,10 +17,10 @@ import { opensslCertificate, serverCertificate } from "../support/roots.js";
 
 describe(...needs(["openssl"], "the ACME client"), () => {
   if (!has("openssl")) return;
-  const folder = mkdtempSync(join(tmpdir(), "skep-acme-"));
-  afterAll(() => rmSync(folder, { recursive: true }));
-  const root = opensslCertificate(folder, "root");
-  const server = serverCertificate(folder, root, "127.0.0.1");
+  const directory = mkdtempSync(join(tmpdir(), "skep-acme-"));
+  afterAll(() => rmSync(directory, { recursive: true }));
+  const root = opensslCertificate(directory, "root");
+  const server = serverCertificate(directory, root, "127.0.0.1");
   const acme = hostAcme(process.env);
   const { signal } = new AbortController();
 
@@ -121,7 +121,7 @@ describe(...needs(["openssl"], "the ACME client"), () => {
     const dns = await freeAddress();
     const management = await freeAddress();
     const pebble = { listenAddress, certificate: server.certificateFile, privateKey: server.keyFile, httpPort };
-    const config = join(folder, "pebble.json");
+    const config = join(directory, "pebble.json");
     writeFileSync(config, JSON.stringify({ pebble }));
     const run = (program: string, args: readonly string[]) => {
       const child = spawn(program, args, { stdio: "ignore", env: { PEBBLE_VA_NOSLEEP: "1" } });

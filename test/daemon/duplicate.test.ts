@@ -11,13 +11,13 @@ test("a clone of the only manager leads only when the original is gone and a use
   const first = await nodes.start();
   const nodeId = await first.init();
   await first.stop();
-  const folder = `${first.folder}-clone`;
-  cpSync(first.folder, folder, { recursive: true });
-  const original = await nodes.start(first.folder);
+  const directory = `${first.directory}-clone`;
+  cpSync(first.directory, directory, { recursive: true });
+  const original = await nodes.start(first.directory);
   await original.node.resume();
   const refused = { local: "error", error: expect.stringContaining(`duplicate of node ${nodeId}`) };
 
-  const clone = await nodes.start(folder, (state) => ({
+  const clone = await nodes.start(directory, (state) => ({
     ...state,
     membership: () => state.membership().then((known) => known && { ...known, bootId: "an earlier boot" }),
   }));
@@ -29,7 +29,7 @@ test("a clone of the only manager leads only when the original is gone and a use
   await clone.stop();
   await original.stop();
 
-  const restarted = await nodes.start(folder);
+  const restarted = await nodes.start(directory);
   await restarted.node.resume();
   expect(restarted.node.state()).toMatchObject(refused);
   await restarted.init({ forceNewCluster: true });

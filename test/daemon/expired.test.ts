@@ -54,7 +54,7 @@ async function offFor100Days(all: readonly TestNode[]): Promise<void> {
 }
 
 async function startAgain(node: TestNode): Promise<TestNode> {
-  const again = await nodes.start(node.folder);
+  const again = await nodes.start(node.directory);
   await again.node.resume();
   return again;
 }

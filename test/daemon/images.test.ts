@@ -50,9 +50,9 @@ const follower = (): TestNode => managers.findLast((each) => each !== leader()) 
 const memberOf = ({ node }: TestNode) => node.member as Member;
 const idOf = (node: TestNode): string => memberOf(node).membership.nodeId;
 const view = () => leader().node.control()?.view as View;
-const filesOf = ({ folder }: TestNode): string[] =>
-  existsSync(join(folder, "images"))
-    ? readdirSync(join(folder, "images")).map((name) => join(folder, "images", name))
+const filesOf = ({ directory }: TestNode): string[] =>
+  existsSync(join(directory, "images"))
+    ? readdirSync(join(directory, "images")).map((name) => join(directory, "images", name))
     : [];
 const fileOf = (node: TestNode, bytes: Buffer) =>
   filesOf(node).find((path) => path.includes(digestOf(bytes).slice(7))) ?? "";
@@ -61,7 +61,7 @@ function cli() {
   const said: string[] = [];
   const stderr = { isTerminal: false, columns: 80, write: (text: string) => void said.push(text) };
   const io = { ...realIo(() => Promise.reject(), { mayPrompt: false, signal }), stderr };
-  const path = join(follower().folder, "api.sock");
+  const path = join(follower().directory, "api.sock");
   return { said, io, client: new Client({ address: { kind: "unix", path }, host: path }, io) };
 }
 

@@ -1,4 +1,4 @@
-// Leaving waits for every write to the data folder, and leaves nothing in it.
+// Leaving waits for every write to the data directory, and leaves nothing in it.
 
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -36,8 +36,8 @@ function slow(disk: Disk): Disk {
 }
 
 /** The files that are left, except the daemon's own state and its holder file. */
-const left = ({ folder }: TestNode) =>
-  readdirSync(folder).filter((name) => !["node", "daemon.holder", "api.sock"].includes(name));
+const left = ({ directory }: TestNode) =>
+  readdirSync(directory).filter((name) => !["node", "daemon.holder", "api.sock"].includes(name));
 
 async function lock({ node }: TestNode): Promise<void> {
   const control = node.control();

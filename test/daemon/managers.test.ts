@@ -69,7 +69,7 @@ describe("a crash while joining", () => {
     const dies = await nodes.start(undefined, dyingAt(nth));
     await expect(dies.join(first, "manager")).rejects.toThrow("the process died");
     await dies.stop();
-    const again = await nodes.start(dies.folder);
+    const again = await nodes.start(dies.directory);
     await again.node.resume();
     await expect.poll(() => managerOf(again)).toBe("ready");
     await expect.poll(() => reachable()).toBe(2);
@@ -79,7 +79,7 @@ describe("a crash while joining", () => {
     const dies = await nodes.start(undefined, dyingAt(1));
     await expect(dies.join(first, "manager")).rejects.toThrow("the process died");
     await dies.stop();
-    const again = await nodes.start(dies.folder);
+    const again = await nodes.start(dies.directory);
     await again.node.resume();
     expect(again.node.state()).toEqual({ local: "inactive" });
   });
@@ -97,7 +97,7 @@ test("after the loss of two of three managers, a forced new cluster keeps all da
   expect(await third.init({ forceNewCluster: true })).toBe(nodeId);
   expect(third.node.control()?.view.cluster?.id).toBe(id);
   expect(reachable()).toBe(1);
-  const again = await nodes.start(second.folder);
+  const again = await nodes.start(second.directory);
   await again.node.resume();
   await expect.poll(() => reachable()).toBe(2);
 });
@@ -110,16 +110,16 @@ test("a manager that crashed while it forced a new cluster finishes that at its 
   await expect.poll(() => reachable()).toBe(3);
   await Promise.all([first.stop(), second.stop(), third.stop()]);
   // As after a crash, the request is written down, but nothing else has happened.
-  const state = await openState(third.folder, process.pid);
+  const state = await openState(third.directory, process.pid);
   const membership = await state.membership();
   if (membership) await state.setMembership({ ...membership, isForcing: true });
   await state.close();
-  const again = await nodes.start(third.folder);
+  const again = await nodes.start(third.directory);
   await again.node.resume();
   await expect.poll(() => again.node.control() !== undefined).toBe(true);
   expect(reachable()).toBe(1);
   await again.stop();
-  const after = await openState(third.folder, process.pid);
+  const after = await openState(third.directory, process.pid);
   expect(await after.membership()).not.toHaveProperty("isForcing");
   await after.close();
 });

@@ -49,7 +49,7 @@ test("no manager calls the old id after a restart, so no message is refused", as
   for (const node of [third, second]) {
     await node.stop();
     await expect.poll(reachable).toBe(2);
-    await (await nodes.start(node.folder)).node.resume();
+    await (await nodes.start(node.directory)).node.resume();
     await expect.poll(reachable).toBe(3);
   }
   expect(refused()).toEqual([]);

@@ -1,4 +1,4 @@
-// A whole node in this process, with its own folder and port: init, backup, restore, unlock, and their failures.
+// A whole node in this process, with its own directory and port: init, backup, restore, unlock, and their failures.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";
@@ -22,7 +22,7 @@ const version = "0.1.0";
 /** A daemon without its sockets. */
 interface Daemon {
   readonly node: LocalNode;
-  readonly folder: string;
+  readonly directory: string;
   readonly state: State;
 }
 
@@ -35,26 +35,26 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  // Two daemons may have used one folder, so no folder goes before all have stopped.
+  // Two daemons may have used one directory, so no directory goes before all have stopped.
   for (const { node, state } of daemons) {
     await node.stop();
     await state.close();
   }
-  for (const { folder } of daemons) rmSync(folder, { recursive: true, force: true });
+  for (const { directory } of daemons) rmSync(directory, { recursive: true, force: true });
 });
 
-async function start(folder = mkdtempSync(join(tmpdir(), "skep-restore-"))): Promise<Daemon> {
-  const state = await openState(folder, process.pid);
+async function start(directory = mkdtempSync(join(tmpdir(), "skep-restore-"))): Promise<Daemon> {
+  const state = await openState(directory, process.pid);
   const clock = systemClock;
   const random = systemRandom;
   const log = silentLog;
   const engine = openEngine(parseEngineAddress("embedded:"), { clock, random });
-  const modules = { state, disk: openDisk(folder), engine, pki, clock, random, log, metrics: silentMetrics };
+  const modules = { state, disk: openDisk(directory), engine, pki, clock, random, log, metrics: silentMetrics };
   const starter = new MemberStarter(
     { name: "h1", version, bootId: "boot", onFatal: (error) => expect.unreachable(error.message) },
     { interfaces: () => [], ...modules, answer: () => Promise.reject(new Error("no")) },
   );
-  const daemon = { node: new LocalNode({ state, starter, version, clock, log }), folder, state };
+  const daemon = { node: new LocalNode({ state, starter, version, clock, log }), directory, state };
   daemons.push(daemon);
   return daemon;
 }
@@ -115,8 +115,8 @@ describe("a lost swarm", () => {
     const restored = await start();
     await restore(restored, backup, key);
     expect(restored.node.control()?.cluster.unlockKey()).toBe(key);
-    expect(readFileSync(join(restored.folder, "raft.key"), "utf8")).toMatch(/^\{"format":1,"sealed":/);
-    const pem = readFileSync(join(restored.folder, "certificates/swarm-node.key"), "utf8");
+    expect(readFileSync(join(restored.directory, "raft.key"), "utf8")).toMatch(/^\{"format":1,"sealed":/);
+    const pem = readFileSync(join(restored.directory, "certificates/swarm-node.key"), "utf8");
     expect(pem).toMatch(/^-----BEGIN ENCRYPTED PRIVATE KEY-----/);
   });
 });
@@ -127,7 +127,7 @@ test("a locked node resumes its role after a restart as soon as it has the key",
   const nodeId = await restore(first, backup, key);
   await first.node.stop();
   await first.state.close();
-  const { node } = await start(first.folder);
+  const { node } = await start(first.directory);
   await node.resume();
   expect(node.state().local).toBe("locked");
   await expect(node.unlock(`SWMKEY-1-${"A".repeat(43)}`)).rejects.toThrow(/invalid key provided/);
@@ -145,7 +145,7 @@ test("a stranded worker stays a worker after failed restores, and then becomes t
   squatter.on("connection", (socket) => socket.destroy());
   await expect(restore(worker, backup, key)).rejects.toThrow(/address already in use/);
   await expect.poll(() => worker.node.state()).toMatchObject({ local: "active", nodeId, manager: "no" });
-  expect(readdirSync(worker.folder)).not.toContain("raft");
+  expect(readdirSync(worker.directory)).not.toContain("raft");
   await new Promise((resolve) => squatter.close(resolve));
 
   expect(await restore(worker, backup, key)).toBe(nodeId);
@@ -158,20 +158,20 @@ describe("a restore that fails", () => {
   test.each(["cut", "without its key"])("because the backup is %s touches nothing", async (how) => {
     const { backup, key } = await lostSwarm(true);
     const daemon = await start();
-    const before = readdirSync(daemon.folder);
+    const before = readdirSync(daemon.directory);
     const attempt = how === "cut" ? restore(daemon, backup.subarray(0, -5), key) : restore(daemon, backup);
     await expect(attempt).rejects.toThrow(how === "cut" ? /is incomplete/ : /its unlock key/);
-    expect(readdirSync(daemon.folder)).toEqual(before);
+    expect(readdirSync(daemon.directory)).toEqual(before);
     expect(daemon.node.state()).toEqual({ local: "inactive" });
   });
 
   test("because the port is taken leaves nothing, and the next one works", async () => {
     const { backup } = await lostSwarm(false);
     const daemon = await start();
-    const before = readdirSync(daemon.folder);
+    const before = readdirSync(daemon.directory);
     const squatter = await listening(Number(addr.split(":")[1]));
     await expect(restore(daemon, backup)).rejects.toThrow(/address already in use/);
-    expect(readdirSync(daemon.folder)).toEqual(before);
+    expect(readdirSync(daemon.directory)).toEqual(before);
     expect(daemon.node.state()).toEqual({ local: "inactive" });
     await new Promise((resolve) => squatter.close(resolve));
     await restore(daemon, backup);

@@ -12,8 +12,8 @@ beforeEach(() => {
 });
 afterEach(() => nodes.close());
 
-const kept = ({ folder }: TestNode): number =>
-  readdirSync(join(folder, "raft")).filter((name) => /^snapshot-\d+$/.test(name)).length;
+const kept = ({ directory }: TestNode): number =>
+  readdirSync(join(directory, "raft")).filter((name) => /^snapshot-\d+$/.test(name)).length;
 const snapshotIndex = ({ node }: TestNode): number => node.member?.manager?.raftStatus.snapshotIndex ?? 0;
 
 let updates = 0;

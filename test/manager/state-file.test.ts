@@ -280,7 +280,7 @@ describe("the restored swarm", () => {
   test("starts as a raft cluster of one member", async () => {
     const disk = new SimDisk();
     const chunks = await restoredSnapshot(await read(await backup()), first);
-    await seedMember({ id: first.raftId, folder: "raft" }, { disk, sealer: noopSealer, log: silentLog }, chunks);
+    await seedMember({ id: first.raftId, directory: "raft" }, { disk, sealer: noopSealer, log: silentLog }, chunks);
     for (const life of [1, 2]) {
       const store = new Store(
         {},
@@ -288,7 +288,7 @@ describe("the restored swarm", () => {
       );
       const virtualClock = new VirtualClock();
       const member = new RaftMember(
-        { id: first.raftId, folder: "raft", bootstrap: false },
+        { id: first.raftId, directory: "raft", bootstrap: false },
         {
           disk,
           sealer: noopSealer,

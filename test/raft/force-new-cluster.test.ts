@@ -123,7 +123,7 @@ test("the old members continue separately, and no message passes between the two
 async function aFollowersDisk(): Promise<SimDisk> {
   const disk = new SimDisk();
   const modules = { disk: disk.mount(), sealer: noopSealer, log: silentLog };
-  const log = new RaftLog({ folder: "raft/log", segmentBytes: 400 }, modules);
+  const log = new RaftLog({ directory: "raft/log", segmentBytes: 400 }, modules);
   await log.open({ index: 0, term: 0 });
   const members = [5, 6, 7].map((member, at) => confEntry(1 + at, 1, "ADD_VOTER", member));
   for (const { index, ...added } of members) {

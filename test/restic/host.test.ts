@@ -1,4 +1,4 @@
-// The real restic, on a folder and on servers of this test that misbehave.
+// The real restic, on a directory and on servers of this test that misbehave.
 
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -41,15 +41,15 @@ const facts: SnapshotFacts = {
 };
 const patiently = { timeout: 60_000 };
 
-let folder: string;
+let directory: string;
 let restic: HostRestic;
 let volume: Repository;
 let node: Repository;
 
-const repository = (name: string, url = join(folder, "target"), env = {}): Repository =>
+const repository = (name: string, url = join(directory, "target"), env = {}): Repository =>
   managerRepository({ url, env }, name, recoveryKey);
 const pathOf = (...names: string[]): string => join(volume.url, volume.name, ...names);
-const sh = (script: string): string => execFileSync("sh", ["-ec", script], { cwd: folder, encoding: "utf8" });
+const sh = (script: string): string => execFileSync("sh", ["-ec", script], { cwd: directory, encoding: "utf8" });
 
 async function* bytesOf(content: Uint8Array, end: () => unknown = () => {}): AsyncIterable<Uint8Array> {
   yield content;
@@ -65,25 +65,25 @@ async function serve(listener: RequestListener): Promise<string> {
 
 describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   beforeAll(async () => {
-    folder = mkdtempSync("/dev/shm/skep-test-");
-    mkdirSync(join(folder, "target"));
-    restic = new HostRestic({ folders: [dirname(programPath("restic"))], retryMs: 1_000, lockMs: 0 });
+    directory = mkdtempSync("/dev/shm/skep-test-");
+    mkdirSync(join(directory, "target"));
+    restic = new HostRestic({ directories: [dirname(programPath("restic"))], retryMs: 1_000, lockMs: 0 });
     volume = repository("volume-a");
     await restic.create(repository("state"), signal);
     node = nodeRepository(restic, volume, (await restic.create(volume, signal)).nodeKeyId);
   }, 240_000);
 
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   test("restores a folder with its own mode, links and holes, and keeps the snapshot's facts", async () => {
     sh(
       "mkdir -p a/tree/sub b/tree; cd a/tree; echo x >sub/f; ln sub/f hard; ln -s /nowhere soft; truncate -s 9M holes; chmod 710 .",
     );
-    const { id, bytes } = await restic.saveFolder(node, join(folder, "a/tree"), facts, call);
-    await restic.restoreFolder(node, id, join(folder, "b/tree"), call);
+    const { id, bytes } = await restic.saveDirectory(node, join(directory, "a/tree"), facts, call);
+    await restic.restoreDirectory(node, id, join(directory, "b/tree"), call);
     const list = (top: string): string => sh(`cd ${top}/tree; find . -printf '%p %y %m %U %n %l %T@\\n' | sort`);
     expect(list("b")).toBe(list("a"));
-    expect(statSync(join(folder, "b/tree/holes")).blocks).toBeLessThan(100);
+    expect(statSync(join(directory, "b/tree/holes")).blocks).toBeLessThan(100);
     expect(await restic.snapshots(volume, signal)).toContainEqual({ ...facts, id, bytes });
   });
 
@@ -92,7 +92,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     sh(
       `mkdir -p "c/tree/${top}/.hidden/empty" "c/tree/${top}2" got; cd "c/tree/${top}"; echo x >.hidden/f; ln -s /etc link`,
     );
-    const { id } = await restic.saveFolder(node, join(folder, "c/tree"), facts, call);
+    const { id } = await restic.saveDirectory(node, join(directory, "c/tree"), facts, call);
     const list = async (path: string, recurses = false) => {
       const lines: string[] = [];
       for await (const file of restic.listFiles(volume, id, path, { signal, recurses }))
@@ -105,7 +105,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     );
     expect(await list(`${top}/link/passwd`)).toBe("");
     expect(String(await buffer(restic.readFile(volume, id, `${top}/.hidden/f`, signal)))).toBe("x\n");
-    await extractContent(Readable.from(restic.readFile(volume, id, "", signal)), join(folder, "got"), () => {});
+    await extractContent(Readable.from(restic.readFile(volume, id, "", signal)), join(directory, "got"), () => {});
     const tree = (root: string): string => sh(`cd ${root}; find . -mindepth 1 -printf '%p %y %m %l\\n' | sort`);
     expect(tree("got")).toBe(tree("c/tree"));
   });
@@ -144,7 +144,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
     const content = randomBytes(3_000_000);
     const { id } = await restic.saveStream(node, bytesOf(content), facts, call);
     expect((await buffer(restic.readStream(node, id, signal))).equals(content)).toBe(true);
-    const pack = join(folder, sh("find target/volume-a/data -size +2M").trim());
+    const pack = join(directory, sh("find target/volume-a/data -size +2M").trim());
     const bytes = readFileSync(pack).fill(0, 1_000, 1_100);
     rmSync(pack);
     writeFileSync(pack, bytes);
@@ -174,10 +174,10 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
 
   test("refuses a folder that is not the mounted target", async () => {
     const create = (url: string) => restic.create(repository("volume-a", url), signal);
-    await expect(create(join(folder, "missing"))).rejects.toThrow("does not exist on this host");
-    await expect(create(folder)).rejects.toThrow("does not contain the swarm's backups");
+    await expect(create(join(directory, "missing"))).rejects.toThrow("does not exist on this host");
+    await expect(create(directory)).rejects.toThrow("does not contain the swarm's backups");
     await expect(restic.requireUsable({ url: "/etc", env: {} }, signal)).rejects.toThrow("root disk");
-    expect(existsSync(join(folder, "volume-a"))).toBe(false);
+    expect(existsSync(join(directory, "volume-a"))).toBe(false);
   });
 
   test.each([
@@ -191,7 +191,7 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   });
 
   test("gives up on a server that drops connections or does not answer", async () => {
-    const hasty = new HostRestic({ folders: [dirname(programPath("restic"))], idleMs: 2_000, retryMs: 1_000 });
+    const hasty = new HostRestic({ directories: [dirname(programPath("restic"))], idleMs: 2_000, retryMs: 1_000 });
     for (const url of [await serve(({ socket }) => void socket.resetAndDestroy()), await serve(() => {})])
       await expect(hasty.snapshots(repository("state", url), signal)).rejects.toThrow("is unreachable");
   });
@@ -209,12 +209,12 @@ describe(...needs(["restic"], "restic", { timeout: 240_000 }), () => {
   });
 
   test("says that a host has no restic, or one that is too old", async () => {
-    const usable = () => new HostRestic({ folders: [folder] }).requireUsable(volume, signal);
+    const usable = () => new HostRestic({ directories: [directory] }).requireUsable(volume, signal);
     await expect(usable()).rejects.toThrow("restic is not installed");
     const old = mkdtempSync("/var/tmp/skep-test-");
     onTestFinished(() => rmSync(old, { recursive: true }));
     writeFileSync(join(old, "restic"), "#!/bin/sh\necho restic 0.14.0 compiled with go1.19\n", { mode: 0o755 });
-    await expect(new HostRestic({ folders: [old] }).requireUsable(volume, signal)).rejects.toThrow(
+    await expect(new HostRestic({ directories: [old] }).requireUsable(volume, signal)).rejects.toThrow(
       "is restic 0.14.0, and backups need restic 0.17 or newer",
     );
   });

@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { isWithin } from "../../src/model/index.js";
 import { SeededRandom } from "../../src/sim/index.js";
 import { type ServerOptions, startServer } from "../cli/volumes/server.js";
-import { newFolder, writeTree } from "../support/project-files.js";
+import { newDirectory, writeTree } from "../support/project-files.js";
 import { defaultsOfSeed, freshSeed } from "../support/seeds.js";
 
 const seeds = Number(process.env["SIM_SEEDS"] ?? 6);
@@ -37,7 +37,7 @@ interface Member {
 
 const toggleReadOnly = (_: string, member: Member) => (member.isReadOnly = !member.isReadOnly);
 
-/** Returns the broken promises. `laptop`: the real folder of the checkouts, if the node has none. */
+/** Returns the broken promises. `laptop`: the real directory of the checkouts, if the node has none. */
 async function play(seed: number, options: ServerOptions = {}, laptop?: string): Promise<readonly string[]> {
   const random = new SeededRandom(freshSeed(seed));
   const pick = <T>(items: readonly T[]): T => random.pick(items) ?? expect.unreachable();
@@ -47,41 +47,43 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
   const checkouts: string[] = [];
   const written: string[] = [];
   const story: string[] = [];
-  let folder = "";
+  let directory = "";
 
   const namesOf = (role: string) => [`shop_${role}`, `shop_new${role}`].filter((name) => server.has(name));
   const mountsOf = (role: string) => namesOf(role).flatMap((name) => server.mountsOf(name));
-  /** Each written file that its service sees, with the name of the volume or folder. */
+  /** Each written file that its service sees, with the name of the volume or directory. */
   const seen = () =>
     new Map(
       roles
         .flatMap(mountsOf)
-        .flatMap(({ folder, name }) => written.filter((file) => isWithin(file, folder)).map((file) => [file, name])),
+        .flatMap(({ directory, name }) =>
+          written.filter((file) => isWithin(file, directory)).map((file) => [file, name]),
+        ),
     );
 
   async function checkOut(): Promise<void> {
-    checkouts.push((folder = `${laptop ?? "/ci"}/${checkouts.length + 1}`));
+    checkouts.push((directory = `${laptop ?? "/ci"}/${checkouts.length + 1}`));
     const names = roles.flatMap((role) => ["html/index", "app.json", "nginx.conf"].map((name) => `${role}/${name}`));
-    if (laptop === undefined) return server.write(...names.map((name) => `${folder}/${name}`));
+    if (laptop === undefined) return server.write(...names.map((name) => `${directory}/${name}`));
     const untracked = roles.map((role) => `${role}/data/local`);
     writeTree(
-      folder,
+      directory,
       Object.fromEntries([...names, ...untracked, ".git/HEAD"].map((name) => [name, `version ${checkouts.length}`])),
     );
   }
 
   /** A mount of the project that lacks the files of the present checkout. */
   function staleMount(): string | undefined {
-    const version = String(checkouts.indexOf(folder) + 1);
+    const version = String(checkouts.indexOf(directory) + 1);
     const stale = [...members].flatMap(([role, { mounts }]) =>
-      mountsOf(role).filter(({ folder, target }) => {
+      mountsOf(role).filter(({ directory, target }) => {
         const isSent = sourcesOf(role)
           .slice(0, 3)
           .includes(mounts.get(target) ?? "");
-        return server.sent.versionIn(folder) !== (isSent && !written.includes(folder) ? version : undefined);
+        return server.sent.versionIn(directory) !== (isSent && !written.includes(directory) ? version : undefined);
       }),
     );
-    return stale[0]?.folder;
+    return stale[0]?.directory;
   }
 
   function remount(role: string, { mounts }: Member): void {
@@ -98,7 +100,7 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
     remount,
     checkOut,
     checkOut,
-    () => (folder = pick(checkouts)),
+    () => (directory = pick(checkouts)),
     (_, member) => member.image++,
     (role, member) => (member.key = member.key === role ? `new${role}` : role),
     (_, { mounts }) => mounts.delete(pick(["/a", "/b.conf"])),
@@ -126,17 +128,17 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
     }
     for (let count = 1 + random.int(2); count > 0; count--)
       await pick(edits)(role, members.get(role) ?? expect.unreachable());
-    story.push(`deploy from ${folder}: ${file().join("; ")}`);
-    const { exit, out } = await server.run("deploy --prune", folder, file(), "shop", { isMerged: true });
+    story.push(`deploy from ${directory}: ${file().join("; ")}`);
+    const { exit, out } = await server.run("deploy --prune", directory, file(), "shop", { isMerged: true });
     return { exit, said: out.split(/^(?:Updating|Creating|Removing) service/m)[0] ?? "" };
   }
 
   /** Deploys a new checkout, and then returns to the present one. */
   async function tryRelease(flags: string, lines: readonly string[], stack = "shop"): Promise<number> {
-    const present = folder;
+    const present = directory;
     await checkOut();
-    const { exit } = await server.run(`deploy ${flags}`, folder, lines, stack);
-    folder = present;
+    const { exit } = await server.run(`deploy ${flags}`, directory, lines, stack);
+    directory = present;
     return exit;
   }
 
@@ -164,7 +166,9 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
   async function operate(): Promise<string | undefined> {
     const [name, operation] = pick(Object.entries(operations));
     const view = () =>
-      roles.flatMap(mountsOf).map(({ folder, target }) => `${folder}:${target} v${server.sent.versionIn(folder)}`);
+      roles
+        .flatMap(mountsOf)
+        .map(({ directory, target }) => `${directory}:${target} v${server.sent.versionIn(directory)}`);
     const before = view();
     story.push(name);
     await operation(pick(roles.flatMap(namesOf)));
@@ -177,7 +181,7 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
   for (let step = 0; step < stepsPerSeed; step++) {
     const mount = random.next() < 0.4 ? random.pick(roles.flatMap(mountsOf)) : undefined;
     if (mount && !mount.isReadOnly) {
-      written.push(server.files.has(mount.folder) ? mount.folder : `${mount.folder}/row${step}`);
+      written.push(server.files.has(mount.directory) ? mount.directory : `${mount.directory}/row${step}`);
       story.push(`a task writes ${written.at(-1)}`);
       await server.write(...written.slice(-1));
     }
@@ -204,7 +208,7 @@ test.each(Array.from({ length: seeds }, (_, at) => at + 1))("seed %i keeps both 
 test.each(Array.from({ length: Math.ceil(seeds / 3) }, (_, at) => at + 1))(
   "seed %i keeps all three from a laptop",
   async (seed) => {
-    expect(await play(seed, {}, newFolder())).toEqual([]);
+    expect(await play(seed, {}, newDirectory())).toEqual([]);
   },
 );
 
@@ -223,6 +227,6 @@ test.each([
   ["syncs only when a container starts", { syncsOnlyAtStart: true }, /^stale/],
 ])("a node that %s breaks a promise", async (_, bug, fault) => {
   const faults: string[] = [];
-  for (let seed = 1; seed <= 20 && faults.length === 0; seed++) faults.push(...(await play(seed, bug, newFolder())));
+  for (let seed = 1; seed <= 20 && faults.length === 0; seed++) faults.push(...(await play(seed, bug, newDirectory())));
   expect(faults[0]).toMatch(fault);
 });

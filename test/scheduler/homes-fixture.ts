@@ -24,7 +24,7 @@ import {
 
 export const volume = (source: string, more = {}) =>
   Mount.fromPartial({ type: MountType.VOLUME, source, target: "/d", ...more });
-export const folder = (source: string, more = {}) =>
+export const directory = (source: string, more = {}) =>
   Mount.fromPartial({ type: MountType.BIND, source, target: "/f", bind: { createMountpoint: true }, ...more });
 
 type Options = ServiceOptions & { mounts?: Mount[]; policy?: string; mode?: unknown; forceUpdate?: number };

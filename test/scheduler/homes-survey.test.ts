@@ -4,7 +4,7 @@ import { Image } from "../../src/gen/skep/v1/images.js";
 import { ContainerStatus } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
 import { sentPlatform } from "../../src/model/index.js";
-import { down, folder, homesFixture, volume } from "./homes-fixture.js";
+import { directory, down, homesFixture, volume } from "./homes-fixture.js";
 
 async function started(options = {}) {
   const w = await homesFixture();
@@ -88,7 +88,7 @@ describe("R-521 a volume without a row", () => {
 
   test("causes no query for a task without such a volume", async () => {
     const w = await started({ mounts: [] });
-    await w.service("clock", { mounts: [folder("/etc/localtime", { readOnly: true })] });
+    await w.service("clock", { mounts: [directory("/etc/localtime", { readOnly: true })] });
     await w.service("web", { replicas: 2 });
     await w.add("db1", "clock1", "web1");
     expect(w.questions).toEqual([]);
@@ -360,7 +360,7 @@ describe("a node that rejoins under a new id", () => {
 
 describe("a bind folder", () => {
   const name = "/srv/db";
-  const mounts = [folder(name)];
+  const mounts = [directory(name)];
 
   test("has a home if Skep creates it", async () => {
     const w = await started({ mounts });
@@ -391,7 +391,7 @@ test.each([
   ["the managers have", "conf", "n2"],
   ["only the lost node had", undefined, expect.stringContaining("/srv/db.conf had content")],
 ])("after a restore on another node, a task mounts a file that %s", async (_, files, outcome) => {
-  const w = await started({ mounts: [volume("data"), folder("/srv/db.conf", { files })] });
+  const w = await started({ mounts: [volume("data"), directory("/srv/db.conf", { files })] });
   await w.write((tx) => tx.put("image", { ...Image.fromPartial({ id: "conf" }), platforms: [sentPlatform(false)] }));
   await w.add(["db1", { state: "RUNNING", nodeId: "n1" }]);
   await w.setState("db1", "RUNNING", "SHUTDOWN", { container: ContainerStatus.fromPartial({ containerId: "c" }) });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { MovePhase } from "../../src/gen/skep/v1/volume.js";
 import { dataWaitOf, nodeSetOf, planPlacement } from "../../src/scheduler/index.js";
 import { boundVolumesOf, revisionOf } from "../../src/store/index.js";
-import { down, drained, folder, homesFixture, paused, volume } from "./homes-fixture.js";
+import { directory, down, drained, homesFixture, paused, volume } from "./homes-fixture.js";
 
 async function started(options = {}) {
   const w = await homesFixture();
@@ -42,7 +42,7 @@ describe("R-519 the first home", () => {
     ["a read-only mount", { mounts: [volume("data", { readOnly: true })] }],
     ["NFS", { mounts: [volume("data", { volume: { driver: { name: "local", options: { type: "nfs" } } } })] }],
     ["a name for each task", { mounts: [volume("data-{{.Task.ID}}")] }],
-    ["a folder that must exist", { mounts: [folder("/srv", { bind: {} })] }],
+    ["a folder that must exist", { mounts: [directory("/srv", { bind: {} })] }],
   ])("is not written for %s", async (_name, options) => {
     const w = await started(options);
     await w.add("db1");
@@ -267,7 +267,7 @@ describe("a task with local mounts and no home", () => {
     await w.add("db2");
     return w.where("db2");
   }
-  const readOnly = { mounts: [folder("/etc/localtime", { readOnly: true })] };
+  const readOnly = { mounts: [directory("/etc/localtime", { readOnly: true })] };
 
   test("prefers its last node", async () => {
     expect([await replaced({}), await replaced(readOnly), await replaced({ mounts: [] })]).toEqual(["n3", "n3", "n1"]);

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { ContainerStatus, type TaskState } from "../../src/gen/skep/v1/objects.js";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.js";
-import { folder, homesFixture, volume } from "./homes-fixture.js";
+import { directory, homesFixture, volume } from "./homes-fixture.js";
 
 const path = "/srv/db";
 const container = ContainerStatus.fromPartial({ containerId: "c1" });
@@ -20,7 +20,7 @@ async function placed(mount = volume("data"), options = {}) {
 
 describe("a bind folder that the engine makes at the start", () => {
   test("is not missing while the container is only created", async () => {
-    const w = await placed(folder(path));
+    const w = await placed(directory(path));
     await w.setState("db1", "READY", undefined, { container });
     await w.clock.advance(15_000);
     expect(w.state()).toBe(HomeCopyState.OPTIONAL);
@@ -36,7 +36,7 @@ describe("a bind folder that the engine makes at the start", () => {
     ["cannot start", "FAILED", "starting container failed: no such file", "OPTIONAL"],
     ["is stopped before its start", "SHUTDOWN", "", "OPTIONAL"],
   ])("is evaluated after a task that %s", async (_, state, err, expected) => {
-    const w = await placed(folder(path));
+    const w = await placed(directory(path));
     await w.setState("db1", "STARTING", undefined, { container });
     await w.setState("db1", state, undefined, { err });
     expect(w.state()).toBe(HomeCopyState[expected]);

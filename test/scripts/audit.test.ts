@@ -32,8 +32,8 @@ test.each([
 });
 
 function project(): string {
-  const folder = mkdtempSync(join(tmpdir(), "skep-audit-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "skep-audit-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   const manifest = { name: "a", devDependencies: { bundled: "1.0.0", tool: "1.0.0" } };
   const entry = { version: "1.0.0", dev: true };
   const packages = { "": manifest, "node_modules/bundled": entry, "node_modules/tool": entry };
@@ -42,7 +42,7 @@ function project(): string {
     "package-lock.json": { lockfileVersion: 3, packages },
     "dist/inputs.json": ["src/a.ts", "node_modules/bundled/index.js"],
   };
-  mkdirSync(join(folder, "dist"));
-  for (const [name, json] of Object.entries(files)) writeFileSync(join(folder, name), JSON.stringify(json));
-  return folder;
+  mkdirSync(join(directory, "dist"));
+  for (const [name, json] of Object.entries(files)) writeFileSync(join(directory, name), JSON.stringify(json));
+  return directory;
 }

@@ -84,7 +84,7 @@ test("a refused clone stays refused while the original is off, and is listed unt
   clone.powerOff();
   clone.powerOn();
   await cluster.throughout("it is refused", () => isListed() && !clone.isConnected, 70_000);
-  expect(clone.disk?.folderOf("data")?.content.count).toBeGreaterThan(0);
+  expect(clone.disk?.directoryOf("data")?.content.count).toBeGreaterThan(0);
   clone.powerOff();
   await cluster.restartManager();
   await cluster.eventually("a new leader forgets it", () => !isListed(), 46_000);
@@ -118,7 +118,7 @@ async function homeAfterJoin(event: string, isClone: boolean): Promise<string | 
   if (!isClone) original.powerOff();
   const { engine, disk } = await cluster.do(cluster.join("w2", { engine: { hostname: "w1" } }));
   await cluster.do(engine.createVolume("data", {}, new AbortController().signal));
-  Object.assign(disk?.folderOf("data") ?? expect.unreachable(), original.disk?.folderOf("data"));
+  Object.assign(disk?.directoryOf("data") ?? expect.unreachable(), original.disk?.directoryOf("data"));
   if (isClone) await cluster.advance(3_000);
   original.powerOff();
   if (event === "an election") await events[event](cluster);
@@ -141,7 +141,7 @@ describe.each(["nothing", "an election", "node rm"])("a new node with w1's hostn
 async function homeAfterLoss(event: string, ageMs: number): Promise<string | undefined> {
   const cluster = await withDatabase("w1", event === "an election" ? 3 : 1);
   const original = cluster.host("w1");
-  const snapshot = { folder: { ...original.disk?.folderOf("data") }, stamp: original.disk?.stamp };
+  const snapshot = { directory: { ...original.disk?.directoryOf("data") }, stamp: original.disk?.stamp };
   if (event === "a refusal") (await cluster.clone("w1")).startDaemon();
   await cluster.advance(ageMs);
   original.powerOff();
@@ -150,7 +150,7 @@ async function homeAfterLoss(event: string, ageMs: number): Promise<string | und
   if (event === "node rm") await cluster.do(cluster.user.removeNode(original.nodeId, true));
   const clone = await cluster.do(cluster.join("w2", { engine: { hostname: "w1" } }));
   clone.engine.namedVolumes.add("data", 0);
-  Object.assign(clone.disk?.folderOf("data") ?? expect.unreachable(), snapshot.folder);
+  Object.assign(clone.disk?.directoryOf("data") ?? expect.unreachable(), snapshot.directory);
   Object.assign(clone.disk ?? {}, { stamp: snapshot.stamp });
   await (ageMs > 0 && event !== "a refusal" ? cluster : cluster.clock).advance(25_000);
   const { home, stale } = cluster.store.table("volume").get("data") ?? expect.unreachable();

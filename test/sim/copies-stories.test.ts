@@ -56,7 +56,7 @@ const homeChanges = {
   "a move": ({ w, other }) => act.move(w, other),
   "a restore": async ({ w, home, other }) => {
     await act.lose(w, home, "off");
-    await act.restore(w, other, home.disk?.folderOf(w.id)?.content);
+    await act.restore(w, other, home.disk?.directoryOf(w.id)?.content);
   },
 } satisfies Record<string, (scene: Scene) => Promise<void>>;
 
@@ -213,7 +213,7 @@ describe("data that has always had several replicas", () => {
     await w.cluster.advance(3_000);
     for (const { disk } of w.hosts)
       for (const name of ["global", "cache"])
-        Object.assign(disk?.folderOf(name) ?? expect.unreachable(), { content: { ...noWrites, count: 1 } });
+        Object.assign(disk?.directoryOf(name) ?? expect.unreachable(), { content: { ...noWrites, count: 1 } });
     await act.setAvailability(w, w.hosts[0] as SimHost, "drain");
     await w.cluster.advance(15_000);
     expect(leftBehind(w)).toEqual([]);
@@ -229,7 +229,7 @@ test("a replica's directory that a restore has set aside is reported by its new 
 test("a move goes on if its target does not list its volumes, and keeps what that sets aside", async () => {
   const { w, other: target } = await start(1);
   target.engine.namedVolumes.add(volume, 0, {});
-  Object.assign(target.disk?.folderOf(volume) ?? {}, { content: { ...noWrites, count: 1, lastWriter: "host" } });
+  Object.assign(target.disk?.directoryOf(volume) ?? {}, { content: { ...noWrites, count: 1, lastWriter: "host" } });
   const info = vi.spyOn(target.engine, "info").mockRejectedValue(new Error("busy"));
   await play(
     w,
@@ -260,7 +260,7 @@ test("a former home that was removed is still listed as stale after a restore", 
 test("after a restore of the swarm, a replica's newer copy does not supersede the former home's", async () => {
   const { w, home, other } = await start(2);
   await play(w, () => act.scale(w, 0));
-  const newer = other.disk?.folderOf(volume) ?? expect.unreachable();
+  const newer = other.disk?.directoryOf(volume) ?? expect.unreachable();
   newer.content = { ...newer.content, lastWriteMs: w.cluster.clock.now() };
   await rewriteRow(w, { stale: [], split: [], isUnverified: true });
   await play(

@@ -8,7 +8,7 @@ import { scan } from "../../src/manager/insight/problems/scan.js";
 import type { SimHost } from "../../src/sim/cluster/host.js";
 import { SimCluster, type SimClusterOptions } from "../../src/sim/cluster/index.js";
 import type { HostFiles, VolumeFiles } from "../../src/worker/index.js";
-import type { FolderFacts } from "../../src/worker/volumes/copies.js";
+import type { DirectoryFacts } from "../../src/worker/volumes/copies.js";
 import { unreadableMarks } from "../../src/worker/volumes/marks.js";
 import { commandLineOf } from "../cli/support/cluster.js";
 
@@ -73,7 +73,7 @@ class DirectoryDisk {
   readonly files = new Map<string, number>();
   readonly directories = new Set<string>();
   readonly mountPoints: string[] = [];
-  readonly facts = new Map<string, Partial<FolderFacts>>();
+  readonly facts = new Map<string, Partial<DirectoryFacts>>();
   readonly #host: SimHost;
 
   constructor(host: SimHost) {
@@ -146,7 +146,7 @@ class DirectoryDisk {
     const passes = new Map<string, string>();
     const installed = new Map<string, { pass: string; aside: string }>();
     return {
-      folders: {
+      directories: {
         resolve: async (path) => path,
         exists: async (path) => this.has(path),
         requireReplaceable: async () => {},

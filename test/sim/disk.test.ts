@@ -13,7 +13,7 @@ async function aDiskWithFile(length: number): Promise<{ disk: SimDisk; file: Awa
   const file = await disk.open("a", { create: true });
   await file.write(filled(length, 1), 0);
   await file.sync();
-  await disk.syncFolder("");
+  await disk.syncDirectory("");
   return { disk, file };
 }
 
@@ -45,7 +45,7 @@ describe("a crash", () => {
     disk.crash("nothing", random);
     expect(disk.files()).toEqual(["a"]);
     await disk.remove("a");
-    await disk.syncFolder("");
+    await disk.syncDirectory("");
     disk.crash("nothing", random);
     expect(disk.files()).toEqual([]);
   });
@@ -108,7 +108,7 @@ test("a sync covers the writes before its start, and not the writes during it", 
   const clock = new VirtualClock();
   const disk = new SimDisk({ clock });
   const file = await disk.open("a", { create: true });
-  await disk.syncFolder("");
+  await disk.syncDirectory("");
   await file.write(filled(2, 1), 0);
   disk.delayMs.sync = 10;
   const synced = file.sync();
@@ -125,7 +125,7 @@ test("a sync the crash interrupts makes nothing durable", async () => {
   const clock = new VirtualClock();
   const disk = new SimDisk({ clock });
   const file = await disk.open("a", { create: true });
-  await disk.syncFolder("");
+  await disk.syncDirectory("");
   await file.write(filled(2, 1), 0);
   disk.delayMs.sync = 10;
   const synced = file.sync();

@@ -86,7 +86,7 @@ const stories: Record<string, Story> = {
     },
     async run(w) {
       await w.loseHome();
-      w.failOn("restoreFolder", uploads);
+      w.failOn("restoreDirectory", uploads);
       expect(await w.skep("backup restore --all -y")).toMatchObject({ exit: 1, out: "" });
       expect(w.spares.flatMap(({ engine }) => engine.namedVolumes.describe([]))).toEqual([]);
     },
@@ -94,7 +94,7 @@ const stories: Record<string, Story> = {
   "a group's data is from one instant": {
     bug: () => changeSnapshots(() => ({ run: undefined })),
     async run(w) {
-      w.failOn("saveFolder", uploads);
+      w.failOn("saveDirectory", uploads);
       expect(await w.skep("backup run")).toMatchObject({ exit: 1 });
       await restoreAfterLoss(w);
     },

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 
-const protoFolder = fileURLToPath(new URL("../../proto", import.meta.url));
+const protoDirectory = fileURLToPath(new URL("../../proto", import.meta.url));
 
 export interface StoredPath {
   /** For example `task.status.err` or `enum TaskState.RUNNING`. */
@@ -17,7 +17,7 @@ export interface StoredPath {
 export function storedPaths(): readonly StoredPath[] {
   const root = new protobuf.Root();
   root.resolvePath = (_origin, target) =>
-    target.startsWith("google/") ? target : join(protoFolder, target.replace(`${protoFolder}/`, ""));
+    target.startsWith("google/") ? target : join(protoDirectory, target.replace(`${protoDirectory}/`, ""));
   root.loadSync("skep/v1/store.proto").resolveAll();
   const found = new Map<string, StoredPath>();
   const note = (path: string, canBeAbsent: boolean): unknown => found.set(path, { path, canBeAbsent });

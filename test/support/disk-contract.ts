@@ -44,12 +44,12 @@ export function diskContract(open: () => Disk): void {
 
   test("folders are created with their parents, listed in order, and removed with their contents", async () => {
     const disk = open();
-    await disk.makeFolder("x/y");
-    await disk.makeFolder("x/y");
+    await disk.makeDirectory("x/y");
+    await disk.makeDirectory("x/y");
     for (const name of ["b", "a", "c"]) await disk.open(`x/y/${name}`, { create: true });
     expect(await disk.list("x/y")).toEqual(["a", "b", "c"]);
     expect(await disk.list("x")).toEqual(["y"]);
-    await disk.syncFolder("x/y");
+    await disk.syncDirectory("x/y");
     await disk.remove("x");
     expect(await disk.list("x/y")).toEqual([]);
     expect(await disk.readFile("x/y/a")).toBeUndefined();
@@ -68,7 +68,7 @@ export function diskContract(open: () => Disk): void {
 
   test("a file is replaced as a whole, and nothing is left beside it", async () => {
     const disk = open();
-    await disk.makeFolder("x");
+    await disk.makeDirectory("x");
     await disk.replaceFile("x/a", bytes("first and long"));
     await disk.replaceFile("x/a", bytes("second"));
     expect(text(await disk.readFile("x/a"))).toBe("second");

@@ -1,4 +1,4 @@
-// A real Docker Engine for one test, with its own namespaces for network and mounts, its own folders, and a busybox
+// A real Docker Engine for one test, with its own namespaces for network and mounts, its own directories, and a busybox
 // image.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -36,21 +36,21 @@ export function whyNoDockerd(): string | undefined {
 }
 
 export class Dockerd {
-  readonly folder: string;
+  readonly directory: string;
   readonly socket: string;
   readonly #arguments: readonly string[];
   readonly #holder: ChildProcess;
   readonly #choice = chooseEngine();
   #daemon: ChildProcess | undefined;
 
-  private constructor(folder: string, holder: ChildProcess, extra: readonly string[]) {
-    this.folder = folder;
-    this.socket = join(folder, "docker.sock");
+  private constructor(directory: string, holder: ChildProcess, extra: readonly string[]) {
+    this.directory = directory;
+    this.socket = join(directory, "docker.sock");
     this.#holder = holder;
     const own = { "--data-root": "data", "--exec-root": "exec", "--pidfile": "docker.pid" };
     this.#arguments = Object.entries(own)
-      .flatMap(([flag, name]) => [flag, join(folder, name)])
-      .concat("-H", `unix://${this.socket}`, "--cgroup-parent", `/${basename(folder)}`)
+      .flatMap(([flag, name]) => [flag, join(directory, name)])
+      .concat("-H", `unix://${this.socket}`, "--cgroup-parent", `/${basename(directory)}`)
       .concat("--live-restore", this.#choice.flags, extra);
   }
 
@@ -58,10 +58,10 @@ export class Dockerd {
    * Starts an engine that cannot reach the host's networks, and imports busybox. `extra` holds more flags for dockerd.
    */
   static async start(extra: readonly string[] = []): Promise<Dockerd> {
-    const folder = mkdtempSync(join(tmpdir(), "skep-dockerd-"));
+    const directory = mkdtempSync(join(tmpdir(), "skep-dockerd-"));
     // Keeps the namespaces alive while the daemon is killed and started again.
     const holder = spawn("unshare", ["--net", "--mount", "--propagation", "private", "sleep", "infinity"]);
-    const dockerd = new Dockerd(folder, holder, extra);
+    const dockerd = new Dockerd(directory, holder, extra);
     try {
       await dockerd.#prepare();
       await dockerd.up();
@@ -79,7 +79,7 @@ export class Dockerd {
 
   /** Pid of the daemon. */
   get pid(): number {
-    return Number(readFileSync(join(this.folder, "docker.pid"), "utf8"));
+    return Number(readFileSync(join(this.directory, "docker.pid"), "utf8"));
   }
 
   /** Runs a command in the engine's namespaces and gives its output. */
@@ -96,8 +96,8 @@ export class Dockerd {
   async up(): Promise<void> {
     // After kill -9 the pid files name dead processes, and the first start would fail on them.
     for (const stale of ["docker.pid", "exec/containerd/containerd.pid"])
-      rmSync(join(this.folder, stale), { force: true });
-    const log = openSync(join(this.folder, "dockerd.log"), "a");
+      rmSync(join(this.directory, stale), { force: true });
+    const log = openSync(join(this.directory, "dockerd.log"), "a");
     this.#daemon = spawn("nsenter", [...this.#enter(), "dockerd", ...this.#arguments], {
       stdio: ["ignore", log, log],
       env: { ...process.env, ...this.#choice.env },
@@ -124,9 +124,9 @@ export class Dockerd {
     process.kill(this.pid, "SIGCONT");
   }
 
-  /** Ends the daemon, everything it left running in its namespaces, and its folders. */
+  /** Ends the daemon, everything it left running in its namespaces, and its directories. */
   async close(): Promise<void> {
-    if (this.#daemon?.exitCode === null && existsSync(join(this.folder, "docker.pid"))) {
+    if (this.#daemon?.exitCode === null && existsSync(join(this.directory, "docker.pid"))) {
       // Stopped containers leave no shim behind. Containers that do not stop in time are killed below.
       quietly(() => this.thaw());
       quietly(() => process.kill(this.pid, "SIGTERM"));
@@ -135,12 +135,12 @@ export class Dockerd {
     for (const pid of this.#survivors()) quietly(() => process.kill(pid, "SIGKILL"));
     await until("everything of the engine to end", downMaxMs, () => this.#survivors().length === 0);
     this.#holder.kill("SIGKILL");
-    await until("its mounts to go", downMaxMs, () => removed(this.folder));
-    removeCgroups(basename(this.folder));
+    await until("its mounts to go", downMaxMs, () => removed(this.directory));
+    removeCgroups(basename(this.directory));
   }
 
   logTail(): string {
-    const file = join(this.folder, "dockerd.log");
+    const file = join(this.directory, "dockerd.log");
     return existsSync(file) ? readFileSync(file, "utf8").slice(-2000) : "(no log)";
   }
 
@@ -154,18 +154,18 @@ export class Dockerd {
     this.run("ip", "link", "set", "lo", "up");
     // Network plugins have their sockets under /run/docker, whatever --exec-root says.
     mkdirSync("/run/docker", { recursive: true });
-    mkdirSync(join(this.folder, "run"));
-    this.run("mount", "--bind", join(this.folder, "run"), "/run/docker");
+    mkdirSync(join(this.directory, "run"));
+    this.run("mount", "--bind", join(this.directory, "run"), "/run/docker");
   }
 
   #importBusybox(): void {
-    const root = join(this.folder, "busybox");
+    const root = join(this.directory, "busybox");
     for (const each of ["bin", "etc", "tmp", "proc", "sys", "dev"]) mkdirSync(join(root, each), { recursive: true });
     cpSync(programPath("busybox"), join(root, "bin/busybox"));
     for (const applet of execFileSync("busybox", ["--list"], { encoding: "utf8" }).trim().split("\n")) {
       if (applet !== "busybox") symlinkSync("busybox", join(root, "bin", applet));
     }
-    const tar = join(this.folder, "busybox.tar");
+    const tar = join(this.directory, "busybox.tar");
     execFileSync("tar", ["-C", root, "-cf", tar, "."]);
     this.cli("import", "--change", 'CMD ["sh"]', tar, busyboxImage);
   }
@@ -174,9 +174,9 @@ export class Dockerd {
     await until("dockerd to end", downMaxMs, () => this.#daemon?.exitCode !== null || this.#daemon.signalCode !== null);
   }
 
-  /** Processes other than the holder that name our folder: containerd, its shims, and the programs the shims run. */
+  /** Processes other than the holder that name our directory: containerd, its shims, and the programs the shims run. */
   #survivors(): number[] {
-    const shims = processes().filter(({ command }) => command.includes(this.folder));
+    const shims = processes().filter(({ command }) => command.includes(this.directory));
     const ids = new Set(shims.map(({ pid }) => pid));
     const children = processes().filter(({ parent }) => ids.has(parent));
     return [...ids, ...children.map(({ pid }) => pid)];
@@ -222,12 +222,12 @@ function namespaceOf(process: number | undefined): string {
   return readlinkSync(`/proc/${process}/ns/net`);
 }
 
-function removed(folder: string): boolean {
-  quietly(() => rmSync(folder, { recursive: true, force: true }));
-  return !existsSync(folder);
+function removed(directory: string): boolean {
+  quietly(() => rmSync(directory, { recursive: true, force: true }));
+  return !existsSync(directory);
 }
 
-/** Version 1 has a folder per controller, version 2 has a single folder. No processes are left in them by now. */
+/** Version 1 has a directory per controller, version 2 has a single directory. No processes are left in them by now. */
 function removeCgroups(name: string): void {
   const root = "/sys/fs/cgroup";
   for (const parent of [root, ...readdirSync(root).map((each) => join(root, each))]) {

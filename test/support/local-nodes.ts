@@ -1,4 +1,4 @@
-// Whole nodes in this process. Each has its own folder, port and API socket, and they call each other.
+// Whole nodes in this process. Each has its own directory, port and API socket, and they call each other.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,14 +18,14 @@ import type { Pki } from "../../src/manager/ca/index.js";
 import { initialClusterSpec } from "../../src/model/index.js";
 import { pki } from "./pki.js";
 
-type ModulesOf = (folder: string, node: () => LocalNode) => Partial<MemberStarterModules>;
+type ModulesOf = (directory: string, node: () => LocalNode) => Partial<MemberStarterModules>;
 
 export class LocalNodes {
   /** All nodes that were started, including stopped ones. */
   readonly all: TestNode[] = [];
   /** Certificates issued from now on are dated back by this time. */
   certificatesAgeMs = 0;
-  readonly #folders: string[] = [];
+  readonly #directories: string[] = [];
   readonly #pki: Pki = {
     ...pki,
     issue: (root, csr, profile) => {
@@ -45,10 +45,10 @@ export class LocalNodes {
   /** Other modules for each daemon that is started from now on. `node` works once the daemon was made. */
   modulesOf: ModulesOf = () => ({});
 
-  /** Starts a daemon on a new folder, or on the folder of an earlier daemon. `stateOf` may wrap its state. */
-  async start(folder?: string, stateOf: (state: State) => State = (state) => state): Promise<TestNode> {
-    const place = folder ?? mkdtempSync(join(tmpdir(), "skep-node-"));
-    this.#folders.push(place);
+  /** Starts a daemon on a new directory, or on the directory of an earlier daemon. `stateOf` may wrap its state. */
+  async start(directory?: string, stateOf: (state: State) => State = (state) => state): Promise<TestNode> {
+    const place = directory ?? mkdtempSync(join(tmpdir(), "skep-node-"));
+    this.#directories.push(place);
     const node = await TestNode.start(place, stateOf, {
       pki: this.#pki,
       log: this.log,
@@ -61,13 +61,13 @@ export class LocalNodes {
 
   async close(): Promise<void> {
     await Promise.all(this.all.map((node) => node.stop()));
-    for (const folder of this.#folders) rmSync(folder, { recursive: true, force: true });
+    for (const directory of this.#directories) rmSync(directory, { recursive: true, force: true });
   }
 }
 
 export class TestNode {
   readonly node: LocalNode;
-  readonly folder: string;
+  readonly directory: string;
   readonly addr: string;
   /** Answers forwarded requests in place of the node's own API, once a test has set it. */
   api: Api | undefined;
@@ -75,20 +75,20 @@ export class TestNode {
   readonly #api: ApiServer;
   #isStopped = false;
 
-  private constructor(node: LocalNode, folder: string, addr: string, state: State, api: ApiServer) {
+  private constructor(node: LocalNode, directory: string, addr: string, state: State, api: ApiServer) {
     this.node = node;
-    this.folder = folder;
+    this.directory = directory;
     this.addr = addr;
     this.#state = state;
     this.#api = api;
   }
 
   static async start(
-    folder: string,
+    directory: string,
     stateOf: (state: State) => State,
     { modulesOf, ...environment }: { pki: Pki; log: Log; disk: Disk; modulesOf?: ModulesOf },
   ): Promise<TestNode> {
-    const opened = await openState(folder, process.pid);
+    const opened = await openState(directory, process.pid);
     const state = stateOf(opened);
     const clock = systemClock;
     const random = systemRandom;
@@ -96,7 +96,7 @@ export class TestNode {
     const engine = openEngine(parseEngineAddress("embedded:"), { clock, random });
     const modules = { state, ...environment, engine, clock, random, log, metrics: silentMetrics };
     const starter = new MemberStarter(
-      { name: folder.slice(-6), version: "0.1.0", bootId: "boot", onFatal: () => {} },
+      { name: directory.slice(-6), version: "0.1.0", bootId: "boot", onFatal: () => {} },
       {
         interfaces: () => [],
         ...modules,
@@ -106,24 +106,24 @@ export class TestNode {
           accept: (socket, client) => api.accept(socket, client),
           refused: (...what) => api.refused(...what),
         },
-        ...modulesOf?.(folder, () => node),
+        ...modulesOf?.(directory, () => node),
       },
     );
     const node: LocalNode = new LocalNode({ state, starter, version: "0.1.0", clock, log });
     const absent = () => Promise.reject(new Error("not in this test"));
     const api: ApiServer = createApiServer(
-      { version: "0.1.0", listen: [{ kind: "unix", path: join(folder, "api.sock") }] },
+      { version: "0.1.0", listen: [{ kind: "unix", path: join(directory, "api.sock") }] },
       {
         ...modules,
         node,
-        engine: { kind: "socket", path: join(folder, "engine.sock") },
+        engine: { kind: "socket", path: join(directory, "engine.sock") },
         status: absent,
         insight: absent,
         newId: () => newId(random),
       },
     );
     await api.listen();
-    const started: TestNode = new TestNode(node, folder, `127.0.0.1:${await freePort()}`, opened, api);
+    const started: TestNode = new TestNode(node, directory, `127.0.0.1:${await freePort()}`, opened, api);
     return started;
   }
 
@@ -156,7 +156,7 @@ export class TestNode {
     });
   }
 
-  /** To the other nodes this looks like a kill, since they are not told. Another daemon can then use the folder. */
+  /** To the other nodes this looks like a kill, since they are not told. Another daemon can then use the directory. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;

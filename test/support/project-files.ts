@@ -1,4 +1,4 @@
-// Folders of projects on the real disk, and their archives.
+// Directories of projects on the real disk, and their archives.
 
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,25 +13,25 @@ import { readEntries } from "../../src/cli/project-files/entries.js";
 export const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
 
 /** It is removed after the test. */
-export function newFolder(): string {
-  const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "skep-project-")));
-  onTestFinished(() => fs.rmSync(folder, { recursive: true, force: true }));
-  return folder;
+export function newDirectory(): string {
+  const directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "skep-project-")));
+  onTestFinished(() => fs.rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
-export function writeTree(folder: string, files: Readonly<Record<string, string>>): string {
+export function writeTree(directory: string, files: Readonly<Record<string, string>>): string {
   for (const [name, text] of Object.entries(files)) {
-    fs.mkdirSync(dirname(join(folder, name)), { recursive: true });
-    fs.writeFileSync(join(folder, name), text);
-    fs.chmodSync(join(folder, name), 0o644);
+    fs.mkdirSync(dirname(join(directory, name)), { recursive: true });
+    fs.writeFileSync(join(directory, name), text);
+    fs.chmodSync(join(directory, name), 0o644);
   }
-  return folder;
+  return directory;
 }
 
-/** By name: `644 TEXT` for a file, `755/` for a folder, and `-> TARGET` for a link. */
-export function treeOf(folder: string, prefix = ""): Record<string, string> {
-  const entries = fs.readdirSync(folder).flatMap((last): [string, string][] => {
-    const path = join(folder, last);
+/** By name: `644 TEXT` for a file, `755/` for a directory, and `-> TARGET` for a link. */
+export function treeOf(directory: string, prefix = ""): Record<string, string> {
+  const entries = fs.readdirSync(directory).flatMap((last): [string, string][] => {
+    const path = join(directory, last);
     const name = prefix + last;
     const stats = fs.lstatSync(path);
     const mode = (stats.mode & 0o7777).toString(8);

@@ -53,9 +53,9 @@ export function withoutSync(isMissing: (sync: number) => boolean): (disk: Disk) 
   return (disk) => ({ ...disk, open: async (path, options) => deaf(await disk.open(path, options)) });
 }
 
-/** A disk on which folders are never synced. */
-export function withoutFolderSync(disk: Disk): Disk {
-  return { ...disk, syncFolder: async () => {} };
+/** A disk on which directories are never synced. */
+export function withoutDirectorySync(disk: Disk): Disk {
+  return { ...disk, syncDirectory: async () => {} };
 }
 
 const survivals: readonly Survival[] = ["nothing", "everything", "torn", "torn"];
@@ -95,7 +95,7 @@ class Workload {
   async #runUntilCrash(name: string): Promise<void> {
     const mounted = this.#disk.mount();
     const disk = this.#options.wrap?.(mounted) ?? mounted;
-    const log = new RaftLog({ folder: "log", segmentBytes: 1024 }, { disk, sealer: noopSealer, log: silentLog });
+    const log = new RaftLog({ directory: "log", segmentBytes: 1024 }, { disk, sealer: noopSealer, log: silentLog });
     this.#accept(name, await log.open(this.#snapshot));
     for (let step = this.#random.int(40); step > 0; step--) await this.#step(log);
     if (this.#random.chance(0.3)) await log.close();

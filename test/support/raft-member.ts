@@ -68,7 +68,7 @@ export function aMember(setting: MemberSetting = {}): TestMember {
   const clock = setting.clock ?? new VirtualClock();
   const disk = setting.disk ?? new SimDisk({ clock });
   const member = new RaftMember(
-    { id: 7, folder: "raft", bootstrap: true, segmentBytes: 16 * 1024, ...options },
+    { id: 7, directory: "raft", bootstrap: true, segmentBytes: 16 * 1024, ...options },
     {
       disk: wrap(disk.mount()),
       sealer: noopSealer,

@@ -10,7 +10,7 @@ import { type TestServer, type TestServerOptions, testServer } from "./rpc.js";
 
 export interface OverLinksOptions extends Partial<RaftOptions> {
   readonly id: number;
-  /** A folder on the real disk. A member continues with the log it finds there. */
+  /** A directory on the real disk. A member continues with the log it finds there. */
   readonly path: string;
   readonly credentials: Credentials;
   readonly machine: StateMachine;
@@ -47,7 +47,7 @@ export async function memberOverLinks(options: OverLinksOptions): Promise<OverLi
     },
   );
   const member: RaftMember = new RaftMember(
-    { folder: "raft", bootstrap: false, join: false, segmentBytes: 64 * 1024, ...raftOptions },
+    { directory: "raft", bootstrap: false, join: false, segmentBytes: 64 * 1024, ...raftOptions },
     {
       ...environment,
       disk: wrap?.(disk) ?? disk,

@@ -85,7 +85,7 @@ export function aSwarm({
     const member = new RaftMember(
       {
         id,
-        folder: "raft",
+        directory: "raft",
         bootstrap: id === 1,
         join: id !== 1,
         snapshotEntries: 30,

@@ -19,9 +19,9 @@ export const ecKey = (curve = "P-256"): readonly string[] => [
 ];
 
 /** `flags` are further flags of `openssl req -x509`. They must name a key. */
-export function opensslCertificate(folder: string, name: string, flags: readonly string[] = ecKey()): PemFiles {
-  const certificateFile = join(folder, `${name}.crt`);
-  const keyFile = join(folder, `${name}.key`);
+export function opensslCertificate(directory: string, name: string, flags: readonly string[] = ecKey()): PemFiles {
+  const certificateFile = join(directory, `${name}.crt`);
+  const keyFile = join(directory, `${name}.key`);
   const fixed = ["req", "-x509", "-nodes", "-utf8", "-days", "3650", "-subj", `/O=Bücher, Inc./CN=${name}`];
   execFileSync("openssl", [...fixed, "-out", certificateFile, "-keyout", keyFile, ...flags], { stdio: "pipe" });
   const certificate = readFileSync(certificateFile, "utf8");
@@ -30,8 +30,8 @@ export function opensslCertificate(folder: string, name: string, flags: readonly
 }
 
 /** A certificate from `root` for a server at this address. */
-export function serverCertificate(folder: string, root: PemFiles, ip: string): PemFiles {
+export function serverCertificate(directory: string, root: PemFiles, ip: string): PemFiles {
   const signed = ["-CA", root.certificateFile, "-CAkey", root.keyFile];
   const extensions = ["-addext", `subjectAltName=IP:${ip}`, "-addext", "basicConstraints=CA:FALSE"];
-  return opensslCertificate(folder, "server", [...ecKey(), ...signed, ...extensions]);
+  return opensslCertificate(directory, "server", [...ecKey(), ...signed, ...extensions]);
 }

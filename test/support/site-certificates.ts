@@ -8,13 +8,13 @@ export const namingIssuer = [...ecKey(), "-addext", "authorityInfoAccess=caIssue
 export class SiteAuthority {
   readonly root: PemFiles;
   readonly intermediate: PemFiles;
-  readonly #folder: string;
+  readonly #directory: string;
   #issued = 0;
 
-  constructor(folder: string) {
-    this.#folder = folder;
-    this.root = opensslCertificate(folder, "site-root");
-    this.intermediate = opensslCertificate(folder, "site-intermediate", [...ecKey(), ...signedBy(this.root)]);
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.root = opensslCertificate(directory, "site-root");
+    this.intermediate = opensslCertificate(directory, "site-intermediate", [...ecKey(), ...signedBy(this.root)]);
   }
 
   /** `flags` are further flags of `openssl req -x509`. They must name a key. */
@@ -22,7 +22,7 @@ export class SiteAuthority {
     const alternatives = `subjectAltName=${names.map((name) => `DNS:${name}`).join(",")}`;
     const extensions = ["-addext", alternatives, "-addext", "basicConstraints=CA:FALSE"];
     const all = [...flags, ...signedBy(this.intermediate), ...extensions];
-    return opensslCertificate(this.#folder, `site-${++this.#issued}`, all);
+    return opensslCertificate(this.#directory, `site-${++this.#issued}`, all);
   }
 
   /** The content of a secret for `skep.http.certificate`. */

@@ -1,4 +1,5 @@
-// A leader and nodes that copy real folders with the real programs, over real pipes. Engines and sessions are fakes.
+// A leader and nodes that copy real directories with the real programs, over real pipes. Engines and sessions are
+// fakes.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -21,7 +22,7 @@ import { TransferJobs as NodeJobs } from "../../src/worker/volumes/transfer/jobs
 import { sourceOf, testSwarm } from "./pki.js";
 import { testServer } from "./rpc.js";
 
-export class FolderEngine {
+export class DirectoryEngine {
   readonly all = new Map<string, EngineVolume>();
   root: string;
 
@@ -74,7 +75,7 @@ export class FolderEngine {
 
 /** The nodes are "a" and "b". */
 export async function transferRig({ restic, below = tmpdir() }: { restic?: Restic; below?: string } = {}) {
-  const folder = mkdtempSync(join(below, "skep-transfer-"));
+  const directory = mkdtempSync(join(below, "skep-transfer-"));
   const life = new AbortController();
   const environment = { clock: systemClock, random: systemRandom, log: silentLog, metrics: silentMetrics };
   const swarm = await testSwarm();
@@ -103,8 +104,10 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
     bindings: [pipeBinding(() => jobs, silentLog)],
   });
   const node = async (id: string) => {
-    const engine = new FolderEngine(join(folder, id));
-    const volumeFiles = new HostVolumeFiles(join(folder, id, "transfers"), async () => join(folder, id, "memory"));
+    const engine = new DirectoryEngine(join(directory, id));
+    const volumeFiles = new HostVolumeFiles(join(directory, id, "transfers"), async () =>
+      join(directory, id, "memory"),
+    );
     const own = new NodeJobs({
       nodeId: "node",
       ...environment,
@@ -120,7 +123,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
   onTestFinished(async () => {
     life.abort();
     await server.close();
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   const copier = new Copier({ ...environment, jobs, readIndex: () => hooks.readIndex() });
   return { a: nodes.a.engine, b: nodes.b.engine, nodes, jobs, copier, hooks, server, signal: life.signal };

@@ -1,4 +1,4 @@
-// The files of a task: paths, templates, credential specs, and the folder on the host.
+// The files of a task: paths, templates, credential specs, and the directory on the host.
 
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -6,7 +6,7 @@ import { type DeepPartial, TaskAssignment } from "../../src/gen/skep/v1/dispatch
 import { FileTarget } from "../../src/gen/skep/v1/specs.js";
 import { targetPath } from "../../src/model/index.js";
 import { containerConfig } from "../../src/worker/container/config.js";
-import { TmpfsFolder } from "../../src/worker/host/index.js";
+import { TmpfsDirectory } from "../../src/worker/host/index.js";
 import { renderTaskContent, withContent } from "../../src/worker/payloads/files.js";
 
 const node = { nodeId: "n", clusterId: "c", hostname: "h1", architecture: "x86_64", os: "linux" };
@@ -106,18 +106,18 @@ describe.runIf(process.platform === "linux")("the folder on the host", () => {
   test("drops half-written tasks, and is not used once others can enter it", async () => {
     const place = mkdtempSync("/dev/shm/skep-test-");
     onTestFinished(() => rmSync(place, { recursive: true }));
-    const folder = new TmpfsFolder({ name: "n", place });
+    const directory = new TmpfsDirectory({ name: "n", place });
     const root = `${place}/skep-secrets-n`;
-    await folder.write("whole", [file]);
+    await directory.write("whole", [file]);
     mkdirSync(`${root}/half.part`);
-    expect([await folder.tasks(), readdirSync(root)]).toEqual([["whole"], ["whole"]]);
+    expect([await directory.tasks(), readdirSync(root)]).toEqual([["whole"], ["whole"]]);
     chmodSync(root, 0o755);
-    await expect(folder.write("next", [file])).rejects.toThrow("is accessible to other users");
+    await expect(directory.write("next", [file])).rejects.toThrow("is accessible to other users");
   });
 
   test("that is missing stops only the tasks with files", async () => {
-    const folder = new TmpfsFolder({ name: "n", place: `${import.meta.dirname}/missing` });
-    expect(await folder.tasks()).toEqual([]);
-    await expect(folder.write("t", [file])).rejects.toThrow("--secrets-dir");
+    const directory = new TmpfsDirectory({ name: "n", place: `${import.meta.dirname}/missing` });
+    expect(await directory.tasks()).toEqual([]);
+    await expect(directory.write("t", [file])).rejects.toThrow("--secrets-dir");
   });
 });

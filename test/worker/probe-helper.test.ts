@@ -94,9 +94,9 @@ describe.runIf(process.getuid?.() === 0)(title, options, () => {
     );
 
   test.each(["TLSv1.2", "TLSv1.3"] as const)("finds a server that speaks only %s or newer", async (minVersion) => {
-    const folder = mkdtempSync(join(tmpdir(), "skep-tls-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const { certificate: cert, key } = opensslCertificate(folder, "a");
+    const directory = mkdtempSync(join(tmpdir(), "skep-tls-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const { certificate: cert, key } = opensslCertificate(directory, "a");
     const server = createHttpsServer({ cert, key, minVersion });
     expect(await isTlsOnly(await serve((socket) => server.emit("connection", socket)))).toBe(true);
   });

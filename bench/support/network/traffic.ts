@@ -134,8 +134,8 @@ async function overlayOf(hosts: Hosts, program: readonly string[]): Promise<Path
 }
 
 async function serve(host: Host, enter: readonly string[]): Promise<void> {
-  await host.start([...enter, process.execPath, "-e", webServer], join(host.folder, "web.log"));
-  await host.start([...enter, "iperf3", "-s", "-p", "81"], join(host.folder, "iperf.log"));
+  await host.start([...enter, process.execPath, "-e", webServer], join(host.directory, "web.log"));
+  await host.start([...enter, "iperf3", "-s", "-p", "81"], join(host.directory, "iperf.log"));
 }
 
 /** A container on the engine's default bridge. Returns the words that enter its network. */
@@ -198,7 +198,7 @@ async function requests({ from, enter, ip, offset }: Path): Promise<number> {
 
 /** Asks Skep's name server directly. The engine's forwarder in front of it is slower. */
 async function queries(from: Host, enter: readonly string[], rounds: number): Promise<number> {
-  const names = join(from.folder, "names");
+  const names = join(from.directory, "names");
   writeFileSync(names, "server A\ntasks.server A\n");
   const rates: number[] = [];
   for (let round = 0; round < rounds; round += 1) {

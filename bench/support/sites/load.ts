@@ -23,7 +23,7 @@ export async function overHttp2(
   method: string,
   seconds: number,
 ): Promise<number> {
-  const body = join(visitor.folder, "body");
+  const body = join(visitor.directory, "body");
   writeFileSync(body, "order=1");
   const load = ["-c16", "-m4", `-D${seconds * 1_000}ms`, `--warm-up-time=${warmUpMs}ms`];
   const request = [

@@ -166,7 +166,7 @@ export async function setUp(hosts: Hosts, versions: readonly Version[], builds: 
   const ours = await Promise.all(pairs.map((pair, at) => startSkep(hosts.host(at + 1), pair, bundle)));
   const sides = [...ours.flat(), ...(await startPeers(host, builds))];
   // wrk and h2load take the name for TLS from their URL.
-  const names = join(visitor.folder, "hosts");
+  const names = join(visitor.directory, "hosts");
   writeFileSync(names, sides.map((side) => `${side.host.address} ${new URL(side.url).hostname}\n`).join(""));
   await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
   for (const side of sides) await visitor.untilServed(side.host, side.url);

@@ -7,7 +7,7 @@ import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { copyNeeds, Deployer, volumesOf } from "../../manager/control/index.js";
 import {
   exactly,
-  isBindFolder,
+  isBindDirectory,
   isGranted,
   type NamePattern,
   type NodeCopies,
@@ -57,8 +57,8 @@ async function askNodes(
 ): Promise<readonly NodeCopies[]> {
   const { node, clock } = shared.modules;
   const endMs = clock.monotonic() + askMs;
-  // A path would make the nodes look at a folder. No volume has such a name.
-  const query = { names: names && [...new Set(names)].filter((name) => !isBindFolder(name)), withinMs: askMs };
+  // A path would make the nodes look at a directory. No volume has such a name.
+  const query = { names: names && [...new Set(names)].filter((name) => !isBindDirectory(name)), withinMs: askMs };
   for (;;) {
     const answers = await node.leading()?.volumes?.list(query);
     if (answers === undefined)

@@ -46,8 +46,8 @@ import { systemRoutes } from "./system.js";
 import { taskRoutes } from "./tasks.js";
 import { usageRoutes } from "./usage.js";
 import { volumeArchiveRoutes } from "./volumes/archives.js";
+import { directoryRoutes } from "./volumes/directories.js";
 import { volumeRoutes } from "./volumes/engine.js";
-import { folderRoutes } from "./volumes/folders.js";
 import { volumeMoveRoutes } from "./volumes/moves.js";
 import { swarmVolumeRoutes } from "./volumes/swarm.js";
 
@@ -76,7 +76,7 @@ export const routes: readonly Route[] = [
   ...Object.values(swarmNetworks),
   ...volumeRoutes,
   ...swarmVolumeRoutes,
-  ...folderRoutes,
+  ...directoryRoutes,
   ...volumeMoveRoutes,
   ...volumeArchiveRoutes,
   ...backupRestoreRoutes,

@@ -3,7 +3,7 @@
 import type { PathPresence } from "../../docker/index.js";
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.js";
 import { countPath, stacksMounting } from "../../manager/control/index.js";
-import { isFolderPath, isGranted, managesStack, parseConstraints } from "../../model/index.js";
+import { isDirectoryPath, isGranted, managesStack, parseConstraints } from "../../model/index.js";
 import { type DeployerRule, filteredByHandler } from "../access/deployer-rules.js";
 import type { LeaderCall } from "../call.js";
 import { printable, readBody } from "../decode/body.js";
@@ -35,7 +35,7 @@ async function locate(call: LeaderCall): Promise<ApiResponse> {
     constraints: parseConstraints(each.texts("Constraints")),
     lists: each.flag("List"),
   }));
-  const odd = questions.find(({ path }) => !isFolderPath(path));
+  const odd = questions.find(({ path }) => !isDirectoryPath(path));
   if (odd) throw invalid(`Paths: ${JSON.stringify(printable(odd.path))} is not an absolute path`);
   // A deployer learns only about the paths that it may mount, and the files that its own tasks can already read.
   const isVisible = ({ path, lists }: (typeof questions)[number]) =>

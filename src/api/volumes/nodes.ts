@@ -10,7 +10,7 @@ import {
 import { Volume } from "../../gen/skep/v1/volume.js";
 import {
   copyName,
-  isBindFolder,
+  isBindDirectory,
   type NodeCopies,
   type NodeVolumes,
   parseCopyName,
@@ -35,7 +35,7 @@ export function requireNodeVolumes({ shared }: LeaderCall): NodeVolumes {
 }
 
 export interface SurveyRequest {
-  /** Absent: all named volumes, and the bind folders that have a home. */
+  /** Absent: all named volumes, and the bind directories that have a home. */
   readonly names?: readonly string[];
   readonly measure: boolean;
 }
@@ -47,20 +47,20 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   const rows = () => (names ? [...new Set(names)].flatMap((name) => stored().get(name) ?? []) : [...stored().all()]);
   const withinMs = measure ? measureTimeoutMs : listTimeoutMs;
   const queriedRows = rows();
-  const folders = queriedRows.filter(({ id }) => isBindFolder(id));
+  const directories = queriedRows.filter(({ id }) => isBindDirectory(id));
   const isSaving = (name: string): boolean =>
     call.shared.modules.node.leading()?.backups?.progressOf(name) !== undefined;
   // A backup may end while the nodes answer.
   const wereSaving = new Set(queriedRows.map(({ id }) => id).filter(isSaving));
   const isBeingSaved = (name: string): boolean => wereSaving.has(name) || isSaving(name);
   const [named, bound] = await Promise.all([
-    volumes.list({ names: names?.filter((name) => !isBindFolder(name)), measure, withinMs }),
+    volumes.list({ names: names?.filter((name) => !isBindDirectory(name)), measure, withinMs }),
     volumes.list({
-      names: folders.flatMap(({ id, oldCopies }) => [
+      names: directories.flatMap(({ id, oldCopies }) => [
         id,
         ...oldCopies.map(({ suffix }) => copyName(id, "aside", suffix)),
       ]),
-      nodeIds: folders.flatMap(({ home, stale, oldCopies }) => [
+      nodeIds: directories.flatMap(({ home, stale, oldCopies }) => [
         home,
         ...stale,
         ...oldCopies.map(({ nodeId }) => nodeId),
@@ -71,7 +71,8 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
   ]);
   const insight = await call.shared.modules.insight();
   const ids = new Set(queriedRows.map(({ id }) => id));
-  const rowsOf = (isFolder: boolean) => rows().filter(({ id }) => ids.has(id) && isBindFolder(id) === isFolder);
+  const rowsOf = (isDirectory: boolean) =>
+    rows().filter(({ id }) => ids.has(id) && isBindDirectory(id) === isDirectory);
   const found = [
     ...insight.buildSurvey(view, rowsOf(false), named, isBeingSaved),
     ...insight.buildSurvey(view, rowsOf(true), bound, isBeingSaved),
@@ -95,24 +96,27 @@ export function rowOf({ control: { view } }: LeaderCall, { Name: id }: SwarmVolu
   return withSuspects(view.table("volume").get(id) ?? Volume.fromPartial({ id }), view.table("node"));
 }
 
-/** Removes copies of the `surveyed` volumes from their nodes. A bind folder stays on its node, and leaves only its row. */
+/**
+ * Removes copies of the `surveyed` volumes from their nodes. A bind directory stays on its node, and leaves only its
+ * row.
+ */
 export async function removeCopies(
   call: LeaderCall,
   copies: readonly SwarmVolumeCopy[],
   surveyed: readonly SwarmVolume[],
 ): Promise<VolumeRemoval> {
-  const folders = copies.filter(({ Name }) => isBindFolder(Name));
-  const volumes = copies.filter(({ Name }) => !isBindFolder(Name));
+  const directories = copies.filter(({ Name }) => isBindDirectory(Name));
+  const volumes = copies.filter(({ Name }) => !isBindDirectory(Name));
   const present = volumes.filter(({ Presence }) => Presence === "present");
   const nodeIds = new Set(present.map(({ Node }) => Node.ID));
   const outcomes = await Promise.all([...nodeIds].map((nodeId) => removeOnNode(call, nodeId, present)));
   const absent = volumes.filter((copy) => copy.Presence !== "present" && isReachable(copy));
-  const removed = [...outcomes.flatMap(({ Removed }) => Removed), ...absent, ...folders];
+  const removed = [...outcomes.flatMap(({ Removed }) => Removed), ...absent, ...directories];
   await call.control.volumeRecords.dropCopies(removalsOf(removed, surveyed));
   const silent = volumes.filter((copy) => !isReachable(copy));
   return {
     Removed: removed,
-    Warnings: folders
+    Warnings: directories
       .filter(({ Presence }) => Presence !== "missing")
       .map(
         ({ Name, Node }) =>

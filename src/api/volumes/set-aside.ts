@@ -1,7 +1,7 @@
 // Resets a project's directory without access to its host. Skep never deletes a directory, so it renames it.
 
 import type { SwarmVolumeCopy } from "../../docker/index.js";
-import { hasPermission, isFolderPath, permissionDenied } from "../../model/index.js";
+import { hasPermission, isDirectoryPath, permissionDenied } from "../../model/index.js";
 import type { LeaderCall } from "../call.js";
 import { invalid } from "../texts.js";
 import { leaderPart } from "../to-leader.js";
@@ -11,7 +11,7 @@ export async function setHomeAside(call: LeaderCall, copies: readonly SwarmVolum
   const { id: path, rights, request } = call;
   if (!hasPermission(rights, "admin")) throw permissionDenied("--set-aside needs the role admin", "needs-role-admin");
   const home = copies.find(({ Role }) => Role === "home");
-  if (!isFolderPath(path) || (copies.length > 0 && home === undefined))
+  if (!isDirectoryPath(path) || (copies.length > 0 && home === undefined))
     throw invalid("--set-aside applies only to a directory on its home node, such as ./data");
   if (home === undefined || home.Presence === "missing") return { left: copies, notes: [] };
   const aside = await leaderPart(call, "mover").setAside(path, request.closed());

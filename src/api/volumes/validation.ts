@@ -28,17 +28,17 @@ export async function withNodeFacts<T>(call: LeaderCall, validate: (facts: NodeF
     const askedAtMs = clock.now();
     const facts = new NodeFacts(view);
     const result = await facts.settle({ list }, clock, () => validate(facts));
-    const [service, folder] = [...facts.undecided].find(([each]) => awaitsFirstStart(view, each, askedAtMs)) ?? [];
+    const [service, directory] = [...facts.undecided].find(([each]) => awaitsFirstStart(view, each, askedAtMs)) ?? [];
     if (service === undefined) return result;
     do {
-      if (clock.monotonic() >= endMs) throw stillStartingError(service.name, folder);
+      if (clock.monotonic() >= endMs) throw stillStartingError(service.name, directory);
       await sleep(clock, pollMs, call.request.closed());
     } while (awaitsFirstStart(view, service, clock.now()));
   }
 }
 
-function stillStartingError(service: string, folder = ""): SwarmError {
-  const text = `${service} is still starting, so Skep cannot tell yet whether it writes the directory ${folder}. A read-only mount does not have to wait`;
+function stillStartingError(service: string, directory = ""): SwarmError {
+  const text = `${service} is still starting, so Skep cannot tell yet whether it writes the directory ${directory}. A read-only mount does not have to wait`;
   return new SwarmError("FailedPrecondition", text, { code: "stack-busy" });
 }
 
@@ -66,6 +66,6 @@ export async function validateServiceData(
   return withNodeFacts(call, (facts) => ({
     findings: validateDataChange(view, change, facts),
     mayOverlap: wouldStartFirst && before !== undefined && onlyReads(view, before, spec, facts),
-    searched: facts.searchedFolders,
+    searched: facts.searchedDirectories,
   }));
 }

@@ -5,15 +5,15 @@ import fs from "node:fs";
 import path from "node:path";
 import type { Disk, DiskFile } from "../disk.js";
 import { invariant } from "../invariant.js";
-import { makeFolders } from "./make-folders.js";
+import { makeDirectories } from "./make-directories.js";
 
 const fileMode = 0o600;
-const folderMode = 0o700;
+const directoryMode = 0o700;
 
-/** The disk below `rootPath`. The folder is made if it is missing. */
+/** The disk below `rootPath`. The directory is made if it is missing. */
 export function openDisk(rootPath: string): Disk {
   const root = path.resolve(rootPath);
-  const firstCreated = fs.mkdirSync(root, { recursive: true, mode: folderMode });
+  const firstCreated = fs.mkdirSync(root, { recursive: true, mode: directoryMode });
   for (const parent of parentsToSync(root, firstCreated)) {
     const fd = fs.openSync(parent, "r");
     fs.fsyncSync(fd);
@@ -54,22 +54,22 @@ class HostDisk implements Disk {
       throw error;
     }
     await this.rename(tempPath, name);
-    await this.syncFolder(path.posix.dirname(name));
+    await this.syncDirectory(path.posix.dirname(name));
   }
 
-  async list(folder: string): Promise<readonly string[]> {
+  async list(directory: string): Promise<readonly string[]> {
     try {
-      return (await call<string[]>((done) => fs.readdir(this.#resolvePath(folder), done))).sort();
+      return (await call<string[]>((done) => fs.readdir(this.#resolvePath(directory), done))).sort();
     } catch (error) {
       if (isNotFound(error)) return [];
       throw error;
     }
   }
 
-  async makeFolder(folder: string): Promise<void> {
-    const full = this.#resolvePath(folder);
-    const firstCreated = await makeFolders(full, folderMode);
-    for (const parent of parentsToSync(full, firstCreated)) await syncFolderAt(parent);
+  async makeDirectory(directory: string): Promise<void> {
+    const full = this.#resolvePath(directory);
+    const firstCreated = await makeDirectories(full, directoryMode);
+    for (const parent of parentsToSync(full, firstCreated)) await syncDirectoryAt(parent);
   }
 
   rename(from: string, to: string): Promise<void> {
@@ -84,8 +84,8 @@ class HostDisk implements Disk {
     return call<void>((done) => fs.rm(this.#resolvePath(name), { recursive: true, force: true }, done));
   }
 
-  syncFolder(folder: string): Promise<void> {
-    return syncFolderAt(this.#resolvePath(folder));
+  syncDirectory(directory: string): Promise<void> {
+    return syncDirectoryAt(this.#resolvePath(directory));
   }
 
   async #writeNew(name: string, data: Uint8Array): Promise<void> {
@@ -181,7 +181,7 @@ async function writeAll(fd: number, data: Uint8Array, offset: number): Promise<v
   }
 }
 
-async function syncFolderAt(full: string): Promise<void> {
+async function syncDirectoryAt(full: string): Promise<void> {
   const fd = await call<number>((done) => fs.open(full, "r", done));
   try {
     await call<void>((done) => fs.fsync(fd, done));
@@ -190,11 +190,11 @@ async function syncFolderAt(full: string): Promise<void> {
   }
 }
 
-/** The folders with a new entry after `folder` was made; `firstCreatedPath` was its first new part. */
-function parentsToSync(folder: string, firstCreatedPath: string | undefined): readonly string[] {
+/** The directories with a new entry after `directory` was made; `firstCreatedPath` was its first new part. */
+function parentsToSync(directory: string, firstCreatedPath: string | undefined): readonly string[] {
   if (firstCreatedPath === undefined) return [];
   const parents: string[] = [];
-  for (let at = folder; at.length >= firstCreatedPath.length; at = path.dirname(at)) parents.push(path.dirname(at));
+  for (let at = directory; at.length >= firstCreatedPath.length; at = path.dirname(at)) parents.push(path.dirname(at));
   return parents;
 }
 

@@ -81,13 +81,16 @@ export async function runProgram(
   }
 }
 
-/** Lists the programs of this name, in the order of the folders. */
-export async function findPrograms(name: string, folders: readonly string[] = pathFolders()): Promise<string[]> {
-  const paths = [...new Set(folders)].map((folder) => join(folder, name));
+/** Lists the programs of this name, in the order of the directories. */
+export async function findPrograms(
+  name: string,
+  directories: readonly string[] = pathDirectories(),
+): Promise<string[]> {
+  const paths = [...new Set(directories)].map((directory) => join(directory, name));
   const checks = await Promise.allSettled(paths.map((path) => access(path, constants.X_OK)));
   return paths.filter((_, at) => checks[at]?.status === "fulfilled");
 }
 
-export function pathFolders(): string[] {
+export function pathDirectories(): string[] {
   return (process.env["PATH"] ?? "").split(delimiter).filter(isAbsolute);
 }

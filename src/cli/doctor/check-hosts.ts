@@ -15,7 +15,7 @@ import { daemon, swarmFindings } from "./rules/swarm.js";
 import { type Reached, type SettingOptions, settingOf } from "./setting.js";
 
 export interface CheckOptions extends SettingOptions {
-  /** The folder of the daemon's flag `--data-dir`. */
+  /** The directory of the daemon's flag `--data-dir`. */
   readonly dataDir?: string | undefined;
 }
 

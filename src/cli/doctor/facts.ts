@@ -77,7 +77,7 @@ export interface SystemFacts {
   /** The host's clock is ahead of the caller's by a time between these two. */
   readonly clockAheadMs: readonly [min: number, max: number];
   readonly isClockSynchronized: boolean | undefined;
-  /** The data folder belongs to a node of a swarm. */
+  /** The data directory belongs to a node of a swarm. */
   readonly hasCertificates: boolean;
   readonly disks: readonly Disk[];
 }

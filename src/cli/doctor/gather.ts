@@ -33,16 +33,16 @@ export async function gather({ machine, name }: Target, dataDir: string, io: Io)
   const skep = await ask(machine.skep(), skepFacts);
   const engine = await engineFacts(machine, skep);
   const engineDir = hasFailed(engine) ? undefined : engine.DockerRootDir;
-  const folders = [dataDir, ...(engineDir?.startsWith("/") ? [engineDir] : [])];
+  const directories = [dataDir, ...(engineDir?.startsWith("/") ? [engineDir] : [])];
   const socket = (hasFailed(engine) ? undefined : imageStoreSocketOf(engine)) ?? "";
   const run = async (asRoot: boolean) => {
     const startedMs = io.now();
-    const result = await machine.run(["sh", "-s", "--", socket, ...folders], {
+    const result = await machine.run(["sh", "-s", "--", socket, ...directories], {
       input: systemScript,
       asRoot,
       mayFail: true,
     });
-    return { ...result, folders, startedMs, endedMs: io.now() };
+    return { ...result, directories, startedMs, endedMs: io.now() };
   };
   const first = await run(true);
   const result = first.code === noRootCode ? await run(false) : first;

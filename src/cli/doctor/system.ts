@@ -8,8 +8,8 @@ const programNames =
   "ip bridge nft iptables iptables-restore nsenter conntrack rsync haproxy wg perl tar find apt-get dnf";
 
 /**
- * Its arguments are the socket of a containerd with images or "", the data folder, and other folders whose disks count.
- * The kernel's parts are tried in a network
+ * Its arguments are the socket of a containerd with images or "", the data directory, and other directories whose disks
+ * count. The kernel's parts are tried in a network
  * namespace that ends with the trial. A listing of legacy iptables would create the table, so the script looks first.
  * The highest ports of the balancer are those of sites, which only the proxy's user may use. Port 9 is for a balancer
  * without ports.
@@ -20,7 +20,7 @@ trial() { printf '@@trial %s\n' "$1"; shift; unshare -n "$@" 2>&1 </dev/null >/d
 has() { command -v "$1" >/dev/null; }
 briefly() { if has timeout; then timeout 15 "$@"; else "$@"; fi; }
 legacy_filter() { ! grep -qs filter /proc/net/ip_tables_names || "$1" -w 5 -S; }
-containerd_folder() {
+containerd_directory() {
   inode=$(grep -E " 00010000 .* (/var)?$1$" /proc/net/unix | awk '{ print $7; exit }')
   for comm in $(grep -lsx containerd /proc/[0-9]*/comm); do
     files=$(ls -l "$(dirname $comm)/fd")
@@ -46,8 +46,8 @@ echo @@programs
 for name in ${programNames}; do has $name && echo $name; done
 echo @@restic
 own=$(command -v skep) && own=$(dirname "$(readlink -f "$own")") || own=
-(IFS=:; for folder in $own $PATH /usr/local/bin; do
-  case $folder in /*) [ ! -x "$folder/restic" ] || briefly "$folder/restic" version 2>/dev/null </dev/null;; esac
+(IFS=:; for directory in $own $PATH /usr/local/bin; do
+  case $directory in /*) [ ! -x "$directory/restic" ] || briefly "$directory/restic" version 2>/dev/null </dev/null;; esac
 done)
 part nft-version nft --version
 part conntrack cat /proc/sys/net/netfilter/nf_conntrack_count /proc/sys/net/netfilter/nf_conntrack_max
@@ -88,7 +88,7 @@ if [ "$(id -u)" = 0 ]; then
 fi
 [ ! -d /run/systemd/system ] || part synchronized briefly timedatectl show --property NTPSynchronized --value
 part certificates ls -A -- "$1/certificates"
-images=; [ -z "$socket" ] || images=$(containerd_folder "$socket" 2>/dev/null </dev/null)
+images=; [ -z "$socket" ] || images=$(containerd_directory "$socket" 2>/dev/null </dev/null)
 [ -z "$images" ] || { part images echo "$images"; set -- "$@" "$images"; }
 number=0
 for path; do
@@ -102,14 +102,14 @@ part end date +%s
 
 export interface SystemRun {
   readonly stdout: string;
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
   /** The caller's clock before and after the script. */
   readonly startedMs: number;
   readonly endedMs: number;
 }
 
 /** Undefined: the script did not reach its end. */
-export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): SystemFacts | undefined {
+export function readSystem({ stdout, directories, startedMs, endedMs }: SystemRun): SystemFacts | undefined {
   const parts = partsOf(stdout);
   const text = (name: string): string | undefined => parts.get(name)?.trim();
   const start = Number(text("start"));
@@ -157,7 +157,7 @@ export function readSystem({ stdout, folders, startedMs, endedMs }: SystemRun): 
     clockAheadMs: [end * 1_000 - endedMs, (start + 1) * 1_000 - startedMs],
     isClockSynchronized: parts.has("synchronized") ? text("synchronized") === "yes" : undefined,
     hasCertificates: Boolean(text("certificates")),
-    disks: [...folders, ...linesOf(text("images"))].flatMap((path, at) =>
+    disks: [...directories, ...linesOf(text("images"))].flatMap((path, at) =>
       diskOf(path, text(`disk ${at}`), text(`inodes ${at}`)),
     ),
   };

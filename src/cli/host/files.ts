@@ -8,7 +8,7 @@ const ownerOnly = 0o600;
 export async function openFile(path: string): Promise<AsyncIterable<Uint8Array> & { readonly size: number }> {
   const file = await fs.open(path, "r");
   const stats = await file.stat();
-  // A folder can be opened, too, but reading it would fail later with an unclear error.
+  // A directory can be opened, too, but reading it would fail later with an unclear error.
   if (stats.isDirectory()) {
     await file.close();
     throw Object.assign(new Error("is a directory"), { code: "EISDIR" });
@@ -25,7 +25,7 @@ export function exists(path: string): Promise<boolean> {
 
 /** Writes a temporary file next to the target, syncs it, then renames it. */
 export async function writeSecretFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
-  // The rename would replace a device such as /dev/null, and would fail for a folder only after all the work.
+  // The rename would replace a device such as /dev/null, and would fail for a directory only after all the work.
   const present = await fs.stat(path).catch(() => undefined);
   if (present?.isFile() === false) throw new Error(present.isDirectory() ? "is a directory" : "is not a regular file");
   const beside = join(dirname(path), `.${basename(path)}.${process.pid}.part`);

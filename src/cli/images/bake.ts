@@ -9,7 +9,7 @@ import { CliError, ignoreCliError } from "../errors.js";
 import { type Bases, textsIn } from "./bases.js";
 import type { Builder } from "./builder.js";
 import type { DockerCli, LocalImage } from "./docker-cli.js";
-import { fullFolderText } from "./temporary.js";
+import { fullDirectoryText } from "./temporary.js";
 
 export interface BakeRequest {
   readonly stack: string;
@@ -22,14 +22,14 @@ export interface BakeRequest {
   readonly link: "contexts" | "tags";
   readonly buildx: Builder["buildx"];
   /** For the files of this run. */
-  readonly folder: string;
+  readonly directory: string;
   readonly isQuiet: boolean;
 }
 
 export class BuildFailed extends CliError {}
 
 const metadataFile = "metadata.json";
-/** The user's file names the folders, so buildx need not ask for them. The managers store no attestations. */
+/** The user's file names the directories, so buildx need not ask for them. The managers store no attestations. */
 const settings = {
   BUILDX_BAKE_ENTITLEMENTS_FS: "0",
   BUILDX_NO_DEFAULT_ATTESTATIONS: "1",
@@ -38,14 +38,14 @@ const settings = {
 
 /** @throws BuildFailed after buildx has said why */
 export async function bake(request: BakeRequest, docker: DockerCli): Promise<void> {
-  const { folder, outputs, all } = request;
+  const { directory, outputs, all } = request;
   const { file, env, names, allowed } = bakeFile(request);
-  const filePath = join(folder, "compose.yaml");
-  await mkdir(folder, { recursive: true });
+  const filePath = join(directory, "compose.yaml");
+  await mkdir(directory, { recursive: true });
   await writeFile(filePath, file);
   const flags = [
     `--file=${filePath}`,
-    `--metadata-file=${join(folder, metadataFile)}`,
+    `--metadata-file=${join(directory, metadataFile)}`,
     ...[...outputs].flatMap(([{ key }, each]) =>
       each.map((output) => `--set=${targetName(key, all)}.output=${output}`),
     ),
@@ -57,23 +57,23 @@ export async function bake(request: BakeRequest, docker: DockerCli): Promise<voi
     ...(request.isQuiet ? ["--progress=quiet"] : []),
   ];
   const command = [...request.buildx.split(" "), "bake", ...flags, "--", ...names];
-  // buildx reads the .env of its working folder, and fails on a file that the deploy does not even use.
-  // It also warns of each path outside that folder.
-  const neutral = existsSync("/.env") ? folder : "/";
-  const cwd = [...request.bases.keys()].some(needsWorkingFolder) ? undefined : neutral;
+  // buildx reads the .env of its working directory, and fails on a file that the deploy does not even use.
+  // It also warns of each path outside that directory.
+  const neutral = existsSync("/.env") ? directory : "/";
+  const cwd = [...request.bases.keys()].some(needsWorkingDirectory) ? undefined : neutral;
   if (!(await docker.show(command, { ...settings, ...env }, cwd).catch(ignoreCliError)))
     throw new BuildFailed(
-      `the build for ${request.platform} failed. Nothing was deployed.${await fullFolderText(folder)}`,
+      `the build for ${request.platform} failed. Nothing was deployed.${await fullDirectoryText(directory)}`,
     );
 }
 
 /** Finds the image that `bake` has loaded. It goes by the id, because another deploy may move the tag at any time. */
 export async function loadedImage(
   { key }: StackBuild,
-  { folder, all }: BakeRequest,
+  { directory, all }: BakeRequest,
   docker: DockerCli,
 ): Promise<LocalImage> {
-  const metadata = tryParseJson(await readFile(join(folder, metadataFile), "utf8"));
+  const metadata = tryParseJson(await readFile(join(directory, metadataFile), "utf8"));
   const result = isRecord(metadata) ? metadata[targetName(key, all)] : undefined;
   const facts = isRecord(result) ? result : {};
   // The id is the digest of the config or of the manifest, depending on the image store.
@@ -89,7 +89,7 @@ export function ownTag({ key }: StackBuild, { stack, platform }: Pick<BakeReques
 }
 
 /** The Compose file for buildx, and the variables with its secrets. Pure. */
-export function bakeFile(request: Omit<BakeRequest, "buildx" | "folder" | "isQuiet">) {
+export function bakeFile(request: Omit<BakeRequest, "buildx" | "directory" | "isQuiet">) {
   const { platform, outputs, all, bases, link } = request;
   const builds = [...bases.keys()];
   const tagged = link === "tags" ? [...bases.values()].flatMap((each) => [...each]) : [];
@@ -157,8 +157,8 @@ function renamedSecrets({ section }: StackBuild, used: readonly (readonly [strin
   return renamed.length === 0 ? {} : { "x-bake": { ...given, secret: [given["secret"] ?? [], renamed].flat() } };
 }
 
-/** Whether the section may have paths that count from the user's working folder. */
-function needsWorkingFolder({ section }: StackBuild): boolean {
+/** Whether the section may have paths that count from the user's working directory. */
+function needsWorkingDirectory({ section }: StackBuild): boolean {
   return "x-bake" in section || JSON.stringify([section["cache_from"], section["cache_to"]]).includes("type=local");
 }
 

@@ -15,7 +15,7 @@ import { type Memory, withMemory } from "./memory.js";
 import { missingBlobs, Push } from "./push.js";
 import { imageInEngine } from "./saved-image.js";
 import { type ImageSource, SourceLost } from "./source.js";
-import { withWorkFolder } from "./work-folder.js";
+import { withWorkDirectory } from "./work-directory.js";
 
 export interface BuildRequest {
   readonly stack: string;
@@ -38,7 +38,7 @@ type Round = Pick<BakeRequest, "stack" | "platform" | "all" | "bases" | "isQuiet
   readonly targets: readonly StackBuild[];
   readonly clash: string | undefined;
 };
-type PlacedRound = Round & Pick<BakeRequest, "buildx" | "folder">;
+type PlacedRound = Round & Pick<BakeRequest, "buildx" | "directory">;
 
 /** Resolves when a majority of the managers has every image. */
 export async function buildImages(request: BuildRequest, docker: DockerCli, context: CommandContext): Promise<Stored> {
@@ -50,12 +50,12 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
   return withMemory(request.stack, context.io, async (memory) => {
     const attempt = (
       builder: Builder,
-      former = formerImages(rounds, builder.exportsFolders, docker),
+      former = formerImages(rounds, builder.exportsDirectories, docker),
     ): Promise<Stored> => {
-      if (builder.exportsFolders) memory.builders.set(docker.builderName, builder.buildx);
+      if (builder.exportsDirectories) memory.builders.set(docker.builderName, builder.buildx);
       else memory.builders.delete(docker.builderName);
-      return withWorkFolder(async (folder) => {
-        const placed = rounds.map((round, at) => ({ ...round, ...builder, folder: join(folder, String(at)) }));
+      return withWorkDirectory(async (directory) => {
+        const placed = rounds.map((round, at) => ({ ...round, ...builder, directory: join(directory, String(at)) }));
         return buildAndPush(request, placed, { ...builder, former: await former }, { ...context, docker, memory });
       });
     };
@@ -63,7 +63,7 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
     const buildx = clash ? undefined : memory.builders.get(docker.builderName);
     // The engine answers while buildx starts.
     const former = formerImages(rounds, buildx !== undefined, docker);
-    const builder = buildx ? { buildx, exportsFolders: true } : await findBuilder(docker, clash);
+    const builder = buildx ? { buildx, exportsDirectories: true } : await findBuilder(docker, clash);
     return attempt(builder, former).catch(async (error: unknown) => {
       if (error instanceof SourceLost) {
         context.io.stderr.write(`Rebuilding: ${error.message}\n`);
@@ -71,7 +71,7 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
         return attempt(builder);
       }
       const present = buildx && error instanceof BuildFailed ? await findBuilder(docker) : builder;
-      if (present.buildx === builder.buildx && present.exportsFolders === builder.exportsFolders) throw error;
+      if (present.buildx === builder.buildx && present.exportsDirectories === builder.exportsDirectories) throw error;
       context.io.stderr.write("Rebuilding: the builder has changed\n");
       return attempt(present);
     });
@@ -81,17 +81,17 @@ export async function buildImages(request: BuildRequest, docker: DockerCli, cont
 /** Finds the images of earlier deploys whose tags these builds may take. Never rejects. */
 function formerImages(
   rounds: readonly Round[],
-  exportsFolders: boolean,
+  exportsDirectories: boolean,
   docker: DockerCli,
 ): Promise<readonly LocalImage[]> {
-  const loadedIn = ({ targets, bases }: Round) => (exportsFolders ? targets.filter(hasTags) : [...bases.keys()]);
+  const loadedIn = ({ targets, bases }: Round) => (exportsDirectories ? targets.filter(hasTags) : [...bases.keys()]);
   return docker.find(rounds.flatMap((round) => loadedIn(round).map((build) => ownTag(build, round))));
 }
 
 async function buildAndPush(
   { stack, isQuiet }: BuildRequest,
   rounds: readonly PlacedRound[],
-  { exportsFolders, former }: Builder & { readonly former: readonly LocalImage[] },
+  { exportsDirectories, former }: Builder & { readonly former: readonly LocalImage[] },
   tools: Tools,
 ): Promise<Stored> {
   const { docker } = tools;
@@ -99,12 +99,12 @@ async function buildAndPush(
   try {
     const sources = new Map<StackBuild, ImageSource[]>();
     for (const round of rounds)
-      for (const [build, source] of await (exportsFolders ? intoFolders : intoEngine)(round, tools))
+      for (const [build, source] of await (exportsDirectories ? intoDirectories : intoEngine)(round, tools))
         append(sources, build, source);
     removal = docker.removeUntagged(former);
     const stored = new Map<StackBuild, StoredImage>();
     // An engine exports whole images, so only one of them waits on the disk at a time.
-    for (const batch of exportsFolders ? [[...sources]] : [...sources].map((each) => [each])) {
+    for (const batch of exportsDirectories ? [[...sources]] : [...sources].map((each) => [each])) {
       const images = batch.map(([{ key }, platforms]) => ({ name: key, tag: "latest", platforms }));
       const pushed = await new Push({ stack, images, isQuiet }, tools).run();
       for (const [at, [build]] of batch.entries()) stored.set(build, pushed[at] as StoredImage);
@@ -116,28 +116,28 @@ async function buildAndPush(
 }
 
 /** Exports only the layers that the leader lacks, as far as the last builds tell. */
-async function intoFolders(round: PlacedRound, tools: Tools): Promise<ReadonlyMap<StackBuild, ImageSource>> {
+async function intoDirectories(round: PlacedRound, tools: Tools): Promise<ReadonlyMap<StackBuild, ImageSource>> {
   const { docker, memory } = tools;
   const exports = round.targets.map((build, at) => ({
     build,
-    folder: join(round.folder, String(at)),
+    directory: join(round.directory, String(at)),
     // A new service often shares layers with the others.
     known: memory.layers.get(ownTag(build, round)) ?? [...memory.layers.values()].flat(),
   }));
   const digests = exports.flatMap(({ known }) => known.map(({ unpacked }) => unpacked));
   const missing = await missingBlobs(round.stack, digests, tools);
   const outputs = new Map<StackBuild, readonly string[]>();
-  for (const { build, folder, known } of exports) {
+  for (const { build, directory, known } of exports) {
     const output = await prepareExport(
-      folder,
+      directory,
       known.filter(({ unpacked }) => !missing.has(unpacked)),
     );
     outputs.set(build, hasTags(build) ? [alsoLoaded, output] : [output]);
   }
   await bake({ ...round, outputs, link: "contexts" }, docker);
   const images = new Map<StackBuild, ImageSource>();
-  for (const { build, folder } of exports) {
-    const image = await readExport(folder);
+  for (const { build, directory } of exports) {
+    const image = await readExport(directory);
     memory.layers.set(ownTag(build, round), image.packedLayers);
     images.set(build, image);
   }

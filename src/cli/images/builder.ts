@@ -9,7 +9,7 @@ export const buildxCommands = ["docker buildx", "docker-buildx"] as const;
 export interface Builder {
   readonly buildx: (typeof buildxCommands)[number];
   /** False: its images must go through the engine's store. */
-  readonly exportsFolders: boolean;
+  readonly exportsDirectories: boolean;
 }
 
 /**
@@ -27,11 +27,11 @@ export async function findBuilder(docker: DockerCli, clash?: string): Promise<Bu
     if (driver === undefined || driver === "podman") continue;
     if (driver !== "docker" && clash)
       throw new CliError(`${clash}. A separate builder cannot tell them apart, so rename the stage.`);
-    if (driver !== "docker") return { buildx, exportsFolders: true };
+    if (driver !== "docker") return { buildx, exportsDirectories: true };
     if (error !== undefined) break;
     // Only the containerd store has a snapshotter. BuildKit has several outputs from 0.13 on.
     const isOld = /^BuildKit.*:\s+v0\.([1-9]|1[0-2])\b/im.test(answer.stdout);
-    return { buildx, exportsFolders: answer.stdout.includes("worker.snapshotter:") && !isOld && !clash };
+    return { buildx, exportsDirectories: answer.stdout.includes("worker.snapshotter:") && !isOld && !clash };
   }
   throw new CliError((await missingPart(docker)) ?? `buildx cannot use its builder: ${reason}`);
 }

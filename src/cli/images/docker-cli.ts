@@ -124,7 +124,7 @@ export class DockerCli {
   }
 }
 
-/** Makes Docker's settings hold in any working folder. */
+/** Makes Docker's settings hold in any working directory. */
 function withAbsolutePaths(env: Env): Env {
   const names = ["DOCKER_CONFIG", "DOCKER_CERT_PATH", "BUILDX_CONFIG", "SSH_AUTH_SOCK", "TMPDIR"];
   return { ...env, ...Object.fromEntries(names.map((name) => [name, env[name] && resolve(env[name])])) };

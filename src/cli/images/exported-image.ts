@@ -1,4 +1,4 @@
-// An image that BuildKit exports into a folder, in the OCI layout. BuildKit skips each blob whose file exists. So an
+// An image that BuildKit exports into a directory, in the OCI layout. BuildKit skips each blob whose file exists. So an
 // empty file, a placeholder, keeps a layer that the leader has from leaving the builder.
 
 import { createReadStream } from "node:fs";
@@ -11,11 +11,11 @@ import { type ImageSource, type SourceBlob, SourceLost } from "./source.js";
 
 const jsonBytesMax = 4 * 1024 * 1024;
 const chunkBytes = 1024 * 1024;
-/** With attestations, the folder's index names another index. */
+/** With attestations, the directory's index names another index. */
 const indexesMax = 3;
 /** The managers take only gzip, and a base image may have zstd. */
 const format = "oci-mediatypes=true,compression=gzip,force-compression=true";
-/** A further output, into the engine. It needs the same format, because the folder's index may name its manifest. */
+/** A further output, into the engine. It needs the same format, because the directory's index may name its manifest. */
 export const alsoLoaded = `type=docker,${format}`;
 
 /** The digests of a layer in gzip, and of its unpacked bytes. */
@@ -28,17 +28,17 @@ export interface ExportedImage extends ImageSource {
   readonly packedLayers: readonly Layer[];
 }
 
-/** Makes the folder with its placeholders, and returns the output for buildx. */
-export async function prepareExport(folder: string, skipped: readonly Layer[]): Promise<string> {
-  await mkdir(join(folder, "blobs", "sha256"), { recursive: true });
-  for (const { packed } of skipped) await writeFile(blobPath(folder, packed), "");
-  return `type=oci,tar=false,${format},"dest=${folder.replaceAll('"', '""')}"`;
+/** Makes the directory with its placeholders, and returns the output for buildx. */
+export async function prepareExport(directory: string, skipped: readonly Layer[]): Promise<string> {
+  await mkdir(join(directory, "blobs", "sha256"), { recursive: true });
+  for (const { packed } of skipped) await writeFile(blobPath(directory, packed), "");
+  return `type=oci,tar=false,${format},"dest=${directory.replaceAll('"', '""')}"`;
 }
 
-export async function readExport(folder: string): Promise<ExportedImage> {
-  const manifest = await readManifest(folder);
+export async function readExport(directory: string): Promise<ExportedImage> {
+  const manifest = await readManifest(directory);
   const config = digestIn(field(manifest, "config"));
-  const bytes = await readSmall(blobPath(folder, config));
+  const bytes = await readSmall(blobPath(directory, config));
   const layers = listIn(field(tryParseJson(bytes.toString()), "rootfs"), "diff_ids");
   const packed = listIn(manifest, "layers");
   if (!layers.every(isDigest) || layers.length !== packed.length)
@@ -48,14 +48,14 @@ export async function readExport(folder: string): Promise<ExportedImage> {
     if (digest === config)
       return { length: bytes.length, unpackedBytes: bytes.length, gzip: () => singleChunk(gzipSync(bytes)) };
     const layer = packedLayers.find(({ unpacked }) => unpacked === digest);
-    return layer && layerBlob(blobPath(folder, layer.packed));
+    return layer && layerBlob(blobPath(directory, layer.packed));
   };
   const open = async () => ({ digests: [config, ...layers], blob, close: () => Promise.resolve() });
   return { config, layers, packedLayers, open };
 }
 
-async function readManifest(folder: string): Promise<unknown> {
-  let path = join(folder, "index.json");
+async function readManifest(directory: string): Promise<unknown> {
+  let path = join(directory, "index.json");
   for (let depth = 0; depth <= indexesMax; depth++) {
     const json = tryParseJson((await readSmall(path)).toString());
     if (field(json, "config") !== undefined) return json;
@@ -63,7 +63,7 @@ async function readManifest(folder: string): Promise<unknown> {
     // Each tag has an entry of its own.
     const [digest, other] = new Set(listIn(json, "manifests").filter(isImage).map(digestIn));
     if (digest === undefined || other !== undefined) break;
-    path = blobPath(folder, digest);
+    path = blobPath(directory, digest);
   }
   throw damaged("its index does not list exactly one image");
 }
@@ -88,8 +88,8 @@ function readSmall(path: string): Promise<Buffer> {
   );
 }
 
-function blobPath(folder: string, digest: string): string {
-  return join(folder, "blobs", ...digest.split(":"));
+function blobPath(directory: string, digest: string): string {
+  return join(directory, "blobs", ...digest.split(":"));
 }
 
 function field(value: unknown, name: string): unknown {

@@ -12,7 +12,7 @@ import type { Layer } from "./exported-image.js";
 const entriesMax = 200;
 
 export interface Memory {
-  /** The builders that export folders, by `DockerCli.builderName`. */
+  /** The builders that export directories, by `DockerCli.builderName`. */
   readonly builders: Map<string, Builder["buildx"]>;
   /** The layers of the last build, by its tag. */
   readonly layers: Map<string, readonly Layer[]>;
@@ -23,9 +23,9 @@ export interface Memory {
 /** Lends the stack's memory to `use`, and stores the changes, also after a failure. */
 export async function withMemory<T>(stack: string, io: Io, use: (memory: Memory) => Promise<T>): Promise<T> {
   const { XDG_CACHE_HOME: cache, HOME: home } = io.env;
-  const folder = cache || (home && join(home, ".cache"));
-  if (!folder) return use(parseMemory(""));
-  const path = join(folder, "skep", "images", `${stack || "_"}.json`);
+  const directory = cache || (home && join(home, ".cache"));
+  if (!directory) return use(parseMemory(""));
+  const path = join(directory, "skep", "images", `${stack || "_"}.json`);
   const memory = parseMemory(await readTextFile(path, io).catch(() => ""));
   const before = textOf(memory);
   try {

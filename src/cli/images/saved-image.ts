@@ -11,7 +11,7 @@ import { asError, isDigest, isNoSpace, isRecord, messageOf, readAll, tryParseJso
 import { CliError } from "../errors.js";
 import type { DockerCli, LocalImage } from "./docker-cli.js";
 import type { ImageSource, OpenImage, SourceBlob } from "./source.js";
-import { spoolError, temporaryFolder } from "./temporary.js";
+import { spoolError, temporaryDirectory } from "./temporary.js";
 
 const jsonBytesMax = 4 * 1024 * 1024;
 const entriesMax = 20_000;
@@ -55,7 +55,7 @@ export class SavedImage implements OpenImage {
 
   /** `unwanted`: the digests of blobs that nobody will ask for. The caller must close the result. */
   static async read(archive: Readable, unwanted: ReadonlySet<string>): Promise<SavedImage> {
-    const path = join(temporaryFolder(), `skep-image-${randomUUID()}`);
+    const path = join(temporaryDirectory(), `skep-image-${randomUUID()}`);
     const file = await open(path, "wx+", 0o600).catch((error: unknown) => Promise.reject(spoolError(error)));
     const saved = new SavedImage(file);
     try {

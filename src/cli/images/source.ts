@@ -1,4 +1,4 @@
-// What a push reads: an image in an engine, or one in a folder.
+// What a push reads: an image in an engine, or one in a directory.
 
 import { CliError } from "../errors.js";
 

@@ -22,35 +22,35 @@ export interface Installation {
   readonly hasCommand: boolean;
   /** systemd knows skep.service. npm installs only the command. */
   readonly hasUnit: boolean;
-  /** Undefined without a tarball or a .deb. Skep's own Node is `bin/node` in the folder. */
-  readonly release: { readonly kind: PackageKind; readonly folder: string; readonly build: Build } | undefined;
+  /** Undefined without a tarball or a .deb. Skep's own Node is `bin/node` in the directory. */
+  readonly release: { readonly kind: PackageKind; readonly directory: string; readonly build: Build } | undefined;
   /** The process of skep.service, or 0. */
   readonly pid: number;
   /** That process runs the files that are installed now. */
   readonly runsRelease: boolean;
 }
 
-const folders: Readonly<Record<PackageKind, string>> = { deb: "/usr/lib/skep", tarball: "/opt/skep" };
+const directories: Readonly<Record<PackageKind, string>> = { deb: "/usr/lib/skep", tarball: "/opt/skep" };
 const architectures: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
 
 const script = `
 echo "system=$(uname -s)"; echo "machine=$(uname -m)"
 command -v skep >/dev/null && echo command=yes
-for folder in "$@"; do [ -e "$folder/release.json" ] && echo "$folder=$(cat "$folder/release.json")"; done
+for directory in "$@"; do [ -e "$directory/release.json" ] && echo "$directory=$(cat "$directory/release.json")"; done
 [ -d /run/systemd/system ] || exit 0
 systemctl show --property LoadState skep.service
 pid=$(systemctl show --property MainPID skep.service); pid=\${pid#*=}
 echo "pid=$pid"; echo "program=$(readlink "/proc/$pid/exe")"`;
 
 export async function readInstallation(machine: Machine): Promise<Installation> {
-  const command = ["sh", "-c", script, "sh", ...Object.values(folders)];
+  const command = ["sh", "-c", script, "sh", ...Object.values(directories)];
   const { stdout } = await machine.run(command, { asRoot: true, name: "looking for Skep" });
   const facts = new Map([...stdout.matchAll(/^([^=\n]+)=(.*)$/gm)].map(([, key, value]) => [key, value]));
   if (facts.get("system") !== "Linux")
     throw new CliError(`${machine.name} runs ${facts.get("system")}, but Skep's daemon needs Linux`);
   const [release] = (["deb", "tarball"] as const).flatMap((kind) => {
-    const build = parseBuild(facts.get(folders[kind]) ?? "");
-    return build === undefined ? [] : [{ kind, folder: folders[kind], build }];
+    const build = parseBuild(facts.get(directories[kind]) ?? "");
+    return build === undefined ? [] : [{ kind, directory: directories[kind], build }];
   });
   const processor = facts.get("machine") ?? "";
   return {
@@ -61,7 +61,7 @@ export async function readInstallation(machine: Machine): Promise<Installation> 
     release,
     pid: Number(facts.get("pid")) || 0,
     // The kernel adds " (deleted)" to the path of a program that was replaced.
-    runsRelease: release !== undefined && facts.get("program") === `${release.folder}/bin/node`,
+    runsRelease: release !== undefined && facts.get("program") === `${release.directory}/bin/node`,
   };
 }
 

@@ -26,7 +26,7 @@ export interface RunOptions extends ProgramOptions {
 
 const engineSocket = "/var/run/docker.sock";
 
-/** A login without a terminal may lack the sbin folders. Programs print untranslated texts. */
+/** A login without a terminal may lack the sbin directories. Programs print untranslated texts. */
 const start = 'export LC_ALL=C PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin"; exec "$@"';
 const startAsRoot = `[ "$(id -u)" = 0 ] || {
   sudo -n true 2>/dev/null || { echo "needs root: log in as root, or allow sudo without a password" >&2; exit 126; }

@@ -49,25 +49,34 @@ export class Releases {
   async #installed(): Promise<readonly Offer[]> {
     const model = this.#model;
     const theirs = model && (await readInstallation(model).catch(ignoreCliError))?.release;
-    const folder = dirname(dirname(process.execPath));
-    const own = parseBuild(await readTextFile(join(folder, "release.json"), this.#io).catch(() => ""));
+    const directory = dirname(dirname(process.execPath));
+    const own = parseBuild(await readTextFile(join(directory, "release.json"), this.#io).catch(() => ""));
     const { ownOffers } = await import("./own-package.js");
     return [
-      ...(model === undefined || theirs === undefined ? [] : [copyOf(model, theirs.folder, theirs.build, this.#io)]),
-      ...(own === undefined ? [] : [copyOf(machineAt(undefined, this.#io), folder, own, this.#io)]),
+      ...(model === undefined || theirs === undefined ? [] : [copyOf(model, theirs.directory, theirs.build, this.#io)]),
+      ...(own === undefined ? [] : [copyOf(machineAt(undefined, this.#io), directory, own, this.#io)]),
       // Only the bundle, dist/cli.js, has a __dirname.
       ...(typeof __dirname === "string" ? await ownOffers(dirname(__dirname), this.#io) : []),
     ];
   }
 }
 
-/** Offers a host's installation as a package. An installed folder is a whole release. */
-function copyOf(machine: Machine, folder: string, build: Build, io: Io): Offer {
-  const name = `${folder} from ${machine.name}`;
+/** Offers a host's installation as a package. An installed directory is a whole release. */
+function copyOf(machine: Machine, directory: string, build: Build, io: Io): Offer {
+  const name = `${directory} from ${machine.name}`;
   const load = async (): Promise<Package> => {
-    const options = { name: `reading ${folder}`, encoding: "latin1", timeoutMs: transferMs } as const;
+    const options = { name: `reading ${directory}`, encoding: "latin1", timeoutMs: transferMs } as const;
     // The default level of gzip takes several times as long on a small host.
-    const tar = ["tar", "--use-compress-program=gzip -1", "-C", dirname(folder), "-cf", "-", "--", basename(folder)];
+    const tar = [
+      "tar",
+      "--use-compress-program=gzip -1",
+      "-C",
+      dirname(directory),
+      "-cf",
+      "-",
+      "--",
+      basename(directory),
+    ];
     const reading = machine.run(tar, options);
     const { stdout } = await withRepeatedNotice(`copying ${name}`, reading, io);
     return { ...packageOf(name, "tarball", Buffer.from(stdout, "latin1")), build };
@@ -77,15 +86,15 @@ function copyOf(machine: Machine, folder: string, build: Build, io: Io): Offer {
 
 async function filesAt(path: string, io: Io): Promise<readonly Offer[]> {
   const isFile = /\.(tar\.gz|deb)$/.test(path);
-  const folder = isFile ? dirname(path) : path;
-  const sumsFile = join(folder, "SHA256SUMS");
+  const directory = isFile ? dirname(path) : path;
+  const sumsFile = join(directory, "SHA256SUMS");
   const sums = await readTextFile(sumsFile, io, decodeLeniently).catch((error: unknown) => {
     throw new CliError(`--release needs the release's checksums: ${fileErrorText(sumsFile, error)}`);
   });
   const offers: Offer[] = [];
   for (const [, sum = "", name = ""] of sums.matchAll(/^([\da-f]{64}) [ *](?:\.\/)?([\w.~+-]+)\r?$/gim)) {
     const [, tarball, deb] = /^skep(?:-.+-linux-(\w+)\.tar\.gz|_.+_(\w+)\.deb)$/.exec(name) ?? [];
-    const file = join(folder, name);
+    const file = join(directory, name);
     const arch = tarball ?? deb;
     if (arch === undefined || (isFile ? name !== basename(path) : !(await io.exists(file)))) continue;
     const kind = tarball === undefined ? "deb" : "tarball";

@@ -5,7 +5,7 @@ import { formatBytes } from "../../base/index.js";
 import {
   archiveBytesMax,
   archiveEntriesMax,
-  folderPlaceholders,
+  directoryPlaceholders,
   isDesktopMetadata,
   sentBytesMax,
   sentEntriesMax,
@@ -128,7 +128,7 @@ function entryAt(path: string, stats: Stats): Entry {
 /** A container on this machine may have closed its directory to this user. */
 function hasFiles(directory: string): boolean {
   try {
-    return readdirSync(directory).some((name) => !folderPlaceholders.has(name) && !isDesktopMetadata(name));
+    return readdirSync(directory).some((name) => !directoryPlaceholders.has(name) && !isDesktopMetadata(name));
   } catch {
     return true;
   }

@@ -2,7 +2,7 @@
 
 import { basename, dirname, join, relative } from "node:path";
 import { listSome } from "../../base/index.js";
-import { folderPlaceholders, isDesktopMetadata, isWithin } from "../../model/index.js";
+import { directoryPlaceholders, isDesktopMetadata, isWithin } from "../../model/index.js";
 import type { Contents } from "./archive.js";
 import { holdsLfsPointer, isSameContent } from "./content.js";
 import {
@@ -81,13 +81,13 @@ export class Selection implements Checkout {
     this.#placeholders = new Set(
       options.dataInside.flatMap((directory) => {
         const inside = all.filter((name) => isWithin(name, directory));
-        const isData = inside.every((name) => folderPlaceholders.has(relative(directory, name)));
+        const isData = inside.every((name) => directoryPlaceholders.has(relative(directory, name)));
         return isData && !this.sendsUntracked(directory) ? inside : [];
       }),
     );
     const files = all.filter((name) => !this.#placeholders.has(name));
     // A directory with only a tracked .gitkeep is for data, and this user may be unable to read it.
-    const isData = files.every((name) => folderPlaceholders.has(name)) && !this.sendsUntracked("");
+    const isData = files.every((name) => directoryPlaceholders.has(name)) && !this.sendsUntracked("");
     this.#tracked = new Set(isData ? [] : withDirectories(files));
     const leadsToUntracked = (name: string) =>
       untrackedPaths.some((each) => isWithin(each.path, join(path, name)) && covers([each], each.path));
@@ -102,7 +102,9 @@ export class Selection implements Checkout {
     const apart = [...options.hidden, ...options.dataInside];
     this.#skipped = found.skipped
       .flatMap((name) => skippedApartFrom(path, name, apart))
-      .filter((name) => !folderPlaceholders.has(basename(name)) && !this.#isCache(name) && !this.#metadata.has(name));
+      .filter(
+        (name) => !directoryPlaceholders.has(basename(name)) && !this.#isCache(name) && !this.#metadata.has(name),
+      );
     this.#umask = git?.umask ?? ~(tryStat(dirname(path))?.mode ?? 0) & 0o022;
   }
 

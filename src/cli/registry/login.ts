@@ -11,7 +11,7 @@ import {
   registryServer,
 } from "../../base/index.js";
 import type { AuthConfig } from "../../docker/index.js";
-import { dockerConfigFolder } from "../context.js";
+import { dockerConfigDirectory } from "../context.js";
 import type { Io } from "../io.js";
 import { fileErrorText, readTextFile } from "../text-file.js";
 
@@ -66,8 +66,8 @@ export function isShortLived(auth: string, env: Io["env"]): boolean {
 }
 
 async function storedLogin(registry: string, io: Io): Promise<AuthConfig | undefined> {
-  const folder = dockerConfigFolder(io.env);
-  const config = await readConfig(`${folder}/config.json`, io);
+  const directory = dockerConfigDirectory(io.env);
+  const config = await readConfig(`${directory}/config.json`, io);
   const helper = config.credHelpers?.[registry] ?? config.credsStore;
   if (!helper) return findLogin(config, registry);
   try {

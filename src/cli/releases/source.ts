@@ -27,13 +27,13 @@ export const messageFlag = flag(
 );
 
 /** Never fails, because a release needs no commit. */
-export async function findCommit(folder: string, io: Io): Promise<ReleaseSource> {
+export async function findCommit(directory: string, io: Io): Promise<ReleaseSource> {
   const git = async (...args: readonly string[]): Promise<string> => {
-    const result = await runGit(folder, args, io);
+    const result = await runGit(directory, args, io);
     return result?.code === 0 ? result.stdout : "";
   };
   const [head = "", subject = ""] = (await git("log", "-1", "--no-show-signature", "--format=%H%n%s")).split("\n");
-  // Untracked files do not count, because most folders have a .env or a ./data.
+  // Untracked files do not count, because most directories have a .env or a ./data.
   if (isCommit(head))
     return { Commit: head, Subject: firstLine(subject), Dirty: (await git("status", "--porcelain", "-uno")) !== "" };
   const valuesOf = (names: readonly string[]) => names.flatMap((name) => io.env[name] || []);

@@ -14,8 +14,8 @@ const types: Readonly<Record<string, string>> = {
 
 export async function readFiles(): Promise<Files> {
   // This code runs from dist/cli.js.
-  const folder = join(__dirname, "ui");
+  const directory = join(__dirname, "ui");
   const read = async (name: string) =>
-    [name, { type: types[extname(name)] ?? "text/plain", bytes: await readFile(join(folder, name)) }] as const;
-  return new Map(await Promise.all((await readdir(folder)).map(read)));
+    [name, { type: types[extname(name)] ?? "text/plain", bytes: await readFile(join(directory, name)) }] as const;
+  return new Map(await Promise.all((await readdir(directory)).map(read)));
 }

@@ -20,7 +20,7 @@ export interface StackBuild {
   readonly namesImage: boolean;
   /** False: the service names an image, and nobody asked to build that. It is built if it cannot be pulled, or as a base. */
   readonly isWanted: boolean;
-  /** A folder, or the address of a repository. */
+  /** A directory, or the address of a repository. */
   readonly context: string;
   readonly section: Readonly<Record<string, Plain | undefined>>;
   /** Empty: those of the nodes. */

@@ -19,10 +19,10 @@ import {
 } from "../../model/index.js";
 import type { StackService } from "./service.js";
 
-/** `projectFolders`: the sources of the bind mounts that belong to the project. */
+/** `projectDirectories`: the sources of the bind mounts that belong to the project. */
 export function withGroups(
   services: readonly StackService[],
-  projectFolders: ReadonlyMap<string, string>,
+  projectDirectories: ReadonlyMap<string, string>,
 ): readonly StackService[] {
   const byName = new Map(services.map((service) => [service.name, service]));
   /** A sidecar goes with its owner, and a `pre_start` step with its service. */
@@ -33,7 +33,7 @@ export function withGroups(
   };
   const eligible = services.filter((service) => mayJoin(leaderOf(service).spec));
   const ties = [
-    ...usersOfSharedData(eligible, projectFolders),
+    ...usersOfSharedData(eligible, projectDirectories),
     ...eligible.map((service) => [service, ...sourcesOf(service).flatMap((name) => byName.get(name) ?? [])]),
   ];
   const names = groupNames(ties.map((tied) => tied.map(leaderOf).filter(({ spec }) => mayJoin(spec))));
@@ -99,7 +99,7 @@ function mayJoin(spec: ServiceSpec): boolean {
  */
 function usersOfSharedData(
   services: readonly StackService[],
-  projectFolders: ReadonlyMap<string, string>,
+  projectDirectories: ReadonlyMap<string, string>,
 ): readonly (readonly StackService[])[] {
   const uses = services.flatMap((service) =>
     (service.precedes ? [] : mountsOf(service).filter(mayBeLocal)).map((mount) => ({ service, mount })),
@@ -119,7 +119,7 @@ function usersOfSharedData(
       if (isOwnVolume) return true;
       return (
         !areKeptApart([...users].map(({ spec }) => spec)) &&
-        (projectFolders.has(source) || shared.some((other) => overlaps(users, other.users)))
+        (projectDirectories.has(source) || shared.some((other) => overlaps(users, other.users)))
       );
     })
     .map(({ users }) => [...users]);

@@ -66,7 +66,9 @@ async function securityOptions(service: Value, { reading }: Scope): Promise<read
     const option = text === "disable" ? "label=disable" : text.replace(/^([\w-]+):/, "$1=");
     const file = /^seccomp=(?!unconfined$|builtin$|\{)(.+)/.exec(option)?.[1];
     options.push(
-      file ? `seccomp=${await reading.files.text(resolvePath(reading.folder, file), place, decodeLeniently)}` : option,
+      file
+        ? `seccomp=${await reading.files.text(resolvePath(reading.directory, file), place, decodeLeniently)}`
+        : option,
     );
   }
   return options;

@@ -1,7 +1,14 @@
 // Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
 
 import { type Mount, modelOf, type ServiceSpec } from "../../docker/index.js";
-import { boundFolderOf, dataLabel, dataWriters, hasOneSlot, isLocalVolume, sidecarLabel } from "../../model/index.js";
+import {
+  boundDirectoryOf,
+  dataLabel,
+  dataWriters,
+  hasOneSlot,
+  isLocalVolume,
+  sidecarLabel,
+} from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, textAt } from "../tree.js";
 import { mountTreesOf } from "./project-paths.js";
@@ -32,16 +39,16 @@ export function warnOfLocalData(services: ReadonlyMap<string, { readonly spec: S
 }
 
 /** The bind mounts whose paths depend on the place of the project. Each has the end that is the same in every checkout. */
-export function projectFoldersOf({ root, reading }: Scope): ReadonlyMap<string, string> {
+export function projectDirectoriesOf({ root, reading }: Scope): ReadonlyMap<string, string> {
   const mounts = mountTreesOf(root.tree);
-  const folders = new Map<string, string>();
+  const directories = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
     if (source?.kind !== "scalar" || source.typed === undefined) continue;
     const path = String(source.value);
-    if (path.startsWith(`${reading.folder}/`)) folders.set(path, path.slice(reading.folder.length));
-    else if (/^[.~]/.test(source.typed)) folders.set(path, resolvePath("/", source.typed.replace(/^~/, ".")));
+    if (path.startsWith(`${reading.directory}/`)) directories.set(path, path.slice(reading.directory.length));
+    else if (/^[.~]/.test(source.typed)) directories.set(path, resolvePath("/", source.typed.replace(/^~/, ".")));
   }
-  return new Map([...folders].filter(([, end]) => end !== "/"));
+  return new Map([...directories].filter(([, end]) => end !== "/"));
 }
 
 export function asksToStayTogether({ Labels }: Pick<ServiceSpec, "Labels">): boolean {
@@ -59,5 +66,5 @@ const isOwnLocalVolume = (mount: Mount): boolean => mount.VolumeOptions?.Labels 
 /** Whether each node has its own data for this volume. A directory that a volume binds may be on a shared file system. */
 export function isNodeVolume({ Type, VolumeOptions }: Mount): boolean {
   const { Name = "", Options } = VolumeOptions?.DriverConfig ?? {};
-  return Type === "volume" && isLocalVolume(Name, Options ?? {}) && boundFolderOf(Options ?? {}) === undefined;
+  return Type === "volume" && isLocalVolume(Name, Options ?? {}) && boundDirectoryOf(Options ?? {}) === undefined;
 }

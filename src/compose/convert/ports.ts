@@ -38,7 +38,7 @@ export function convertPorts(service: Value, taken: TakenPorts, { reading, defau
 /** Reads the values of `run --publish`. @throws ComposeError */
 export function parsePorts(texts: readonly string[]): readonly PortConfig[] {
   const context = {
-    folder: "/",
+    directory: "/",
     interpolates: true,
     lookup: () => undefined,
     warnings: new Warnings(),

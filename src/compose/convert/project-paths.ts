@@ -1,19 +1,21 @@
 // Finds the bind mounts that name files of the project.
 
-import { isFolderPath } from "../../model/index.js";
+import { isDirectoryPath } from "../../model/index.js";
 import { resolvePath } from "../paths.js";
 import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 
-/** `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that folder. */
+/**
+ * `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that directory.
+ */
 export function projectPathsOf({ reading }: Scope, services: Tree | undefined): ReadonlyMap<string, string> {
   const mounts = entriesOf(services).flatMap(([, service]) => mountTreesIn(service));
   const paths = new Map<string, string>();
   for (const source of mounts.map((mount) => child(mount, "source"))) {
     if (source?.kind !== "scalar" || source.typed === undefined || source.typed.startsWith("~")) continue;
     const path = String(source.value);
-    const relative = relativePath(reading.folder, resolvePath("/", path));
-    if (!source.typed.startsWith("/") || (reading.folder !== "/" && !relative.startsWith("..")))
+    const relative = relativePath(reading.directory, resolvePath("/", path));
+    if (!source.typed.startsWith("/") || (reading.directory !== "/" && !relative.startsWith("..")))
       paths.set(path, relative);
   }
   return paths;
@@ -26,7 +28,7 @@ export function writtenPathsOf(services: Tree | undefined): ReadonlyMap<string, 
       .filter((mount) => textAt(mount, "type") === "bind" && textAt(mount, "read_only") !== "true")
       .map((mount) => [textAt(mount, "source") ?? "", key] as const),
   );
-  return new Map(written.filter(([path]) => isFolderPath(path)).toReversed());
+  return new Map(written.filter(([path]) => isDirectoryPath(path)).toReversed());
 }
 
 /** The mounts of all services and their `pre_start` steps. */
@@ -38,9 +40,9 @@ export function mountTreesIn(service: Tree): readonly Tree[] {
   return [service, ...itemsOf(child(service, "pre_start"))].flatMap((each) => itemsOf(child(each, "volumes")));
 }
 
-function relativePath(folder: string, path: string): string {
+function relativePath(directory: string, path: string): string {
   const partsOf = (text: string): string[] => text.split("/").filter(Boolean);
-  const from = partsOf(folder);
+  const from = partsOf(directory);
   const to = partsOf(path);
   const shared = from.findIndex((part, at) => part !== to[at]);
   const up = shared === -1 ? ["."] : from.slice(shared).map(() => "..");

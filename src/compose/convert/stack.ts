@@ -11,7 +11,7 @@ import { withComposeDefaults, withNetworkDefaults } from "./defaults.js";
 import { stackServicesMax, startOrder } from "./dependencies.js";
 import { withGroups } from "./groups.js";
 import { linkedPathsOf } from "./linked-paths.js";
-import { projectFoldersOf, warnOfLocalData } from "./locality.js";
+import { projectDirectoriesOf, warnOfLocalData } from "./locality.js";
 import { convertUnusedVolumes, type StackVolume } from "./mounts.js";
 import { serviceNameOf } from "./names.js";
 import {
@@ -53,7 +53,7 @@ export interface Stack {
   readonly offBridge?: Pick<Stack, "networks" | "services" | "unsupported">;
   readonly builds: readonly StackBuild[];
   /** `/home/alice/shop/data` → `/data`, for each bind mount that another checkout would give another path. */
-  readonly folders: ReadonlyMap<string, string>;
+  readonly directories: ReadonlyMap<string, string>;
   /** `/home/alice/shop/conf` → `./conf`, for each bind mount whose files a deploy may send. */
   readonly projectPaths: ReadonlyMap<string, string>;
   /** `/home/alice/shop/data` → `db`, for each bind mount without `:ro`, also in the services of other profiles. */
@@ -139,13 +139,13 @@ async function convert(
     payloads,
     services: withGroups(
       defaults === "compose" ? withComposeDefaults(all, fixedAddresses) : all,
-      projectFoldersOf(scope),
+      projectDirectoriesOf(scope),
     ),
     defaults,
     selinuxWarnings: scope.selinuxWarnings.all,
     unsupported: unsupportedKeys(root),
     builds,
-    folders: projectFoldersOf(scope),
+    directories: projectDirectoriesOf(scope),
     projectPaths: projectPathsOf(scope, child(root.tree, "services")),
     writtenPaths: layout.writtenPaths,
     allProjectPaths: layout.projectPaths,

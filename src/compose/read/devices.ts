@@ -1,4 +1,5 @@
-// Makes the folder of a volume that the local driver binds absolute. An engine would look below its own working folder.
+// Makes the directory of a volume that the local driver binds absolute. An engine would look below its own working
+// directory.
 import { type Context, expand } from "../schema/shape.js";
 import { path } from "../schema/values.js";
 import { child, mapChildren, type Tree, textAt, withKeys } from "../tree.js";

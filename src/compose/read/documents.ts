@@ -2,7 +2,7 @@
 
 import { checkDepth } from "../budget.js";
 import { placeText, quoted, refuse, suggestion } from "../messages.js";
-import { folderOf, resolvePath } from "../paths.js";
+import { directoryOf, resolvePath } from "../paths.js";
 import { withBuildContexts } from "../schema/build.js";
 import { project, sections } from "../schema/project.js";
 import { service } from "../schema/service.js";
@@ -91,7 +91,7 @@ export async function mergeDocuments(documents: readonly Tree[], reading: ReadCo
 /** Adds the variables of the given files, otherwise of `.env`. Variables that are set already win. */
 export async function withDotenv(given: readonly Source[], reading: ReadContext): Promise<Lookup> {
   const { files } = reading;
-  const defaultPath = resolvePath(reading.folder, ".env");
+  const defaultPath = resolvePath(reading.directory, ".env");
   const readsDefault = given.length === 0 && !reading.quirks?.has("dotenv");
   const sources: readonly Source[] =
     readsDefault && (await files.exists(defaultPath)) ? [{ path: defaultPath }] : given;
@@ -159,10 +159,10 @@ async function readIncluded(entry: Tree, outer: ReadContext): Promise<Tree> {
   const { path } = sources[0] ?? refuse(entry.place, "must name a file");
   if (outer.includers.includes(path)) refuse(entry.place, `${outer.files.name(path)} includes itself`);
   checkDepth(entry.place, outer.includers.length);
-  const folder = textAt(entry, "project_directory") ?? folderOf(path);
-  const reading = { ...outer, folder, includers: [...outer.includers, path] };
+  const directory = textAt(entry, "project_directory") ?? directoryOf(path);
+  const reading = { ...outer, directory, includers: [...outer.includers, path] };
   const lookup = await withDotenv(sourcesAt("env_file"), reading);
-  const key = JSON.stringify([folder, ...sources.map((source) => source.path)]);
+  const key = JSON.stringify([directory, ...sources.map((source) => source.path)]);
   return outer.includes.once(key, lookup, entry.place, async () =>
     mergeDocuments(await parseFiles(sources, reading), { ...reading, lookup }),
   );
@@ -206,7 +206,7 @@ class Extender {
   }
 
   async #open(path: string, from: Place): Promise<Tree> {
-    const reading = { ...this.#context, folder: folderOf(path) };
+    const reading = { ...this.#context, directory: directoryOf(path) };
     const document =
       this.#documents.get(path) ??
       (await parseFiles([{ path, from }], reading))

@@ -9,12 +9,12 @@ export type ReadFile = (path: string) => Promise<Uint8Array | undefined>;
 
 export class Files {
   readonly #cache = new Map<string, Uint8Array | undefined>();
-  readonly #workingFolder: string;
+  readonly #workingDirectory: string;
   readonly #read: ReadFile;
   readonly #budget: Budget;
 
-  constructor(workingFolder: string, modules: { readonly read: ReadFile; readonly budget: Budget }) {
-    this.#workingFolder = workingFolder;
+  constructor(workingDirectory: string, modules: { readonly read: ReadFile; readonly budget: Budget }) {
+    this.#workingDirectory = workingDirectory;
     this.#read = modules.read;
     this.#budget = modules.budget;
   }
@@ -22,7 +22,7 @@ export class Files {
   /** The path as messages show it. */
   name(path: string): string {
     if (path === "-") return "standard input";
-    return path.startsWith(`${this.#workingFolder}/`) ? path.slice(this.#workingFolder.length + 1) : path;
+    return path.startsWith(`${this.#workingDirectory}/`) ? path.slice(this.#workingDirectory.length + 1) : path;
   }
 
   async exists(path: string, from?: Place): Promise<boolean> {

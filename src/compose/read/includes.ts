@@ -5,7 +5,7 @@ import type { Place, Tree } from "../tree.js";
 import type { Lookup } from "./interpolate.js";
 
 /**
- * A file counts again for each other folder or set of variables.
+ * A file counts again for each other directory or set of variables.
  * @limit Stacks: included files, counted again for other variables or directories
  */
 export const includesMax = 2_000;
@@ -20,7 +20,7 @@ export class Includes {
     this.parsed = parsed;
   }
 
-  /** `key`: the paths and the folder. */
+  /** `key`: the paths and the directory. */
   async once(key: string, lookup: Lookup, place: Place, read: () => Promise<Tree>): Promise<Tree> {
     const known = getOrInsert(this.#merged, lookup, () => new Map<string, Tree>());
     if (!known.has(key) && ++this.#count > includesMax)

@@ -4,7 +4,7 @@ import { child, mapChildren, scalar, scalarText, type Tree, withKeys } from "../
 import { anything, type Context, expand, orText, type Shape, struct } from "./shape.js";
 import { pairs, path, texts } from "./values.js";
 
-/** A repository, an image or another service in place of a folder. */
+/** A repository, an image or another service in place of a directory. */
 const remote = /^(?:[\w+-]+:\/\/|git@|github\.com\/|service:|target:)/;
 
 const context: Shape = {
@@ -22,7 +22,7 @@ const namedContexts: Shape = {
   expand: (tree, reading) => mapChildren(pairs.expand(tree, reading), (each) => expand(context, each, reading)),
 };
 
-/** `[default, ID=PATH]` or `{ ID: PATH }`. buildx would look for a key in the working folder. */
+/** `[default, ID=PATH]` or `{ ID: PATH }`. buildx would look for a key in the working directory. */
 const sshKeys: Shape = {
   ...anything,
   outline: pairs.outline,
@@ -50,14 +50,14 @@ export function buildShape(extraHosts: Shape): Shape {
 }
 
 /**
- * Fills in the context of each build. A build without a context uses the folder of its own project. A path from a file
- * in another folder becomes absolute, so that the printed project leads to the same place (Y4).
+ * Fills in the context of each build. A build without a context uses the directory of its own project. A path from a
+ * file in another directory becomes absolute, so that the printed project leads to the same place (Y4).
  */
-export function withBuildContexts(project: Tree, { folder }: Context): Tree {
+export function withBuildContexts(project: Tree, { directory }: Context): Tree {
   const services = child(project, "services");
   if (services === undefined) return project;
   const rebased = (tree: Tree): Tree =>
-    tree.kind === "scalar" && tree.absolute && tree.absolute !== resolvePath(folder, String(tree.value))
+    tree.kind === "scalar" && tree.absolute && tree.absolute !== resolvePath(directory, String(tree.value))
       ? { ...tree, value: tree.absolute }
       : tree;
   const completed = mapChildren(services, (service) => {
@@ -66,7 +66,7 @@ export function withBuildContexts(project: Tree, { folder }: Context): Tree {
     const given = child(build, "context");
     const named = child(build, "additional_contexts");
     const contexts = {
-      context: rebased(given ?? { ...scalar(build.place, "."), absolute: folder }),
+      context: rebased(given ?? { ...scalar(build.place, "."), absolute: directory }),
       additional_contexts: named && mapChildren(named, rebased),
     };
     return withKeys(service, { build: withKeys(build, contexts) });

@@ -85,14 +85,14 @@ const device = orText(
 const envFile = struct({ path, required: flag, format: oneOf("raw", "dotenv") }, { required: ["path"] });
 const envFiles = setOf(atomic(orText(envFile, (typed) => ({ path: typed }))), (each) => textAt(each, "path"));
 
-/** `folder`: where a relative target lies in the container. */
-function fileReferences(folder: string): Shape {
+/** `directory`: where a relative target lies in the container. */
+function fileReferences(directory: string): Shape {
   const reference = struct(
     { source: text, target: text, uid: text, gid: text, mode: fileMode },
     { required: ["source"] },
   );
   return setOf(atomic(orText(reference, (source) => ({ source }))), (each) =>
-    resolvePath(folder, textAt(each, "target") ?? textAt(each, "source") ?? scalarText(each) ?? ""),
+    resolvePath(directory, textAt(each, "target") ?? textAt(each, "source") ?? scalarText(each) ?? ""),
   );
 }
 

@@ -19,7 +19,7 @@ import {
 
 export interface Context extends Variables {
   /** Relative paths start here. */
-  readonly folder: string;
+  readonly directory: string;
   /** If false, a text with `$` stays unchecked. */
   readonly interpolates: boolean;
   /** Whether the first and last port stand for a range. That is enough to compare two readings. */

@@ -106,11 +106,12 @@ export const path: Shape = {
   expand: (tree, context) => scalar(tree.place, absolute(requireText(tree), tree.place, context)),
 };
 
-function absolute(typed: string, place: Place, { folder, lookup }: Context): string {
+function absolute(typed: string, place: Place, { directory, lookup }: Context): string {
   if (typed === "") refuse(place, "must be a non-empty path");
   if (/^(\w+:\/\/|git@)/.test(typed)) refuse(place, "must be a local path. Download the remote file first.");
   if (/^(\/|\\\\|[a-zA-Z]:[/\\]|\{\{)/.test(typed)) return typed;
-  if (!/^~(\/|$)/.test(typed)) return resolvePath(folder, /^\.\.?\\/.test(typed) ? typed.replaceAll("\\", "/") : typed);
+  if (!/^~(\/|$)/.test(typed))
+    return resolvePath(directory, /^\.\.?\\/.test(typed) ? typed.replaceAll("\\", "/") : typed);
   return resolvePath(lookup("HOME") ?? refuse(place, "~ needs the variable HOME"), `.${typed.slice(1)}`);
 }
 

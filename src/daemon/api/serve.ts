@@ -11,7 +11,7 @@ import { removeOnPurpose, type VolumeMarks } from "../../worker/index.js";
 import { type DaemonOptions, defaults, type ListenAddress } from "../flags.js";
 import { loadManager } from "../load-manager.js";
 import type { LocalNode } from "../node.js";
-import { makeSocketFolder } from "../storage/permissions.js";
+import { makeSocketDirectory } from "../storage/permissions.js";
 import { clearSocketPath } from "./sockets.js";
 import { apiSlackMs, systemStatus } from "./status.js";
 import { readTlsFiles } from "./tls-files.js";
@@ -37,7 +37,7 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
   const { address, engine, marks, node, version, clock, log, ready } = parts;
   for (const host of options.hosts) {
     if (host.kind !== "unix") continue;
-    await makeSocketFolder(dirname(host.path), `unix://${host.path}` === defaults.host, log);
+    await makeSocketDirectory(dirname(host.path), `unix://${host.path}` === defaults.host, log);
     await clearSocketPath(host.path);
   }
   const engineAddress = options.engine;

@@ -6,7 +6,7 @@ import type { Credentials } from "../../rpc/index.js";
 import type { KeyAtRest, Pems } from "./files.js";
 
 export interface IdentityModules extends Omit<Environment, "metrics"> {
-  /** The data folder. */
+  /** The data directory. */
   readonly disk: Disk;
   readonly pki: Pki;
   /** How the key is stored on disk; absent: unencrypted. */

@@ -22,15 +22,15 @@ export interface KeyAtRest {
 /** For workers, and for managers that are not locked. */
 export const plainKey: KeyAtRest = { protect: (pem) => pem, reveal: (pem) => pem, isInCurrentForm: () => true };
 
-const folder = "certificates";
+const directory = "certificates";
 const paths = {
-  root: `${folder}/swarm-root-ca.crt`,
-  certificate: `${folder}/swarm-node.crt`,
-  key: `${folder}/swarm-node.key`,
+  root: `${directory}/swarm-root-ca.crt`,
+  certificate: `${directory}/swarm-node.crt`,
+  key: `${directory}/swarm-node.key`,
 } as const;
 
 /** Contains all three while they are being replaced. If it exists at a start, the replacement is finished. */
-const nextPath = `${folder}/swarm-node.next`;
+const nextPath = `${directory}/swarm-node.next`;
 
 /**
  * The stored texts with the unencrypted key; undefined when there are none. Finishes a replacement that a crash cut
@@ -66,7 +66,7 @@ async function loadStored(disk: Disk): Promise<Pems | undefined> {
 /** After a crash at any point, either the old three texts or the new three are there. */
 export async function storePems(disk: Disk, { root, certificate, key }: Pems, atRest = plainKey): Promise<void> {
   const stored = { root, certificate, key: atRest.protect(key) };
-  await disk.makeFolder(folder);
+  await disk.makeDirectory(directory);
   await disk.replaceFile(nextPath, Buffer.from(JSON.stringify(stored)));
   await writePemFiles(disk, stored);
 }
@@ -76,7 +76,7 @@ async function writePemFiles(disk: Disk, pems: Pems): Promise<void> {
     await disk.replaceFile(paths[name], Buffer.from(pems[name]));
   }
   await disk.remove(nextPath);
-  await disk.syncFolder(folder);
+  await disk.syncDirectory(directory);
 }
 
 async function readText(disk: Disk, path: string): Promise<string | undefined> {

@@ -197,7 +197,7 @@ export class NodeIdentity implements CredentialSource {
     return this.#store(() => this.#credentials);
   }
 
-  /** Resolves when no write is under way. Call it before the folder is removed. */
+  /** Resolves when no write is under way. Call it before the directory is removed. */
   async written(): Promise<void> {
     await this.#storing.catch(() => undefined);
   }
@@ -247,7 +247,8 @@ function withRoots(renewal: TimedCredentials, roots: string): TimedCredentials {
 }
 
 /**
- * Loads the identity from the data folder; undefined when this node is in no swarm. Its certificate may have expired.
+ * Loads the identity from the data directory; undefined when this node is in no swarm. Its certificate may have
+ * expired.
  */
 export async function loadIdentity(modules: IdentityModules): Promise<NodeIdentity | undefined> {
   const pems = await loadPems(modules.disk, modules.keyAtRest);

@@ -40,7 +40,7 @@ export class AutolockReconciler {
       await Promise.race([notifyOnEach(batches, wake), work]);
     } finally {
       own.abort(new Error("the loop ended"));
-      // A write may be under way, and the caller may be about to remove the folder.
+      // A write may be under way, and the caller may be about to remove the directory.
       await work.catch(() => undefined);
     }
   }

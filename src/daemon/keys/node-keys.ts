@@ -9,7 +9,7 @@ import { decodeKeyFile, decodeSealed, encodeKeyFile, type KeyFile } from "./file
 import { decryptedPem, encryptedPem, isEncryptedPem } from "./pem.js";
 import { opened, sealerFor } from "./seal.js";
 
-/** Below the data folder. */
+/** Below the data directory. */
 export const keyFilePath = "raft.key";
 const keyBytes = 32;
 /**
@@ -19,7 +19,7 @@ const keyBytes = 32;
 const dataKeysMax = 8;
 
 export interface NodeKeysModules {
-  /** The data folder. */
+  /** The data directory. */
   readonly disk: Disk;
   readonly random: Random;
 }

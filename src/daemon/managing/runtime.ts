@@ -6,7 +6,7 @@ import { timeoutSignal } from "../../base/host/index.js";
 import { isIpv6, messageOf, Scope, SwarmError, sleep } from "../../base/index.js";
 import { NodeRole } from "../../gen/skep/v1/specs.js";
 import { RemovedNodes } from "../../manager/ca/index.js";
-import { asArchive, BlobFolder } from "../../manager/images/host/index.js";
+import { asArchive, BlobDirectory } from "../../manager/images/host/index.js";
 import { Manager, type ManagerFiles, type ManagerModules, type NewSwarm } from "../../manager/index.js";
 import { atOnce, nextTurn } from "../../raft/host/index.js";
 import {
@@ -37,7 +37,7 @@ import type { LeaderChangeNotifier } from "../connection/leader-changes.js";
 import type { NodeIdentity } from "../identity/index.js";
 import { AutolockReconciler, type NodeKeys } from "../keys/index.js";
 import { type MembershipRecord, withoutForcingFlag, withoutJoiningFlag } from "../storage/membership-record.js";
-import { folders, type State } from "../storage/state.js";
+import { directories, type State } from "../storage/state.js";
 import { createBackup } from "../storage/state-file.js";
 import { announce, type MembershipStatus } from "./announce.js";
 import { LeaderLinks } from "./leader-links.js";
@@ -220,7 +220,7 @@ export class ManagerRuntime {
           ),
         usageDisk: this.#modules.disk,
         imageFiles: {
-          blobs: new BlobFolder(join(state.dataDir, folders.images), this.#modules),
+          blobs: new BlobDirectory(join(state.dataDir, directories.images), this.#modules),
           asArchive,
           askManager: (addr, request, signal) =>
             askForImage({ addr, credentials: identity.current }, request, { clock, signal }),

@@ -1,5 +1,5 @@
-// The code that only a manager needs. Load the files of this folder with `import()`, so that other daemons save their
-// memory and time.
+// The code that only a manager needs. Load the files of this directory with `import()`, so that other daemons save
+// their memory and time.
 
 export { createCluster, recreateCluster } from "../../manager/ca/index.js";
 export { readBackup, restoredNodeId, restoredSnapshot } from "../../manager/index.js";

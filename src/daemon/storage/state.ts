@@ -1,9 +1,9 @@
-// The record that a node keeps between starts, and the lock that keeps a second daemon out of the same folder.
+// The record that a node keeps between starts, and the lock that keeps a second daemon out of the same directory.
 
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import { SwarmError } from "../../base/index.js";
 import type { KnownManager } from "../../manager/members/index.js";
 
@@ -51,7 +51,7 @@ export interface ManagerAddresses {
   readonly isDetoured: boolean;
 }
 
-/** The folder of one daemon, locked as long as it is open. */
+/** The directory of one daemon, locked as long as it is open. */
 export interface State {
   readonly dataDir: string;
   membership(): Promise<SwarmMembership | undefined>;
@@ -65,8 +65,8 @@ export interface State {
   close(): Promise<void>;
 }
 
-/** The parts of the data folder that belong to the membership. */
-export const folders = {
+/** The parts of the data directory that belong to the membership. */
+export const directories = {
   certificates: "certificates",
   raft: "raft",
   /** A file with the key that encrypts the log and the snapshots. */
@@ -93,29 +93,29 @@ export const folders = {
 } as const;
 
 /** The parts that a worker keeps. A demotion removes every other part, also a part that is added later. */
-const workerFolders: readonly string[] = [
-  folders.certificates,
-  folders.worker,
-  folders.resolv,
-  folders.sentFiles,
-  folders.failedLogs,
-  folders.retainedLogs,
-  folders.transfers,
-  folders.restic,
-  folders.dumps,
-  folders.wireguard,
+const workerDirectories: readonly string[] = [
+  directories.certificates,
+  directories.worker,
+  directories.resolv,
+  directories.sentFiles,
+  directories.failedLogs,
+  directories.retainedLogs,
+  directories.transfers,
+  directories.restic,
+  directories.dumps,
+  directories.wireguard,
 ];
-const managerFolders = Object.values(folders).filter((name) => !workerFolders.includes(name));
+const managerDirectories = Object.values(directories).filter((name) => !workerDirectories.includes(name));
 
 const membershipKey = "membership";
 const format = 1;
 
 /**
- * Opens and locks a data folder (created with mode 0700). Fails with FailedPrecondition and names the process when
+ * Opens and locks a data directory (created with mode 0700). Fails with FailedPrecondition and names the process when
  * another daemon uses it.
  */
 export async function openState(dataDir: string, pid: number): Promise<State> {
-  await makeFolders(dataDir, 0o700);
+  await makeDirectories(dataDir, 0o700);
   const db = new Level<string, string>(join(dataDir, "node"));
   const lockOwnerFile = join(dataDir, "daemon.holder");
   try {
@@ -142,8 +142,8 @@ async function createState(dataDir: string, db: Level<string, string>, lockOwner
     dataDir,
     membership: async () => parseMembership(await db.get(membershipKey)),
     setMembership: (membership) => db.put(membershipKey, JSON.stringify(membership), { sync: true } as object),
-    removeManager: () => remove(dataDir, managerFolders),
-    removeLog: () => remove(dataDir, [folders.raft, folders.raftKey, folders.raftKeyTemp]),
+    removeManager: () => remove(dataDir, managerDirectories),
+    removeLog: () => remove(dataDir, [directories.raft, directories.raftKey, directories.raftKeyTemp]),
     clear() {
       // One after the other, because a failed join and a leave may both call this.
       clearing = clearing.then(clear, clear);
@@ -160,7 +160,7 @@ async function createState(dataDir: string, db: Level<string, string>, lockOwner
 
 /** Removes the remains of an init, join or leave that was cut off. */
 function removeRemnants(dataDir: string): Promise<void> {
-  return remove(dataDir, Object.values(folders));
+  return remove(dataDir, Object.values(directories));
 }
 
 async function remove(dataDir: string, paths: readonly string[]): Promise<void> {

@@ -1,7 +1,7 @@
 // Says what is wrong with a volume, and what would help.
 
 import { humanDuration, shellQuote } from "../../base/index.js";
-import { copyName, dataName, isBindFolder, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
+import { copyName, dataName, isBindDirectory, type NestedVolume, nestedRemedy, nestedText } from "../../model/index.js";
 import type { VolumeNode, VolumeProblem, VolumeRecord } from "./volume.js";
 
 type Facts = Omit<VolumeRecord, "Problems">;
@@ -30,9 +30,9 @@ export function problemsOfVolume(record: Facts, circumstances: Circumstances): r
 
 /** The command that extracts the files of one copy of the volume `id`. `purpose` follows the command. */
 export function copyRemedy(id: string, { name, hostname }: CopyPlace, purpose: string): string {
-  if (name === id || (name !== undefined && !isBindFolder(id)))
+  if (name === id || (name !== undefined && !isBindDirectory(id)))
     return `'skep volume backup ${shellQuote(name)} --node ${hostname} -o FILE' ${purpose}`;
-  return isBindFolder(id)
+  return isBindDirectory(id)
     ? `look for the files in ${name ?? copyName(id, "aside", "*")} on ${hostname}`
     : `'skep volume ls --node ${hostname}' to find the set-aside copy`;
 }
@@ -65,7 +65,7 @@ function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean
     WouldHelp: [
       ...first,
       ...(hasSnapshot ? [`'skep backup restore ${shellQuote(Name)}' to restore its latest backup`] : []),
-      ...(isBindFolder(Name) ? [] : restores(record, Home, nowMs)),
+      ...(isBindDirectory(Name) ? [] : restores(record, Home, nowMs)),
       isAway ? `${forget} if ${Home.Hostname} is permanently lost` : forget,
     ],
   };
@@ -73,7 +73,7 @@ function lostHome(record: Facts, nowMs: number | undefined, hasSnapshot: boolean
 
 /** The state of the data, and the remedies that lose none of it. */
 function lossOf({ Name, Loss, Rejoined }: Facts, { Hostname, State }: VolumeNode): readonly [string, ...string[]] {
-  const putBack = isBindFolder(Name) ? [`put the directory back on ${Hostname}`] : [];
+  const putBack = isBindDirectory(Name) ? [`put the directory back on ${Hostname}`] : [];
   if (Rejoined) return [`was on ${Hostname}, which has rejoined without it`, ...putBack];
   if (State === "down") return [`is on ${Hostname}, which is down`, `bring ${Hostname} back`];
   if (State === "removed") return [`is on ${Hostname}, which has left the swarm`, `rejoin ${Hostname} to the swarm`];
@@ -112,7 +112,7 @@ const failedMove: ProblemCheck = ({ Name, Home, Failure }) => {
   const what = To ? `The move of ${dataName(Name)} to ${To.Hostname} failed` : `The ${dataName(Name)} cannot be moved`;
   const stays = Home ? ` The data stays on ${Home.Hostname}.` : "";
   const remedy =
-    isBindFolder(Name) && !To
+    isBindDirectory(Name) && !To
       ? `'skep volume move ${shellQuote(Name)} NODE' to move it`
       : "fix the cause, and Skep retries automatically";
   return {

@@ -7,7 +7,7 @@ import { HomeCopyState, MovePhase, type Volume } from "../../gen/skep/v1/volume.
 import {
   type Cause,
   copiesOf,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   type KnownNodes,
   nodesToExamine,
@@ -51,7 +51,7 @@ export function encodeVolumeRecord(
     ...(newer.length > 0 && { Newer: newer }),
     ...(split.length > 0 && { Split: split }),
     ...(row.convertedTo && { ConvertedTo: row.convertedTo }),
-    ...(isBindFolder(id) && services.length === 0 && row.service !== "" && { FormerService: row.service }),
+    ...(isBindDirectory(id) && services.length === 0 && row.service !== "" && { FormerService: row.service }),
     ...(row.keptAt && { RetainedAt: row.keptAt.path }),
     Services: services,
     ...(move && {

@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../base/index.js";
 import type { Volume } from "../../gen/skep/v1/volume.js";
-import { type Copy, isAnonymousCopy, isBindFolder, namedCopyOn, setAsideCopyOn } from "../../model/index.js";
+import { type Copy, isAnonymousCopy, isBindDirectory, namedCopyOn, setAsideCopyOn } from "../../model/index.js";
 import type { SwarmVolume, SwarmVolumeCopy } from "./volume.js";
 
 /** A file system or an archive may round the times of files. */
@@ -35,7 +35,7 @@ export function copiesToRemove(
   const used = copies.find(({ Containers }) => Containers.length > 0);
   if (used) throw refuse(`volume is in use by container ${used.Containers.join(", ")} on ${used.Node.Hostname}`);
   const home = copies.find(({ Role }) => Role === "home");
-  if (home && !isReachable(home) && !isBindFolder(name)) {
+  if (home && !isReachable(home) && !isBindDirectory(name)) {
     const { Hostname } = home.Node;
     throw refuse(
       `its home node ${Hostname} is not responding. If that node is permanently lost, run 'skep node rm ${Hostname}'`,
@@ -64,7 +64,7 @@ export interface PruneResult {
 
 /** `all`: also every copy of a volume that nothing uses. */
 export function copiesToPrune(volume: SwarmVolume, row: Volume, all: boolean): PruneResult {
-  if (volume.Move || isBindFolder(volume.Name)) return { copies: [], kept: [] };
+  if (volume.Move || isBindDirectory(volume.Name)) return { copies: [], kept: [] };
   const free = volume.Copies.filter(
     (copy) => isReachable(copy) && copy.Containers.length === 0 && copy.Role !== "remote",
   );

@@ -63,15 +63,15 @@ function parseAnonymous(json: ReturnType<typeof object>): Pick<Container, "anony
     ...named.map((mount) => mount["Source"]),
     ...items(host["Binds"]).map((bind) => text(bind).split(":")[0]),
   ];
-  const folders = named.map((mount) => text(mount["Target"]).replace(/\/*$/, "/"));
+  const directories = named.map((mount) => text(mount["Target"]).replace(/\/*$/, "/"));
   const declared = Object.keys(object(object(json["Config"])["Volumes"])).map((path) => posix.resolve("/", path));
   const mounts = items(json["Mounts"])
     .map(object)
     .filter((mount) => mount["Type"] === "volume" && mount["RW"] === true && !sources.includes(mount["Name"]))
-    .map((mount) => ({ name: text(mount["Name"]), path: text(mount["Destination"]), folder: text(mount["Source"]) }))
+    .map((mount) => ({ name: text(mount["Name"]), path: text(mount["Destination"]), directory: text(mount["Source"]) }))
     .map((mount) => ({
       ...mount,
-      isNested: folders.some((folder) => mount.path.startsWith(folder)),
+      isNested: directories.some((directory) => mount.path.startsWith(directory)),
       isKept: kept.some(({ Source }) => Source === mount.name),
       isDeclared: declared.includes(mount.path),
     }));

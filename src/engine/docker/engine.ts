@@ -185,7 +185,8 @@ export class DockerEngine implements Engine {
   async link(id: string, linkPath: string, target: string, signal: AbortSignal): Promise<void> {
     const headers = { "Content-Type": "application/x-tar" };
     const request = { what: `make the link ${linkPath} in ${id}`, signal, headers, boundMs: bounds.workMs };
-    // The engine follows the links in the folder of an archive. That folder must exist, so its parents are tried too.
+    // The engine follows the links in the directory of an archive. That directory must exist, so its parents are tried
+    // too.
     for (let at = linkPath.lastIndexOf("/"); ; at = linkPath.lastIndexOf("/", at - 1)) {
       const query = { path: linkPath.slice(0, at + 1) };
       const body = linkArchive(linkPath.slice(at + 1), target);

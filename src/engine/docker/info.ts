@@ -27,7 +27,9 @@ export function parseInfo(value: unknown, apiVersion: string): EngineInfo {
   };
 }
 
-/** Finds the mapped root. The engine tells the ids only in the name of its folder: `/var/lib/docker/100000.100000`. */
+/**
+ * Finds the mapped root. The engine tells the ids only in the name of its directory: `/var/lib/docker/100000.100000`.
+ */
 function parseRemappedRoot(json: JsonObject): Pick<EngineInfo, "remappedRoot"> {
   const isRemapped = items(json["SecurityOptions"]).map(text).includes("name=userns");
   const [, uid, gid] = /\/(\d+)\.(\d+)$/.exec(text(json["DockerRootDir"])) ?? [];

@@ -30,8 +30,8 @@ export async function saveImages(
     generation: Math.max(generation, newest?.generation ?? 0),
     number: (newest?.number ?? 0) + 1,
   });
-  const saved = await imageFiles.blobs.lend(digestsOf(images), (folder) =>
-    target.restic.saveFolder(target.images, folder, facts, { signal }),
+  const saved = await imageFiles.blobs.lend(digestsOf(images), (directory) =>
+    target.restic.saveDirectory(target.images, directory, facts, { signal }),
   );
   for (let at = 0; at < images.length; at += rowsPerWrite) {
     await writer.update((tx) => {
@@ -94,8 +94,8 @@ async function restoreAll(
           "NotFound",
           `the backup target has no backup of stored images with the snapshot ID ${id.slice(0, 8)}`,
         );
-      await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, (folder) =>
-        target.restic.restoreFolder(target.images, id, folder, { signal }),
+      await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, (directory) =>
+        target.restic.restoreDirectory(target.images, id, directory, { signal }),
       );
       log.info("images restored from the backup", { count: images.length, snapshot: id.slice(0, 8) });
     } catch (error) {

@@ -2,7 +2,7 @@
 
 import type { Random } from "../../base/index.js";
 import type { Usage } from "../../docker/index.js";
-import type { BlobFolders, NodeVolumes, Restic } from "../../model/index.js";
+import type { BlobDirectories, NodeVolumes, Restic } from "../../model/index.js";
 import type { LoopModules } from "../../store/index.js";
 import type { RequestHooks } from "../control/index.js";
 import type { Copier, TransferJobs, VolumeLocks } from "../volumes/transfer/index.js";
@@ -17,7 +17,7 @@ export interface BackupModules extends LoopModules {
   readonly restic?: Restic | undefined;
   readonly saveState?: SaveState | undefined;
   /** Absent: this manager stores no images. */
-  readonly imageFiles?: { readonly blobs: BlobFolders } | undefined;
+  readonly imageFiles?: { readonly blobs: BlobDirectories } | undefined;
   readonly jobs: TransferJobs;
   readonly copier: Pick<Copier, "checkFreeSpace" | "discard">;
   readonly locks: VolumeLocks;

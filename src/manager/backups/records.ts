@@ -21,7 +21,7 @@ import {
   type View,
   withPreviews,
 } from "../../store/index.js";
-import { formerFolderOf } from "../control/index.js";
+import { formerDirectoryOf } from "../control/index.js";
 import { formerKeepOf } from "./retention.js";
 import { afterSnapshot } from "./sudden-loss.js";
 
@@ -44,7 +44,7 @@ export function upToDate(
   // The wait for the first due time begins with the schedule.
   const handledUntil = pattern && (record.handledUntil ?? wallTime(nowMs));
   // A converted volume and a checkout's directory have data from the start, so their first backup does not wait.
-  const isUrgent = pattern && !record.handledUntil && (formerFolderOf(view, id) || row?.provisionalHome);
+  const isUrgent = pattern && !record.handledUntil && (formerDirectoryOf(view, id) || row?.provisionalHome);
   const requested = record.requested + (isUrgent ? 1 : 0);
   const formerKeep = isOpenToDeployers(view, service) && formerKeepOf(record, labels, nowMs);
   const next = {

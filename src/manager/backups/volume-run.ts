@@ -308,7 +308,7 @@ export class VolumeRun {
     const { store, clock } = this.#context;
     const record = backupRecordOf(store, member.plan.id);
     const { contents, loss } = await this.#compareFiles(member.plan, size);
-    // The volume's own folder is an entry too.
+    // The volume's own directory is an entry too.
     const isEmpty = size !== undefined && size.files <= 1;
     const found = { isEmpty: isEmpty && !isUsuallyEmptied(record, clock.now()), loss };
     const upload = await this.#upload(member, found, { draft, timeMs });

@@ -106,7 +106,7 @@ export { adoptDirectories, findUnhomedDirectories } from "./volumes/adoption.js"
 export { planConversion } from "./volumes/conversion.js";
 export { NodeFacts } from "./volumes/facts.js";
 export { awaitsFirstStart } from "./volumes/first-start.js";
-export { formerFolderOf } from "./volumes/mounts.js";
+export { formerDirectoryOf } from "./volumes/mounts.js";
 export { ProvisionalHomes, updateProvisionalHomes } from "./volumes/provisional-homes.js";
 export { awaitRecentWrites } from "./volumes/recent-writes.js";
 export { requireForgettable } from "./volumes/records.js";
@@ -122,4 +122,4 @@ export {
   validateDataRemoval,
   validateRunData,
 } from "./volumes/validation.js";
-export { SharedFolderWatcher, searchNewSettings } from "./volumes/watcher.js";
+export { SharedDirectoryWatcher, searchNewSettings } from "./volumes/watcher.js";

@@ -3,9 +3,9 @@
 import { truncate, type WallTime } from "../../base/index.js";
 import type { DiskSpace } from "../../gen/skep/v1/dispatcher.js";
 import type { NodeStatus } from "../../gen/skep/v1/objects.js";
-import { type DiskBounds, diskFolderText, diskUse } from "../../model/index.js";
+import { type DiskBounds, diskDirectoryText, diskUse } from "../../model/index.js";
 
-const folderTextMax = 200;
+const directoryTextMax = 200;
 
 /** The same object if that is nothing new. Without `disks`, the node has not reported to this leader yet. */
 export function withDiskPressure(
@@ -18,10 +18,10 @@ export function withDiskPressure(
   const { diskPressure: before, ...rest } = status;
   const isTight = (percent: number): boolean =>
     bounds !== undefined && (before ? percent >= bounds.pressureEndsBelow : percent > bounds.pressureAbove);
-  // The fullest disk is named. If Skep's folder and the engine's share it, the engine's is the likelier cause.
+  // The fullest disk is named. If Skep's directory and the engine's share it, the engine's is the likelier cause.
   const disk = fullestOf(disks?.filter((each) => isTight(diskUse(each).percent)) ?? []);
   if (disk === undefined) return before ? rest : status;
-  const message = `${truncate(diskFolderText(disk), folderTextMax)} is running out of ${diskUse(disk).of}`;
+  const message = `${truncate(diskDirectoryText(disk), directoryTextMax)} is running out of ${diskUse(disk).of}`;
   return message === before?.message ? status : { ...rest, diskPressure: { message, since: before?.since ?? now } };
 }
 

@@ -20,7 +20,7 @@ import {
 } from "../../model/index.js";
 import {
   boundVolumesOf,
-  conflictingFoldersOf,
+  conflictingDirectoriesOf,
   isSingleWriterSlot,
   type KeptVolume,
   keptVolumesOf,
@@ -37,7 +37,7 @@ export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | 
     startsFirst: startsFirst(view, task),
     onlyCopies,
     ...(spec.task?.isOneOff && dataWriters.of(spec) !== "many" && { writesAlone: true }),
-    rivalFolders: conflictingFoldersOf(view, spec),
+    rivalFolders: conflictingDirectoriesOf(view, spec),
     takeovers: Object.fromEntries(
       [
         ...keptVolumesOf(view, spec).filter(({ keptAt }) => keptAt.from.length > 0),

@@ -1,13 +1,13 @@
 // The interfaces to a manager's files of blobs, and to the other managers.
 
 import type { Image, ImageRequest } from "../../gen/skep/v1/images.js";
-import type { BlobFolders } from "../../model/index.js";
+import type { BlobDirectories } from "../../model/index.js";
 
 export type Bytes = AsyncIterable<Uint8Array>;
 
 /** Blobs are named by the digest of their unpacked bytes, and are stored and sent in gzip. */
-export interface Blobs extends BlobFolders {
-  /** Reads the folder. With `digests`, the result may lack the other blobs. */
+export interface Blobs extends BlobDirectories {
+  /** Reads the directory. With `digests`, the result may lack the other blobs. */
   list(digests?: readonly string[]): Promise<ReadonlyMap<string, StoredBlob>>;
   /**
    * Resolves when the blob survives a power cut (IM1). Refuses other bytes than those of the digest, more than `bytesMax`

@@ -25,7 +25,7 @@ import { isManager, mayReadImage, otherVersionsOf } from "./access.js";
 import type { AskManager, Blobs, Bytes, ManagerAddress, StoredBlob } from "./blobs.js";
 
 const checkEveryMs = 30_000;
-/** A pass reads the whole folder, so the images of one deploy share their passes. */
+/** A pass reads the whole directory, so the images of one deploy share their passes. */
 const pauseMs = 50;
 const retryMs = 3_000;
 /** @limit Images: retention of an uploaded layer that no image references */
@@ -260,7 +260,7 @@ export class ImageReplica {
   async #scrub(signal: AbortSignal): Promise<void> {
     for (;;) {
       await sleep(this.#modules.clock, checkEveryMs, signal);
-      // `#reconcile` logs a folder that cannot be read.
+      // `#reconcile` logs a directory that cannot be read.
       const files = await this.blobs.list().catch(() => new Map<string, StoredBlob>());
       for (const digest of files.keys()) {
         signal.throwIfAborted();

@@ -108,7 +108,7 @@ export class LeaderWatch {
     } finally {
       await file.close();
     }
-    if (!this.#isCreated) await this.#disk.syncFolder(directory);
+    if (!this.#isCreated) await this.#disk.syncDirectory(directory);
     this.#isCreated = true;
   }
 }

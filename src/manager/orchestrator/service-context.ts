@@ -288,12 +288,12 @@ export function mayStay(context: ServiceContext, task: Task): boolean {
   return context.volumesToMove(task.slot)[0]?.home === task.nodeId;
 }
 
-/** Whether the task keeps running on its drained node, because no other node may have its folder. */
-export function needsFolder(context: ServiceContext, task: Task): boolean {
-  if (context.group && isServing(task) && !mayStay(context, task) && context.group.holdsFolder(task)) return true;
+/** Whether the task keeps running on its drained node, because no other node may have its directory. */
+export function needsDirectory(context: ServiceContext, task: Task): boolean {
+  if (context.group && isServing(task) && !mayStay(context, task) && context.group.holdsDirectory(task)) return true;
   // The node fills the path of sent files after the task's placement.
-  const hasFolder = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
-  if (!hasFolder || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
+  const hasDirectory = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
+  if (!hasDirectory || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
   return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);
 }
 

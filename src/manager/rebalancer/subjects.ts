@@ -122,7 +122,9 @@ function lasting(reason: Blocker["reason"], text: string): Blocker {
   return { reason, text, isTransient: false };
 }
 
-/** A volume that several replicas name has no home, nor has a folder that existed before. A step would leave both. */
+/**
+ * A volume that several replicas name has no home, nor has a directory that existed before. A step would leave both.
+ */
 function keepsData(view: View, task: Task): boolean {
   const written = writtenDataOf(taskSpecOf(view, task), task.serviceId);
   return written.some(({ place }) => place === "local") || boundVolumesOf(view, task).length > 0;

@@ -3,7 +3,7 @@
 import { type Clock, humanDuration } from "../../base/index.js";
 import type { PastDisk, Usage } from "../../docker/index.js";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.js";
-import { diskFolderText, nodeName } from "../../model/index.js";
+import { diskDirectoryText, nodeName } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 import { sizeText } from "../insight/index.js";
 import type { PastUsageReader } from "../usage/index.js";
@@ -92,7 +92,7 @@ async function diskFinding(node: Node, { pastUsage, clock }: HostSources): Promi
 
 function diskText(node: Node, found: Forecast & { disk: PastDisk; left: number; total: number }): string {
   const { disk, left, total, fullInMs, bytesPerDay } = found;
-  const directory = diskFolderText({ use: disk.Use, path: disk.Path });
+  const directory = diskDirectoryText({ use: disk.Use, path: disk.Path });
   const time = humanDuration(Math.max(60_000, fullInMs)).toLowerCase();
   const fill = `It is ${Math.round(100 * (1 - left / total))}% full, with ${sizeText(left)} left.`;
   return `On ${nodeName(node)}, the disk with ${directory} will be full in ${time} at its recent rate of ${sizeText(bytesPerDay)} a day. ${fill}`;

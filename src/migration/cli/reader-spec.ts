@@ -24,7 +24,8 @@ export function needsOf(secrets: readonly Payload[], services: readonly PlannedS
   const users = services
     .map(({ spec }) => ({ labels: spec.Labels, ...spec.TaskTemplate.ContainerSpec }))
     .filter(({ Secrets }) => Secrets?.some(({ SecretID }) => templated.has(SecretID)));
-  // Files in other folders could lie inside the host's read-only folders. They are added when a template asks for them.
+  // Files in other directories could lie inside the host's read-only directories. They are added when a template asks
+  // for them.
   const plain = (files: readonly { readonly File?: { readonly Name: string } | null }[]) => [
     ...new Set(files.flatMap(({ File }) => (File && !File.Name.includes("/") ? File.Name : []))),
   ];
@@ -79,14 +80,14 @@ export function splitValues(file: Buffer, count: number): readonly Buffer[] {
 interface Place {
   readonly nodeId: string;
   readonly image: string;
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
   readonly configId: string;
 }
 
 export function readerSpec(
   secrets: readonly Payload[],
   needs: Needs,
-  { nodeId, image, folders, configId }: Place,
+  { nodeId, image, directories, configId }: Place,
 ): ServiceSpec {
   const file = (Name: string) => ({ Name, UID: "0", GID: "0", Mode: 0o400 });
   const references = secrets.map(({ ID, Spec }, at) => ({
@@ -106,11 +107,16 @@ export function readerSpec(
       ContainerSpec: {
         Image: image,
         Command: ["sleep", String(lifeSeconds)],
-        Env: [`PATH=${folders.filter((folder) => folder.endsWith("/bin")).join(":")}`],
+        Env: [`PATH=${directories.filter((directory) => directory.endsWith("/bin")).join(":")}`],
         ReadOnly: true,
         CapabilityDrop: ["ALL"],
         StopSignal: "SIGKILL",
-        Mounts: folders.map((folder) => ({ Type: "bind", Source: folder, Target: folder, ReadOnly: true })),
+        Mounts: directories.map((directory) => ({
+          Type: "bind",
+          Source: directory,
+          Target: directory,
+          ReadOnly: true,
+        })),
         Secrets: [...references, ...standIns],
         Configs: [valuesPath, ...needs.config].map((name) => ({
           ConfigID: configId,

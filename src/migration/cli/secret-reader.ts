@@ -34,7 +34,7 @@ const pollMs = 100;
 /** How often a task is started again, because a template needs one more name. */
 const triesMax = 100;
 /** The programs and their libraries. /usr itself stays free for the files that templates need. */
-const hostFolders = [
+const hostDirectories = [
   "/bin",
   "/lib",
   "/lib64",
@@ -50,7 +50,7 @@ interface Reader {
   readonly node: PlannedNode;
   readonly host: MigrationHost;
   readonly image: string;
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
   readonly io: Io;
 }
 
@@ -69,7 +69,14 @@ export async function readSecrets(
   if (node === undefined) throw new CliError("no node of the Docker swarm is active, so its secrets cannot be read");
   const host = await hosts.of(node);
   await removeImages(host.engine);
-  const reader = { docker, node, host, io, folders: await foldersOf(host), image: await importImage(host.engine) };
+  const reader = {
+    docker,
+    node,
+    host,
+    io,
+    directories: await directoriesOf(host),
+    image: await importImage(host.engine),
+  };
   try {
     for (let at = 0; at < secrets.length; at += secretsPerTask) {
       const batch = secrets.slice(at, at + secretsPerTask);
@@ -119,15 +126,15 @@ async function removeContainers(engine: Client): Promise<void> {
   }
 }
 
-async function foldersOf(host: MigrationHost): Promise<readonly string[]> {
+async function directoriesOf(host: MigrationHost): Promise<readonly string[]> {
   const { stdout } = await host.run([
     "sh",
     "-c",
     'for f; do [ -d "$f" ] && echo "$f"; done; exit 0',
     "sh",
-    ...hostFolders,
+    ...hostDirectories,
   ]);
-  return hostFolders.filter((folder) => stdout.split("\n").includes(folder));
+  return hostDirectories.filter((directory) => stdout.split("\n").includes(directory));
 }
 
 /** 1,024 zeros are an empty tar archive. The task names the image by its id, so the engine pulls nothing. */

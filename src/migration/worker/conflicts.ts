@@ -1,6 +1,6 @@
 // Finds the containers of Docker's swarm that would write the data of a service that Skep runs. Pure.
 //
-// A bind folder counts only within one service, because unrelated services mount folders such as /etc/localtime.
+// A bind directory counts only within one service, because unrelated services mount directories such as /etc/localtime.
 
 import type { ContainerSummary } from "../../engine/index.js";
 import type { MigrationState } from "../../gen/skep/v1/dispatcher.js";
@@ -12,7 +12,7 @@ export interface Intruder {
   readonly container: ContainerSummary;
   /** The service in Skep. */
   readonly service: string;
-  /** The volume or folder that a running task of Skep writes, too. */
+  /** The volume or directory that a running task of Skep writes, too. */
   readonly data: string | undefined;
 }
 
@@ -25,8 +25,8 @@ export function isWriting({ state }: ContainerSummary): boolean {
 }
 
 /**
- * The data that both would write. A folder counts only within one service, because unrelated services mount folders
- * such as /etc/localtime without `readonly`.
+ * The data that both would write. A directory counts only within one service, because unrelated services mount
+ * directories such as /etc/localtime without `readonly`.
  */
 export function sharedData(migration: MigrationState, skep: Writer, docker: Writer): string | undefined {
   if (migration.sharedServices.includes(skep.serviceName)) return undefined;

@@ -105,11 +105,11 @@ export function adminSocketRemedy(sources: readonly string[]): string {
 }
 
 function reachesAdminSocket(path: string): boolean {
-  const folder = path === "/" ? path : `${path}/`;
-  return /\/(?:docker|skep)\.sock$/.test(path) || adminSockets.some((socket) => socket.startsWith(folder));
+  const directory = path === "/" ? path : `${path}/`;
+  return /\/(?:docker|skep)\.sock$/.test(path) || adminSockets.some((socket) => socket.startsWith(directory));
 }
 
-/** The local volume driver binds the folder in its option `device`. */
+/** The local volume driver binds the directory in its option `device`. */
 function hostPathOf({ type, source, volume }: Mount): string | undefined {
   if (type === MountType.BIND) return cleanPath(source);
   const { device, o = "" } = volume?.driver?.options ?? {};

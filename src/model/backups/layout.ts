@@ -1,6 +1,6 @@
 // The names of records and repositories. Users read the repositories with plain restic, so the names never change.
 
-import { folderKey } from "../volumes/folders.js";
+import { directoryKey } from "../volumes/directories.js";
 import { type BackupSnapshot, stateRepositoryName, volumeRepositoryName } from "./restic.js";
 
 /** The id of the state's record. No volume can have this name. */
@@ -18,7 +18,7 @@ export const isCheckoutId = (id: string): boolean => /^@files:[^/\p{Cc}]{1,200}$
 
 export function repositoryNameOf(id: string): string {
   // The key of a path starts with an underscore, which no volume does.
-  if (isCheckoutId(id)) return `volume-_${folderKey(id)}`;
+  if (isCheckoutId(id)) return `volume-_${directoryKey(id)}`;
   return id === stateId ? stateRepositoryName : volumeRepositoryName(id);
 }
 

@@ -4,8 +4,8 @@
 // A node gets a second password, which opens only one volume's repository.
 
 import type { Repository, SavedTree, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
-import { isBindFolder } from "../volumes/data.js";
-import { folderKey } from "../volumes/folders.js";
+import { isBindDirectory } from "../volumes/data.js";
+import { directoryKey } from "../volumes/directories.js";
 import type { SavedFile } from "./files.js";
 import type { BackupTarget } from "./target.js";
 
@@ -15,8 +15,8 @@ export const resticVersionMin = "0.17";
 /** Each method ends with its signal or when the target stalls. It throws a SwarmError that names the remedy. */
 export interface Restic {
   /**
-   * Throws unless this host has the programs for the target, and mounts the target's folder. Uses no network.
-   * With the `name` of a volume's repository, that folder must hold the state's repository.
+   * Throws unless this host has the programs for the target, and mounts the target's directory. Uses no network.
+   * With the `name` of a volume's repository, that directory must hold the state's repository.
    */
   requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void>;
   /** The password that nodes get for a repository. It tells nothing about the recovery key or other passwords. */
@@ -29,9 +29,9 @@ export interface Restic {
   create(repository: Repository, signal: AbortSignal): Promise<CreatedRepository>;
   /** Skep's snapshots, sorted by `bySnapshotOrder`. Writes nothing. @throws NotFound without a repository */
   snapshots(repository: Repository, signal: AbortSignal): Promise<readonly BackupSnapshot[]>;
-  /** Saves a folder that nobody changes. A failure leaves no snapshot. */
-  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: SaveCall): Promise<UploadedSnapshot>;
-  /** Saves a volume's own folder as a draft: a snapshot that `snapshots` leaves out. */
+  /** Saves a directory that nobody changes. A failure leaves no snapshot. */
+  saveDirectory(repository: Repository, path: string, facts: SnapshotFacts, call: SaveCall): Promise<UploadedSnapshot>;
+  /** Saves a volume's own directory as a draft: a snapshot that `snapshots` leaves out. */
   saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft>;
   /**
    * Makes a draft a backup, which keeps the draft's time and host. Resolves with its id. Forgets all other drafts too,
@@ -53,11 +53,11 @@ export interface Restic {
     facts: SnapshotFacts,
     call: ResticCall,
   ): Promise<UploadedSnapshot>;
-  /** Replaces the empty folder `path` with a saved folder. Writes nothing to the target. */
-  restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void>;
+  /** Replaces the empty directory `path` with a saved directory. Writes nothing to the target. */
+  restoreDirectory(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void>;
   /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
   readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Yields a path of a saved folder first, and then what it contains. Yields nothing if the snapshot lacks it. */
+  /** Yields a path of a saved directory first, and then what it contains. Yields nothing if the snapshot lacks it. */
   listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile>;
   /**
    * A saved file's bytes, or a tar archive of what a directory contains, below the directory's name. Downloads only
@@ -167,9 +167,9 @@ export function isVolumeRepository(name: string): boolean {
 
 export const stateRepositoryName = "state";
 
-/** Names a volume's repository. A REST server allows only two levels of folders, so the names are flat. */
+/** Names a volume's repository. A REST server allows only two levels of directories, so the names are flat. */
 export function volumeRepositoryName(volume: string): string {
-  return `volume-${isBindFolder(volume) ? folderKey(volume) : volume}`;
+  return `volume-${isBindDirectory(volume) ? directoryKey(volume) : volume}`;
 }
 
 /** Opens a repository with the recovery key. The result must never go to a node. */

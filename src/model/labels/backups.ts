@@ -3,7 +3,7 @@
 import { listSome, messageOf, splitCommand } from "../../base/index.js";
 import { MountType, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { type CronPattern, parsePattern } from "../jobs/schedule/pattern.js";
-import { bringsSettings } from "../volumes/folders.js";
+import { bringsSettings } from "../volumes/directories.js";
 import { type DataUse, withKeptMounts, writtenDataOf } from "../volumes/uses.js";
 import { defineLabel, type SkepLabel } from "./label.js";
 import { oneOfWords, parseDurationMs } from "./values.js";

@@ -54,7 +54,7 @@ export function diskUse({ totalBytes, freeBytes, usedInodesShare = 0 }: DiskSpac
   return inodes > space ? ({ percent: inodes, of: "inodes" } as const) : ({ percent: space, of: "space" } as const);
 }
 
-export function diskFolderText({ use, path }: Pick<DiskSpace, "use" | "path">): string {
+export function diskDirectoryText({ use, path }: Pick<DiskSpace, "use" | "path">): string {
   return `${use === "skep" ? "Skep's" : use === "data" ? "the data" : "the engine's"} directory ${path}`.trimEnd();
 }
 

@@ -8,7 +8,9 @@ import type { Node } from "../../gen/skep/v1/objects.js";
  */
 export const clockSkewMinMs = 30_000;
 
-/** Names the folder and its fault, as in "Skep's folder /var/lib/skep is full". Undefined: the disks are usable. */
+/**
+ * Names the directory and its fault, as in "Skep's directory /var/lib/skep is full". Undefined: the disks are usable.
+ */
 export function diskFaultOf(node: Node): string | undefined {
   const fault = node.status?.diskFault;
   return fault?.isOnlyReason ? fault.message : undefined;

@@ -40,12 +40,12 @@ export function targetPath(kind: PayloadKind, { name }: Pick<FileTarget, "name">
   return `/${parts.join("/")}`;
 }
 
-/** The start of the name of the folder in which a node keeps the secrets and configs of its tasks. */
-export const payloadFolderPrefix = "skep-secrets-";
+/** The start of the name of the directory in which a node keeps the secrets and configs of its tasks. */
+export const payloadDirectoryPrefix = "skep-secrets-";
 
-const payloadFile = new RegExp(`/${payloadFolderPrefix}[^/]+/[^/]+/\\d+$`);
+const payloadFile = new RegExp(`/${payloadDirectoryPrefix}[^/]+/[^/]+/\\d+$`);
 
-/** Whether a path on the host is a secret or config of a task: `FOLDER/TASK ID/NUMBER`. */
+/** Whether a path on the host is a secret or config of a task: `DIRECTORY/TASK ID/NUMBER`. */
 export function isPayloadFile(path: string): boolean {
   return payloadFile.test(path);
 }

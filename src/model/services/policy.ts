@@ -80,7 +80,7 @@ export function effectiveUpdateConfig(spec: ServiceSpec, rollingBack: boolean, o
   };
 }
 
-/** Whether the present update replaces tasks that had only read their folders when it began. */
+/** Whether the present update replaces tasks that had only read their directories when it began. */
 export function updatesReaders({ onlyReadVersion, specVersion, updateStatus }: Service): boolean {
   const state = updateStatus?.state ?? UpdateState.UPDATING;
   return onlyReadVersion === specVersion && (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED);

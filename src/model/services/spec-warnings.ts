@@ -25,7 +25,7 @@ import { isJob, replicasOf } from "./policy.js";
 export interface SpecHistory {
   /** The spec that this one replaces. */
   readonly before?: ServiceSpec | undefined;
-  /** The old tasks only read their folders, so the update may start first. */
+  /** The old tasks only read their directories, so the update may start first. */
   readonly mayOverlap?: boolean | undefined;
   /** Returns the specs of all services. */
   readonly specs?: () => readonly ServiceSpec[];

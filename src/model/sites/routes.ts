@@ -104,12 +104,12 @@ function parseRoute(text: string): Route | string {
   const scheme = /^https?:\/\//i.exec(text)?.[0] ?? "";
   const rest = text.slice(scheme.length);
   if (rest.includes("://")) return "only http:// or https:// may come before the name";
-  const [, host = "", folder = "", digits, suffix = ""] = /^([^/:]*)([^:]*):(\d+)(\/.*)?$/.exec(rest) ?? [];
+  const [, host = "", directory = "", digits, suffix = ""] = /^([^/:]*)([^:]*):(\d+)(\/.*)?$/.exec(rest) ?? [];
   if (digits === undefined) return "write NAME[/PATH]:PORT with the container's port, such as shop.example.com:3000";
   if (!["", "/h2c", "/tls"].includes(suffix))
     return "only /h2c or /tls may follow the port, and a path comes before the port";
   const name = siteName(host);
-  const path = folder.replace(/\/$/, "");
+  const path = directory.replace(/\/$/, "");
   const port = Number(digits);
   if (name === undefined) return "the name must be a DNS name, such as shop.example.com or *.example.com";
   if (port < 1 || port > portMax) return `the port must be from 1 to ${portMax}`;

@@ -18,7 +18,7 @@ import { placementGroup, sharingLabelsIn } from "../labels/groups.js";
 import { groupKeyOf } from "../placement/groups.js";
 import { pullLabel } from "../services/pull-policy.js";
 import { dataLabel, keepsReplicasTogether } from "../volumes/data.js";
-import { withPlainSlashes } from "../volumes/folders.js";
+import { withPlainSlashes } from "../volumes/directories.js";
 import { asNamedMount } from "../volumes/unnamed.js";
 import { allMountsOf, dataWriters, fixedSourceOf } from "../volumes/uses.js";
 import { composeOneOffLabel, composeProjectLabel, composeServiceLabel, containerNameLabel } from "./compose-labels.js";
@@ -65,7 +65,7 @@ export interface OneOffPlace {
   readonly serviceId: string;
   /** Undefined: the scheduler chooses. */
   readonly nodeId: string | undefined;
-  /** The volumes and folders that services write at present. */
+  /** The volumes and directories that services write at present. */
   readonly busyData: ReadonlySet<string>;
 }
 

@@ -17,15 +17,15 @@ export interface NestedVolume {
   /** The source and the target of the named mount, as the spec has them. */
   readonly source: string;
   readonly target: string;
-  /** The volumes or folders that the source stands for. */
+  /** The volumes or directories that the source stands for. */
   readonly ids: readonly string[];
   /** Whether one task has it, so that a volume that is named later gets its files. */
   readonly isFollowed: boolean;
 }
 
 /**
- * The named mount that would get the files at this path. A mount without a source inside a bind folder is a common way
- * to hide a part of that folder, so it has none.
+ * The named mount that would get the files at this path. A mount without a source inside a bind directory is a common
+ * way to hide a part of that directory, so it has none.
  */
 export function namedMountAbove(spec: ServiceSpec, path: string): Mount | undefined {
   const mounts = spec.task?.container?.mounts ?? [];
@@ -37,8 +37,8 @@ export function namedMountAbove(spec: ServiceSpec, path: string): Mount | undefi
   return above.type === MountType.VOLUME || (above.type === MountType.BIND && isFromImage) ? above : undefined;
 }
 
-function isBelow(path: string, folder: string): boolean {
-  return path.startsWith(`${cleanPath(folder)}/`);
+function isBelow(path: string, directory: string): boolean {
+  return path.startsWith(`${cleanPath(directory)}/`);
 }
 
 /** One sentence, without its full stop. */

@@ -13,8 +13,8 @@ export interface ArchiveHead {
   readonly isFromSkep: boolean;
   /** Undefined: another program or a release before 0.4 made the archive. */
   readonly volume: string | undefined;
-  /** `nothing`: at most the top folder. `files` also stands for bytes that are no tar archive. */
-  readonly content: "files" | "folders" | "nothing";
+  /** `nothing`: at most the top directory. `files` also stands for bytes that are no tar archive. */
+  readonly content: "files" | "directories" | "nothing";
 }
 
 /** Undefined: the bytes end before the first file, and before the archive's end. */
@@ -27,9 +27,9 @@ export function readArchiveHead(bytes: Buffer): ArchiveHead | undefined {
     const name = field(0, 100);
     const size = field(124, 12).trim();
     const type = field(156, 1);
-    // Type 5 is a folder. The other types describe the next entry or the whole archive.
+    // Type 5 is a directory. The other types describe the next entry or the whole archive.
     if (!/^[5gxLK]$/.test(type) || !/^[0-7]+$/.test(size)) return { ...originOf(bytes), content: "files" };
-    if (type === "5" && !/^\.?\/?$/.test(name)) content = "folders";
+    if (type === "5" && !/^\.?\/?$/.test(name)) content = "directories";
     at += blockBytes * (1 + Math.ceil(Number.parseInt(size, 8) / blockBytes));
   }
   return bytes.length < archiveHeadBytesMax ? undefined : { ...originOf(bytes), content: "files" };

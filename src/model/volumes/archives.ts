@@ -34,9 +34,9 @@ export interface ArchiveRequest {
   readonly isHomeOff?: boolean;
 }
 
-/** A bind folder that becomes a named volume on its node. */
+/** A bind directory that becomes a named volume on its node. */
 export interface Conversion {
-  readonly folder: string;
+  readonly directory: string;
   readonly volume: string;
   readonly nodeId: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -74,7 +74,7 @@ export interface VolumeArchives {
     totalBytes: number,
     signal: AbortSignal,
   ): { readonly id: string; readonly events: AsyncIterable<ArchiveEvent> };
-  /** `commit` runs when the volume is complete, while the folder's tasks are stopped. */
+  /** `commit` runs when the volume is complete, while the directory's tasks are stopped. */
   convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>>;
   /** Offers a piece. Resolves with the count of all bytes taken, which stays while the node is busy. */
   write(id: string, piece: UploadPiece, signal: AbortSignal): Promise<number>;

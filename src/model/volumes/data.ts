@@ -38,7 +38,7 @@ export function changesDataPolicy(before: Cluster | undefined, after: Cluster | 
   return isChosenAnew || settingOf("data-policy", before) !== settingOf("data-policy", after);
 }
 
-/** Whether the service's own label `pin` binds all its replicas and folders. */
+/** Whether the service's own label `pin` binds all its replicas and directories. */
 function isPinned(spec: ServiceSpec): boolean {
   return spec.isPinned === true;
 }
@@ -52,7 +52,7 @@ export function withPin(asked: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
   return pins === isPinned(asked) ? asked : { ...asked, isPinned: pins || undefined };
 }
 
-/** Whether a label asks for one home for all replicas and folders. */
+/** Whether a label asks for one home for all replicas and directories. */
 export function asksForOneHome(spec: ServiceSpec): boolean {
   return isPinned(spec) || dataWriters.of(spec) === "replicas";
 }
@@ -81,19 +81,19 @@ function asPolicy(text: string | undefined): DataPolicy | undefined {
 }
 
 export interface LocalData {
-  /** The id of its row in the table `volume`: the volume's name, or the bind folder's path. */
+  /** The id of its row in the table `volume`: the volume's name, or the bind directory's path. */
   readonly id: string;
   /** True: no other slot of the service names it. */
   readonly isOwn: boolean;
   readonly isWritten: boolean;
   /** True: it gets a home, because only this slot writes it, or because the service keeps its replicas together. */
   readonly isOnlyCopy: boolean;
-  /** The folder that the engine creates if a node lacks it, or that the volume's options bind. */
-  readonly folder: string | undefined;
+  /** The directory that the engine creates if a node lacks it, or that the volume's options bind. */
+  readonly directory: string | undefined;
 }
 
 /**
- * The named local volumes and the bind folders of one slot, without those whose name differs by node or by task.
+ * The named local volumes and the bind directories of one slot, without those whose name differs by node or by task.
  * `isTogether`: all replicas run on one node.
  */
 export function localDataOf(
@@ -111,9 +111,9 @@ export function localDataOf(
     // A home that a `service run` made would pull all replicas of its service onto one copy.
     const hasOneCopy = !spec.task?.isOneOff && (isOwn || (isTogether && isDataSource(id)));
     const isOnlyCopy = (hasOneCopy && isCreatedOnNode && !mount.readOnly) || (found.get(id)?.isOnlyCopy ?? false);
-    const ownFolder = isCreatedOnNode && isBindFolder(id) && isDataSource(id) ? id : undefined;
-    const folder = ownFolder ?? boundFolderOf(mount.volume?.driver?.options ?? {}) ?? found.get(id)?.folder;
-    found.set(id, { id, isOwn, isWritten, isOnlyCopy, folder });
+    const ownDirectory = isCreatedOnNode && isBindDirectory(id) && isDataSource(id) ? id : undefined;
+    const directory = ownDirectory ?? boundDirectoryOf(mount.volume?.driver?.options ?? {}) ?? found.get(id)?.directory;
+    found.set(id, { id, isOwn, isWritten, isOnlyCopy, directory });
   }
   return [...found.values()];
 }
@@ -166,17 +166,17 @@ export function hasLocalMounts(spec: ServiceSpec): boolean {
   return allMountsOf(spec).some(isLocalMount);
 }
 
-/** `volume db`, or `folder /srv/db`. */
+/** `volume db`, or `directory /srv/db`. */
 export function dataName(id: string): string {
-  return `${isBindFolder(id) ? "directory" : "volume"} ${id}`;
+  return `${isBindDirectory(id) ? "directory" : "volume"} ${id}`;
 }
 
-/** Whether the id is a folder's path. */
-export function isBindFolder(id: string): boolean {
+/** Whether the id is a directory's path. */
+export function isBindDirectory(id: string): boolean {
   return id.startsWith("/");
 }
 
-/** The folder of the host that a volume with these options binds. */
-export function boundFolderOf({ device = "", o = "" }: Readonly<Record<string, string>>): string | undefined {
-  return /(^|,)r?bind(,|$)/.test(o) && isBindFolder(device) ? device : undefined;
+/** The directory of the host that a volume with these options binds. */
+export function boundDirectoryOf({ device = "", o = "" }: Readonly<Record<string, string>>): string | undefined {
+  return /(^|,)r?bind(,|$)/.test(o) && isBindDirectory(device) ? device : undefined;
 }

@@ -21,8 +21,8 @@ import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { stackOf } from "../access/confinement/stacks.js";
 import type { ChangeFinding } from "../findings.js";
 import { isJob } from "../services/policy.js";
-import { dataName, isBindFolder } from "./data.js";
-import { bringsSettings, isWithin, lastNameOf, withPlainSlashes } from "./folders.js";
+import { dataName, isBindDirectory } from "./data.js";
+import { bringsSettings, isWithin, lastNameOf, withPlainSlashes } from "./directories.js";
 import { type DataUse, dataUsesOf, writtenDataOf } from "./uses.js";
 
 export interface DataChange {
@@ -47,16 +47,18 @@ export interface DataChange {
   readonly ends?: ReadonlyMap<string, string>;
 }
 
-/** What the nodes and the rows say about a volume or a folder. */
+/** What the nodes and the rows say about a volume or a directory. */
 export interface DataFacts {
-  /** `blank`: a folder is empty, or has only files such as `.gitkeep`. `unknown`: a node that may have it is silent. */
+  /**
+   * `blank`: a directory is empty, or has only files such as `.gitkeep`. `unknown`: a node that may have it is silent.
+   */
   contentOf(id: string): "files" | "blank" | "missing" | "unknown";
   realPathOf(id: string): string;
   /** False: it has no files, or none has changed since a task got it. */
   isWritten(id: string): boolean;
   hasHome(id: string): boolean;
-  /** The folder from which `volume convert` made this volume. */
-  formerFolderOf(id: string): string | undefined;
+  /** The directory from which `volume convert` made this volume. */
+  formerDirectoryOf(id: string): string | undefined;
 }
 
 /** Data that a service writes, or wrote until it was removed. */
@@ -70,10 +72,10 @@ export interface HeldData {
 }
 
 export interface DataFinding extends ChangeFinding {
-  /** The deploy mounts the folder `from` in place of `to`, which the file names. */
+  /** The deploy mounts the directory `from` in place of `to`, which the file names. */
   readonly keeps?: { readonly from: string; readonly to: string };
-  /** The finding advises a volume in place of this new folder. */
-  readonly newFolder?: string;
+  /** The finding advises a volume in place of this new directory. */
+  readonly newDirectory?: string;
   /** In a rollback: the data at risk, and the service that writes it now. */
   readonly data?: string;
   readonly formerService?: string;
@@ -85,7 +87,7 @@ export function validateLeftData(
   removed: readonly HeldData[],
   facts: DataFacts,
 ): readonly DataFinding[] {
-  // A folder with sent files stays mounted under `:ro` if a task has written there.
+  // A directory with sent files stays mounted under `:ro` if a task has written there.
   const held = change.before.flatMap((spec) =>
     [...writtenDataOf(spec), ...dataUsesOf(spec).filter(({ kind, mount }) => kind !== "data" && mount.files)]
       .filter(({ scope }) => scope !== "task")
@@ -156,9 +158,9 @@ function successorsOf({ before, after }: DataChange, { service, writer }: HeldDa
 
 interface Swap {
   /**
-   * `checkout`: the file has the same path, in another folder. `moved`: the same, as far as absolute paths can tell.
-   * `deeper`: the new folder lies in the old folder, or beside it with the stack's name at its end. `volume`: a volume
-   * takes a folder's place. `converted`: a folder takes the place of the volume that was made from a folder.
+   * `checkout`: the file has the same path, in another directory. `moved`: the same, as far as absolute paths can tell.
+   * `deeper`: the new directory lies in the old directory, or beside it with the stack's name at its end. `volume`: a volume
+   * takes a directory's place. `converted`: a directory takes the place of the volume that was made from a directory.
    */
   readonly kind: "checkout" | "moved" | "deeper" | "volume" | "converted" | "other";
   readonly successor: string;
@@ -182,16 +184,16 @@ function swapOf(
   if (relation === "checkout" || (relation && (isSameTarget || !data.target))) return swap(relation);
   const isSameService = successor === data.service;
   if (!data.writer && !isSameService) return undefined;
-  // A major release of a database may keep its files one folder higher.
+  // A major release of a database may keep its files one directory higher.
   const isNear = data.writer && (isWithin(data.target, use.mount.target) || isWithin(use.mount.target, data.target));
   if (!isSameTarget) return isNear ? swap("other") : undefined;
-  if (change.cause === "deploy" && data.writer && isSameService && isBindFolder(from) !== isBindFolder(to)) {
-    if (isBindFolder(from) && use.place === "local" && !use.mount.volume?.driver?.options["device"])
+  if (change.cause === "deploy" && data.writer && isSameService && isBindDirectory(from) !== isBindDirectory(to)) {
+    if (isBindDirectory(from) && use.place === "local" && !use.mount.volume?.driver?.options["device"])
       return swap("volume");
-    // The validator refuses the very folder that was converted in any case.
-    if (isBindFolder(to) && (facts.formerFolderOf(from) ?? to) !== to) return swap("converted");
+    // The validator refuses the very directory that was converted in any case.
+    if (isBindDirectory(to) && (facts.formerDirectoryOf(from) ?? to) !== to) return swap("converted");
   }
-  const isMoved = [from, to].every(isBindFolder) && lastNameOf(from) === lastNameOf(to) && !isWithin(to, from);
+  const isMoved = [from, to].every(isBindDirectory) && lastNameOf(from) === lastNameOf(to) && !isWithin(to, from);
   return swap(isMoved && isSameService && [data.writer, { spec, use }].every(writesAlone) ? "moved" : "other");
 }
 
@@ -230,7 +232,7 @@ function writesAlone(writer: HeldData["writer"]): boolean {
  * - `deeper`: `./data` has become `./data/db`, or `./data-shop` in the stack `shop`.
  */
 function pathRelation(ends: ReadonlyMap<string, string>, stack: string, from: string, to: string) {
-  if (!isBindFolder(from) || isWithin(from, to)) return undefined;
+  if (!isBindDirectory(from) || isWithin(from, to)) return undefined;
   const end = ends.get(to);
   // The earlier path of ./db/data also ends with /data.
   const [longest] = [...ends.values()].filter((each) => from.endsWith(each)).sort((a, b) => b.length - a.length);
@@ -255,7 +257,7 @@ function validate(
   const old = isTemplate ? "unknown" : facts.contentOf(from);
   const next = to === undefined ? "missing" : facts.contentOf(to);
   const mayHaveFiles = old === "files" || old === "unknown";
-  // A folder that has vanished is kept too, so that the task waits for its data.
+  // A directory that has vanished is kept too, so that the task waits for its data.
   if (to && kind === "checkout" && next !== "files" && (writer || mayHaveFiles)) {
     const text = `${service} keeps its data in ${from} instead of switching to ${to}. Do not delete that directory. ${convertCommand(from)} makes the data independent of any checkout`;
     return { service, text, keeps: { from, to } };
@@ -263,7 +265,7 @@ function validate(
   if (!mayHaveFiles || (to && facts.realPathOf(from) === facts.realPathOf(to))) return undefined;
   const isWritten = isTemplate || facts.isWritten(from);
   // Files that no task has written matter only if a directory gives way to something that may be empty.
-  const mayLoseFiles = !!to && next !== "files" && isBindFolder(from);
+  const mayLoseFiles = !!to && next !== "files" && isBindDirectory(from);
   if (!isWritten && !mayLoseFiles) return undefined;
   const stays = change.after.some((spec) => nameOf(spec) === service);
   if (change.cause === "rollback" && isWritten && stays) {

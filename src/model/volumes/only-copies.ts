@@ -1,7 +1,7 @@
 // The refusal to take a node out of the swarm while it has data that no other node has.
 
 import { listSome } from "../../base/index.js";
-import { dataName, isBindFolder } from "./data.js";
+import { dataName, isBindDirectory } from "./data.js";
 
 const listedMax = 20;
 
@@ -10,5 +10,5 @@ export function onlyCopiesText(node: string, ids: readonly string[]): string {
 }
 
 export function onlyCopiesRefusal(node: string, ids: readonly string[]): string {
-  return `${onlyCopiesText(node, ids)}. Drain the node${ids.some(isBindFolder) ? " with --move-directories" : ""} or run 'skep volume move' to move its volumes, or use --force to continue without this data. --force does not delete the data from the host`;
+  return `${onlyCopiesText(node, ids)}. Drain the node${ids.some(isBindDirectory) ? " with --move-directories" : ""} or run 'skep volume move' to move its volumes, or use --force to continue without this data. --force does not delete the data from the host`;
 }

@@ -71,7 +71,7 @@ export function isPlainMount({ type, source, readOnly, volume }: Mount): boolean
   return type === MountType.VOLUME && !readOnly && isPlain && !volume?.subpath && !source.includes("{{");
 }
 
-/** The Filesystem Hierarchy Standard lets a system delete what is in these folders. */
+/** The Filesystem Hierarchy Standard lets a system delete what is in these directories. */
 export function isDisposable(path: string): boolean {
   return /^\/(tmp|run|dev\/shm|var\/(tmp|run|lock|cache))(\/|$)/.test(path);
 }

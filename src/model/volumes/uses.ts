@@ -7,11 +7,11 @@ import { cleanPath } from "../access/task-socket.js";
 import { defineLabel } from "../labels/label.js";
 import { oneOfWords } from "../labels/values.js";
 import { expandSource } from "../tasks/templates.js";
-import { isWithin } from "./folders.js";
+import { isWithin } from "./directories.js";
 import { sourceRoleOf } from "./roles.js";
 
 export interface DataUse {
-  /** The volume's name or the folder's path, in this slot. */
+  /** The volume's name or the directory's path, in this slot. */
   readonly id: string;
   readonly mount: Mount;
   /** `data`: this mount alone gives its source that role. `input`: it is read-only, or names a socket or the like. */
@@ -24,7 +24,7 @@ export interface DataUse {
   readonly writers: "slot" | "replicas" | "many";
 }
 
-/** Describes each named volume and each bind folder of one slot. The slot of a global service is 0. */
+/** Describes each named volume and each bind directory of one slot. The slot of a global service is 0. */
 export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
   const mounts = allMountsOf(spec);
   if (mounts.length === 0) return [];
@@ -95,7 +95,7 @@ export const dataWriters = defineLabel({
   help: 'Concurrent writers of its data: "one" task, all "replicas" on one node, or "many" services',
 });
 
-/** The volumes and folders that the slot may write. */
+/** The volumes and directories that the slot may write. */
 export function writtenDataOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
   return dataUsesOf(spec, serviceId, slot).filter(({ kind }) => kind === "data");
 }

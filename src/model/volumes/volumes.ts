@@ -16,7 +16,7 @@ export interface NodeVolumes {
 }
 
 export interface CopiesQuery {
-  /** Names of volumes, and absolute paths of bind folders. Absent: all named volumes. */
+  /** Names of volumes, and absolute paths of bind directories. Absent: all named volumes. */
   readonly names?: readonly string[] | undefined;
   /** Absent: all nodes. */
   readonly nodeIds?: readonly string[] | undefined;

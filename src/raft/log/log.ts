@@ -12,8 +12,8 @@ import type { Replayed } from "./replay.js";
 import { createSegment, type Segment, writeDurably } from "./segment.js";
 
 export interface LogOptions {
-  /** Folder of the segments, relative to the disk. */
-  readonly folder: string;
+  /** Directory of the segments, relative to the disk. */
+  readonly directory: string;
   /** The size at which a segment is created. A larger frame gets a segment of its own, which grows. */
   readonly segmentBytes: number;
 }
@@ -58,7 +58,7 @@ export class RaftLog {
   /** Reads the log. `snapshot`: the last entry of the newest snapshot, with index 0 when there is none. */
   async open(snapshot: Position): Promise<LoadedLog> {
     const { disk, sealer, log } = this.#modules;
-    const opened = await openSegments(disk, this.#options.folder, sealer, snapshot);
+    const opened = await openSegments(disk, this.#options.directory, sealer, snapshot);
     // @log The host crashed during a write. No acknowledged change is lost.
     if (opened.cut) log.warn("incomplete record truncated from the raft log", opened.cut);
     this.#segments.push(...opened.segments);
@@ -104,7 +104,7 @@ export class RaftLog {
       await disk.remove(oldest.path);
       // Removes one after the other, each only when the removal before is on disk. So there is never a gap among the
       // segments.
-      await disk.syncFolder(this.#options.folder);
+      await disk.syncDirectory(this.#options.directory);
       this.#segments.shift();
       await oldest.file.close();
     }
@@ -180,8 +180,8 @@ export class RaftLog {
   }
 
   #create(number: number): Promise<Segment> {
-    const { folder, segmentBytes } = this.#options;
-    return createSegment(this.#modules.disk, folder, number, segmentBytes);
+    const { directory, segmentBytes } = this.#options;
+    return createSegment(this.#modules.disk, directory, number, segmentBytes);
   }
 }
 

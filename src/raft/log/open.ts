@@ -25,15 +25,15 @@ export interface OpenedSegments {
 
 export async function openSegments(
   disk: Disk,
-  folder: string,
+  directory: string,
   sealer: Sealer,
   snapshot: Position,
 ): Promise<OpenedSegments> {
-  await disk.makeFolder(folder);
-  await disk.remove(`${folder}/${tempName}`);
+  await disk.makeDirectory(directory);
+  await disk.remove(`${directory}/${tempName}`);
   const segments: Segment[] = [];
   try {
-    return await readSegments(disk, folder, new SegmentReader(sealer), segments, snapshot);
+    return await readSegments(disk, directory, new SegmentReader(sealer), segments, snapshot);
   } catch (error) {
     for (const segment of segments) await segment.file.close();
     throw error;
@@ -43,13 +43,13 @@ export async function openSegments(
 /** Adds each segment that it opens to `segments`. */
 async function readSegments(
   disk: Disk,
-  folder: string,
+  directory: string,
   reader: SegmentReader,
   segments: Segment[],
   snapshot: Position,
 ): Promise<OpenedSegments> {
-  for (const number of await listSegmentNumbers(disk, folder)) {
-    const path = segmentPath(folder, number);
+  for (const number of await listSegmentNumbers(disk, directory)) {
+    const path = segmentPath(directory, number);
     const bytes = (await disk.readFile(path)) ?? new Uint8Array(0);
     checkHeader(path, bytes, "segment", number);
     const read = reader.read(path, bytes);
@@ -63,7 +63,7 @@ async function readSegments(
   // failed sync the system considers it written, and a new sync would not write it. So the frame is written again at
   // its place.
   if (current && reader.last) await writeDurably(current.file, reader.last.bytes, reader.last.offset);
-  await disk.syncFolder(folder);
+  await disk.syncDirectory(directory);
   const nextSequence = reader.nextSequence ?? 1;
   return {
     segments,
@@ -158,12 +158,12 @@ function withLocation<T>(at: { readonly path: string; readonly offset: number },
   }
 }
 
-async function listSegmentNumbers(disk: Disk, folder: string): Promise<readonly number[]> {
-  const numbers = (await disk.list(folder)).flatMap((name) => segmentNumber(name) ?? []);
+async function listSegmentNumbers(disk: Disk, directory: string): Promise<readonly number[]> {
+  const numbers = (await disk.list(directory)).flatMap((name) => segmentNumber(name) ?? []);
   numbers.forEach((number, at) => {
     const before = numbers[at - 1];
     if (before !== undefined && number !== before + 1) {
-      throw new LogDamagedError(segmentPath(folder, before + 1), 0, `the file is missing, but ${number} exists`);
+      throw new LogDamagedError(segmentPath(directory, before + 1), 0, `the file is missing, but ${number} exists`);
     }
   });
   return numbers;

@@ -22,8 +22,8 @@ export interface Segment {
   lastIndex: number;
 }
 
-export function segmentPath(folder: string, number: number): string {
-  return `${folder}/${prefix}${String(number).padStart(numberDigits, "0")}`;
+export function segmentPath(directory: string, number: number): string {
+  return `${directory}/${prefix}${String(number).padStart(numberDigits, "0")}`;
 }
 
 /** The number in a segment's file name; undefined for any other name. */
@@ -33,17 +33,17 @@ export function segmentNumber(name: string): number | undefined {
 }
 
 /** Makes a new segment, which is on disk under its name once this resolves. A crash leaves a complete one or none. */
-export async function createSegment(disk: Disk, folder: string, number: number, bytes: number): Promise<Segment> {
-  const tempPath = `${folder}/${tempName}`;
+export async function createSegment(disk: Disk, directory: string, number: number, bytes: number): Promise<Segment> {
+  const tempPath = `${directory}/${tempName}`;
   await disk.remove(tempPath);
   const file = await disk.open(tempPath, { create: true });
   try {
     await file.write(encodeHeader("segment", number), 0);
     await fillWithZeros(file, fileHeaderBytes, bytes);
     await file.sync();
-    const path = segmentPath(folder, number);
+    const path = segmentPath(directory, number);
     await disk.rename(tempPath, path);
-    await disk.syncFolder(folder);
+    await disk.syncDirectory(directory);
     return { number, path, file, bytes, end: fileHeaderBytes, lastIndex: 0 };
   } catch (error) {
     await file.close();

@@ -33,14 +33,14 @@ export interface OpenedSnapshot {
 export class Snapshots {
   readonly #disk: Disk;
   readonly #sealer: Sealer;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #path: string;
 
-  constructor(folder: string, modules: { readonly disk: Disk; readonly sealer: Sealer }) {
+  constructor(directory: string, modules: { readonly disk: Disk; readonly sealer: Sealer }) {
     this.#disk = modules.disk;
     this.#sealer = modules.sealer;
-    this.#folder = folder;
-    this.#path = `${folder}/snapshot`;
+    this.#directory = directory;
+    this.#path = `${directory}/snapshot`;
   }
 
   /** Replaces the snapshot; a crash leaves the old or the new one complete. Ends early when `signal` is aborted. */
@@ -56,7 +56,7 @@ export class Snapshots {
    * `kept` old snapshots remain. They are only for manual recovery.
    */
   async keepOld(index: number, kept: number): Promise<void> {
-    const names = await this.#disk.list(this.#folder);
+    const names = await this.#disk.list(this.#directory);
     const old = names.flatMap((name) => Number(/^snapshot-(\d+)$/.exec(name)?.[1] ?? [])).filter((at) => at !== index);
     if (kept > 0 && names.includes("snapshot") && this.#disk.link) {
       await this.#disk.remove(this.#oldSnapshotPath(index));
@@ -82,18 +82,18 @@ export class Snapshots {
   }
 
   /**
-   * Removes half-written files after a crash, and syncs the folder. After a kill, the name of a remaining file may
+   * Removes half-written files after a crash, and syncs the directory. After a kill, the name of a remaining file may
    * exist only in the system's cache.
    */
   async clean(): Promise<void> {
     await this.#disk.remove(`${this.#path}.tmp`);
     await this.#disk.remove(`${this.#path}.incoming`);
-    await this.#disk.syncFolder(this.#folder);
+    await this.#disk.syncDirectory(this.#directory);
   }
 
   async #switchTo(tempPath: string): Promise<void> {
     await this.#disk.rename(tempPath, this.#path);
-    await this.#disk.syncFolder(this.#folder);
+    await this.#disk.syncDirectory(this.#directory);
   }
 
   async #writeFile(
@@ -121,7 +121,7 @@ export class Snapshots {
 
   /** The current snapshot; undefined when there is none. It stays readable when a newer one replaces it. */
   async open(): Promise<OpenedSnapshot | undefined> {
-    if (!(await this.#disk.list(this.#folder)).includes("snapshot")) return undefined;
+    if (!(await this.#disk.list(this.#directory)).includes("snapshot")) return undefined;
     const file = await this.#disk.open(this.#path);
     const parts = this.#read(file);
     const first = await parts.next();

@@ -3,7 +3,7 @@
 
 import { open } from "node:fs/promises";
 import { dirname, join, normalize } from "node:path";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import { countOf, fieldOf } from "../tags.js";
 
 /**
@@ -26,7 +26,7 @@ interface LongFile {
   readonly length: number;
 }
 
-/** Writes files into the empty folder `target`, the longest first, until the rest fits even without holes. */
+/** Writes files into the empty directory `target`, the longest first, until the rest fits even without holes. */
 export async function restoreHoles(
   { entries, read }: SnapshotFiles,
   target: string,
@@ -70,7 +70,7 @@ function isPlainPath(path: unknown): path is string {
 
 /** Skips each block of zeros. Returns the space that the file takes. */
 async function writeSparse(path: string, chunks: AsyncIterable<Buffer>): Promise<number> {
-  await makeFolders(dirname(path), 0o700);
+  await makeDirectories(dirname(path), 0o700);
   const file = await open(path, "wx", 0o600);
   try {
     let offset = 0;

@@ -19,7 +19,7 @@ export interface Invocation {
   readonly signal: AbortSignal;
   /** restic takes no lock, and writes nothing. */
   readonly isReadOnly?: boolean;
-  /** The folder for restic's cache and unfinished packs. Absent: it has no cache. */
+  /** The directory for restic's cache and unfinished packs. Absent: it has no cache. */
   readonly scratch?: string | undefined;
   /** A command that runs restic. */
   readonly wrapper?: readonly string[];
@@ -34,7 +34,7 @@ export interface Invocation {
 /** For `--stdin-from-command`. It fails unless the daemon confirms that the bytes were complete. */
 export const sourceCommand = ["sh", "-c", "echo >&5 && cat <&3 && read -r word <&5 && [ $word = complete ]"];
 
-const memoryFolder = "/dev/shm";
+const memoryDirectory = "/dev/shm";
 const linesKept = 50;
 const lineLengthMax = 2_000;
 const inherited = /^(PATH|TMPDIR|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;
@@ -44,7 +44,7 @@ const inherited = /^(PATH|TMPDIR|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|n
  * ends restic, and removes its lock and its key files. Other hosts would have to wait 30 minutes for that lock.
  */
 const supervisor = `
-folder=$1 locks=$2 option=$3 restic=$4
+directory=$1 locks=$2 option=$3 restic=$4
 shift 4
 {
   trap '' TERM HUP
@@ -54,7 +54,7 @@ shift 4
   kill -KILL $$ && sleep 1
   cd /
   [ -z "$locks" ] || timeout -s KILL 60 "$restic" --no-cache \${option:+--option "$option"} unlock
-  rm -rf "$folder"
+  rm -rf "$directory"
   kill -KILL 0
 } >/dev/null 2>&1 3>&- 5>&- &
 exec "$@" 4<&-`;
@@ -65,26 +65,26 @@ export async function* runRestic(
   invocation: Invocation,
   patience: Patience,
 ): AsyncGenerator<Buffer, void, void> {
-  const folder = join(memoryFolder, `skep-restic-${randomUUID()}`);
-  const run = new Run(await start(program, invocation, folder), invocation, patience);
+  const directory = join(memoryDirectory, `skep-restic-${randomUUID()}`);
+  const run = new Run(await start(program, invocation, directory), invocation, patience);
   try {
-    yield* run.output(join(folder, sshLogName));
+    yield* run.output(join(directory, sshLogName));
   } finally {
-    if (await run.end()) await rm(folder, { recursive: true, force: true });
+    if (await run.end()) await rm(directory, { recursive: true, force: true });
   }
 }
 
-async function start(program: string, invocation: Invocation, folder: string): Promise<ChildProcess> {
+async function start(program: string, invocation: Invocation, directory: string): Promise<ChildProcess> {
   const { repository, args, signal, isReadOnly, scratch, wrapper = [], cwd = "/" } = invocation;
   signal.throwIfAborted();
-  const { env, option, files } = accessOf(repository, folder);
-  if (Object.keys(files).length > 0) await mkdir(folder, { mode: 0o700 });
-  for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text, { mode: 0o600 });
+  const { env, option, files } = accessOf(repository, directory);
+  if (Object.keys(files).length > 0) await mkdir(directory, { mode: 0o700 });
+  for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text, { mode: 0o600 });
   const cache = scratch === undefined ? "--no-cache" : `--cache-dir=${scratch}`;
   const flags = [cache, ...(isReadOnly ? ["--no-lock"] : []), ...(option ? ["--option", option] : [])];
   const command = [...wrapper, program, ...flags, ...args];
   const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => inherited.test(name)));
-  return startSupervised([folder, isReadOnly ? "" : "locks", option, program, ...command], {
+  return startSupervised([directory, isReadOnly ? "" : "locks", option, program, ...command], {
     cwd,
     env: { ...(scratch && { TMPDIR: scratch }), ...own, ...env, TZ: "UTC", LC_ALL: "C", RESTIC_PROGRESS_FPS: "1" },
     supervisor,

@@ -1,20 +1,20 @@
 // Finds restic: beside the Node of Skep's package, or else in PATH.
 
 import { dirname } from "node:path";
-import { findPrograms, pathFolders, runProgram } from "../../base/host/index.js";
+import { findPrograms, pathDirectories, runProgram } from "../../base/host/index.js";
 import { compareVersions, SwarmError } from "../../base/index.js";
 import { resticVersionMin } from "../../model/index.js";
 
 const versionTimeoutMs = 30_000;
 
-export function usualFolders(): string[] {
-  return [dirname(process.execPath), ...pathFolders()];
+export function usualDirectories(): string[] {
+  return [dirname(process.execPath), ...pathDirectories()];
 }
 
-/** The first restic in these folders that is new enough. */
-export async function findRestic(folders: readonly string[]): Promise<string> {
+/** The first restic in these directories that is new enough. */
+export async function findRestic(directories: readonly string[]): Promise<string> {
   let found = "restic is not installed";
-  for (const path of await findPrograms("restic", folders)) {
+  for (const path of await findPrograms("restic", directories)) {
     const { stdout: text } = await runProgram([path, "version"], { env: {}, timeoutMs: versionTimeoutMs });
     const [, version, release = "0"] = /^restic ((\d+\.\d+)\S*)/.exec(text) ?? [];
     if (compareVersions(release, resticVersionMin) >= 0) return path;

@@ -4,7 +4,7 @@ import { createHmac } from "node:crypto";
 import { lstat, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { StringDecoder } from "node:string_decoder";
-import { findPrograms, makeFolders, systemClock } from "../../base/host/index.js";
+import { findPrograms, makeDirectories, systemClock } from "../../base/host/index.js";
 import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
@@ -39,11 +39,11 @@ import {
   tagsOf,
 } from "../tags.js";
 import { type Patience, usualPatience } from "../watchdog.js";
-import { requireMounted } from "./folder-target.js";
+import { requireMounted } from "./directory-target.js";
 import { restoreHoles } from "./holes.js";
-import { withLiveFolder } from "./live-folder.js";
+import { withLiveDirectory } from "./live-directory.js";
 import { type Invocation, runRestic, sourceCommand } from "./process.js";
-import { findRestic, requireSsh, usualFolders } from "./program.js";
+import { findRestic, requireSsh, usualDirectories } from "./program.js";
 import { Scratch, type ScratchPlace } from "./scratch.js";
 
 /** @limit Backups: timeout for a repository that another restic process has locked */
@@ -54,7 +54,7 @@ const outputBytesMax = 64 * 1024 * 1024;
 const idsPerCall = 1_000;
 /** The name of a stream's file in its snapshot. */
 const streamName = "data";
-/** These commands read the records of folders, or write packs. */
+/** These commands read the records of directories, or write packs. */
 const scratchCommands = ["backup", "restore", "ls", "dump", "check", "prune"];
 
 /** `writtenBytes`: what the call may write to this host's disks. */
@@ -62,7 +62,7 @@ type Command = Invocation & { readonly writtenBytes?: number | undefined };
 
 export interface HostResticOptions extends Partial<Patience> {
   /** Where restic may be. */
-  readonly folders?: readonly string[];
+  readonly directories?: readonly string[];
   readonly lockMs?: number;
   /** Where restic may keep its cache during a call. */
   readonly scratch?: readonly ScratchPlace[];
@@ -74,7 +74,7 @@ export class HostRestic implements Restic {
   #program: string | undefined;
 
   constructor(options: HostResticOptions = {}) {
-    this.#options = { ...usualPatience, folders: usualFolders(), lockMs: lockMsMax, scratch: [], ...options };
+    this.#options = { ...usualPatience, directories: usualDirectories(), lockMs: lockMsMax, scratch: [], ...options };
     this.#scratch = new Scratch(this.#options.scratch);
   }
 
@@ -113,10 +113,11 @@ export class HostRestic implements Restic {
   }
 
   /**
-   * Saves the folder by its name, because `.` would lose its owner and its mode. `--force` reads every file: a staging
-   * copy has new inodes, and sizes and times alone would miss writes. With a parent, the caller knows of no such write.
+   * Saves the directory by its name, because `.` would lose its owner and its mode. `--force` reads every file: a
+   * staging copy has new inodes, and sizes and times alone would miss writes. With a parent, the caller knows of no
+   * such write.
    */
-  saveFolder(repository: Repository, path: string, facts: SnapshotFacts, call: SaveCall): Promise<UploadedSnapshot> {
+  saveDirectory(repository: Repository, path: string, facts: SnapshotFacts, call: SaveCall): Promise<UploadedSnapshot> {
     const reading = call.parent ? ["--ignore-inode", `--parent=${checkedId(call.parent.id)}`] : ["--force"];
     const args = [...reading, ...flagsOf(facts, call.parent ? [draftTag] : tagsOf(facts)), "--", basename(path)];
     return this.#save({ repository, args, cwd: dirname(path), signal: call.signal }, call);
@@ -125,7 +126,7 @@ export class HostRestic implements Restic {
   saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
     const parent = pass.parentId === undefined ? ["--force"] : ["--no-scan", `--parent=${checkedId(pass.parentId)}`];
     const args = [...parent, ...flagsOf(pass, [draftTag]), "--", treeName];
-    const wrapper = withLiveFolder(path);
+    const wrapper = withLiveDirectory(path);
     return this.#save({ repository, args, wrapper, maySkipFiles: pass.isLive, signal: call.signal }, call);
   }
 
@@ -172,12 +173,14 @@ export class HostRestic implements Restic {
     return this.#save({ repository, args, source, signal: call.signal }, call);
   }
 
-  /** Restores a folder. A node wrote the snapshot, so only a real folder leaves the place where restic puts it. */
-  async restoreFolder(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
+  /**
+   * Restores a directory. A node wrote the snapshot, so only a real directory leaves the place where restic puts it.
+   */
+  async restoreDirectory(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
     const target = `${path}.download`;
     const name = basename(path);
     await rm(target, { recursive: true, force: true });
-    await makeFolders(target, 0o700);
+    await makeDirectories(target, 0o700);
     await this.withCache(repository, () => this.#restore(repository, checkedId(snapshotId), target, call));
     if (!(await lstat(join(target, name)).catch(() => undefined))?.isDirectory())
       throw new SwarmError(
@@ -351,15 +354,16 @@ export class HostRestic implements Restic {
       throw new SwarmError("InvalidArgument", `${JSON.stringify(repository.name)} is not a valid repository name`);
     await this.requireUsable(repository, signal);
     const program = await this.#findProgram();
-    const folder = scratchCommands.includes(args[0] ?? "") && (await this.#scratch.open(repository.name, writtenBytes));
-    if (!folder) return yield* runRestic(program, invocation, this.#options);
+    const directory =
+      scratchCommands.includes(args[0] ?? "") && (await this.#scratch.open(repository.name, writtenBytes));
+    if (!directory) return yield* runRestic(program, invocation, this.#options);
     const call = childController(signal);
-    onAbort(folder.crowded, () => call.abort(new ResticFailure("crowded", repository)));
+    onAbort(directory.crowded, () => call.abort(new ResticFailure("crowded", repository)));
     try {
-      yield* runRestic(program, { ...invocation, scratch: folder.path, signal: call.signal }, this.#options);
+      yield* runRestic(program, { ...invocation, scratch: directory.path, signal: call.signal }, this.#options);
     } finally {
       call.abort();
-      await folder.close();
+      await directory.close();
     }
   }
 
@@ -367,7 +371,7 @@ export class HostRestic implements Restic {
   async #findProgram(): Promise<string> {
     const known = this.#program;
     if (known !== undefined && (await findPrograms("restic", [dirname(known)])).length > 0) return known;
-    this.#program = await findRestic(this.#options.folders);
+    this.#program = await findRestic(this.#options.directories);
     return this.#program;
   }
 }

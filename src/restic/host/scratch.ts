@@ -1,11 +1,12 @@
-// Gives restic a folder for its cache and its unfinished packs. Without a cache, restic asks the target for each folder
-// of each snapshot. The folder lasts only as long as the work, and gives way when its disk or the memory runs short.
+// Gives restic a directory for its cache and its unfinished packs. Without a cache, restic asks the target for each
+// directory of each snapshot. The directory lasts only as long as the work, and gives way when its disk or the memory
+// runs short.
 
 import { randomUUID } from "node:crypto";
 import { readdir, rm, statfs } from "node:fs/promises";
 import { freemem } from "node:os";
 import { join, resolve } from "node:path";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import { getOrInsert } from "../../base/index.js";
 
 /** Space that restic's cache leaves free on the disk. */
@@ -17,12 +18,12 @@ const pollMs = 100;
 const avoidMs = 60 * 60_000;
 
 export interface ScratchPlace {
-  /** A folder that holds nothing else. */
+  /** A directory that holds nothing else. */
   readonly open: () => Promise<string>;
   readonly isMemory: boolean;
 }
 
-export interface ScratchFolder {
+export interface ScratchDirectory {
   readonly path: string;
   /** Aborted when the room runs short. */
   readonly crowded: AbortSignal;
@@ -32,7 +33,7 @@ export interface ScratchFolder {
 export class Scratch {
   readonly #places: readonly ScratchPlace[];
   readonly #avoidedUntilMs = new Map<ScratchPlace, number>();
-  /** By repository: the folder's name and its paths, while several calls share it. */
+  /** By repository: the directory's name and its paths, while several calls share it. */
   readonly #kept = new Map<string, { readonly name: string; readonly paths: Set<string> }>();
   #swept: Promise<unknown> | undefined;
 
@@ -53,25 +54,25 @@ export class Scratch {
   }
 
   /** Takes the first place with twice its reserve. `writtenBytes` may go to the same disk. Undefined: none has room. */
-  async open(repository: string, writtenBytes = 0): Promise<ScratchFolder | undefined> {
+  async open(repository: string, writtenBytes = 0): Promise<ScratchDirectory | undefined> {
     this.#swept ??= Promise.allSettled(this.#places.map(sweep));
     await this.#swept;
     for (const place of this.#places) {
       if (performance.now() < (this.#avoidedUntilMs.get(place) ?? 0)) continue;
-      const folder = await this.#openAt(place, repository, place.isMemory ? 0 : writtenBytes).catch(() => undefined);
-      if (folder) return folder;
+      const directory = await this.#openAt(place, repository, place.isMemory ? 0 : writtenBytes).catch(() => undefined);
+      if (directory) return directory;
     }
     return undefined;
   }
 
-  async #openAt(place: ScratchPlace, repository: string, writtenBytes: number): Promise<ScratchFolder | undefined> {
+  async #openAt(place: ScratchPlace, repository: string, writtenBytes: number): Promise<ScratchDirectory | undefined> {
     const root = await place.open();
     const reserveBytes = place.isMemory ? memoryReserveBytes : diskReserveBytes;
-    await makeFolders(root, 0o700);
+    await makeDirectories(root, 0o700);
     if ((await freeBytesOf(root, place)) - writtenBytes < 2 * reserveBytes) return undefined;
     const kept = this.#kept.get(repository);
     const path = resolve(root, kept?.name ?? randomUUID());
-    await makeFolders(path, 0o700);
+    await makeDirectories(path, 0o700);
     kept?.paths.add(path);
     const crowded = new AbortController();
     const look = async (): Promise<void> => {

@@ -198,7 +198,7 @@ class GroupDecision {
     const { spec } = this.#user;
     const there = this.#on(nodeId, `its group ${this.#needs.name} is`, false);
     // Only one node has the directory, and nothing can move it.
-    if (there.kind === "wait" && there.wait.cause === "folder") return this.#search({ others: [] });
+    if (there.kind === "wait" && there.wait.cause === "directory") return this.#search({ others: [] });
     if (spec.task?.isOneOff)
       return there.kind === "wait" && there.wait.cause === "group" ? this.#search({ others: [] }) : there;
     const overlaps = task?.desiredState === TaskState.RUNNING && servingTaskBeside(view, task) !== undefined;
@@ -212,7 +212,7 @@ class GroupDecision {
   #mustLeave(nodeId: string, ignoresOwn = true): boolean {
     if (this.#node?.data) return false;
     const trial = this.#search({ nodeId, ignoresOwn, waived: ["ready"] });
-    return trial.kind === "wait" && (trial.wait.cause === "group" || trial.wait.cause === "folder");
+    return trial.kind === "wait" && (trial.wait.cause === "group" || trial.wait.cause === "directory");
   }
 
   /** Tries one node. A node that takes no new tasks still completes the group that it keeps. */
@@ -266,7 +266,7 @@ class GroupDecision {
 
   #wait(why: string | DataWait): DataPlacement {
     const wait: DataWait = typeof why === "string" ? { cause: "group", volume: "", reason: why } : why;
-    return { kind: "wait", wait, watched: [], inputs: { signature: "", locations: new Map(), folders: new Map() } };
+    return { kind: "wait", wait, watched: [], inputs: { signature: "", locations: new Map(), directories: new Map() } };
   }
 
   #tasks(isSelected: (member: GroupMember) => boolean): readonly Task[] {

@@ -8,7 +8,7 @@ import type { Filter, FilterName } from "../decide/filters.js";
 import { type NodeInfo } from "../decide/node-info.js";
 import type { NodeSet } from "../decide/node-set.js";
 import { type Group, mayExceedLimit } from "../decide/place.js";
-import { type FolderAnswers } from "./folders.js";
+import { type DirectoryAnswers } from "./directories.js";
 import { type Blocker, type DataWait, dataWait } from "./waits.js";
 
 export interface PlacementContext {
@@ -38,15 +38,15 @@ export interface DataLocation {
 /** What the nodes say. While they are being asked, the results are undefined or false. */
 export interface DataLocations {
   of(data: LocalData): DataLocation | undefined;
-  /** `id`: the data that needs the folder. */
-  inFolder(path: string, id: string): FolderAnswers | undefined;
+  /** `id`: the data that needs the directory. */
+  inDirectory(path: string, id: string): DirectoryAnswers | undefined;
   /** Whether the home has just confirmed the row. */
   isCurrent(row: Volume): boolean;
 }
 
 export const nothingFound: DataLocations = {
   of: () => ({ isShared: false, copyNodeIds: [], silent: [], isFinal: true }),
-  inFolder: () => new Map(),
+  inDirectory: () => new Map(),
   isCurrent: () => true,
 };
 
@@ -69,8 +69,8 @@ export interface DecisionInputs {
   /** The rows that the decision read, as text. */
   signature: string;
   readonly locations: Map<string, DataLocation>;
-  /** What the nodes said about the folders that the engine would create, by path. */
-  readonly folders: Map<string, FolderAnswers>;
+  /** What the nodes said about the directories that the engine would create, by path. */
+  readonly directories: Map<string, DirectoryAnswers>;
   /** Why the task may leave its home. */
   blocker?: Blocker;
   /** A paused node that takes the task all the same. */

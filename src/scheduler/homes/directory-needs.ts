@@ -7,7 +7,7 @@ import { type DataUser, groupVolumesOf } from "../../store/index.js";
 import { type NodeInfo } from "../decide/node-info.js";
 import { comparator } from "../decide/scorers.js";
 import { anyNode, type Choice, failedFilter, type PlacementContext, waiting } from "./decision.js";
-import { type FolderAnswers, type FolderNeed, folderNeedOf, writtenFolderOf } from "./folders.js";
+import { type DirectoryAnswers, type DirectoryNeed, directoryNeedOf, writtenDirectoryOf } from "./directories.js";
 import { lastPlacedTask } from "./history.js";
 import { treeNeedOf, treesOf } from "./trees.js";
 import { checkingText } from "./waits.js";
@@ -15,28 +15,29 @@ import { checkingText } from "./waits.js";
 export class DirectoryNeeds {
   readonly watched: string[] = [];
   /** What the nodes reported about the task's own directories, by path. */
-  readonly answers = new Map<string, FolderAnswers>();
+  readonly answers = new Map<string, DirectoryAnswers>();
   readonly #user: DataUser;
   readonly #context: PlacementContext;
-  readonly #needs: FolderNeed[] = [];
+  readonly #needs: DirectoryNeed[] = [];
 
   constructor(user: DataUser, context: PlacementContext) {
     this.#user = user;
     this.#context = context;
   }
 
-  /** Notes what a folder without a home asks of a node. The result is a wait, or undefined. */
-  lookInFolder(data: LocalData, row: Volume | undefined, user = this.#user): Choice | undefined {
+  /** Notes what a directory without a home asks of a node. The result is a wait, or undefined. */
+  lookInDirectory(data: LocalData, row: Volume | undefined, user = this.#user): Choice | undefined {
     const { view, locations, task } = this.#context;
-    // A folder that the engine never creates asks nothing of a node. The answers only show whether replicas split it.
-    const path = data.folder ?? writtenFolderOf(data);
+    // A directory that the engine never creates asks nothing of a node. The answers only show whether replicas split
+    // it.
+    const path = data.directory ?? writtenDirectoryOf(data);
     if (path === undefined || row !== undefined || task === undefined) return undefined;
     if (hasChosenPrefer(user.spec, view.cluster)) return undefined;
-    const answers = locations.inFolder(path, data.id);
+    const answers = locations.inDirectory(path, data.id);
     if (answers === undefined) return waiting("asking", data.id, checkingText("the nodes", path));
     if (path === data.id && user === this.#user) this.answers.set(path, answers);
     const last = lastPlacedTask(view, { ...user, id: task.id }, hadContainer);
-    const need = data.folder && folderNeedOf(view, { user, data, path, answers, last });
+    const need = data.directory && directoryNeedOf(view, { user, data, path, answers, last });
     if (need) this.#needs.push(need);
     return undefined;
   }
@@ -53,7 +54,7 @@ export class DirectoryNeeds {
       for (const tree of treesOf(view, user)) {
         const { id } = tree.mount;
         this.watched.push(...tree.homes.map((row) => row.id));
-        const answers = locations.inFolder(id, id);
+        const answers = locations.inDirectory(id, id);
         if (answers === undefined) return waiting("asking", id, checkingText("the nodes", id));
         const last = lastPlacedTask(view, { ...user, id: task?.id ?? "" }, hadContainer);
         const need = treeNeedOf(view, tree, { answers, last, fits });
@@ -80,7 +81,7 @@ export class DirectoryNeeds {
     // Without a fitting node the task waits like any other, and its filters give the reason.
     if (fitting.length === 0 && choice.kind === "anywhere" && ![...nodes.all()].some(unmetOn)) return choice;
     const need = (choice.kind === "node" ? unmetOn(choice.info) : fitting.map(unmetOn)[0]) ?? first;
-    return waiting("folder", need.path, need.text);
+    return waiting("directory", need.path, need.text);
   }
 }
 

@@ -10,8 +10,8 @@ import {
   copiesOf,
   copyTransitions,
   hasOnlyWarning,
-  isBindFolder,
-  isBlankFolder,
+  isBindDirectory,
+  isBlankDirectory,
   isLocalVolume,
   isResponsive,
   parseCopyName,
@@ -57,7 +57,7 @@ export class Inventory {
   audit(): void {
     const { store } = this.#modules;
     const setAside = followedRows(store).flatMap((row) => {
-      if (isBindFolder(row.id)) return [];
+      if (isBindDirectory(row.id)) return [];
       const copies = hasOnlyWarning(row) ? copiesOf(row) : divergedCopiesOf(row).filter(({ name }) => name !== row.id);
       return copies.map(({ nodeId }) => nodeId);
     });
@@ -66,7 +66,7 @@ export class Inventory {
   }
 
   noteRow(row: Volume): void {
-    if (isBindFolder(row.id)) return;
+    if (isBindDirectory(row.id)) return;
     for (const { nodeId, name } of divergedCopiesOf(row)) if (name === undefined) this.#due.add(nodeId);
   }
 
@@ -96,7 +96,7 @@ export class Inventory {
     const rows = new Set(followedRows(store));
     this.#open.add(node.id);
     // A node lists a directory only by its path.
-    const paths = [...rows].flatMap(({ id }) => (isBindFolder(id) ? id : []));
+    const paths = [...rows].flatMap(({ id }) => (isBindDirectory(id) ? id : []));
     const queries = paths.length > 0 ? [{}, { names: paths, isBrief: true }] : [{}];
     const answers = await Promise.all(queries.map((query) => volumes.list({ ...query, nodeIds: [node.id] })));
     if (this.#isStopped) return;
@@ -128,7 +128,7 @@ function withListing(view: View, row: Volume, { node, copies }: Listing): RowUpd
   });
   const mayStore = mayWrite(view, "volume.diverged");
   const examination = { of: "names", nodeId: node.id, names, mayStore } as const;
-  const listed = isBindFolder(row.id) ? row : copyTransitions.copyExamined(row, nodes, examination);
+  const listed = isBindDirectory(row.id) ? row : copyTransitions.copyExamined(row, nodes, examination);
   const hasCopy = copies.some((copy) => copy.name === row.id && isOnOwnDisk(copy));
   // The locator decides whether the home's namesake, or a node of a restored swarm, has the data itself.
   const isForeign = hasCopy && hasAbsentCopy(view, row) && !row.isUnverified && !isNewerNamesake(view, row, node);
@@ -142,13 +142,15 @@ function withListing(view: View, row: Volume, { node, copies }: Listing): RowUpd
 }
 
 function isOnOwnDisk(copy: VolumeCopy): boolean {
-  return isBindFolder(copy.name) ? !copy.isShared && !isBlankFolder(copy) : isLocalVolume(copy.driver, copy.options);
+  return isBindDirectory(copy.name)
+    ? !copy.isShared && !isBlankDirectory(copy)
+    : isLocalVolume(copy.driver, copy.options);
 }
 
 /** Skep deletes no directory, so it only searches for one whose host may join again. */
 function followedRows(view: View): readonly Volume[] {
   return protectedVolumesOf(view).filter((row) =>
-    isBindFolder(row.id) ? hasAbsentCopy(view, row) : divergedCopiesOf(row).length > 0 || hasOnlyWarning(row),
+    isBindDirectory(row.id) ? hasAbsentCopy(view, row) : divergedCopiesOf(row).length > 0 || hasOnlyWarning(row),
   );
 }
 

@@ -6,7 +6,7 @@ import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.js";
 import {
   asksForOneHome,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isResponsive,
   isWanted,
   type LocalData,
@@ -14,7 +14,7 @@ import {
 } from "../../model/index.js";
 import { dataUserOf, type RowChange, specOf, type Transaction, type Writer } from "../../store/index.js";
 import type { DataLocation } from "./decision.js";
-import type { FolderAnswers } from "./folders.js";
+import type { DirectoryAnswers } from "./directories.js";
 import { lastPlacedTask } from "./history.js";
 import { type DataWarning, putRow, recordStart } from "./record.js";
 import { type HomeQuery, needsVerification, resolveHome } from "./resolve.js";
@@ -39,7 +39,7 @@ export class Locator {
   readonly #unresolved = new Map<string, string>();
   /** Those of `#unresolved` that have new answers. */
   readonly #due = new Set<string>();
-  /** The volumes that wait for news of the folder that they bind, by its path. */
+  /** The volumes that wait for news of the directory that they bind, by its path. */
   readonly #binding = new Map<string, Set<string>>();
   #mustScan = false;
 
@@ -69,7 +69,7 @@ export class Locator {
   note(change: RowChange): void {
     if (change.table === "volume") {
       if (change.row === undefined || change.row.home !== change.previous?.home) this.#survey.forget(change.id);
-      if (isBindFolder(change.id) && change.previous && change.row?.home !== change.previous.home)
+      if (isBindDirectory(change.id) && change.previous && change.row?.home !== change.previous.home)
         this.#survey.forgetTree(change.id);
       if (change.row !== undefined && needsVerification(this.#modules.store, change.row)) this.#reopen(change.id, "");
     } else if (change.table === "node") {
@@ -81,9 +81,9 @@ export class Locator {
 
   /** What the nodes said about a waiting task's data. Undefined: it is too early to tell. */
   find(data: LocalData, task: Task): DataLocation | undefined {
-    if (data.folder !== undefined && data.folder !== data.id) {
-      // The volume need not exist yet, so the nodes are asked for the folder that it binds.
-      const answers = this.findFolder(data.folder, data.id);
+    if (data.directory !== undefined && data.directory !== data.id) {
+      // The volume need not exist yet, so the nodes are asked for the directory that it binds.
+      const answers = this.findDirectory(data.directory, data.id);
       if (answers === undefined) return undefined;
       if ([...answers.values()].some((copy) => copy?.isShared)) return sharedFinding;
     }
@@ -94,18 +94,18 @@ export class Locator {
     else this.#survey.keepOpen(data.id);
     // A reason is a write, and most answers take a few milliseconds.
     if (next !== undefined || (!location.isFinal && query.answers.waitedMs < reasonAfterMs)) return undefined;
-    const expected = isBindFolder(data.id) ? undefined : query.answers.expectedOn;
+    const expected = isBindDirectory(data.id) ? undefined : query.answers.expectedOn;
     return location.copyNodeIds.length === 0 && expected !== undefined
       ? { ...location, copyNodeIds: [expected] }
       : location;
   }
 
-  /** What the nodes said about a folder that the data `id` needs. Undefined: it is too early to tell. */
-  findFolder(path: string, id: string): FolderAnswers | undefined {
+  /** What the nodes said about a directory that the data `id` needs. Undefined: it is too early to tell. */
+  findDirectory(path: string, id: string): DirectoryAnswers | undefined {
     const { copies, waitedMs } = this.#survey.answersOf(path, false);
     if (path !== id) this.#binding.set(path, (this.#binding.get(path) ?? new Set<string>()).add(id));
     const nodes = [...this.#modules.store.table("node").all()];
-    if (waitedMs < folderWaitMs && nodes.some((node) => isResponsive(node) && !copies.has(node.id))) {
+    if (waitedMs < directoryWaitMs && nodes.some((node) => isResponsive(node) && !copies.has(node.id))) {
       this.#survey.prolong(path);
       return undefined;
     }
@@ -175,7 +175,7 @@ export class Locator {
     const { data, spec } = dataUserOf(store, task);
     for (const { id, isOnlyCopy } of data) {
       const isNew =
-        isOnlyCopy && (!isBindFolder(id) || asksForOneHome(spec)) && store.table("volume").get(id) === undefined;
+        isOnlyCopy && (!isBindDirectory(id) || asksForOneHome(spec)) && store.table("volume").get(id) === undefined;
       if (isNew && isRunning(task)) this.#reopen(id, taskId);
     }
     if (isWanted(task) && rowsSplitBy(store, task).length > 0) return true;
@@ -214,10 +214,10 @@ export class Locator {
     const row = store.table("volume").get(id);
     const isOnlyCopy =
       task !== undefined && dataUserOf(store, task).data.some((each) => each.id === id && each.isOnlyCopy);
-    const measure = row === undefined ? isOnlyCopy && !isBindFolder(id) : row.isUnverified || row.home !== "";
+    const measure = row === undefined ? isOnlyCopy && !isBindDirectory(id) : row.isUnverified || row.home !== "";
     const answers = this.#survey.answersOf(id, measure);
     // A new reader goes where a writer would go. Measuring takes time, so it is done only if there is a choice.
-    const isNew = task !== undefined && !isBindFolder(id) && lastPlacedTask(store, task) === undefined;
+    const isNew = task !== undefined && !isBindDirectory(id) && lastPlacedTask(store, task) === undefined;
     const hasChoice = isNew && [...answers.copies.values()].filter((copy) => copy !== undefined).length > 1;
     return { id, task, answers: hasChoice ? this.#survey.answersOf(id, true) : answers, nowMs: clock.now() };
   }
@@ -225,7 +225,7 @@ export class Locator {
 
 const reasonAfterMs = 900;
 /** Time that a task waits for the nodes to inspect its bind mounts. */
-const folderWaitMs = 3_000;
+const directoryWaitMs = 3_000;
 const sharedFinding: DataLocation = { isShared: true, copyNodeIds: [], silent: [], isFinal: true };
 
 function writeResolution(tx: Transaction, query: HomeQuery, nowMs: number): readonly DataWarning[] {

@@ -27,7 +27,7 @@ import {
   dataName,
   hasChosenPrefer,
   hasFailed,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isGlobal,
   isKeptMount,
@@ -121,7 +121,7 @@ class Decision {
     this.inputs = {
       signature: signatureOf(context.view, user),
       locations: new Map(),
-      folders: this.directories.answers,
+      directories: this.directories.answers,
     };
   }
 
@@ -139,12 +139,12 @@ class Decision {
     if (isGlobal(this.#user.spec)) return anywhere;
     // All are looked up before the task waits for the first, so that the nodes get one question.
     const [unknown] = named.flatMap(({ data, row }) =>
-      [this.#lookUp(data, row) ?? [], this.directories.lookInFolder(data, row) ?? []].flat(),
+      [this.#lookUp(data, row) ?? [], this.directories.lookInDirectory(data, row) ?? []].flat(),
     );
     const [unknownToGroup] = (this.#context.companions ?? []).flatMap((user) =>
       user.data.flatMap((data) => {
         this.watched.push(data.id);
-        return this.directories.lookInFolder(data, view.table("volume").get(data.id), user) ?? [];
+        return this.directories.lookInDirectory(data, view.table("volume").get(data.id), user) ?? [];
       }),
     );
     const asking = unknown ?? unknownToGroup;
@@ -217,7 +217,7 @@ class Decision {
   /** Notes what the nodes said about data without a sure home. The result is a wait, or undefined. */
   #lookUp(data: LocalData, row: Volume | undefined): Choice | undefined {
     const { view, locations } = this.#context;
-    const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindFolder(data.id));
+    const needsLookup = data.isOnlyCopy || (data.isOwn && !isBindDirectory(data.id));
     const isUnsure = row === undefined ? needsLookup : row.isUnverified || row.home === "";
     if (!isUnsure) return undefined;
     const location = locations.of(data);

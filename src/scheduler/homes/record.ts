@@ -11,7 +11,7 @@ import {
   firstRowOf,
   hasChosenPrefer,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isDataSource,
   isGlobal,
@@ -38,7 +38,7 @@ import {
   type View,
 } from "../../store/index.js";
 import { type DecisionInputs } from "./decision.js";
-import { adoptsFolder } from "./folders.js";
+import { adoptsDirectory } from "./directories.js";
 import { lastPlacedTask, successorNode } from "./history.js";
 import { rowsSplitBy, withSplitCopies } from "./split.js";
 import { homesText, listedNodesMax } from "./waits.js";
@@ -66,16 +66,16 @@ export function recordHomes(
   });
 }
 
-/** The folders that have content on the task's node. If that node did not answer, the slot's last task tells. */
-export function filledFoldersOn(
+/** The directories that have content on the task's node. If that node did not answer, the slot's last task tells. */
+export function filledDirectoriesOn(
   view: View,
   task: Task,
   nodeId: string,
-  { folders }: DecisionInputs,
+  { directories }: DecisionInputs,
 ): readonly string[] {
-  const earlier = folders.size > 0 ? lastPlacedTask(view, task)?.filledFolders : undefined;
-  return [...folders]
-    .filter(([path]) => dataUserOf(view, task).data.some(({ folder }) => folder === path))
+  const earlier = directories.size > 0 ? lastPlacedTask(view, task)?.filledFolders : undefined;
+  return [...directories]
+    .filter(([path]) => dataUserOf(view, task).data.some(({ directory }) => directory === path))
     .filter(([path, answers]) =>
       answers.has(nodeId) ? answers.get(nodeId)?.isEmpty === false : earlier?.includes(path),
     )
@@ -128,23 +128,23 @@ interface Start {
   readonly task: Task;
 }
 
-/** The row for new data. A folder gets a home if the node has said that it lacks it, as Skep then creates it. */
+/** The row for new data. A directory gets a home if the node has said that it lacks it, as Skep then creates it. */
 function rowForFirstStart({ view, user, data, node }: Start, inputs: DecisionInputs): RowUpdate | undefined {
   const location = inputs.locations.get(data.id);
   if (!data.isOnlyCopy || location === undefined || location.isShared) return undefined;
   const { copyNodeIds, silent } = location;
-  const isFolder = isBindFolder(data.id);
-  // Only folders have homes. The task still stays with its file, as with a file that the node has.
-  if (isFolder && syncsOneFile(view, user.spec, data.id)) return undefined;
-  const isAdopted = isFolder && adoptsFolder(view, user, node, inputs.folders.get(data.id));
-  if (isFolder && !isAdopted && (copyNodeIds.includes(node.id) || silent.includes(node.id))) return undefined;
+  const isDirectory = isBindDirectory(data.id);
+  // Only directories have homes. The task still stays with its file, as with a file that the node has.
+  if (isDirectory && syncsOneFile(view, user.spec, data.id)) return undefined;
+  const isAdopted = isDirectory && adoptsDirectory(view, user, node, inputs.directories.get(data.id));
+  if (isDirectory && !isAdopted && (copyNodeIds.includes(node.id) || silent.includes(node.id))) return undefined;
   const unasked = silent.filter((id) => id !== node.id);
   const homed = { ...newVolumeRow(view, user, { id: data.id, home: node, silent: unasked }), copy: optionalCopy };
   const row = withSplitCopies(view, withStale(view, homed, copyNodeIds));
   if (isAdopted) return { row };
   const begins = `${taskName(user)} was placed on ${nodeName(node)} with a new ${dataName(data.id)}`;
   const [otherId] = copyNodeIds;
-  if (isFolder && otherId !== undefined)
+  if (isDirectory && otherId !== undefined)
     return { row, warning: `${begins}, but ${nodeNameById(view, otherId)} already has that directory` };
   return { row, warning: unasked.length > 0 ? `${begins}, while ${unansweredText(view, unasked)}` : undefined };
 }

@@ -9,8 +9,8 @@ import {
   changesDataPolicy,
   departedAsRow,
   hasLocalMounts,
-  isBindFolder,
-  isBlankFolder,
+  isBindDirectory,
+  isBlankDirectory,
   isLocalVolume,
   isResponsive,
   isTerminal,
@@ -138,7 +138,7 @@ export class ReplicaTracker {
     this.#measured.delete(nodeId);
     this.#due.add(nodeId);
     const rows = [...this.#modules.store.table("replicaCopies").all()];
-    if (rows.some((row) => isBindFolder(row.id) && replicaNodesOf(row).includes(nodeId))) this.#audit();
+    if (rows.some((row) => isBindDirectory(row.id) && replicaNodesOf(row).includes(nodeId))) this.#audit();
   }
 
   #reviewAll(): void {
@@ -196,7 +196,7 @@ function phaseOf(task: Task | undefined): string {
 function isInDoubt(view: View, row: ReplicaCopies, nodeId: string): boolean {
   const listed = replicaNodesOf(row);
   if (listed.includes(nodeId)) return namedCopyOn(departedAsRow(row), nodeId) !== undefined;
-  return !isBindFolder(row.id) || listed.some((id) => !isResponsive(view.table("node").get(id)));
+  return !isBindDirectory(row.id) || listed.some((id) => !isResponsive(view.table("node").get(id)));
 }
 
 function withAnswer(row: ReplicaCopies, nodeId: string, copy: VolumeCopy | undefined): ReplicaCopies {
@@ -209,6 +209,6 @@ function withAnswer(row: ReplicaCopies, nodeId: string, copy: VolumeCopy | undef
 function mayHaveWrites(copy: VolumeCopy): boolean {
   const { name, driver, options, usage, isShared, isFile, laid } = copy;
   if (isShared || !isLocalVolume(driver, options)) return false;
-  if (isBindFolder(name)) return !isFile && !isBlankFolder(copy) && !laid?.isUnchanged;
+  if (isBindDirectory(name)) return !isFile && !isBlankDirectory(copy) && !laid?.isUnchanged;
   return usage === undefined || usage.isPartial || usage.files > 0;
 }

@@ -6,7 +6,7 @@ import {
   deepEqual,
   hasChosenPrefer,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isGlobal,
   isJob,
   isOnNode,
@@ -51,8 +51,8 @@ function startsCopies(view: View, task: Task, id: string): boolean {
   const { spec } = dataUserOf(view, task);
   const data = sharedDataOf(spec, task.serviceId).find((each) => each.id === id);
   if (!data || data.isOnlyCopy || lastingRowOf(view, id) || hasChosenPrefer(spec, view.cluster)) return false;
-  if (!isBindFolder(id)) return data.folder === undefined;
-  return data.folder !== undefined && task.localFolders.includes(id) && !task.filledFolders.includes(id);
+  if (!isBindDirectory(id)) return data.directory === undefined;
+  return data.directory !== undefined && task.localFolders.includes(id) && !task.filledFolders.includes(id);
 }
 
 /** A provisional home ends when a second node gets the directory, so its row cannot list the copies. */

@@ -10,7 +10,7 @@
 // - A home: has its host rejoined under a new ID, or has a node responded that was silent when the home was chosen?
 //
 // A silent node may have the newest copy. It is awaited for up to 15 s, or 60 s after a restore, and then listed as
-// `unasked`. Unlike a volume, an existing directory gets a home only if `adoptsFolder` says so.
+// `unasked`. Unlike a volume, an existing directory gets a home only if `adoptsDirectory` says so.
 //
 // For example, `db` is deployed while h2 is unreachable, and h1 has an old volume of that name:
 //
@@ -27,7 +27,7 @@ import {
   copyTransitions,
   dataName,
   hasChosenPrefer,
-  isBindFolder,
+  isBindDirectory,
   isLocalVolume,
   isOnNode,
   isResponsive,
@@ -40,7 +40,7 @@ import {
 } from "../../model/index.js";
 import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.js";
 import type { DataLocation } from "./decision.js";
-import { adoptsFolder } from "./folders.js";
+import { adoptsDirectory } from "./directories.js";
 import { lastPlacedTask } from "./history.js";
 import { newVolumeRow, type RowUpdate, unansweredText, withChosenHome, withStale } from "./record.js";
 import { isFromEarlierDisk, isNewerNamesake, rejoinedNodes } from "./rejoin.js";
@@ -144,14 +144,14 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   if (!isOnlyCopy && evidence.isMeasured) return resolveForReader(evidence);
   const host = stateOf(task) === TaskState.RUNNING ? view.table("node").get(task.nodeId) : undefined;
   // A task that already runs on a directory can give it a home. A new task does so when it is placed (record.ts).
-  const mayAdopt = isOnlyCopy && isBindFolder(id) && isBriefWaitOver;
-  if (mayAdopt && host && adoptsFolder(view, user, host, evidence.copies)) {
+  const mayAdopt = isOnlyCopy && isBindDirectory(id) && isBriefWaitOver;
+  if (mayAdopt && host && adoptsDirectory(view, user, host, evidence.copies)) {
     const row = withStale(view, newVolumeRow(view, user, { id, home: host, silent: [] }), nodeIdsOf(nodeCopies));
     return resolution(evidence, true, { row: withSplitCopies(view, row) });
   }
-  if (!isOnlyCopy || (isBindFolder(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
-  const required = isBindFolder(id) ? undefined : firstRequiredNode(view, task);
-  const own = isBindFolder(id) ? undefined : (required ?? nodeThatUsed(view, task, id));
+  if (!isOnlyCopy || (isBindDirectory(id) && nodeCopies.length > 0)) return resolution(evidence, isBriefWaitOver);
+  const required = isBindDirectory(id) ? undefined : firstRequiredNode(view, task);
+  const own = isBindDirectory(id) ? undefined : (required ?? nodeThatUsed(view, task, id));
   const ownCopy = nodeCopies.find(({ node }) => node === own)?.copy;
   const isRunning = stateOf(task) === TaskState.RUNNING;
   const homeAt = (node: Node): HomeResolution => {
@@ -178,7 +178,7 @@ function resolveNewVolume(view: View, { id, task }: HomeQuery, evidence: Evidenc
   if (waitedMs < firstLookupTimeoutMs && silent.some(mayAnswer)) return resolution(evidence, false);
   if (own !== undefined && silent.includes(own)) return homeAt(own);
   const home = lastWritten(nodeCopies, own?.id) ?? (isRunning && ownCopy ? own : undefined);
-  return home === undefined || isBindFolder(id) ? found : homeAt(home);
+  return home === undefined || isBindDirectory(id) ? found : homeAt(home);
 }
 
 /** Finds the data for a reader. A reader prefers the copies that were written last, and gives them no home. */
@@ -301,7 +301,7 @@ function isUsedAtHome(view: View, row: Volume): boolean {
 /** The row with exactly the stale copies that the answers show, and those of silent nodes. */
 function withCopies(view: View, row: Volume, { copies, nodeCopies }: Evidence): Volume {
   const gone = row.stale.filter((id) => copies.has(id) && copies.get(id) === undefined);
-  const removal = { name: row.id, mayHaveSetAside: !isBindFolder(row.id) };
+  const removal = { name: row.id, mayHaveSetAside: !isBindDirectory(row.id) };
   const left = gone.reduce(
     (next, nodeId) => copyTransitions.copyRemoved(next, view.table("node"), { ...removal, nodeId }),
     row,

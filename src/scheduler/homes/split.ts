@@ -23,11 +23,16 @@ export function withSplitCopies(view: View, row: Volume): Volume {
   return copyTransitions.copyFound(row, view.table("node"), row.stale.filter(hasReplica), { state: "replica" });
 }
 
-/** The folders without a home that the task will write on its node's own disk. */
-export function localFoldersOn(view: View, task: Task, nodeId: string, { folders }: DecisionInputs): readonly string[] {
-  if (folders.size === 0) return [];
+/** The directories without a home that the task will write on its node's own disk. */
+export function localDirectoriesOn(
+  view: View,
+  task: Task,
+  nodeId: string,
+  { directories }: DecisionInputs,
+): readonly string[] {
+  if (directories.size === 0) return [];
   return dataUserOf(view, task).data.flatMap(({ id, isWritten }) => {
-    const answers = folders.get(id);
+    const answers = directories.get(id);
     const { isShared, isFile } = answers?.get(nodeId) ?? {};
     return isWritten && answers?.has(nodeId) && !isShared && !isFile ? id : [];
   });

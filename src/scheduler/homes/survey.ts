@@ -1,8 +1,8 @@
-// Asks the nodes for their copies of volumes and folders, and keeps the answers for a few seconds.
+// Asks the nodes for their copies of volumes and directories, and keeps the answers for a few seconds.
 
 import type { Clock, Timer } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
-import { isBindFolder, isResponsive, type NodeVolumes, pathsOverlap } from "../../model/index.js";
+import { isBindDirectory, isResponsive, type NodeVolumes, pathsOverlap } from "../../model/index.js";
 import type { View } from "../../store/index.js";
 
 /** Nodes without an answer are asked again this often. */
@@ -183,8 +183,8 @@ export class Survey {
       const isOver = clock.monotonic() >= lookup.untilMs;
       if (isOver) this.#lookups.delete(lookup.id);
       else if (!lookup.isConcluded) this.#unsent.add(lookup);
-      // A task that waits for a folder asks again, because nothing tells the leader that a user has made it.
-      if (!lookup.isConcluded || (isOver && isBindFolder(lookup.id))) onUpdate(lookup.id);
+      // A task that waits for a directory asks again, because nothing tells the leader that a user has made it.
+      if (!lookup.isConcluded || (isOver && isBindDirectory(lookup.id))) onUpdate(lookup.id);
     }
     this.send();
     if (this.#lookups.size > 0) this.#timer ??= clock.after(surveyTickMs, () => this.#tick());

@@ -14,7 +14,7 @@ import {
   treeNeighboursOf,
   type View,
 } from "../../store/index.js";
-import type { FolderAnswers, FolderNeed } from "./folders.js";
+import type { DirectoryAnswers, DirectoryNeed } from "./directories.js";
 import { hasBeenOn } from "./history.js";
 import { homesText } from "./waits.js";
 
@@ -60,7 +60,7 @@ export function treeNodeIds({ homes, neighbours, siblingNodeIds }: Tree): readon
 }
 
 export interface TreeQuery {
-  readonly answers: FolderAnswers;
+  readonly answers: DirectoryAnswers;
   /** The slot's last task that had a container. */
   readonly last: Task | undefined;
   /** Whether the task could run on this node. It waits for a home, but not for a neighbour. */
@@ -68,7 +68,7 @@ export interface TreeQuery {
 }
 
 /** Undefined: the tree asks nothing of the task's node. */
-export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: TreeQuery): FolderNeed | undefined {
+export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: TreeQuery): DirectoryNeed | undefined {
   const { id: path } = tree.mount;
   const { homes } = tree;
   const copies = [...answers.values()];

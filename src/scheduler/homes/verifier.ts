@@ -23,7 +23,7 @@ import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/ob
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.js";
 import {
   deepEqual,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isExitError,
   isResponsive,
@@ -230,8 +230,8 @@ export class Verifier {
     const { store } = this.#modules;
     for (const row of boundVolumesOf(store, task)) {
       if (hasStarted && syncsOneFile(store, taskSpecOf(store, task), row.id)) this.#due.add(row.id);
-      // The engine makes a volume with the container, but a bind folder only at its start.
-      const isUsed = isBindFolder(row.id) ? hasStarted : hasNewContainer;
+      // The engine makes a volume with the container, but a bind directory only at its start.
+      const isUsed = isBindDirectory(row.id) ? hasStarted : hasNewContainer;
       const isVerified = row.copy !== undefined && !mayStartEmpty(row);
       const isNews = isUsed ? !isVerified : isRejected;
       if (row.home !== task.nodeId || !isNews) continue;
@@ -328,7 +328,7 @@ export class Verifier {
     if (nodeId !== row.home) return putRow(tx, withOlderCopy(tx, row, nodeId, copy, nowMs), wallTime(nowMs));
     if (!answer.keepsData) return [];
     // Every node reaches data on a network file system, so it needs no home. Nor has a sent file the home of the empty
-    // folder that it replaced.
+    // directory that it replaced.
     if (copy?.isShared || (copy?.isFile && copy.laid)) {
       tx.delete("volume", row.id);
       return [];

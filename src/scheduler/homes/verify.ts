@@ -10,8 +10,8 @@ import {
   dataName,
   examinedSinceMs,
   hasLocalMounts,
-  isBindFolder,
-  isBlankFolder,
+  isBindDirectory,
+  isBlankDirectory,
   isCopyLost,
   isDataSource,
   isWanted,
@@ -43,7 +43,7 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
   const known = row.copy?.mark ?? "";
   // The task that has the files still mounts another volume.
   const awaitsFiles = !!row.keptAt?.from.length;
-  // A folder for sockets, such as /run/php, is gone after each reboot.
+  // A directory for sockets, such as /run/php, is gone after each reboot.
   const isFree = isRemoved || !isDataSource(row.id) || (mayStartEmpty(row) && !(wasUsed && isNamed && !awaitsFiles));
   // An earlier release did not note when the last service left.
   const isOldOrphan = row.copy === undefined && !isNamed;
@@ -63,8 +63,8 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
 
 /** Whether the home has another copy than the row knows. */
 function isAnotherCopy(row: Volume, copy: VolumeCopy): boolean {
-  // Without marks, a copy that follows a loss is a new one. A folder that has content again was mounted or put back.
-  if (isBindFolder(row.id) && !isBlankFolder(copy)) return false;
+  // Without marks, a copy that follows a loss is a new one. A directory that has content again was mounted or put back.
+  if (isBindDirectory(row.id) && !isBlankDirectory(copy)) return false;
   return row.copy?.mark && copy.mark !== undefined ? copy.mark !== row.copy.mark : isCopyLost(row);
 }
 

@@ -20,8 +20,8 @@ export type DataCause =
   | "removed"
   /** The home has said that it lacks the data. */
   | "missing"
-  /** No suitable node has a folder that the task needs. */
-  | "folder"
+  /** No suitable node has a directory that the task needs. */
+  | "directory"
   /** The home lacks resources or a host port, or has reached the limit of replicas. */
   | "full"
   | "constraint"
@@ -34,7 +34,7 @@ export type DataCause =
   /** Not the data, but the task's group or owner finds no node. Only the scheduler sees this cause. */
   | "group"
   | "moving"
-  /** A named volume has taken the place of the task's folder. */
+  /** A named volume has taken the place of the task's directory. */
   | "converted"
   /** The data was forgotten, and only nodes with a stale copy fit. */
   | "stale"
@@ -117,11 +117,11 @@ function filterCause(info: NodeInfo, failed: Filter, request: PlacementRequest):
   ];
 }
 
-export function sharedFolderText(path: string): string {
+export function sharedDirectoryText(path: string): string {
   return `directory ${path} is on a network file system, which no suitable node has mounted`;
 }
 
-export function filledFolderText(path: string, hostname: string): string {
+export function filledDirectoryText(path: string, hostname: string): string {
   return `directory ${path} had content on ${hostname}, and no suitable node has it`;
 }
 
@@ -136,14 +136,14 @@ export function waitDetailsOf({ cause, volume, fitsElsewhere }: DataWait): WaitD
   return {
     ...(fitsElsewhere && { fitsElsewhere }),
     ...((cause === "asking" || cause === "unanswered") && { queriedVolume: volume }),
-    ...(cause === "folder" && { missingDirectory: volume }),
+    ...(cause === "directory" && { missingDirectory: volume }),
   };
 }
 
 /** Reads back a wait that depends on the nodes' responses. */
 export function storedDataWait({ reason, queriedVolume, missingDirectory }: TaskWait): DataWait | undefined {
   if (queriedVolume !== undefined) return { cause: "asking", volume: queriedVolume, reason };
-  if (missingDirectory !== undefined) return { cause: "folder", volume: missingDirectory, reason };
+  if (missingDirectory !== undefined) return { cause: "directory", volume: missingDirectory, reason };
   return undefined;
 }
 

@@ -16,17 +16,17 @@ export class SimBackupTarget {
   /** The restic of one process. It ends with that process, as the real one does. */
   resticOf(program: SimProgram, disk?: VolumeDisk): MemoryRestic {
     const { storage } = this;
-    const folders = disk && {
+    const directories = disk && {
       read: (volume: string) => {
-        const folder = disk.folderOf(volume);
-        return folder ? encodeContent(folder.content) : new Uint8Array();
+        const directory = disk.directoryOf(volume);
+        return directory ? encodeContent(directory.content) : new Uint8Array();
       },
       write: (volume: string, bytes: Uint8Array) => {
-        const folder = disk.folderOf(volume);
-        if (folder) folder.content = contentOf(bytes);
+        const directory = disk.directoryOf(volume);
+        if (directory) directory.content = contentOf(bytes);
       },
     };
-    return new MemoryRestic(folders, {
+    return new MemoryRestic(directories, {
       repositories: storage.repositories,
       before: async (method, repository, signal) => {
         await sleep(program.clock, callMs, signal);

@@ -8,7 +8,7 @@ import { newestLevel } from "../../store/index.js";
 import {
   type HostFiles,
   type LocalContent,
-  MemoryFolder,
+  MemoryDirectory,
   MemoryProxy,
   MemoryState,
   memoryVolumeFiles,
@@ -67,7 +67,7 @@ export class SimHost {
   rebootRequestMs: number | undefined;
   /** What all programs of the host use. A daemon measures this only if it is set when the daemon starts. */
   load: HostUsage | undefined;
-  /** The bind folders. A daemon sees them only if this is set when it starts. */
+  /** The bind directories. A daemon sees them only if this is set when it starts. */
   files: HostFiles | undefined;
   /** Replaces some of the ways in which the next daemon changes volumes. */
   volumeFiles: Partial<VolumeFiles> = {};
@@ -85,7 +85,7 @@ export class SimHost {
   readonly clock: OwnClock;
   readonly #options: SimHostOptions;
   /** The secrets and configs in the memory of the machine. */
-  readonly payloads = new MemoryFolder();
+  readonly payloads = new MemoryDirectory();
   readonly proxy = new MemoryProxy();
   readonly #modules: SimHostModules;
   readonly #connector: SimConnector;
@@ -169,7 +169,7 @@ export class SimHost {
       await this.engine.create(name, config, signal);
     }
     for (const { name } of this.engine.namedVolumes.describe([]))
-      Object.assign(this.disk?.folderOf(name) ?? {}, original.disk?.folderOf(name));
+      Object.assign(this.disk?.directoryOf(name) ?? {}, original.disk?.directoryOf(name));
   }
 
   get isPowered(): boolean {
@@ -407,7 +407,7 @@ export class SimHost {
           remove: async () => {},
           removeStrays: async () => {},
         },
-        payloadFolder: {
+        payloadDirectory: {
           tasks: () => program.call(() => this.payloads.tasks()),
           write: (taskId, files) => program.call(() => this.payloads.write(taskId, files)),
           remove: (taskId) => program.call(() => this.payloads.remove(taskId)),
@@ -435,8 +435,8 @@ export class SimHost {
         ...(this.files && { files: this.files }),
         ...(this.marks && { marks: this.marks }),
         ...this.projectFiles,
-        ...(this.logDisk && { logFolder: { disk: this.logDisk, path: "logs" } }),
-        ...(this.logDisk && { retainedLogFolder: { disk: this.logDisk.mount(), path: "retained" } }),
+        ...(this.logDisk && { logDirectory: { disk: this.logDisk, path: "logs" } }),
+        ...(this.logDisk && { retainedLogDirectory: { disk: this.logDisk.mount(), path: "retained" } }),
         pauseGuard: timerPauseGuard(this.engine, this.clock),
         clock: program.clock,
         random: random.fork(`daemon ${this.#starts}`),

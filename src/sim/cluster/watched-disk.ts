@@ -16,11 +16,11 @@ export function watchedDisk(program: SimProgram, disk: Disk, events: DiskEvents)
     open: async (path, options) => watchedFile(await call(() => disk.open(path, options)), call, events),
     readFile: (path) => call(() => disk.readFile(path)),
     replaceFile: (path, data) => call(() => disk.replaceFile(path, data)),
-    list: (folder) => call(() => disk.list(folder)),
-    makeFolder: (folder) => call(() => disk.makeFolder(folder)),
+    list: (directory) => call(() => disk.list(directory)),
+    makeDirectory: (directory) => call(() => disk.makeDirectory(directory)),
     rename: (from, to) => call(() => disk.rename(from, to)),
     remove: (path) => call(() => disk.remove(path)),
-    syncFolder: (folder) => call(() => disk.syncFolder(folder)),
+    syncDirectory: (directory) => call(() => disk.syncDirectory(directory)),
   };
 }
 

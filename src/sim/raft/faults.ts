@@ -116,7 +116,7 @@ export class Faults {
       this.#after(this.#drawDurationMs(random), () => victim.repair());
     },
     "failed sync": ({ victim, random }) => {
-      victim.disk.failNext = random.pick(["sync", "write", "syncFolder", "rename"] as const);
+      victim.disk.failNext = random.pick(["sync", "write", "syncDirectory", "rename"] as const);
       this.#after(this.#drawDurationMs(random), () => {
         victim.disk.failNext = undefined;
       });

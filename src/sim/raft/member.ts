@@ -146,7 +146,7 @@ export class SimMember implements Endpoint {
       {
         ...limitsOf(plan),
         id: this.id,
-        folder: "raft",
+        directory: "raft",
         bootstrap: this.#bootstrap,
         join: !this.#bootstrap,
         forceNewCluster,

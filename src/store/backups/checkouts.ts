@@ -8,7 +8,7 @@ import {
   backupUnsaved,
   cleanPath,
   dataPolicy,
-  isBindFolder,
+  isBindDirectory,
   isDataMount,
   isOnNode,
   isWanted,
@@ -39,7 +39,7 @@ export interface Checkout {
 
 /** The directories that have backups of their own. */
 export function homedDirectories(view: View): readonly string[] {
-  return [...view.table("volume").all()].flatMap(({ id, home }) => (home && isBindFolder(id) ? id : []));
+  return [...view.table("volume").all()].flatMap(({ id, home }) => (home && isBindDirectory(id) ? id : []));
 }
 
 /** One for each stack with bind mounts. It reads every service. */

@@ -20,11 +20,11 @@ import {
   dataUsesOf,
   dumpableDataOf,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isCheckoutId,
   isCopyLost,
   isDataSource,
-  isFolderPath,
+  isDirectoryPath,
   isGlobal,
   isJob,
   isResponsive,
@@ -77,7 +77,7 @@ export interface BackupBlocker {
 /** Plans the backups of the volumes and of the state. The state comes last. It reads every service. */
 export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
-  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindFolder(id) || savesFolder(id));
+  const rows = [...view.table("volume").all()].filter(({ id }) => !isBindDirectory(id) || savesDirectory(id));
   const checkouts = checkoutsOf(view).flatMap((each) => (each.paths.length > 0 ? checkoutPlan(view, each) : []));
   const left = [...view.table("backup").all()].filter(
     ({ id }) => id !== stateId && !view.table("volume").get(id) && !checkouts.some((plan) => plan.id === id),
@@ -110,8 +110,8 @@ export function dumpedVolumeOf(spec: ServiceSpec, serviceId: string, slot: numbe
 }
 
 /** Whether backups include this bind mount. */
-export function savesFolder(path: string): boolean {
-  return isFolderPath(path) && isDataSource(path);
+export function savesDirectory(path: string): boolean {
+  return isDirectoryPath(path) && isDataSource(path);
 }
 
 function checkoutPlan(view: View, found: Checkout): BackupPlan {
@@ -148,8 +148,8 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
   // A job may outlast its service, and must not undo that service's labels.
   const lasting = spec && (!isJob(spec) || isLabelled(spec)) ? lastingLabelsOf(spec) : record.labels;
   const labels = service && skips(service) ? { ...lasting, [backupSchedule.name]: "off" } : lasting;
-  const isGivenUp = service === undefined && row !== undefined && isBindFolder(id) && isCopyLost(row);
-  const ofRow = isGivenUp ? goneFolder : blockerOf(view, row);
+  const isGivenUp = service === undefined && row !== undefined && isBindDirectory(id) && isCopyLost(row);
+  const ofRow = isGivenUp ? goneDirectory : blockerOf(view, row);
   const ofData = isCheckoutId(id) ? unmounted : ofRow;
   const blocker = service && hasDriverOptions(view, service, id, slot) ? driverOptions : ofData;
   return {
@@ -195,7 +195,7 @@ function patternOf(labels: Readonly<Record<string, string>>): CronPattern | unde
   return schedule === "off" ? undefined : schedule;
 }
 
-const goneFolder: BackupBlocker = { kind: "nothing", text: "it no longer exists, and no service writes to it" };
+const goneDirectory: BackupBlocker = { kind: "nothing", text: "it no longer exists, and no service writes to it" };
 const unmounted: BackupBlocker = { kind: "nothing", text: "no service mounts its paths" };
 const driverOptions: BackupBlocker = { kind: "nothing", text: "it has driver options" };
 
@@ -207,7 +207,7 @@ function hasDriverOptions(view: View, service: Service, id: string, slot: number
 
 function blockerOf(view: View, row: Volume | undefined): BackupBlocker | undefined {
   if (!row?.home) return { kind: "nothing", text: "it has no home node" };
-  if (row.copy?.isAbsent || !(isVolumeName(row.id) || isBindFolder(row.id)))
+  if (row.copy?.isAbsent || !(isVolumeName(row.id) || isBindDirectory(row.id)))
     return { kind: "nothing", text: "its home node has no such volume" };
   const home = view.table("node").get(row.home);
   const name = home ? nodeName(home) : row.hostname || row.home;

@@ -53,7 +53,7 @@ export function memberVolumesOf(view: View, { service, spec }: GroupMember, slot
 }
 
 /** A directory with content that only this task writes. Such a directory may have no home. */
-export function heldFolderOf(view: View, task: Task): string | undefined {
+export function heldDirectoryOf(view: View, task: Task): string | undefined {
   const spec = taskSpecOf(view, task);
   const written = singleWriterUsesOf(spec).map(({ id }) => id);
   return task.filledFolders.find((path) => written.includes(path));
@@ -65,7 +65,7 @@ function dataNodeOf(view: View, members: readonly GroupMember[], slot: number): 
     if (volume) return { nodeId: volume.home, data: volume.id };
   }
   for (const task of stayingTasks(view, members, slot)) {
-    const data = heldFolderOf(view, task);
+    const data = heldDirectoryOf(view, task);
     if (data) return { nodeId: task.nodeId, data };
   }
   return undefined;

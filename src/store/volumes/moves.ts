@@ -7,7 +7,7 @@ import {
   dataPolicyOf,
   hasChosenPrefer,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isJob,
   isOnNode,
@@ -59,7 +59,7 @@ function groupVolumesToMove(
     [...view.table("task").by("slot", slotKey(serviceId, slot, ""))].some(({ nodeId }) => nodeId === home.id);
   const volumes = members.flatMap((each) => memberVolumesOf(view, each, slot)).filter(isThere);
   const follows = members.every((each) => dataPolicyOf(each.spec, view.cluster) === "follow");
-  return hasRun && follows && !volumes.some(({ id }) => isBindFolder(id)) ? volumes : [];
+  return hasRun && follows && !volumes.some(({ id }) => isBindDirectory(id)) ? volumes : [];
 }
 
 function ownVolumesToMove(
@@ -78,7 +78,7 @@ function ownVolumesToMove(
   if (volumes.some((volume) => volume.home !== home.id || volume.isUnverified || isCopyLost(volume))) return [];
   if (home.spec?.availability === NodeAvailability.DRAIN) return volumes;
   const mayStay = policy !== "follow" || satisfiesAll(home, placementConstraints(spec));
-  if (mayStay || volumes.some(({ id }) => isBindFolder(id))) return [];
+  if (mayStay || volumes.some(({ id }) => isBindDirectory(id))) return [];
   const decides = (volume: Volume): boolean => decidesPlace(view, user, volume);
   return volumes.some(decides) && volumes.every((volume) => decides(volume) || !hasOwner(view, volume)) ? volumes : [];
 }

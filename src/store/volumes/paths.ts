@@ -7,7 +7,7 @@ import {
   allMountsOf,
   isDataMount,
   isDataSource,
-  isFolderPath,
+  isDirectoryPath,
   isWithin,
   type PathRole,
   pathRoleOf,
@@ -53,13 +53,13 @@ export function mountsOneFile(view: View, spec: ServiceSpec, path: string): bool
 }
 
 function isPlainBind({ type, source }: Mount): boolean {
-  return type === MountType.BIND && isFolderPath(source) && isDataSource(source) && !source.includes("{{");
+  return type === MountType.BIND && isDirectoryPath(source) && isDataSource(source) && !source.includes("{{");
 }
 
 function pathsOfStack(view: View, stack: string, uses: readonly PathUse[]): readonly MountedPath[] {
   const { paths = [], writtenPaths = [], source } = view.table("project").get(stack)?.declared ?? {};
   // The directory also covers the services of other profiles, and the records that 0.8 wrote.
-  const roots = [...paths, source?.directory ?? ""].filter(isFolderPath);
+  const roots = [...paths, source?.directory ?? ""].filter(isDirectoryPath);
   const byPath = groupBy(uses, ({ mount }) => withPlainSlashes(mount.source));
   const inProject = [...byPath.keys()].filter((path) => roots.some((root) => isWithin(path, root)));
   const layout = {
@@ -69,7 +69,7 @@ function pathsOfStack(view: View, stack: string, uses: readonly PathUse[]): read
     ),
     // A service may keep the directory of an earlier checkout, or have got a mount since the deploy.
     writtenPaths: new Map([
-      ...writtenPaths.filter(isFolderPath).map((path) => [path, stack] as const),
+      ...writtenPaths.filter(isDirectoryPath).map((path) => [path, stack] as const),
       ...uses.filter(writes).map(({ mount, service }) => [mount.source, service.name] as const),
     ]),
   };

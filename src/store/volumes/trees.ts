@@ -8,10 +8,10 @@ import type { Volume } from "../../gen/skep/v1/volume.js";
 import {
   hasChosenPrefer,
   hasOneSlot,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isDataSource,
-  isFolderPath,
+  isDirectoryPath,
   isGlobal,
   isLive,
   isOnNode,
@@ -37,7 +37,7 @@ import { PathIndex } from "./path-index.js";
  * own node's files, and so do replicas that write, because they may be the members of a database cluster.
  */
 export function treeMountsOf(view: View, { spec, data }: Pick<DataUser, "spec" | "data">): readonly LocalData[] {
-  const mounts = data.filter(({ id }) => isFolderPath(id) && isDataSource(id));
+  const mounts = data.filter(({ id }) => isDirectoryPath(id) && isDataSource(id));
   if (mounts.length === 0 || isGlobal(spec) || hasChosenPrefer(spec, view.cluster)) return [];
   if (hasOneSlot(spec) || keepsReplicasTogether(spec)) return mounts;
   return data.some(writesData) || whyReplicasSpread(spec) ? [] : mounts;
@@ -133,14 +133,14 @@ export const splitTreeRemedies = [
 
 const directories = new PathIndex(
   (view) => view.table("volume").all(),
-  (_, { id }) => [id].filter(isBindFolder),
+  (_, { id }) => [id].filter(isBindDirectory),
 );
 const services = new PathIndex(
   (view) => view.table("service").all(),
   (view, service) =>
     localDataOf(specOf(view, service), service.id, 1)
       .map(({ id }) => id)
-      .filter(isBindFolder),
+      .filter(isBindDirectory),
 );
 
 function placedTasksOf(view: View, serviceId: string): readonly Task[] {

@@ -1,17 +1,17 @@
 // Finds the services of other stacks that may write the same files, as when one Compose file is deployed under two
-// names. Two database servers destroy the folder that they share. Pure.
+// names. Two database servers destroy the directory that they share. Pure.
 
 import { getOrInsert, isStoredImage, parseImage, shellQuote } from "../../base/index.js";
 import type { RivalFolder } from "../../gen/skep/v1/dispatcher.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
-  boundFolderOf,
+  boundDirectoryOf,
   bringsSettings,
   cleanPath,
   dataWriters,
   deepEqual,
   hasOneSlot,
-  isBindFolder,
+  isBindDirectory,
   isDataSource,
   isJob,
   lastNameOf,
@@ -28,23 +28,23 @@ import type { View } from "../view.js";
 import { hasFirmHome } from "./homes.js";
 
 /** Directories of other stacks that a node compares with those of a task. */
-const conflictingFoldersMax = 200;
+const conflictingDirectoriesMax = 200;
 
 export interface WriteConflict {
   /** The name of the other service. */
   readonly service: string;
-  /** The folder or the volume that both write. Of two nested folders, the outer one. */
+  /** The directory or the volume that both write. Of two nested directories, the outer one. */
   readonly id: string;
   /** The name under which the spec writes it, and the name under which the other service does. */
   readonly ids: readonly [own: string, other: string];
   /** The path in the spec's container. */
   readonly target: string;
   readonly hasHome: boolean;
-  /** Both seem to run the same program. Different programs may share a folder on purpose. */
+  /** Both seem to run the same program. Different programs may share a directory on purpose. */
   readonly isSameService: boolean;
 }
 
-/** Gives the path of a folder without links, as one node sees it. */
+/** Gives the path of a directory without links, as one node sees it. */
 export type RealPathOf = (id: string) => string;
 
 /** `before`: the spec that this spec replaces, whose conflicting writers are only a problem. */
@@ -68,36 +68,36 @@ export function isContested(view: View, { ids, target, hasHome, isSameService }:
 
 export function conflictRemedies({ id }: WriteConflict): readonly [string, ...string[]] {
   const share = `to share the files, mount them read-only, or set the label ${dataWriters.name}=many`;
-  if (!isBindFolder(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
-  const folder = `./${lastNameOf(id)}`;
+  if (!isBindDirectory(id)) return [`remove the volume's "name" or "external", so that each stack gets its own`, share];
+  const directory = `./${lastNameOf(id)}`;
   return [
     `give each stack a named volume: 'skep volume convert ${shellQuote(id)}' preserves the current data`,
-    `give each stack its own directory, such as ${folder}-\${COMPOSE_PROJECT_NAME} (${folder}/\${COMPOSE_PROJECT_NAME} only if no stack writes ${folder})`,
+    `give each stack its own directory, such as ${directory}-\${COMPOSE_PROJECT_NAME} (${directory}/\${COMPOSE_PROJECT_NAME} only if no stack writes ${directory})`,
     share,
   ];
 }
 
 /**
- * The folders that links could make the same: those of a spec with a new folder, and those of its possible conflicting
- * writers.
+ * The directories that links could make the same: those of a spec with a new directory, and those of its possible
+ * conflicting writers.
  */
-export function foldersToResolve(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] {
-  const foldersOf = (each: ServiceSpec) => [...writtenBy(each).keys()].filter(isBindFolder);
-  const own = foldersOf(spec);
+export function directoriesToResolve(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] {
+  const directoriesOf = (each: ServiceSpec) => [...writtenBy(each).keys()].filter(isBindDirectory);
+  const own = directoriesOf(spec);
   if (own.every((id) => before && writtenBy(before).has(id))) return [];
   const others = [...view.table("service").all()]
     .map((service) => specOf(view, service))
     .filter((other) => stackOf(other) !== stackOf(spec) && isSameService(spec, other, true))
-    .flatMap(foldersOf);
+    .flatMap(directoriesOf);
   return others.length === 0 ? [] : [...own, ...others];
 }
 
-/** Pairs the separate folders that would give the spec a conflicting writer if a link made them the same. */
-export function conflictingFoldersOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
-  if (![...writtenBy(spec).keys()].some(isBindFolder)) return [];
+/** Pairs the separate directories that would give the spec a conflicting writer if a link made them the same. */
+export function conflictingDirectoriesOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
+  if (![...writtenBy(spec).keys()].some(isBindDirectory)) return [];
   const rivals: RivalFolder[] = [];
-  for (const conflict of writeConflictsOf(view, spec, (id) => (isBindFolder(id) ? "/same" : id))) {
-    if (rivals.length === conflictingFoldersMax) break;
+  for (const conflict of writeConflictsOf(view, spec, (id) => (isBindDirectory(id) ? "/same" : id))) {
+    if (rivals.length === conflictingDirectoriesMax) break;
     const [own, other] = conflict.ids;
     const isRival = conflict.isSameService && !bringsSettings(conflict.target) && isContested(view, conflict);
     if (isRival && !pathsOverlap(own, other)) rivals.push({ own, other, service: conflict.service });
@@ -105,7 +105,9 @@ export function conflictingFoldersOf(view: View, spec: ServiceSpec): readonly Ri
   return rivals;
 }
 
-/** Lists each service that writes the same data, or into data with a home, and the same service on nested folders. */
+/**
+ * Lists each service that writes the same data, or into data with a home, and the same service on nested directories.
+ */
 export function writeConflictsOf(
   view: View,
   spec: ServiceSpec,
@@ -140,7 +142,7 @@ export function writeConflictsOf(
       const hasHome = ids.some(isHomed);
       // Services with different keys name one volume only on purpose.
       const isSame =
-        (isBindFolder(id) || hasSameKey) && isSameIf[hasHome && target === theirs.target ? "sameUse" : "otherUse"];
+        (isBindDirectory(id) || hasSameKey) && isSameIf[hasHome && target === theirs.target ? "sameUse" : "otherUse"];
       return isSame || mine.real === theirs.real || isHomed(id)
         ? { service: service.name, id, ids, target, hasHome, isSameService: isSame }
         : [];
@@ -180,15 +182,17 @@ function mayMeet(view: View, a: ServiceSpec, b: ServiceSpec): boolean {
 
 const writtenBySpec = new WeakMap<ServiceSpec, ReadonlyMap<string, string>>();
 
-/** The path in the container, by folder or volume. Replicas that share a volume can also share it with another stack. */
+/**
+ * The path in the container, by directory or volume. Replicas that share a volume can also share it with another stack.
+ */
 export function writtenBy(spec: ServiceSpec): ReadonlyMap<string, string> {
   return getOrInsert(writtenBySpec, spec, () => {
     if (stackOf(spec) === undefined || isJob(spec) || dataWriters.of(spec) === "many") return new Map();
     const written = writtenDataOf(spec, spec.annotations?.name).flatMap(({ id: name, mount, place, scope }) => {
       const { target, volume } = mount;
-      const id = boundFolderOf(volume?.driver?.options ?? {}) ?? name;
+      const id = boundDirectoryOf(volume?.driver?.options ?? {}) ?? name;
       if (place !== "local" || scope === "task" || !isDataSource(id) || volume?.subpath) return [];
-      if (isBindFolder(id)) return [[cleanPath(id), target] as const];
+      if (isBindDirectory(id)) return [[cleanPath(id), target] as const];
       return hasOneSlot(spec) ? [[id, target] as const] : [];
     });
     return new Map(written);

@@ -59,7 +59,7 @@ export async function readOnlyBindOptions(
     compareVersions((await engine.info(signal)).apiVersion, recursiveSince) >= 0;
   if (!files?.submounts) return (await canForce()) ? { ReadOnlyForceRecursive: true } : { NonRecursive: true };
   const below = await orAborted(files.submounts(source), signal);
-  // The engine refuses the missing source, or creates an empty folder.
+  // The engine refuses the missing source, or creates an empty directory.
   if (below === undefined) return {};
   // The option also leaves out a submount that this daemon cannot see.
   if (below.length === 0) return { NonRecursive: true };

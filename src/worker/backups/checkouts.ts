@@ -1,7 +1,7 @@
 // Saves and restores the paths of a project that no home covers. The snapshot is one tar archive after another.
 
 import { formatBytes, messageOf, SwarmError } from "../../base/index.js";
-import { isFolderPath, isWithin } from "../../model/index.js";
+import { isDirectoryPath, isWithin } from "../../model/index.js";
 import type { Bytes, CheckoutFiles, PathSurvey, Step, StepResult } from "../volumes/transfer/files.js";
 
 /** @limit Backups: size of a project's path without a home node; a larger one is listed as not backed up */
@@ -69,7 +69,7 @@ export async function restorePaths(
   if (files === undefined) throw new SwarmError("Unimplemented", "it cannot access the directories of its host");
   const { signal } = step;
   const { names, apart, excluded } = pathsOf(step);
-  const roots = (await files.roots(read(), signal)).filter(isFolderPath);
+  const roots = (await files.roots(read(), signal)).filter(isDirectoryPath);
   const isWanted = (path: string) => !excluded.some((each) => isWithin(path, each));
   const held = [...new Set([...roots, ...names.filter((path) => roots.some((root) => isWithin(path, root)))])];
   const donePaths: string[] = [];
@@ -99,7 +99,7 @@ function covers(outer: string, { realPath, skipped }: PathSurvey, path: string, 
 }
 
 function pathsOf({ order: { paths } }: Step) {
-  if (!paths?.names.every(isFolderPath))
+  if (!paths?.names.every(isDirectoryPath))
     throw new SwarmError("InvalidArgument", "the request specifies no valid paths");
   return { ...paths, names: outerFirst(paths.names) };
 }

@@ -96,9 +96,9 @@ export class DumpLoader {
     const { engine, files } = this.#modules;
     const { mounts: anonymous = [], createdMs = 0 } = (await engine.inspect(id, signal))?.anonymous ?? {};
     const written: string[] = [];
-    for (const { path, folder } of anonymous) {
+    for (const { path, directory } of anonymous) {
       if (!mounts.some(({ Source, Target }) => Source && Target === path)) continue;
-      const usage = await files?.measure(folder, signal);
+      const usage = await files?.measure(directory, signal);
       // The image's own files keep their older times.
       if (usage === undefined || usage.isPartial || millis(usage.lastWrite) >= createdMs) written.push(path);
     }

@@ -21,7 +21,7 @@ export function saveSparseCopy(sparse: SparseCopy, upload: Upload, step: Step): 
   const { signal, onProgress } = step;
   return restic.withCache(repository, async () => {
     const parent = { id: await parentOf(sparse, upload, signal), unchangedFiles: sparse.unchangedFiles };
-    const draft = await restic.saveFolder(repository, path, facts, { signal, onProgress, parent });
+    const draft = await restic.saveDirectory(repository, path, facts, { signal, onProgress, parent });
     const isOnlyDraft = parent.id === sparse.parentId;
     return { ...draft, id: await restic.publishDraft(repository, draft.id, facts, signal, { isOnlyDraft }) };
   });
@@ -40,7 +40,7 @@ async function parentOf(
   const call = { signal, parent: { id: sparse.parentId, unchangedFiles: sparse.unchangedFiles } };
   // Plain restic must not take the draft for the latest snapshot, also on a target that keeps it.
   const earlier = { ...facts, timeMs: Math.max(0, facts.timeMs - 1) };
-  return (await sparse.withoutChanges((only) => restic.saveFolder(repository, only, earlier, call))).id;
+  return (await sparse.withoutChanges((only) => restic.saveDirectory(repository, only, earlier, call))).id;
 }
 
 /**

@@ -4,8 +4,8 @@ import { SwarmError } from "../../base/index.js";
 import type { CreateContainer, EngineMount } from "../../engine/index.js";
 import { isWithin } from "../../model/index.js";
 
-/** The images of databases run the scripts in this folder on an empty volume. Their rows are in the dump already. */
-const initFolder = "/docker-entrypoint-initdb.d";
+/** The images of databases run the scripts in this directory on an empty volume. Their rows are in the dump already. */
+const initDirectory = "/docker-entrypoint-initdb.d";
 
 /** `readOnly`: the paths of the other volumes that the container must not write to. */
 export function loadContainer(
@@ -22,14 +22,14 @@ export function loadContainer(
       "FailedPrecondition",
       "a dump can only be loaded into a volume that is mounted once and without a subpath",
     );
-  const others = Mounts.filter((each) => each !== dumped && !isWithin(each.Target, initFolder)).map((each) =>
+  const others = Mounts.filter((each) => each !== dumped && !isWithin(each.Target, initDirectory)).map((each) =>
     harmless(each, readOnly.includes(each.Target) || Mounts.some((outer) => isBelow(each, outer))),
   );
   return {
     ...config,
     Labels,
     Healthcheck: { Test: ["NONE"] },
-    HostConfig: { ...host, NetworkMode: "none", Mounts: [copy, ...others, emptyFolder(initFolder)] },
+    HostConfig: { ...host, NetworkMode: "none", Mounts: [copy, ...others, emptyDirectory(initDirectory)] },
   };
 }
 
@@ -37,13 +37,13 @@ export function loadContainer(
 function harmless(mount: EngineMount, isReadOnly: boolean): EngineMount {
   if (mount.Type === "bind") return { ...mount, ReadOnly: true, BindOptions: { NonRecursive: true } };
   if (mount.Type !== "volume" || !mount.Source) return mount;
-  return isReadOnly || mount.ReadOnly ? emptyFolder(mount.Target) : { Type: "volume", Target: mount.Target };
+  return isReadOnly || mount.ReadOnly ? emptyDirectory(mount.Target) : { Type: "volume", Target: mount.Target };
 }
 
 function isBelow(inner: EngineMount, outer: EngineMount): boolean {
   return inner !== outer && isWithin(inner.Target, outer.Target);
 }
 
-function emptyFolder(Target: string): EngineMount {
+function emptyDirectory(Target: string): EngineMount {
   return { Type: "tmpfs", Target, ReadOnly: true };
 }

@@ -6,7 +6,7 @@ import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/tran
 import {
   copyReserveBytes,
   hasSpareRoom,
-  isBindFolder,
+  isBindDirectory,
   megabytes,
   type Restic,
   type RestoreCall,
@@ -71,7 +71,7 @@ export class BackupSteps {
     const facts = { ...factsOf(order, "files", archive), tree: { ...tree, diskBytes: (sparse ?? tree).diskBytes } };
     const saved = sparse?.unchangedFiles
       ? await onParents([order.volume], files, () => saveSparseCopy(sparse, { restic, repository, path, facts }, step))
-      : await restic.saveFolder(repository, path, facts, step);
+      : await restic.saveDirectory(repository, path, facts, step);
     try {
       // restic does not miss the files that a prune removed before restic listed them.
       await files.snapshotPath(staging);
@@ -136,7 +136,7 @@ export class BackupSteps {
     const repository = repositoryOf(order);
     const restore = async (path: string, signal: AbortSignal): Promise<void> => {
       const size = spaceFor(order, await files.room(staging));
-      await restic.restoreFolder(repository, order.snapshotId, path, { size, verifies, signal, onProgress });
+      await restic.restoreDirectory(repository, order.snapshotId, path, { size, verifies, signal, onProgress });
       if (verifies && order.tree && (await files.describe(path, step)).digest !== order.tree.digest)
         throw new SwarmError("FailedPrecondition", "the restored files differ from the files that were saved", {
           code: "bad-backup",
@@ -159,7 +159,7 @@ export class BackupSteps {
       const loadInto = async (copy: Parameters<DumpLoader["load"]>[1]): Promise<void> => {
         written = await loader.load({ ...load, readOnly }, copy, read, signal);
       };
-      if (isBindFolder(volume)) await loadInto({ Type: "bind", Source: path });
+      if (isBindDirectory(volume)) await loadInto({ Type: "bind", Source: path });
       // Only a mount of a volume gets its owner from the image.
       else await files.whileMountable?.(staging, () => loadInto({ Type: "volume", Source: staging.name }));
       if (await files.isEmpty({ ...staging, mountpoint: path }))

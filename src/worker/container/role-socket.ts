@@ -1,6 +1,6 @@
 // Gives a task its own socket, which has the role that its service's label names.
 //
-// A mounted socket file dies with the daemon. So the container mounts the socket's folder, and gets a link at the
+// A mounted socket file dies with the daemon. So the container mounts the socket's directory, and gets a link at the
 // place of the socket. If no link can be made there, it mounts the file, and restarts after the daemon did.
 
 import { messageOf, SwarmError } from "../../base/index.js";
@@ -10,19 +10,19 @@ import type { ContainerSpec } from "../../gen/skep/v1/specs.js";
 import { cleanPath, isSocketPlaceholder, isTerminal } from "../../model/index.js";
 import { type ApiSocket, hasStaleSocket, withSocketFile } from "./api-socket.js";
 
-/** The sockets of this node's tasks. Each socket has a folder of its own, which outlasts the daemon. */
+/** The sockets of this node's tasks. Each socket has a directory of its own, which outlasts the daemon. */
 export interface RoleSockets {
   /** Serves the task's socket, unless it is served already. */
-  open(taskId: string, name: string, folder?: string): Promise<ApiSocket>;
-  /** Ends the socket's connections, and removes its folder unless another task uses it. Never rejects. */
-  remove(taskId: string, isInUse?: (folder: string) => boolean): Promise<void>;
-  /** Removes the folders of tasks that the node no longer has. Never rejects. */
+  open(taskId: string, name: string, directory?: string): Promise<ApiSocket>;
+  /** Ends the socket's connections, and removes its directory unless another task uses it. Never rejects. */
+  remove(taskId: string, isInUse?: (directory: string) => boolean): Promise<void>;
+  /** Removes the directories of tasks that the node no longer has. Never rejects. */
   removeStrays(hasTask: (taskId: string) => boolean): Promise<void>;
 }
 
 export const socketFileName = "docker.sock";
-const folderTarget = "/.skep-socket";
-/** The engine mounts these folders at each start. */
+const directoryTarget = "/.skep-socket";
+/** The engine mounts these directories at each start. */
 const engineMounts = ["/dev", "/proc", "/sys"];
 /** The longest path in a plain tar header. */
 const linkBytesMax = 100;
@@ -65,15 +65,17 @@ export class RoleSocket {
     if (this.#links.length === 0) return withSocketFile(config, socket, ({ Source }) => isSocketPlaceholder(Source));
     const Source = socket.path.slice(0, -`/${socketFileName}`.length);
     const others = (config.HostConfig.Mounts ?? []).filter((mount) => !isSocketPlaceholder(mount.Source));
-    const Mounts = [...others, { Type: "bind", Source, Target: folderTarget, ReadOnly: true } as const];
+    const Mounts = [...others, { Type: "bind", Source, Target: directoryTarget, ReadOnly: true } as const];
     return { ...config, HostConfig: { ...config.HostConfig, Mounts } };
   }
 
-  /** Makes the folder and the links. A reboot removes the folder, and an earlier daemon may have made no links. */
+  /**
+   * Makes the directory and the links. A reboot removes the directory, and an earlier daemon may have made no links.
+   */
   async beforeStart(container: string, signal: AbortSignal): Promise<void> {
     await this.#open();
     for (const path of this.#links)
-      await this.#modules.engine.link?.(container, path, `${folderTarget}/${socketFileName}`, signal);
+      await this.#modules.engine.link?.(container, path, `${directoryTarget}/${socketFileName}`, signal);
   }
 
   /** Whether the container runs without a working socket. Its next start repairs that, or fails with the reason. */
@@ -87,7 +89,7 @@ export class RoleSocket {
     this.#state = "removed";
     await this.#modules.roleSockets?.remove(
       this.#task.id,
-      (folder) => this.#modules.neighbours?.usesFilesOf(folder) ?? false,
+      (directory) => this.#modules.neighbours?.usesFilesOf(directory) ?? false,
     );
   }
 
@@ -106,12 +108,12 @@ export class RoleSocket {
 
 /** The paths that get a link to the socket. */
 function linkPaths({ mounts, readOnly }: ContainerSpec): readonly string[] {
-  // A link needs a writable folder of the container itself. In a mount it would be hidden, or stay in a user's data.
+  // A link needs a writable directory of the container itself. In a mount it would be hidden, or stay in a user's data.
   if (readOnly || mounts.some(({ target }) => target.includes("{{"))) return [];
   const paths = mounts.filter(({ source }) => isSocketPlaceholder(source)).map(({ target }) => cleanPath(target));
   const mounted = mounts.filter(({ source }) => !isSocketPlaceholder(source)).map(({ target }) => cleanPath(target));
   const isInMount = (path: string): boolean =>
-    [...mounted, ...engineMounts].some((folder) => spellings(path).some((each) => each.startsWith(`${folder}/`)));
+    [...mounted, ...engineMounts].some((directory) => spellings(path).some((each) => each.startsWith(`${directory}/`)));
   return paths.some((path) => isInMount(path) || Buffer.byteLength(path) > linkBytesMax) ? [] : paths;
 }
 

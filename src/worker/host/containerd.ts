@@ -1,4 +1,4 @@
-// Finds the folder of the containerd that listens on a socket. The engine names only the socket, and containerd's
+// Finds the directory of the containerd that listens on a socket. The engine names only the socket, and containerd's
 // settings may have changed since its start. So this asks the kernel which database the process has open.
 
 import { readdir, readFile, readlink } from "node:fs/promises";
@@ -9,20 +9,20 @@ const listens = "00010000";
 /** A search reads all processes, so it is not repeated sooner. */
 const searchEveryMs = 10_000;
 
-/** Returns a function that gives containerd's folder, or undefined if the daemon cannot see that process. */
+/** Returns a function that gives containerd's directory, or undefined if the daemon cannot see that process. */
 export function containerdFinder(): (socket: string) => Promise<string | undefined> {
   let last: { readonly socket: string; readonly link: Promise<string | undefined>; readonly atMs: number } | undefined;
-  const folder = async (): Promise<string | undefined> => {
+  const directory = async (): Promise<string | undefined> => {
     const path = await readlink((await last?.link) ?? "").catch(() => "");
     return path.endsWith(database) ? path.slice(0, -database.length) : undefined;
   };
   return async (socket) => {
     if (last?.socket === socket) {
-      const known = await folder();
+      const known = await directory();
       if (known !== undefined || performance.now() - last.atMs < searchEveryMs) return known;
     }
     last = { socket, link: databaseLink(socket).catch(() => undefined), atMs: performance.now() };
-    return await folder();
+    return await directory();
   };
 }
 

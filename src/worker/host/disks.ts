@@ -1,10 +1,10 @@
-// Asks the kernel about the file system of a folder. It writes nothing.
+// Asks the kernel about the file system of a directory. It writes nothing.
 
 import { access, constants, readFile, realpath, stat, statfs } from "node:fs/promises";
 import type { DiskFacts } from "../disks.js";
 import { isOnSharedFileSystem } from "../volumes/file-systems.js";
 
-/** Undefined: the daemon cannot see the folder. */
+/** Undefined: the daemon cannot see the directory. */
 export async function measureDisk(path: string): Promise<DiskFacts | undefined> {
   const found = await statfs(path).catch(() => undefined);
   if (found === undefined) return undefined;

@@ -3,7 +3,7 @@
 
 import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import type { MarkedExecs } from "../backups/steps.js";
 
 /** Time for a failed dump to exit after SIGTERM. */
@@ -29,7 +29,7 @@ export class HostExecs implements MarkedExecs {
   async track(variable: string, containerId: string, pid: number): Promise<void> {
     const found = await processOf(pid);
     if (found === undefined) return;
-    await makeFolders(this.#directory, 0o700);
+    await makeDirectories(this.#directory, 0o700);
     await writeFile(`${this.#directory}/${variable} ${containerId} ${pid} ${found.startTicks}`, "");
     await this.#tracked(variable);
   }

@@ -1,17 +1,17 @@
-// Looks at a folder on this host, and reads its size and its last write.
+// Looks at a directory on this host, and reads its size and its last write.
 
 import { readFileSync, type Stats } from "node:fs";
 import { lstat, opendir, readFile, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { SwarmError, wallTime } from "../../base/index.js";
 import type { CopyUsage } from "../../gen/skep/v1/copies.js";
-import { directoryMark, folderPlaceholders } from "../../model/index.js";
+import { directoryMark, directoryPlaceholders } from "../../model/index.js";
 import type { HostSyncedDirectories } from "../project-files/host/directories.js";
 import { listFiles } from "../project-files/host/listing.js";
 import type { Inspected } from "../project-files/host/operations.js";
 import { onThread } from "../project-files/host/thread.js";
 import { Semaphore } from "../tasks/semaphore.js";
-import type { FolderFacts, HostFiles } from "../volumes/copies.js";
+import type { DirectoryFacts, HostFiles } from "../volumes/copies.js";
 import { type HostMount, isOnSharedFileSystem, mountsBelow } from "../volumes/file-systems.js";
 import { prepareOverlay } from "./overlay.js";
 
@@ -28,10 +28,10 @@ export class RealFiles implements HostFiles {
   readonly prepareOverlay = prepareOverlay;
   readonly #reads = new Semaphore(() => readsMax);
 
-  /** A folder on a file system that hangs takes one thread, however often the leader asks. */
-  readonly #checks = new Map<string, Promise<FolderFacts | undefined>>();
+  /** A directory on a file system that hangs takes one thread, however often the leader asks. */
+  readonly #checks = new Map<string, Promise<DirectoryFacts | undefined>>();
   readonly #realPaths = new Map<string, Promise<string | undefined>>();
-  readonly #syncChecks = new Map<string, Promise<FolderFacts["laid"]>>();
+  readonly #syncChecks = new Map<string, Promise<DirectoryFacts["laid"]>>();
 
   readonly #synced: Pick<HostSyncedDirectories, "describe"> | undefined;
   /** Likewise, at most one `lookAll` has a thread. */
@@ -41,7 +41,7 @@ export class RealFiles implements HostFiles {
     this.#synced = synced;
   }
 
-  async look(path: string, isBrief = false): Promise<FolderFacts | undefined> {
+  async look(path: string, isBrief = false): Promise<DirectoryFacts | undefined> {
     const links = await this.resolve(path);
     const facts =
       links && (await this.#once(this.#checks, path, () => factsOf(path, links.realPath).catch(goneIsUndefined)));
@@ -55,10 +55,10 @@ export class RealFiles implements HostFiles {
   }
 
   async lookAll(paths: readonly string[], resolvedOnly: ReadonlySet<string>, isBrief = false) {
-    const found = new Map<string, Partial<FolderFacts> | undefined>();
+    const found = new Map<string, Partial<DirectoryFacts> | undefined>();
     if (paths.length <= singleLooksMax || this.#isInspecting) return found;
     this.#isInspecting = true;
-    const asked = paths.map((path) => [path, resolvedOnly.has(path) ? 0 : folderPlaceholders.size + 1] as const);
+    const asked = paths.map((path) => [path, resolvedOnly.has(path) ? 0 : directoryPlaceholders.size + 1] as const);
     // A batch of its own, so that no sync hangs with it.
     const inspected = await onThread("inspectAll", "inspect/", asked).catch(() => []);
     this.#isInspecting = false;
@@ -70,14 +70,14 @@ export class RealFiles implements HostFiles {
     return found;
   }
 
-  async #withSyncState(path: string, facts: FolderFacts | undefined, isBrief: boolean) {
+  async #withSyncState(path: string, facts: DirectoryFacts | undefined, isBrief: boolean) {
     if (facts === undefined || (isBrief && !facts.isFile)) return facts;
     const describe = async () => this.#synced?.describe(facts.realPath ?? path).catch(() => undefined);
     const laid = await this.#once(this.#syncChecks, path, describe);
     return laid ? { ...facts, laid } : facts;
   }
 
-  async resolve(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined> {
+  async resolve(path: string): Promise<Pick<DirectoryFacts, "realPath"> | undefined> {
     // A check that hangs has a thread already.
     await this.#checks.get(path);
     const real = await this.#once(this.#realPaths, path, () => realpath(path).catch(goneIsUndefined));
@@ -129,10 +129,10 @@ export const remoteFiles: HostFiles = {
   measure: () => Promise.resolve(undefined),
 };
 
-const linksOf = (path: string, realPath: string): Pick<FolderFacts, "realPath"> =>
+const linksOf = (path: string, realPath: string): Pick<DirectoryFacts, "realPath"> =>
   realPath === path ? {} : { realPath };
 
-async function factsOf(path: string, realPath = path): Promise<FolderFacts> {
+async function factsOf(path: string, realPath = path): Promise<DirectoryFacts> {
   const stats = await stat(realPath, { bigint: true });
   if (!stats.isDirectory()) return toFacts(path, { realPath }, mountInfo());
   // A directory that the daemon may not read counts as content.
@@ -140,11 +140,11 @@ async function factsOf(path: string, realPath = path): Promise<FolderFacts> {
   return toFacts(path, { realPath, directory: { birthtimeNs: stats.birthtimeNs, ino: stats.ino, names } }, mountInfo());
 }
 
-function toFacts(path: string, { realPath, directory }: Inspected, mounts: string): FolderFacts {
+function toFacts(path: string, { realPath, directory }: Inspected, mounts: string): DirectoryFacts {
   const facts = { isShared: isOnSharedFileSystem(mounts, realPath), ...linksOf(path, realPath) };
   if (directory === undefined) return { ...facts, isEmpty: false, isFile: true };
   const isEmpty = directory.names.length === 0;
-  const hasOnlyPlaceholders = !isEmpty && directory.names.every((name) => folderPlaceholders.has(name));
+  const hasOnlyPlaceholders = !isEmpty && directory.names.every((name) => directoryPlaceholders.has(name));
   return { ...facts, mark: directoryMark(directory), isEmpty, ...(hasOnlyPlaceholders && { hasOnlyPlaceholders }) };
 }
 
@@ -162,7 +162,7 @@ async function firstNamesIn(directory: string): Promise<readonly string[]> {
   const names: string[] = [];
   for await (const { name } of await opendir(directory)) {
     names.push(name);
-    if (!folderPlaceholders.has(name)) break;
+    if (!directoryPlaceholders.has(name)) break;
   }
   return names;
 }
@@ -205,14 +205,14 @@ class Walk {
       this.#state = "missing";
       return;
     }
-    const folders = root.isDirectory() ? [Buffer.from(this.#root).toString(encoding)] : [];
+    const directories = root.isDirectory() ? [Buffer.from(this.#root).toString(encoding)] : [];
     if (!root.isDirectory()) this.#count(root);
     // A root that was only created, renamed or given an owner has lost nothing.
     else if (root.mtimeMs > root.birthtimeMs) this.#directoryMs = root.mtimeMs;
     this.#isAsCreated = root.isFile() && (await isAsCreated(this.#root, root));
-    for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
+    for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
       try {
-        yield* this.#read(folder, root.dev, folders);
+        yield* this.#read(directory, root.dev, directories);
       } catch (error) {
         this.#hasGaps ||= !isGone(error);
       }
@@ -221,14 +221,14 @@ class Walk {
     this.#state = "whole";
   }
 
-  async *#read(folder: string, device: number, folders: string[]): AsyncGenerator<void, void> {
+  async *#read(directory: string, device: number, directories: string[]): AsyncGenerator<void, void> {
     let entries = 0;
-    for await (const { name } of await opendir(Buffer.from(folder, encoding), { encoding })) {
-      const path = `${folder}/${name}`;
+    for await (const { name } of await opendir(Buffer.from(directory, encoding), { encoding })) {
+      const path = `${directory}/${name}`;
       const found = await lstat(Buffer.from(path, encoding)).catch(goneIsUndefined);
       if (found?.isDirectory() === false) this.#count(found);
       else if (found?.dev === device) {
-        folders.push(path);
+        directories.push(path);
         this.#directoryMs = Math.max(this.#directoryMs, found.mtimeMs);
       }
       if (++entries % entriesPerTurn === 0) yield;
@@ -250,9 +250,9 @@ class Walk {
 const creationMs = 50;
 
 async function isAsCreated(path: string, { birthtimeMs, ctimeMs }: Stats): Promise<boolean> {
-  const folder = await stat(dirname(path)).catch(() => undefined);
+  const directory = await stat(dirname(path)).catch(() => undefined);
   // Where the system has no times of birth, Node gives 0 or the ctime.
-  return folder !== undefined && folder.birthtimeMs !== folder.ctimeMs && ctimeMs - birthtimeMs < creationMs;
+  return directory !== undefined && directory.birthtimeMs !== directory.ctimeMs && ctimeMs - birthtimeMs < creationMs;
 }
 
 function isGone(error: unknown): boolean {

@@ -19,10 +19,10 @@ export { LevelState } from "./level.js";
 export {
   isWritableMemory,
   memoryRoot,
-  privateMemoryFolder,
-  TmpfsFolder,
-  type TmpfsFolderOptions,
-} from "./payload-folder.js";
+  privateMemoryDirectory,
+  TmpfsDirectory,
+  type TmpfsDirectoryOptions,
+} from "./payload-directory.js";
 export { readRebootRequest } from "./reboot-request.js";
 export { HostRoleSockets } from "./role-sockets.js";
 export { HostVolumeMarks } from "./volume-marks.js";

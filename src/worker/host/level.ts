@@ -35,22 +35,22 @@ export class LevelState implements LocalState {
   }
 
   /**
-   * Opens or creates the database in `folder`. It holds the specs of tasks, so the caller keeps the folder private.
-   * A corrupt database is replaced with an empty one, because the leader and the engine know what it held.
+   * Opens or creates the database in `directory`. It holds the specs of tasks, so the caller keeps the directory
+   * private. A corrupt database is replaced with an empty one, because the leader and the engine know what it held.
    */
-  static async open(folder: string, log?: Log): Promise<LevelState> {
-    const db = await openChecked(folder).catch(async (error: unknown) => {
+  static async open(directory: string, log?: Log): Promise<LevelState> {
+    const db = await openChecked(directory).catch(async (error: unknown) => {
       const corruption = [error, (error as Error).cause].find(
         (each) => isRecord(each) && each["code"] === "LEVEL_CORRUPTION",
       );
       if (corruption === undefined) throw error;
       // @log The node gets its tasks from the leader again, and keeps their containers. Check the disk.
-      log?.warn("corrupt task database replaced", { folder, error: messageOf(corruption) });
-      await rm(folder, { recursive: true });
-      await mkdir(folder, { mode: 0o700 });
-      return openChecked(folder);
+      log?.warn("corrupt task database replaced", { folder: directory, error: messageOf(corruption) });
+      await rm(directory, { recursive: true });
+      await mkdir(directory, { mode: 0o700 });
+      return openChecked(directory);
     });
-    return new LevelState(db, await OutdatedMark.open(folder));
+    return new LevelState(db, await OutdatedMark.open(directory));
   }
 
   async load(): Promise<LocalContent> {
@@ -139,11 +139,11 @@ export class LevelState implements LocalState {
 }
 
 /** Opens the database and reads all keys, because LevelDB notices a corrupt table only when it reads the table. */
-async function openChecked(folder: string): Promise<Level<string, Uint8Array>> {
-  const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
+async function openChecked(directory: string): Promise<Level<string, Uint8Array>> {
+  const db = new Level<string, Uint8Array>(directory, { valueEncoding: "view" });
   await db.open();
   try {
-    await checkFormat(db, folder);
+    await checkFormat(db, directory);
     await db.keys().all();
     return db;
   } catch (error) {
@@ -152,13 +152,13 @@ async function openChecked(folder: string): Promise<Level<string, Uint8Array>> {
   }
 }
 
-async function checkFormat(db: Level<string, Uint8Array>, folder: string): Promise<void> {
+async function checkFormat(db: Level<string, Uint8Array>, directory: string): Promise<void> {
   const stored = await db.get("format");
   const found = stored === undefined ? 0 : Number(decodeText(stored));
   if (found > localFormat) {
     throw new SwarmError(
       "FailedPrecondition",
-      `the node's state in ${folder} has format ${found}; this version supports formats up to ${localFormat}: upgrade Skep`,
+      `the node's state in ${directory} has format ${found}; this version supports formats up to ${localFormat}: upgrade Skep`,
     );
   }
   if (found === 0) await db.put("format", encodeText(String(localFormat)));

@@ -6,36 +6,37 @@ import { join } from "node:path";
 const names = { set: "state-is-outdated", clear: "state-is-current" };
 
 export class OutdatedMark {
-  readonly #folder: string;
+  readonly #directory: string;
 
-  private constructor(folder: string) {
-    this.#folder = folder;
+  private constructor(directory: string) {
+    this.#directory = directory;
   }
 
   /** Makes the file, if there is room. Otherwise `set` tries that again. */
-  static async open(folder: string): Promise<OutdatedMark> {
-    const mark = new OutdatedMark(folder);
-    if (!(await mark.isSet())) await writeFile(join(folder, names.clear), "", { mode: 0o600 }).catch(() => undefined);
+  static async open(directory: string): Promise<OutdatedMark> {
+    const mark = new OutdatedMark(directory);
+    if (!(await mark.isSet()))
+      await writeFile(join(directory, names.clear), "", { mode: 0o600 }).catch(() => undefined);
     return mark;
   }
 
   async isSet(): Promise<boolean> {
-    return (await readdir(this.#folder)).includes(names.set);
+    return (await readdir(this.#directory)).includes(names.set);
   }
 
   /** Once this resolves, the mark survives a power cut. */
   async set(isSet: boolean): Promise<void> {
-    const from = join(this.#folder, isSet ? names.clear : names.set);
-    const to = join(this.#folder, isSet ? names.set : names.clear);
+    const from = join(this.#directory, isSet ? names.clear : names.set);
+    const to = join(this.#directory, isSet ? names.set : names.clear);
     await rename(from, to).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
       return writeFile(to, "", { mode: 0o600 });
     });
-    const folder = await open(this.#folder, "r");
+    const directory = await open(this.#directory, "r");
     try {
-      await folder.sync();
+      await directory.sync();
     } finally {
-      await folder.close();
+      await directory.close();
     }
   }
 }

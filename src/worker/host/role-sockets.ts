@@ -1,15 +1,15 @@
 // Keeps the sockets of tasks beside their secrets. Every user of a container may use its socket. Other users of the
-// host cannot, because only the daemon's user can enter the common folder.
+// host cannot, because only the daemon's user can enter the common directory.
 
 import { once } from "node:events";
 import { chmod, readdir, rm } from "node:fs/promises";
 import type { Server } from "node:http";
 import { join } from "node:path";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import { getOrInsert } from "../../base/index.js";
 import type { ApiSocket } from "../container/api-socket.js";
 import { type RoleSockets, socketFileName } from "../container/role-socket.js";
-import { memoryRoot, requirePrivate, type TmpfsFolderOptions } from "./payload-folder.js";
+import { memoryRoot, requirePrivate, type TmpfsDirectoryOptions } from "./payload-directory.js";
 
 /** The kernel's bound. Node cuts a longer path without an error. */
 const pathBytesMax = 107;
@@ -19,35 +19,35 @@ interface Served extends ApiSocket {
 }
 
 export class HostRoleSockets implements RoleSockets {
-  readonly #options: TmpfsFolderOptions;
+  readonly #options: TmpfsDirectoryOptions;
   readonly #serverFor: (taskId: string, name: string) => Server;
   readonly #served = new Map<string, Promise<Served>>();
   /** By task ID. */
-  readonly #folders = new Map<string, string>();
+  readonly #directories = new Map<string, string>();
 
-  constructor(options: TmpfsFolderOptions, serverFor: (taskId: string, name: string) => Server) {
+  constructor(options: TmpfsDirectoryOptions, serverFor: (taskId: string, name: string) => Server) {
     this.#options = options;
     this.#serverFor = serverFor;
   }
 
-  async open(taskId: string, name: string, folder = taskId): Promise<ApiSocket> {
-    if ((this.#folders.get(taskId) ?? folder) !== folder) await this.remove(taskId);
-    this.#folders.set(taskId, folder);
+  async open(taskId: string, name: string, directory = taskId): Promise<ApiSocket> {
+    if ((this.#directories.get(taskId) ?? directory) !== directory) await this.remove(taskId);
+    this.#directories.set(taskId, directory);
     return getOrInsert(this.#served, taskId, () =>
-      this.#listen(taskId, name, folder).catch((error: unknown) => {
+      this.#listen(taskId, name, directory).catch((error: unknown) => {
         this.#served.delete(taskId);
         throw error;
       }),
     );
   }
 
-  async remove(taskId: string, isInUse?: (folder: string) => boolean): Promise<void> {
-    const folder = this.#folders.get(taskId) ?? taskId;
-    this.#folders.delete(taskId);
+  async remove(taskId: string, isInUse?: (directory: string) => boolean): Promise<void> {
+    const directory = this.#directories.get(taskId) ?? taskId;
+    this.#directories.delete(taskId);
     await this.#stop(taskId);
     await this.#root()
       .then(requirePrivate)
-      .then((root) => (isInUse?.(folder) ? undefined : rm(join(root, folder), { recursive: true, force: true })))
+      .then((root) => (isInUse?.(directory) ? undefined : rm(join(root, directory), { recursive: true, force: true })))
       .catch(() => undefined);
   }
 
@@ -58,19 +58,19 @@ export class HostRoleSockets implements RoleSockets {
     for (const taskId of taskIds) if (!hasTask(taskId)) await this.remove(taskId);
   }
 
-  /** Keeps the folders, because running containers have mounted them. */
+  /** Keeps the directories, because running containers have mounted them. */
   async close(): Promise<void> {
     await Promise.all([...this.#served.keys()].map((taskId) => this.#stop(taskId)));
   }
 
-  async #listen(taskId: string, name: string, folderName: string): Promise<Served> {
+  async #listen(taskId: string, name: string, directoryName: string): Promise<Served> {
     const root = await this.#root();
-    await makeFolders(root, 0o700);
-    const folder = join(await requirePrivate(root), folderName);
-    const path = join(folder, socketFileName);
+    await makeDirectories(root, 0o700);
+    const directory = join(await requirePrivate(root), directoryName);
+    const path = join(directory, socketFileName);
     if (Buffer.byteLength(path) > pathBytesMax) throw new Error(`${path} is too long: use a shorter --secrets-dir`);
-    await makeFolders(folder);
-    await chmod(folder, 0o755);
+    await makeDirectories(directory);
+    await chmod(directory, 0o755);
     await rm(path, { force: true });
     const createdAtMs = Date.now();
     const server = this.#serverFor(taskId, name);

@@ -1,9 +1,9 @@
-// A volume's mark is a link beside its `_data` folder. No container sees it, the engine removes it with the volume, and a
-// copy of the engine's data root keeps it. A short link needs no block of the disk.
+// A volume's mark is a link beside its `_data` directory. No container sees it, the engine removes it with the volume,
+// and a copy of the engine's data root keeps it. A short link needs no block of the disk.
 
 import { lstat, open, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import { type Clock, newId, type Random } from "../../base/index.js";
 import type { EngineVolume } from "../../engine/index.js";
 import type { DiskStamp, VolumeMarks } from "../volumes/marks.js";
@@ -40,7 +40,7 @@ export class HostVolumeMarks implements VolumeMarks {
     if (mark !== "") return mark;
     try {
       await symlink(newId(this.#random), markPath(volume.mountpoint));
-      await syncFolder(dirname(volume.mountpoint));
+      await syncDirectory(dirname(volume.mountpoint));
     } catch {
       // The disk is full, or another request was faster.
     }
@@ -49,10 +49,10 @@ export class HostVolumeMarks implements VolumeMarks {
 
   async setRemoved(mark: string, isRemoved: boolean): Promise<void> {
     if (!isRemoved) return rm(join(this.#removals, mark), { force: true });
-    await makeFolders(this.#removals);
+    await makeDirectories(this.#removals);
     await this.#dropOldest();
     await writeFile(join(this.#removals, mark), "");
-    await syncFolder(this.#removals);
+    await syncDirectory(this.#removals);
   }
 
   async isRemoved(mark: string): Promise<boolean> {
@@ -74,11 +74,11 @@ function markPath(mountpoint: string): string {
   return join(dirname(mountpoint), markName);
 }
 
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, "r");
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, "r");
   try {
-    await folder.sync();
+    await directory.sync();
   } finally {
-    await folder.close();
+    await directory.close();
   }
 }

@@ -10,7 +10,7 @@ import { type FailedTask, surplusOf } from "./retention.js";
 const sweepMs = 3_600_000;
 const retryMs = 60_000;
 
-export interface LogFolder {
+export interface LogDirectory {
   readonly disk: Disk;
   readonly path: string;
 }
@@ -21,7 +21,7 @@ interface Entry extends FailedTask {
 }
 
 export class FailedLogs {
-  readonly #folder: LogFolder;
+  readonly #directory: LogDirectory;
   readonly #modules: Environment;
   /** By the id of the task. */
   readonly #entries = new Map<string, Entry>();
@@ -30,8 +30,8 @@ export class FailedLogs {
   readonly #unwanted = new Set<string>();
   #loading: Promise<void> | undefined;
 
-  constructor(folder: LogFolder, modules: Environment) {
-    this.#folder = folder;
+  constructor(directory: LogDirectory, modules: Environment) {
+    this.#directory = directory;
     this.#modules = modules;
   }
 
@@ -55,7 +55,7 @@ export class FailedLogs {
     for (const entry of [...this.#entries.values()]) {
       if (entry.serviceId !== serviceId && entry.taskId !== taskId) continue;
       try {
-        const content = entry.unwritten ?? (await this.#folder.disk.readFile(this.#pathOf(nameOf(entry))));
+        const content = entry.unwritten ?? (await this.#directory.disk.readFile(this.#pathOf(nameOf(entry))));
         if (content) lines.push(...decoded(content, entry));
       } catch (error) {
         failures.push({ taskId: entry.taskId, message: `its saved logs cannot be read: ${messageOf(error)}` });
@@ -67,7 +67,7 @@ export class FailedLogs {
     ];
   }
 
-  /** Keeps the folder equal to the entries. Rejects only with the signal's reason. */
+  /** Keeps the directory equal to the entries. Rejects only with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log, metrics } = this.#modules;
     const kept = metrics.gauge("skep_worker_failed_logs", "Failed tasks whose last lines this node keeps.");
@@ -93,7 +93,7 @@ export class FailedLogs {
   }
 
   async #store(signal: AbortSignal): Promise<void> {
-    const { disk, path } = this.#folder;
+    const { disk, path } = this.#directory;
     await this.#load();
     this.#dropSurplus();
     for (const name of this.#unwanted) {
@@ -103,7 +103,7 @@ export class FailedLogs {
     for (const entry of [...this.#entries.values()]) {
       if (!entry.unwritten) continue;
       signal.throwIfAborted();
-      await disk.makeFolder(path);
+      await disk.makeDirectory(path);
       await disk.replaceFile(this.#pathOf(nameOf(entry)), entry.unwritten);
       entry.unwritten = undefined;
       if (!this.has(entry.taskId)) this.#unwanted.add(nameOf(entry));
@@ -127,7 +127,7 @@ export class FailedLogs {
   }
 
   async #list(): Promise<void> {
-    for (const name of await this.#folder.disk.list(this.#folder.path)) {
+    for (const name of await this.#directory.disk.list(this.#directory.path)) {
       const [, time, serviceId = "", taskId = ""] = /^(\d+)\.(\w+)\.(\w+)$/.exec(name) ?? [];
       if (time === undefined) this.#unwanted.add(name);
       else this.#entries.set(taskId, { atMs: Number(time), serviceId, taskId });
@@ -135,7 +135,7 @@ export class FailedLogs {
   }
 
   #pathOf(name: string): string {
-    return `${this.#folder.path}/${name}`;
+    return `${this.#directory.path}/${name}`;
   }
 }
 

@@ -13,7 +13,7 @@ import {
 } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
 import { templateFacts } from "../container/templates.js";
-import type { TaskFile } from "./folder.js";
+import type { TaskFile } from "./directory.js";
 
 /** Payloads by id. */
 export type PayloadsById = ReadonlyMap<string, AssignedPayload>;

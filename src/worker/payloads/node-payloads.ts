@@ -18,15 +18,18 @@ export class NodePayloads {
 
   /** Finds the files of earlier daemons. Call it before the first task is made. */
   async restore(): Promise<void> {
-    this.#inherited = new Set(await this.#modules.folder.tasks());
+    this.#inherited = new Set(await this.#modules.directory.tasks());
   }
 
   /** Undefined: the task has no secret and no config. */
-  of(task: TaskAssignment, state: TaskState = TaskState.ASSIGNED, folder = task.id): TaskPayloads | undefined {
+  of(task: TaskAssignment, state: TaskState = TaskState.ASSIGNED, directory = task.id): TaskPayloads | undefined {
     if (!usesPayloads(task.spec?.container)) return undefined;
     // The tasks of one container share a directory, which belongs to the one that may be running.
-    const mayHaveFiles = !isTerminal(state) && (folder === task.id || state >= TaskState.STARTING);
-    return new TaskPayloads({ task, folder, hasFiles: mayHaveFiles && this.#inherited.delete(folder) }, this.#modules);
+    const mayHaveFiles = !isTerminal(state) && (directory === task.id || state >= TaskState.STARTING);
+    return new TaskPayloads(
+      { task, directory, hasFiles: mayHaveFiles && this.#inherited.delete(directory) },
+      this.#modules,
+    );
   }
 
   /** Returns the payloads for the tasks of the same message. */

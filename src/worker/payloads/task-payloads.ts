@@ -6,11 +6,11 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { TaskState } from "../../gen/skep/v1/objects.js";
 import { isTerminal, payloadUses } from "../../model/index.js";
 import type { NodeFacts } from "../container/facts.js";
+import type { PayloadDirectory } from "./directory.js";
 import { type PayloadsById, renderTaskContent, type TaskContent, withContent } from "./files.js";
-import type { PayloadFolder } from "./folder.js";
 
 export interface PayloadModules {
-  readonly folder: PayloadFolder;
+  readonly directory: PayloadDirectory;
   readonly node: () => NodeFacts;
   readonly log: Log;
 }
@@ -22,15 +22,15 @@ export class TaskPayloads {
   #payloads: PayloadsById | undefined;
   #hasFiles: boolean;
   /** The ID of the task that created the container. */
-  #folder: string;
+  #directory: string;
   #removal: Promise<void> | undefined;
 
   constructor(
-    options: { readonly task: TaskAssignment; readonly folder: string; readonly hasFiles: boolean },
+    options: { readonly task: TaskAssignment; readonly directory: string; readonly hasFiles: boolean },
     modules: PayloadModules,
   ) {
     this.#task = options.task;
-    this.#folder = options.folder;
+    this.#directory = options.directory;
     this.#hasFiles = options.hasFiles;
     this.#modules = modules;
   }
@@ -72,17 +72,17 @@ export class TaskPayloads {
   /** Removes the task's files. The task has ended. Never rejects. */
   async release(): Promise<void> {
     this.#payloads = undefined;
-    if (this.#hasFiles) this.#removal = removeFiles(this.#folder, this.#modules);
+    if (this.#hasFiles) this.#removal = removeFiles(this.#directory, this.#modules);
     this.#hasFiles = false;
     if (this.#removal) await this.#removal;
   }
 
   /** Makes the next start write the files where the container of this task mounts them. */
   async moveTo(creatorId: string): Promise<void> {
-    if (creatorId === this.#folder) return;
-    if (this.#hasFiles) await removeFiles(this.#folder, this.#modules);
+    if (creatorId === this.#directory) return;
+    if (this.#hasFiles) await removeFiles(this.#directory, this.#modules);
     this.#hasFiles = false;
-    this.#folder = creatorId;
+    this.#directory = creatorId;
   }
 
   async #content(signal: AbortSignal): Promise<TaskContent> {
@@ -96,15 +96,15 @@ export class TaskPayloads {
   }
 
   async #write({ files }: TaskContent): Promise<readonly string[]> {
-    const paths = await this.#modules.folder.write(this.#folder, files);
+    const paths = await this.#modules.directory.write(this.#directory, files);
     this.#hasFiles = true;
     return paths;
   }
 }
 
 /** Never rejects. The next start of the daemon tries again. */
-export async function removeFiles(taskId: string, { folder, log }: PayloadModules): Promise<void> {
-  await folder.remove(taskId).catch((error: unknown) => {
+export async function removeFiles(taskId: string, { directory, log }: PayloadModules): Promise<void> {
+  await directory.remove(taskId).catch((error: unknown) => {
     // @log The files could not be removed: see `error`. The next start of the daemon retries.
     log.warn("removing the secrets and configs of a finished task failed", { id: taskId, error: messageOf(error) });
   });

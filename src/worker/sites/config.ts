@@ -44,23 +44,23 @@ export interface ProxyFacts extends ProxyAddresses, ServerFacts, Capacity {
   readonly threads: number;
   /** A self-signed certificate and its key, for names that wait for their first certificate. */
   readonly placeholder: string;
-  /** The path of `jailFolder`, in which the process locks itself. Absent: the daemon is not root. */
+  /** The path of `jailDirectory`, in which the process locks itself. Absent: the daemon is not root. */
   readonly chroot?: string | undefined;
 }
 
 export const configFile = "haproxy.cfg";
 export const placeholderFile = "placeholder.pem";
 export const controlFile = "control.sock";
-/** All processes share this folder. It has only the sockets of the inner frontends. */
-export const jailFolder = "jail";
+/** All processes share this directory. It has only the sockets of the inner frontends. */
+export const jailDirectory = "jail";
 export const hopFile = "hop.sock";
 export const checkerFile = "check.sock";
 /** Says which passwords and address lists the process enforces. */
 export const guardsFile = "guards";
-/** This variable of the environment has the name of the folder, so equal sites give equal files. */
-export const folderVariable = "SKEP_FOLDER";
+/** This variable of the environment has the name of the directory, so equal sites give equal files. */
+export const directoryVariable = "SKEP_FOLDER";
 
-/** The files by name. Paths are relative to the folder of the files, in which the process starts. */
+/** The files by name. Paths are relative to the directory of the files, in which the process starts. */
 export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string, string> {
   const { sites, certificates, settings } = set;
   const rules = new Map(set.rules?.map((each) => [each.serviceId, each]));
@@ -190,9 +190,9 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean, hasSignIn: boolean
       "noreuseport",
       // The thread that accepts a connection keeps it. Otherwise most requests would wake a second thread at the hop.
       "tune.listener.multi-queue off",
-      // With the path of the process before it, a process would take over that socket and open none in its own folder.
-      // From version 3.3 on, a command for a map needs the level admin.
-      `stats socket "unix@../\${${folderVariable}}/${controlFile}" mode 600 level admin expose-fd listeners ${onThreads(facts)}`,
+      // With the path of the process before it, a process would take over that socket and open none in its own
+      // directory. From version 3.3 on, a command for a map needs the level admin.
+      `stats socket "unix@../\${${directoryVariable}}/${controlFile}" mode 600 level admin expose-fd listeners ${onThreads(facts)}`,
       "stats timeout 1m",
       "ssl-load-extra-files none",
       "ssl-default-bind-options ssl-min-ver TLSv1.2",
@@ -246,11 +246,11 @@ function innerServer(facts: ProxyFacts, file: string): string {
 }
 
 function innerAddress({ chroot }: ProxyFacts, file: string): string {
-  return `unix@${chroot === undefined ? `../${jailFolder}` : ""}/${file}`;
+  return `unix@${chroot === undefined ? `../${jailDirectory}` : ""}/${file}`;
 }
 
 function innerBind({ chroot }: ProxyFacts, file: string): string {
-  return `bind unix@../${jailFolder}/${file} mode 600${chroot === undefined ? "" : ` uid ${proxyUser}`}`;
+  return `bind unix@../${jailDirectory}/${file} mode 600${chroot === undefined ? "" : ` uid ${proxyUser}`}`;
 }
 
 function onThreads({ version, threads }: ProxyFacts, range = `1-${threads}`): string {

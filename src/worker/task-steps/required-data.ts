@@ -1,13 +1,13 @@
 // Checks before each create and each start that the task's data is on this node, and is no other stack's data.
 
-import { requireOwnFolders } from "../volumes/linked-folders.js";
+import { requireOwnDirectories } from "../volumes/linked-directories.js";
 import { requireData } from "../volumes/required-data.js";
 import type { MakeTaskStep } from "./task-step.js";
 
 export const requiredDataStep: MakeTaskStep = (task, modules) => {
   const check = async (): Promise<void> => {
     await requireData(task.assignment, modules, task.waits);
-    await requireOwnFolders(task.assignment, modules.files);
+    await requireOwnDirectories(task.assignment, modules.files);
   };
   return { prepare: (config) => check().then(() => config), beforeStart: check };
 };

@@ -21,8 +21,8 @@ import type { ImageCollector } from "../images/collector.js";
 import { PrePuller } from "../images/pre-pulls.js";
 import { Images } from "../images/pull.js";
 import { Journal } from "../journal.js";
+import { MemoryDirectory, type PayloadDirectory } from "../payloads/directory.js";
 import type { PayloadsById } from "../payloads/files.js";
-import { MemoryFolder, type PayloadFolder } from "../payloads/folder.js";
 import { NodePayloads } from "../payloads/node-payloads.js";
 import type { LocalContent, LocalState, LocalTask } from "../state.js";
 import { type StepModules } from "../task-steps/task-step.js";
@@ -83,7 +83,7 @@ export interface TasksModules extends Environment {
   readonly outsideWriters?: OutsideWriters;
   readonly state: LocalState;
   /** Absent: the engine has no real containers, so secrets and configs need no real files. */
-  readonly payloadFolder?: PayloadFolder | undefined;
+  readonly payloadDirectory?: PayloadDirectory | undefined;
   readonly files?: TaskModules["files"];
   readonly failedLogs?: TaskModules["failedLogs"];
   readonly retainedLogs?: TaskModules["retainedLogs"];
@@ -155,7 +155,10 @@ export class Tasks {
     this.prePulls = new PrePuller(this.#taskModules.images, this.#abortFanOut, (serviceId) => {
       for (const { task } of this.#runs.values()) if (task.assignment.serviceId === serviceId) task.wake.notify();
     });
-    this.payloads = new NodePayloads({ ...this.#taskModules, folder: modules.payloadFolder ?? new MemoryFolder() });
+    this.payloads = new NodePayloads({
+      ...this.#taskModules,
+      directory: modules.payloadDirectory ?? new MemoryDirectory(),
+    });
     this.#containers = new ContainerWatch(ownLabels(options), {
       ...modules,
       listedLabels: { [clusterLabel]: "" },

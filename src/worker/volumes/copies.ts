@@ -1,4 +1,4 @@
-// Tells the leader which volumes and bind folders this node has.
+// Tells the leader which volumes and bind directories this node has.
 
 import { type Clock, childController, messageOf, millis } from "../../base/index.js";
 import type { Engine, EngineVolume } from "../../engine/index.js";
@@ -9,7 +9,7 @@ import {
   type CopyUser,
   VolumeCopy,
 } from "../../gen/skep/v1/copies.js";
-import { boundFolderOf, isBindFolder, isLocalVolume, isWithin, parseCopyName } from "../../model/index.js";
+import { boundDirectoryOf, isBindDirectory, isLocalVolume, isWithin, parseCopyName } from "../../model/index.js";
 import { taskLabel } from "../container/names.js";
 import type { HostMount } from "./file-systems.js";
 import type { VolumeMarks } from "./marks.js";
@@ -31,17 +31,17 @@ const anonymousVolumeName = /^[0-9a-f]{64}$/;
 /** The file system of the engine's host. */
 export interface HostFiles {
   /** Undefined: the path does not exist. `isBrief` leaves out a directory's `laid`, which needs a walk of its files. */
-  look(path: string, isBrief?: boolean): Promise<FolderFacts | undefined>;
+  look(path: string, isBrief?: boolean): Promise<DirectoryFacts | undefined>;
   /** Whether a synced directory holds only unmodified project files, apart from these directories inside it. */
   isUnchangedApart?(path: string, apart: readonly string[]): Promise<boolean>;
   /** A quicker `look`, for the path without links alone. */
-  resolve?(path: string): Promise<Pick<FolderFacts, "realPath"> | undefined>;
+  resolve?(path: string): Promise<Pick<DirectoryFacts, "realPath"> | undefined>;
   /** `look` or `resolve` for many paths at once. It may leave out any of them. */
   lookAll?(
     paths: readonly string[],
     resolvedOnly: ReadonlySet<string>,
     isBrief?: boolean,
-  ): Promise<ReadonlyMap<string, Partial<FolderFacts> | undefined>>;
+  ): Promise<ReadonlyMap<string, Partial<DirectoryFacts> | undefined>>;
   /** Resolves with a partial result when the signal is aborted. Undefined: the path is not visible. */
   measure(path: string, signal: AbortSignal): Promise<CopyUsage | undefined>;
   /** Undefined: the path does not exist. Absent: the daemon cannot see the host's mounts. */
@@ -54,7 +54,7 @@ export interface HostFiles {
 
 export type OverlayLayers = Readonly<Record<"lower" | "upper" | "work", string>>;
 
-export type FolderFacts = Pick<
+export type DirectoryFacts = Pick<
   VolumeCopy,
   "isShared" | "isEmpty" | "hasOnlyPlaceholders" | "isFile" | "realPath" | "mark" | "laid"
 >;
@@ -75,7 +75,7 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
   const { number, measure } = request;
   const { marks } = modules;
   try {
-    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindFolders(request, modules))];
+    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindDirectories(request, modules))];
     // The notes are read after the list, because a note is written before its volume goes.
     const removedMarks: string[] = [];
     for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
@@ -111,7 +111,7 @@ async function findVolumes(
   signal: AbortSignal,
 ): Promise<VolumeCopy[]> {
   // A host whose engine has not started may not have mounted its disks either, so it still gives no answer.
-  if (names.length > 0 && names.every(isBindFolder)) return engine.ping(signal).then(() => []);
+  if (names.length > 0 && names.every(isBindDirectory)) return engine.ping(signal).then(() => []);
   const written = searchesWrites ? await anonymous?.searchWrites(names) : undefined;
   const wanted = new Set(names);
   const isWanted = ({ name }: EngineVolume): boolean =>
@@ -119,8 +119,8 @@ async function findVolumes(
   const volumes = (await engine.describeVolumes(signal)).filter(isWanted);
   const found: VolumeCopy[] = [];
   for (const volume of volumes) {
-    const folder = wanted.size > 0 ? boundFolderOf(volume.options) : undefined;
-    const facts = folder === undefined ? undefined : await files?.look(folder).catch(() => undefined);
+    const directory = wanted.size > 0 ? boundDirectoryOf(volume.options) : undefined;
+    const facts = directory === undefined ? undefined : await files?.look(directory).catch(() => undefined);
     const mark = isHome ? await marks?.ensure(volume) : undefined;
     const containers = volume.containers.map(toCopyUser);
     const isWritten = written?.includes(volume.name);
@@ -145,18 +145,18 @@ export function toCopyUser({ name, state, labels }: EngineVolume["containers"][n
   };
 }
 
-async function findBindFolders(
+async function findBindDirectories(
   { names, listsFiles, asksRoom, isBrief, resolvedOnly }: CopiesRequest,
   { files }: Modules,
 ): Promise<VolumeCopy[]> {
-  const mounts = asksRoom && names.some(isBindFolder) ? await files?.submounts?.("/") : undefined;
+  const mounts = asksRoom && names.some(isBindDirectory) ? await files?.submounts?.("/") : undefined;
   const resolved = new Set(resolvedOnly);
   const found: VolumeCopy[] = [];
-  const paths = [...new Set(names.filter(isBindFolder))];
+  const paths = [...new Set(names.filter(isBindDirectory))];
   const seen = await files?.lookAll?.(paths, resolved, isBrief);
   const look = (path: string) => (resolved.has(path) ? resolveLinks(path, files) : files?.look(path, isBrief));
   for (const name of paths) {
-    const facts: Partial<FolderFacts> | undefined = seen?.has(name) ? seen.get(name) : await look(name);
+    const facts: Partial<DirectoryFacts> | undefined = seen?.has(name) ? seen.get(name) : await look(name);
     if (facts === undefined) continue;
     const listed = listsFiles && !facts.isFile ? await files?.list?.(name) : undefined;
     const inside = asksRoom && facts.laid ? paths.filter((each) => each !== name && isWithin(each, name)) : [];
@@ -201,7 +201,7 @@ async function withUsage(copies: VolumeCopy[], { files, clock }: Modules, signal
   }
 }
 
-/** An engine with a mount namespace of its own mounts a volume's device where this daemon sees an empty folder. */
+/** An engine with a mount namespace of its own mounts a volume's device where this daemon sees an empty directory. */
 async function isMountHidden(copy: VolumeCopy, files: HostFiles | undefined): Promise<boolean> {
   if (copy.options["device"] === undefined || hostPathOf(copy) !== copy.mountpoint) return false;
   return (await files?.submounts?.(copy.mountpoint.replace(/\/[^/]*$/, "")))?.length === 0;
@@ -209,9 +209,9 @@ async function isMountHidden(copy: VolumeCopy, files: HostFiles | undefined): Pr
 
 /** Undefined: the files are not on this host, or are visible only while a container mounts them. */
 function hostPathOf({ name, driver, options, mountpoint, containers }: VolumeCopy): string | undefined {
-  if (isBindFolder(name)) return name;
+  if (isBindDirectory(name)) return name;
   if (!isLocalVolume(driver, options)) return undefined;
   if (options["device"] === undefined)
     return parseCopyName(name)?.kind === "staging" ? stagingTreePath(mountpoint) : mountpoint;
-  return boundFolderOf(options) ?? (containers.some(({ isRunning }) => isRunning) ? mountpoint : undefined);
+  return boundDirectoryOf(options) ?? (containers.some(({ isRunning }) => isRunning) ? mountpoint : undefined);
 }

@@ -46,8 +46,8 @@ type Mount = HostMount & { readonly options: readonly string[] };
 
 /** `path` has no links. */
 export function mountsBelow(mountInfo: string, path: string): readonly HostMount[] {
-  const folder = path === "/" ? path : `${path}/`;
-  return mountsIn(mountInfo).filter(({ point }) => point !== path && point.startsWith(folder));
+  const directory = path === "/" ? path : `${path}/`;
+  return mountsIn(mountInfo).filter(({ point }) => point !== path && point.startsWith(directory));
 }
 
 /** Callers ask about many paths in a row. */

@@ -1,9 +1,9 @@
-// Refuses a task whose data is not on this node. The engine would create an empty volume or folder in its place.
+// Refuses a task whose data is not on this node. The engine would create an empty volume or directory in its place.
 
 import { SwarmError } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
-import { dataName, isBindFolder } from "../../model/index.js";
+import { dataName, isBindDirectory } from "../../model/index.js";
 import { type HostFiles, resolveLinks } from "./copies.js";
 import type { VolumeMarks } from "./marks.js";
 
@@ -20,15 +20,17 @@ export async function requireData(
   signal: AbortSignal,
 ): Promise<void> {
   for (const [id, mark] of Object.entries(task.data?.required ?? {})) {
-    const fault = isBindFolder(id) ? await folderFault(id, modules) : await volumeFault(id, mark, modules, signal);
+    const fault = isBindDirectory(id)
+      ? await directoryFault(id, modules)
+      : await volumeFault(id, mark, modules, signal);
     if (fault !== undefined) throw new SwarmError("FailedPrecondition", `${dataName(id)} ${fault}`);
   }
 }
 
 const gone = "is missing on this node, and the task must not start without it";
 
-/** The error for a missing folder. A node that cannot see the folder leaves it to the engine. */
-async function folderFault(path: string, { files }: RequiredDataModules): Promise<string | undefined> {
+/** The error for a missing directory. A node that cannot see the directory leaves it to the engine. */
+async function directoryFault(path: string, { files }: RequiredDataModules): Promise<string | undefined> {
   const exists = files && (await resolveLinks(path, files).then(Boolean, () => true));
   return exists === false ? gone : undefined;
 }

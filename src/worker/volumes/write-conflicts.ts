@@ -17,7 +17,7 @@ export interface Writer {
   readonly serviceName: string;
   /** 0 in a global service. */
   readonly slot: number;
-  /** The names of the volumes and the paths of the folders that it can write. */
+  /** The names of the volumes and the paths of the directories that it can write. */
   readonly data: readonly string[];
   /** The ids of the tasks that the leader has told to stop in its favour. */
   readonly succeeds: readonly string[];
@@ -98,7 +98,7 @@ function dataSources(sources: readonly string[]): readonly string[] {
   return sources.map(withPlainSlashes).filter(isDataSource);
 }
 
-/** A folder overlaps the folders inside it. */
+/** A directory overlaps the directories inside it. */
 function overlap(a: string, b: string): boolean {
   return a === b || a.startsWith(`${b}/`) || b.startsWith(`${a}/`);
 }

@@ -50,7 +50,7 @@ export class WriteGate {
     this.#tasks.delete(task);
   }
 
-  /** The volumes and folders of the tasks, also of those that have failed or wait for a restart. */
+  /** The volumes and directories of the tasks, also of those that have failed or wait for a restart. */
   get writtenData(): readonly string[] {
     return [...this.#tasks.keys()].flatMap(({ assignment }) => writerOfTask(assignment, this.#node()).data);
   }

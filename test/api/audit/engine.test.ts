@@ -13,12 +13,12 @@ const engine = createServer((request, response) => {
   request.resume();
   response.writeHead(request.url?.includes("gone") ? 404 : 200).end('{"message":"hunter2"}');
 });
-let folder: string;
+let directory: string;
 let fixture: Fixture;
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), "skep-audit-"));
-  const path = join(folder, "engine.sock");
+  directory = mkdtempSync(join(tmpdir(), "skep-audit-"));
+  const path = join(directory, "engine.sock");
   await new Promise<void>((resolve) => engine.listen(path, resolve));
   fixture = await apiFixture({ engine: { kind: "socket", path } });
 });
@@ -27,7 +27,7 @@ afterEach(async () => {
   await fixture.close();
   engine.closeAllConnections();
   await new Promise((resolve) => engine.close(resolve));
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const trail = (): readonly string[] =>

@@ -36,26 +36,26 @@ test("only the owner and the group can use the unix socket", async () => {
 });
 
 test("an unusable socket path is refused, and no listener stays open", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "skep-listen-"));
-  const good = join(folder, "a.sock");
+  const directory = mkdtempSync(join(tmpdir(), "skep-listen-"));
+  const good = join(directory, "a.sock");
   const server = createApiServer(
     {
       version: "0",
       listen: [
         { kind: "unix", path: good },
-        { kind: "unix", path: join(folder, "no", "such", "folder") },
+        { kind: "unix", path: join(directory, "no", "such", "folder") },
       ],
     },
     modules,
   );
   await expect(server.listen()).rejects.toThrow();
   expect(() => statSync(good)).toThrow();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test("requests wait until the node has loaded its membership", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "skep-listen-"));
-  const path = join(folder, "api.sock");
+  const directory = mkdtempSync(join(tmpdir(), "skep-listen-"));
+  const path = join(directory, "api.sock");
   let open = (): void => {};
   const opened = new Promise<void>((resolve) => {
     open = resolve;
@@ -75,13 +75,13 @@ test("requests wait until the node has loaded its membership", async () => {
   await asked;
   expect(status).toBe(200);
   await server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 describe(...needs(["openssl"], "TLS"), () => {
-  const folder = mkdtempSync(join(tmpdir(), "skep-tls-"));
-  const file = (name: string): string => readFileSync(join(folder, name), "utf8");
-  const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });
+  const directory = mkdtempSync(join(tmpdir(), "skep-tls-"));
+  const file = (name: string): string => readFileSync(join(directory, name), "utf8");
+  const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: directory, stdio: "ignore" });
 
   test("requires a client certificate from its CA, and refuses other certificates", async () => {
     openssl(
@@ -133,7 +133,7 @@ describe(...needs(["openssl"], "TLS"), () => {
     const tls = { ca: file("ca.pem"), cert: file("n.pem"), key: file("n.key") };
     const server = createApiServer(
       { version: "0", listen: [{ kind: "tcp", host: "127.0.0.1", port: 0, tls }] },
-      { ...modules, engine: { kind: "socket", path: join(folder, "engine.sock") } },
+      { ...modules, engine: { kind: "socket", path: join(directory, "engine.sock") } },
     );
     const [address = ""] = await server.listen();
     const port = Number(address.split(":").at(-1));
@@ -154,13 +154,13 @@ describe(...needs(["openssl"], "TLS"), () => {
 
     // A container's output continues after the end of its input.
     const engine = createServer().on("upgrade", (_, socket) => socket.resume().on("end", () => socket.end("late")));
-    await once(engine.listen(join(folder, "engine.sock")), "listening");
+    await once(engine.listen(join(directory, "engine.sock")), "listening");
     const attached = connect({ host: "127.0.0.1", port, servername: "localhost", ...tls });
     attached.end("POST /containers/c/attach HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
     expect(await text(attached)).toBe("late");
     engine.close();
     await server.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 });
 

@@ -25,8 +25,8 @@ interface ReceivedRequest {
 
 /** An engine of API 1.41 that remembers the requests. */
 class FakeEngine {
-  readonly folder = mkdtempSync(join(tmpdir(), "skep-fake-engine-"));
-  readonly path = join(this.folder, "docker.sock");
+  readonly directory = mkdtempSync(join(tmpdir(), "skep-fake-engine-"));
+  readonly path = join(this.directory, "docker.sock");
   readonly seen: ReceivedRequest[] = [];
   readonly #server: Server;
   /** How many bytes of `/endless` the kernel or the reader took. */
@@ -119,7 +119,7 @@ class FakeEngine {
     this.#server.closeAllConnections();
     this.#server.close();
     await once(this.#server, "close");
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 
   #endless(response: ServerResponse): void {
@@ -333,8 +333,8 @@ describe("without an engine", () => {
 
   test("/info waits at most one second for a silent engine", async () => {
     const silent = createServer(() => undefined);
-    const folder = mkdtempSync(join(tmpdir(), "skep-silent-"));
-    const path = join(folder, "docker.sock");
+    const directory = mkdtempSync(join(tmpdir(), "skep-silent-"));
+    const path = join(directory, "docker.sock");
     silent.listen(path);
     await once(silent, "listening");
     const fixture = await apiFixture({ engine: { kind: "socket", path }, modules: { clock: fastClock } });
@@ -345,6 +345,6 @@ describe("without an engine", () => {
     await fixture.close();
     silent.closeAllConnections();
     silent.close();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 });

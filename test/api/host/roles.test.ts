@@ -22,7 +22,7 @@ const roles: { name: string; role: AccessRole; stacks?: string[]; may: readonly 
   { name: "role-of-a-later-release", role: 9 as AccessRole, may: [] },
 ];
 
-const folder = mkdtempSync(join(tmpdir(), "skep-roles-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-roles-"));
 const sockets = new Map<string, string>();
 let reached: string[] = [];
 let fixture: Fixture;
@@ -33,7 +33,7 @@ const engine = createServer(({ method, url }, response) => {
 });
 
 beforeAll(async () => {
-  const path = join(folder, "engine.sock");
+  const path = join(directory, "engine.sock");
   await once(engine.listen(path), "listening");
   fixture = await apiFixture({ engine: { kind: "socket", path } });
   for (const { name, role, stacks = [] } of roles) sockets.set(name, await roleSocket(fixture, name, { role, stacks }));
@@ -44,7 +44,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await fixture.close();
   engine.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 beforeEach(() => {

@@ -15,13 +15,13 @@ import { apiFixture, ask, type Fixture } from "../fixture.js";
 import { plantedEngine } from "./planted-engine.js";
 import { names, plant, taskId } from "./planted-swarm.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-planted-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-planted-"));
 const sockets = { admin: "", viewer: "", stranger: "", owner: "" };
 let fixture: Fixture;
 let engine: Awaited<ReturnType<typeof plantedEngine>>;
 
 beforeAll(async () => {
-  const path = join(folder, "engine.sock");
+  const path = join(directory, "engine.sock");
   engine = await plantedEngine(path);
   fixture = await apiFixture({ engine: { kind: "socket", path } });
   await plant(fixture);
@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await fixture.close();
   engine.server.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const viewRoutes = routes.filter(({ permission }) => permission === "view");

@@ -13,7 +13,7 @@ import { savedPathOf } from "../../../src/model/index.js";
 import { parseSavedFile } from "../../../src/restic/files.js";
 import { SeededRandom } from "../../../src/sim/index.js";
 import { startSwarm } from "../../scenarios/previews/support.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { freshSeed } from "../../support/seeds.js";
 import { commandLineOf } from "../support/cluster.js";
 import { answer, daemon, fakeIo } from "../support/io.js";
@@ -23,25 +23,25 @@ test("only an admin reads a snapshot's files, and each download is audited", asy
   await deployed("shop", "services: {db: {image: db, volumes: [data:/data]}}\nvolumes: {data: {}}");
   await ok("backup init /mnt/backups");
   await ok("backup run -q shop_data");
-  const folder = newFolder();
+  const directory = newDirectory();
   expect((await ok("backup files shop_data")).out).toMatch(/^TYPE .*PATH\nfile +644 +0:0 .* content\n$/);
-  expect((await ok(`backup files -q shop_data /content -o ${folder}`)).out).toBe(`${folder}/content\n`);
+  expect((await ok(`backup files -q shop_data /content -o ${directory}`)).out).toBe(`${directory}/content\n`);
   expect((await ok("audit --filter action=reveal --format {{.Name}}")).out).toContain("shop_data");
   const ci = await deployer("ci", ["shop"]);
   for (const [run, line, text] of [
     [ci.skep, "shop_data", "permission denied"],
-    [ci.skep, `shop_data content -o ${folder}/new`, "permission denied"],
+    [ci.skep, `shop_data content -o ${directory}/new`, "permission denied"],
     [commandLineOf(cluster, { lacks: /files$/ }), "shop_data", "backup files needs a newer Skep"],
     [skep, "shop_data data/content", 'has no "data/content": give a path from the root of the volume'],
     [skep, "shop_data a/../../b", 'without ".."'],
     [skep, "shop_data --at 9d", "the oldest snapshot"],
     [skep, "@state", "invalid volume name"],
     [skep, "shop_data -o .", "--output requires the PATH"],
-    [skep, `shop_data content -o ${folder}`, "content already exists"],
-    [skep, `shop_data content -o ${folder}/none/`, "no such file or directory"],
+    [skep, `shop_data content -o ${directory}`, "content already exists"],
+    [skep, `shop_data content -o ${directory}/none/`, "no such file or directory"],
   ] as const)
     expect(await run(`backup files ${line}`), line).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
-  expect(readdirSync(folder)).toEqual(["content"]);
+  expect(readdirSync(directory)).toEqual(["content"]);
 });
 
 test("no path of a user or of restic leaves the volume", () => {
@@ -88,11 +88,11 @@ describe("the download of a directory", () => {
   ] as const;
 
   test("has the saved modes without setuid", async () => {
-    const folder = newFolder();
-    expect(await download(files, folder)).toEqual({ exit: 0, err: "" });
+    const directory = newDirectory();
+    expect(await download(files, directory)).toEqual({ exit: 0, err: "" });
     // Only root could clean up a read-only directory.
-    chmodSync(join(folder, "t/sub"), 0o700);
-    expect(["t", "t/sub/f"].map((name) => statSync(join(folder, name)).mode & 0o7777)).toEqual([0o750, 0o755]);
+    chmodSync(join(directory, "t/sub"), 0o700);
+    expect(["t", "t/sub/f"].map((name) => statSync(join(directory, name)).mode & 0o7777)).toEqual([0o750, 0o755]);
   });
 
   test.each([
@@ -100,15 +100,15 @@ describe("the download of a directory", () => {
     ["loses its connection", files, new Uint8Array(), "the connection was lost"],
     ["has one name twice", [...files, files[1]], undefined, "two names in the archive are both t/sub/f"],
   ])("that %s leaves nothing", async (_, headers, end, text) => {
-    const folder = newFolder();
-    expect(await download(headers, folder, end)).toEqual({ exit: 1, err: expect.stringContaining(text) });
-    expect(readdirSync(folder)).toEqual([]);
+    const directory = newDirectory();
+    expect(await download(headers, directory, end)).toEqual({ exit: 1, err: expect.stringContaining(text) });
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   test("changes nothing outside its destination, whatever its names and links", async () => {
     const random = new SeededRandom(freshSeed(1));
     const one = <T>(items: readonly T[]): T => random.pick(items) as T;
-    const base = writeTree(newFolder(), { "outside/a": "old" });
+    const base = writeTree(newDirectory(), { "outside/a": "old" });
     const outside = join(base, "outside");
     const names = ["t", "t/a", "t/a", "t/b", "t/a/a", "t/b/a", "t/../outside/a", "../outside", "..", outside];
     const entry = () => ({

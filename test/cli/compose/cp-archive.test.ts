@@ -6,7 +6,7 @@ import tar from "tar-stream";
 import { expect, test } from "vitest";
 import { extractTree, packTree } from "../../../src/cli/commands/compose/cp-archive.js";
 import { SeededRandom } from "../../../src/sim/index.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { freshSeed } from "../../support/seeds.js";
 
 function archiveOf(headers: readonly tar.Headers[]): Promise<Buffer> {
@@ -20,9 +20,9 @@ const extract = (bytes: Buffer, root: string) => extractTree(Readable.from([byte
 
 test("a tree survives packing and extraction", async () => {
   const long = `sub/${"ü".repeat(100)}`;
-  const source = writeTree(newFolder(), { [long]: "x".repeat(600_000), empty: "" });
+  const source = writeTree(newDirectory(), { [long]: "x".repeat(600_000), empty: "" });
   symlinkSync("../elsewhere", join(source, "link"));
-  const root = join(newFolder(), "copy");
+  const root = join(newDirectory(), "copy");
   await extractTree(Readable.from(packTree(source, "top")), root, () => {});
   expect([
     statSync(join(root, long)).size,
@@ -32,7 +32,7 @@ test("a tree survives packing and extraction", async () => {
 });
 
 test("a truncated archive leaves the old file, and a whole one drops setuid", async () => {
-  const parent = writeTree(newFolder(), { dump: "old" });
+  const parent = writeTree(newDirectory(), { dump: "old" });
   const root = join(parent, "dump");
   const bytes = await archiveOf([{ name: "dump", type: "file", mode: 0o4755 }]);
   await expect(extract(bytes.subarray(0, 1024), root)).rejects.toThrow();
@@ -45,7 +45,7 @@ test("no archive changes anything outside its destination", async () => {
   const random = new SeededRandom(freshSeed(1));
   const one = <T>(items: readonly T[]): T => random.pick(items) as T;
   const outcomes = new Set<string>();
-  const base = newFolder();
+  const base = newDirectory();
   for (let round = 0; round < 300; round++) {
     const parent = writeTree(join(base, String(round)), { "outside/a": "old", "root/keep": "" });
     const outside = join(parent, "outside");

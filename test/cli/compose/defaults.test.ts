@@ -106,15 +106,15 @@ test.each([true, false])(
 // https://github.com/docker/compose/issues/11953, https://github.com/docker/compose/issues/7444
 test("down renews an anonymous volume that hides the image's files, once, and deletes nothing", async () => {
   const { cluster, state, ok, skep, deployerOf } = await startProject("web: {image: 'a:1'}");
-  const foldersAt = await addImageVolumes(cluster, {
+  const directoriesAt = await addImageVolumes(cluster, {
     "a:1": { "/www": ["v1"], "/db": [] },
     "a:2": { "/www": ["v2"], "/db": [] },
   });
   const filesAfter = async (...commands: readonly string[]) => {
     await ok(...commands);
-    const folders = ["/www", "/db"].flatMap((path) => foldersAt("shop_web", path));
-    const seen = folders.map((folder) => [...folder.keys()].join());
-    for (const folder of folders) folder.set("own", cluster.clock.now());
+    const directories = ["/www", "/db"].flatMap((path) => directoriesAt("shop_web", path));
+    const seen = directories.map((directory) => [...directory.keys()].join());
+    for (const directory of directories) directory.set("own", cluster.clock.now());
     await cluster.advance(20_000);
     return seen;
   };

@@ -9,7 +9,7 @@ async function afterDown(keys = "") {
   const project = await startProject("web: {image: 'a:1', environment: [TOUCH=/www/own]}");
   const { cluster, state, ok, skep } = project;
   await skep("node update --availability pause m1");
-  const foldersAt = await addImageVolumes(cluster, { "a:1": { "/www": ["v1"] }, "a:2": { "/www": ["v2"] } });
+  const directoriesAt = await addImageVolumes(cluster, { "a:1": { "/www": ["v1"] }, "a:2": { "/www": ["v2"] } });
   await ok("up --wait");
   await cluster.advance(5_000);
   const host = cluster.host(cluster.running("shop_web")[0]?.host ?? "");
@@ -19,7 +19,7 @@ async function afterDown(keys = "") {
   const filesAfterUp = async () => {
     await ok("up --wait");
     expect(row().keptAt?.releasedAt).toBeUndefined();
-    return foldersAt("shop_web", "/www").flatMap((folder) => [...folder.keys()]);
+    return directoriesAt("shop_web", "/www").flatMap((directory) => [...directory.keys()]);
   };
   return { ...project, host, row, filesAfterUp };
 }
@@ -92,17 +92,17 @@ test.each([
   const { cluster, state, ok, skep } = await startProject("web: {image: 'a:1', stop_grace_period: 0s}", other);
   await skep("node update --availability pause m1");
   await skep("node update --availability pause w1");
-  const foldersAt = await addImageVolumes(cluster, { "a:1": { "/db": [] } });
-  const filesOf = (key: string) => foldersAt(`shop_${key}`, "/db").flatMap((folder) => [...folder.keys()]);
+  const directoriesAt = await addImageVolumes(cluster, { "a:1": { "/db": [] } });
+  const filesOf = (key: string) => directoriesAt(`shop_${key}`, "/db").flatMap((directory) => [...directory.keys()]);
   await ok("up --wait");
-  const [file = expect.unreachable()] = foldersAt("shop_other", "/db")[0]?.values() ?? [];
-  for (const key of ["web", "other"]) foldersAt(`shop_${key}`, "/db")[0]?.set("old", file);
+  const [file = expect.unreachable()] = directoriesAt("shop_other", "/db")[0]?.values() ?? [];
+  for (const key of ["web", "other"]) directoriesAt(`shop_${key}`, "/db")[0]?.set("old", file);
   await cluster.advance(waitMs);
   state.lines = [`web: {image: 'a:1', depends_on: [other], ${keys}}`, other];
   await ok(...before, "up --wait -V web");
   expect([filesOf("web"), filesOf("other")]).toEqual([files, ["own", "old"]]);
   expect((await skep("volume ls -q")).out).toContain("skep-aside");
-  foldersAt("shop_web", "/db")[0]?.set("new", file);
+  directoriesAt("shop_web", "/db")[0]?.set("new", file);
   await ok("restart web", "down", "up --wait");
   expect(filesOf("web")).toEqual([...files, "new"]);
 });

@@ -16,7 +16,7 @@ import type { Plan, Service, ServiceSpec } from "../../../src/docker/index.js";
 export async function fileOf(services: readonly string[], rest = "", profiles: readonly string[] = []) {
   const text = `name: shop\nservices:\n  ${services.join("\n  ")}\n${rest}`;
   const read = async (path: string) => (path === "/shop/compose.yaml" ? Buffer.from(text) : undefined);
-  const options = { paths: [], workingFolder: "/shop", env: {}, profiles };
+  const options = { paths: [], workingDirectory: "/shop", env: {}, profiles };
   const project = await converter.loadProject(options, { read, warnings: new converter.Warnings() });
   return convertProject(project, false, "compose");
 }

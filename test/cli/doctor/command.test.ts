@@ -128,7 +128,7 @@ test("it finds a real IPv6 network with the subnet of an overlay network", () =>
     { dst: "2001:db8:7::/64", dev: "eth1" },
   ]);
   const { routes } =
-    readSystem({ stdout: outputOf({ ...parts, routes6 }), folders: [], startedMs: 0, endedMs: 0 }) ?? {};
+    readSystem({ stdout: outputOf({ ...parts, routes6 }), directories: [], startedMs: 0, endedMs: 0 }) ?? {};
   const six = { Name: "six", Driver: "overlay", IPAM: { Config: [{ Subnet: "2001:db8:7::/80" }] } };
   const facts = goodHost(1, { routes, skep: { ...skepWith(), networks: [six as unknown as Network] } });
   const { overlays } = settingOf([{ facts, target: { machine: {} as Machine } }], {});
@@ -213,7 +213,7 @@ test("no output of a host makes its readers throw", () => {
   );
   const names = [...Object.keys(parts), "guard", "peers", "conntrack", "nft-version"];
   const property = fc.property(fc.constantFrom(...names), text, (name, damaged) => {
-    readSystem({ stdout: outputOf({ ...parts, [name]: damaged }), folders: ["/"], startedMs: 0, endedMs: 0 });
+    readSystem({ stdout: outputOf({ ...parts, [name]: damaged }), directories: ["/"], startedMs: 0, endedMs: 0 });
     iptablesRules(`-A FORWARD ${damaged}\n-A ${damaged}`);
   });
   fc.assert(property, { numRuns: 300 });

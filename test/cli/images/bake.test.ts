@@ -7,7 +7,7 @@ import { fakeIo } from "../support/io.js";
 async function convert(files: Record<string, string>, { env = {}, buildsAll = false } = {}) {
   const warnings = new Warnings();
   const read = async (path: string) => (path in files ? Buffer.from(files[path] ?? "") : undefined);
-  const project = await loadProject({ name: "Shop", paths: [], workingFolder: "/src", env }, { read, warnings });
+  const project = await loadProject({ name: "Shop", paths: [], workingDirectory: "/src", env }, { read, warnings });
   return { ...(await convertStack(project, "Shop", buildsAll)), warnings: warnings.all };
 }
 

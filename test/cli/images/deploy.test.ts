@@ -26,10 +26,10 @@ const dockerIn = (PATH: string) => DockerCli.open({ buildHost: undefined, swarmH
 
 /** A PATH whose only program is this script, named docker. */
 function pathWithDocker(script: string): string {
-  const folder = mkdtempSync(join(tmpdir(), "skep-path-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, "docker"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  return folder;
+  const directory = mkdtempSync(join(tmpdir(), "skep-path-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, "docker"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  return directory;
 }
 
 test("a plan names the build without its password, and asks no registry", async () => {

@@ -12,7 +12,7 @@ import { isWithin } from "../../../src/model/index.js";
 import { MemoryRestic } from "../../../src/restic/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 import { HostSentCopies, HostSyncedDirectories, RealFiles } from "../../../src/worker/host/index.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { commandLineOf } from "../support/cluster.js";
 import { answer } from "../support/io.js";
 import { SentFiles } from "../volumes/sent-files.js";
@@ -31,7 +31,7 @@ export interface SeenMount {
 
 /** `from`: whether the checkout is on the first host. A task writes the file `by-SERVICE` into its writable directories. */
 export async function startSwarm(from: "laptop" | "server", level?: number) {
-  const root = newFolder();
+  const root = newDirectory();
   const checkout = `${root}/shop`;
   const { blobs, ...imageFiles } = new SentFiles(new Map()).imageFiles ?? expect.unreachable();
   const lend: typeof blobs.lend = (_, work) => work(`${root}/images`);
@@ -42,11 +42,11 @@ export async function startSwarm(from: "laptop" | "server", level?: number) {
     imageFiles: { ...imageFiles, blobs: { ...blobs, lend } },
   });
   const awaited = holdClock(cluster);
-  const folders = {
+  const directories = {
     read: (path: string) => encode(readTree(path)),
     write: (path: string, bytes: Uint8Array) => replaceTree(path, decode(bytes)),
   };
-  cluster.backupTarget.resticOf = () => new MemoryRestic(folders, cluster.backupTarget.storage);
+  cluster.backupTarget.resticOf = () => new MemoryRestic(directories, cluster.backupTarget.storage);
 
   /** Where a path of a host is on this machine. */
   const realOn = (name: string) => (path: string) =>

@@ -27,7 +27,7 @@ export function transfersOn(real: (path: string) => string): Partial<VolumeFiles
   const ownTreeOf = (path: string, skipped: readonly string[]) =>
     readTree(real(path), (each) => each.includes(".skep-") || skipped.some((name) => each === real(`${path}/${name}`)));
   return {
-    folders: {
+    directories: {
       resolve: async (path) => path,
       exists: async (path) => fs.existsSync(real(path)),
       requireReplaceable: async () => {},

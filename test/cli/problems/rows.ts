@@ -1,5 +1,5 @@
 // For each kind of problem, a change of the store that causes it. A kind without a row fails a test.
-// A feature can keep its rows in a file of its own in the folder rows.
+// A feature can keep its rows in a file of its own in the directory rows.
 
 import { wallTime } from "../../../src/base/index.js";
 import { BackupRecord } from "../../../src/gen/skep/v1/backup_record.js";

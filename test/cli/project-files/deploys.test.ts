@@ -15,7 +15,7 @@ import { MountType } from "../../../src/gen/skep/v1/specs.js";
 import { sentFilesOf } from "../../../src/model/index.js";
 import { specOf } from "../../../src/store/index.js";
 import { needs } from "../../support/programs.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { commandLineOf, transportOf } from "../support/cluster.js";
 import { answer, fakeIo, noAnswer } from "../support/io.js";
 import { startServer } from "../volumes/server.js";
@@ -35,13 +35,13 @@ const runProgram: Io["runProgram"] = async (_, [program = "", ...words], { input
 };
 
 function repository(files: Record<string, string>): string {
-  const directory = writeTree(newFolder(), files);
+  const directory = writeTree(newDirectory(), files);
   sh(directory, `git init -q; ${commit}`);
   return directory;
 }
 
 function cloneOf(origin: string, umask = "022"): string {
-  const parent = newFolder();
+  const parent = newDirectory();
   sh(parent, `umask ${umask}; git clone -q --depth 1 file://${origin} job`);
   return join(parent, "job");
 }
@@ -100,7 +100,7 @@ describe(...needs(["git"], "a deploy"), () => {
     "sends a single writable file after %j",
     async (script) => {
       const { ok, sentAt } = await start("./roles.sql:/roles.sql");
-      const project = writeTree(newFolder(), { "roles.sql": "1" });
+      const project = writeTree(newDirectory(), { "roles.sql": "1" });
       sh(project, script);
       expect(await ok(project)).not.toContain("does not send");
       expect(await sentAt("/roles.sql")).toBe(":1");
@@ -171,7 +171,7 @@ describe(...needs(["git"], "a deploy"), () => {
 
   test("keeps the ignored files of a release that has no record of them", async () => {
     const { ok, sentAt } = await start("./conf:/conf:ro");
-    await ok(writeTree(newFolder(), { ...withKey, "conf/old": "1" }));
+    await ok(writeTree(newDirectory(), { ...withKey, "conf/old": "1" }));
     expect(await ok(cloneOf(repository(withKey)))).toContain("no longer has: old");
     expect(await sentAt("/conf")).toBe("a.key:k app:1");
     await ok(cloneOf(repository(withKey)), "deploy --send-untracked conf");
@@ -244,7 +244,7 @@ describe(...needs(["git"], "a deploy"), () => {
     await write("/srv/conf/app");
     remount("/srv/conf:/conf:ro");
     await ok(project);
-    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/srv/conf", target: "/conf" }]);
+    expect(mountsOf("shop_web")).toMatchObject([{ directory: "/srv/conf", target: "/conf" }]);
   });
 
   test("from CI replaces the output of the last build", async () => {
@@ -593,7 +593,7 @@ describe(...needs(["git"], "a deploy"), () => {
     const { ok, write, mountsOf } = await start("/srv/certs:/certs:ro");
     await write("/srv/certs/site.pem");
     await ok(repository({ README: "" }), "deploy --auto 1");
-    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/srv/certs", target: "/certs" }]);
+    expect(mountsOf("shop_web")).toMatchObject([{ directory: "/srv/certs", target: "/certs" }]);
   });
 
   test.each(["000", "077"])("gives the same modes and release under every umask, starting with %s", async (first) => {

@@ -3,13 +3,13 @@
 import { expect, test, vi } from "vitest";
 import { sleep } from "../../../src/base/index.js";
 import { ImageUsers } from "../../../src/engine/docker/image-user.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { startServer } from "../volumes/server.js";
 
 /** Version 1 runs, and a `pre_start` step of version 2 will fail after a minute. */
 async function duringStep() {
   const server = await startServer();
-  const project = newFolder();
+  const project = newDirectory();
   const deploy = (version: number, keys = "") => {
     writeTree(project, { ".git/HEAD": "", "site/index": `version ${version}` });
     return server.run("deploy --timeout 20s", project, [`web: {image: 'app:1', volumes: [./site:/www]${keys}}`]);
@@ -49,7 +49,7 @@ test("a failed sync is the task's error until a retry succeeds", async () => {
 
 test("a deploy delivers its files although a list of containers arrives just before the start", async () => {
   const { host, sent, deploy } = await startServer();
-  const project = newFolder();
+  const project = newDirectory();
   const files = host.files ?? expect.unreachable();
   const look = files.look.bind(files);
   // The check for lost data comes before the sync, and the node lists its containers every 30 s.
@@ -82,7 +82,7 @@ test("files and new directories belong to the image's user, although the first p
   host.killDaemon();
   host.startDaemon();
   await cluster.advance(5_000);
-  const project = writeTree(newFolder(), { ".git/HEAD": "", "site/index": "version 1", "conf/index": "version 1" });
+  const project = writeTree(newDirectory(), { ".git/HEAD": "", "site/index": "version 1", "conf/index": "version 1" });
   host.engine.failPull("app:1", { message: "try again" });
   await run("deploy --detach", project, ["web: {image: 'app:1', volumes: [./site:/www, './conf:/c:ro', ./data:/d]}"]);
   await cluster.advance(3_000);
@@ -99,7 +99,7 @@ test("files and new directories belong to the image's user, although the first p
 
 test("a directory that two services share follows the last deploy, whichever of them it names", async () => {
   const { cluster, host, sent, skep } = await startServer();
-  const project = newFolder();
+  const project = newDirectory();
   const service = "{image: 'app:1', volumes: [./site:/www]}";
   const files = { [`${project}/compose.yaml`]: `name: shop\nservices: {web: ${service}, worker: ${service}}` };
   const versionAfter = async (command: string, version?: number) => {

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { sleep } from "../../../src/base/index.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { commandLineOf } from "../support/cluster.js";
 import { startServer } from "../volumes/server.js";
 
@@ -15,7 +15,7 @@ test("a slow upload and a slow download show their progress", async () => {
     for (const done of [1, 2, 3]) await wait().then(() => args[3]?.onProgress?.(`${done} MiB of 3 MiB`));
     return "/sent/1/folder";
   });
-  const project = writeTree(newFolder(), { "site/index": "version 1", "site/vendor": "v".repeat(3 * 1024 ** 2) });
+  const project = writeTree(newDirectory(), { "site/index": "version 1", "site/vendor": "v".repeat(3 * 1024 ** 2) });
   const onRequest = async (path: string) => (path.includes("/images/missing") ? wait() : undefined);
   const file = `${project}/compose.yaml`;
   const files = { [file]: `services:\n  ${web[0]?.replace("volumes: [", "volumes: [{type: tmpfs, target: /t}, ")}` };
@@ -29,7 +29,7 @@ test("many mounts share the requests for their images, and a failed early fetch 
   const copies = host.projectFiles?.sentCopies ?? expect.unreachable();
   vi.spyOn(copies, "provide").mockRejectedValueOnce(new Error("the manager is gone"));
   const names = Array.from({ length: 20 }, (_, at) => `m${at}`);
-  const project = writeTree(newFolder(), Object.fromEntries(names.map((name) => [`${name}/a`, `version ${name}`])));
+  const project = writeTree(newDirectory(), Object.fromEntries(names.map((name) => [`${name}/a`, `version ${name}`])));
   writeTree(project, { ".git/HEAD": "" });
   const file = `${project}/compose.yaml`;
   const mounts = ["{type: tmpfs, target: /t}", ...names.map((name) => `'./${name}:/${name}'`)].join(", ");
@@ -51,7 +51,7 @@ test("many mounts share the requests for their images, and a failed early fetch 
 
 test("the managers need only the files of the last releases, however often they change", async () => {
   const { cluster, sent, deploy, skep } = await startServer();
-  const project = newFolder();
+  const project = newDirectory();
   const counts: number[] = [];
   for (let version = 1; version <= 16; version++) {
     await deploy(writeTree(project, { "site/index": `version ${version}` }), web);

@@ -11,7 +11,7 @@ import { answer, fakeIo } from "./io.js";
 import type { Screen } from "./screen.js";
 
 export interface CommandOptions {
-  /** The names are relative to the working folder. */
+  /** The names are relative to the working directory. */
   readonly files?: Readonly<Record<string, string>>;
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;

@@ -7,7 +7,7 @@ import { expect } from "vitest";
 import { sleep } from "../../../src/base/index.js";
 import type { Engine } from "../../../src/engine/index.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 import { startServer } from "../volumes/server.js";
 import { commandLineOf, transportOf } from "./cluster.js";
 import { answer } from "./io.js";
@@ -35,7 +35,7 @@ export const digestOf = (build: number): string => `sha256:${String(build).padSt
 
 export async function startSwarm() {
   const { cluster, host, sent, write } = await startServer({ isManager: true });
-  const root = newFolder();
+  const root = newDirectory();
   /** `build`: the one that the registry has under every tag. It lacks the repository `missing`. */
   const registry = { build: 1 };
   const lookUp = (image: string) =>

@@ -25,15 +25,15 @@ export interface Recording {
   readonly exit: number;
 }
 
-const folder = new URL("../fixtures/recorded/", import.meta.url);
+const directory = new URL("../fixtures/recorded/", import.meta.url);
 
 export function recordings(): readonly (readonly [string, Recording])[] {
-  return readdirSync(folder)
+  return readdirSync(directory)
     .filter((file) => file.endsWith(".json"))
     .sort()
     .map(
       (file) =>
-        [file.replace(".json", ""), JSON.parse(readFileSync(new URL(file, folder), "utf8")) as Recording] as const,
+        [file.replace(".json", ""), JSON.parse(readFileSync(new URL(file, directory), "utf8")) as Recording] as const,
     );
 }
 

@@ -27,14 +27,14 @@ export interface App {
 
 export async function startBlog(bugs?: PlantedBugs, defaults?: SimClusterOptions["defaults"]) {
   const cluster = await SimCluster.start({ hosts: 2, defaults });
-  const foldersAt = await addImageVolumes(cluster, images, bugs);
+  const directoriesAt = await addImageVolumes(cluster, images, bugs);
   const run = commandLineOf(cluster);
   const skep = (line: string, files = {}) => run(line, { files, isMerged: true });
   let deploys = 0;
   return {
     cluster,
     skep,
-    containersOf: foldersAt.containersOf,
+    containersOf: directoriesAt.containersOf,
     /** Each deploy replaces the tasks. */
     deploy: ({
       name = "app",
@@ -54,12 +54,12 @@ export async function startBlog(bugs?: PlantedBugs, defaults?: SimClusterOptions
     },
     /** Returns false if no task has a volume at the path. */
     write: async (file: string, { service = "blog_app", path = "/www", waitMs = 2_000 } = {}): Promise<boolean> => {
-      const folders = foldersAt(service, path);
-      for (const folder of folders) folder.set(file, cluster.clock.now());
+      const directories = directoriesAt(service, path);
+      for (const directory of directories) directory.set(file, cluster.clock.now());
       await cluster.advance(waitMs);
-      return folders.length > 0;
+      return directories.length > 0;
     },
-    seen: (service = "blog_app") => foldersAt(service, "/www").flatMap((folder) => [...folder.keys()]),
+    seen: (service = "blog_app") => directoriesAt(service, "/www").flatMap((directory) => [...directory.keys()]),
     rows: () => [...cluster.store.table("volume").all()].map(({ id }) => id.replace(/\.\w{4}$/, "")),
   };
 }

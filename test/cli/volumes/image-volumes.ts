@@ -9,7 +9,7 @@ import type { SimCluster } from "../../../src/sim/cluster/index.js";
 export type Images = Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>;
 
 /** The time of each file's last write, by its name. */
-type Folder = Map<string, number>;
+type Directory = Map<string, number>;
 
 export interface PlantedBugs {
   readonly mergesNothing?: boolean;
@@ -20,13 +20,13 @@ export interface PlantedBugs {
 }
 
 export async function addImageVolumes(cluster: SimCluster, images: Images, bugs: PlantedBugs = {}) {
-  const disks = new Set<Map<string, Folder>>();
+  const disks = new Set<Map<string, Directory>>();
   const hosts = cluster.hosts.map((host) => addToHost(host, disks, images, bugs));
   await cluster.advance(5_000);
-  /** The folder that each running container of the service has at this path. */
-  const foldersAt = (service: string, path: string): readonly Folder[] =>
-    hosts.flatMap((host) => host.foldersAt(service, path));
-  return Object.assign(foldersAt, {
+  /** The directory that each running container of the service has at this path. */
+  const directoriesAt = (service: string, path: string): readonly Directory[] =>
+    hosts.flatMap((host) => host.directoriesAt(service, path));
+  return Object.assign(directoriesAt, {
     /** The file systems of the service's containers, oldest first on each host. */
     containersOf: (service: string, phase = "running") => hosts.flatMap((host) => host.containersOf(service, phase)),
   });
@@ -34,19 +34,19 @@ export async function addImageVolumes(cluster: SimCluster, images: Images, bugs:
 
 function addToHost(
   host: SimCluster["hosts"][number],
-  disks: Set<Map<string, Folder>>,
+  disks: Set<Map<string, Directory>>,
   images: Images,
   bugs: PlantedBugs,
 ) {
   const { engine } = host;
-  const folders = new Map<string, Folder>();
-  disks.add(folders);
+  const directories = new Map<string, Directory>();
+  disks.add(directories);
   const anonymous = new Map<string, AnonymousMounts>();
   const createdTimes = new Map<string, number>();
-  const folderOf = (name: string): Folder => getOrInsert(folders, name, () => new Map());
-  const folderAt = (path: string): Folder => {
+  const directoryOf = (name: string): Directory => getOrInsert(directories, name, () => new Map());
+  const directoryAt = (path: string): Directory => {
     const [, volume = path, inner] = /([^/]+)\/_data(?:\/(.+))?$/.exec(path) ?? [];
-    return inner ? new Map([...folderOf(volume)].filter(([file]) => isWithin(file, inner))) : folderOf(volume);
+    return inner ? new Map([...directoryOf(volume)].filter(([file]) => isWithin(file, inner))) : directoryOf(volume);
   };
   const start = engine.start.bind(engine);
   const volumesOf = (image: string) => images[image.replace(/@.*/, "")] ?? {};
@@ -75,13 +75,13 @@ function addToHost(
         const { Type, Source = "", VolumeOptions } = mount;
         const path = cleanPath(mount.Target);
         if (Type !== "volume") return [];
-        if (folderOf(Source).size === 0 && !VolumeOptions?.["NoCopy"])
+        if (directoryOf(Source).size === 0 && !VolumeOptions?.["NoCopy"])
           for (const file of volumesOf(config.Image)[path] ?? [])
-            folderOf(Source).set(file, bugs.imageFilesLookNew ? createdMs : 0);
+            directoryOf(Source).set(file, bugs.imageFilesLookNew ? createdMs : 0);
         const isKept = Object.hasOwn(VolumeOptions?.["Labels"] ?? {}, keptPathLabel);
         const isDeclared = Object.hasOwn(volumesOf(config.Image), path);
         return !mount.ReadOnly && (isKept || !asked.includes(mount))
-          ? { name: Source, path, folder: `/${Source}/_data`, isNested: false, isKept, isDeclared }
+          ? { name: Source, path, directory: `/${Source}/_data`, isNested: false, isKept, isDeclared }
           : [];
       });
       if (mounts.length > 0) anonymous.set(id, { mounts, createdMs, startedMs: createdMs });
@@ -111,35 +111,35 @@ function addToHost(
     },
     async removeVolume(name, signal) {
       await removeVolume(name, signal);
-      folders.delete(name);
+      directories.delete(name);
     },
   } satisfies Partial<Engine>);
 
-  const move = (from: Folder, to: Folder): void => {
+  const move = (from: Directory, to: Directory): void => {
     for (const [file, ms] of from) to.set(file, ms);
     from.clear();
   };
   host.volumeFiles = {
-    setAside: async (volume, aside) => move(folderOf(volume.name), folderOf(aside.name)),
+    setAside: async (volume, aside) => move(directoryOf(volume.name), directoryOf(aside.name)),
     // The cluster has two hosts, so a move comes from the other host.
     async install({ target: { name } }) {
-      folders.set(name, new Map([...disks].find((disk) => disk !== folders)?.get(name)));
+      directories.set(name, new Map([...disks].find((disk) => disk !== directories)?.get(name)));
     },
     async merge(volume, target) {
-      const from = folderOf(volume.name);
-      const to = folderOf(target.name);
+      const from = directoryOf(volume.name);
+      const to = directoryOf(target.name);
       if ([...from.keys()].some((file) => to.has(file))) return false;
       if (!bugs.mergesNothing) move(from, to);
       return true;
     },
   };
   host.files = {
-    look: async (path) => ({ isEmpty: folderAt(path).size === 0, isShared: false }),
+    look: async (path) => ({ isEmpty: directoryAt(path).size === 0, isShared: false }),
     async measure(path) {
       if (bugs.emptyVolumesLookFull && path.includes("blog_site"))
         return { bytes: 1, files: 1, lastWrite: wallTime(0), lastChange: wallTime(0), isPartial: false };
-      const { size } = folderAt(path);
-      const last = size > 0 ? wallTime(Math.max(...folderAt(path).values())) : undefined;
+      const { size } = directoryAt(path);
+      const last = size > 0 ? wallTime(Math.max(...directoryAt(path).values())) : undefined;
       return { bytes: size, files: size, lastWrite: last, lastChange: last, isPartial: false };
     },
   };
@@ -154,7 +154,7 @@ function addToHost(
     const mountOf = (path: string) => mounts.find(({ Target }) => isWithin(path, Target));
     const contents = () =>
       mounts.flatMap((mount) =>
-        [...folderOf(mount.Source ?? "")]
+        [...directoryOf(mount.Source ?? "")]
           .map(([file, writtenMs]) => ({ path: `${mount.Target}/${file}`, volume: mount.Source ?? "", writtenMs }))
           .filter(({ path }) => mountOf(path) === mount),
       );
@@ -168,7 +168,7 @@ function addToHost(
       write(path: string): string | undefined {
         const mount = mountOf(path);
         if (mount?.Type !== "volume" || mount.ReadOnly) return undefined;
-        folderOf(mount.Source ?? "").set(path.slice(mount.Target.length + 1), engine.clock.now());
+        directoryOf(mount.Source ?? "").set(path.slice(mount.Target.length + 1), engine.clock.now());
         return mount.Source;
       },
     };
@@ -180,9 +180,9 @@ function addToHost(
       .map(({ config }) => config.HostConfig.Mounts);
   return {
     containersOf: (service: string, phase: string) => mountsOf(service, phase).map(fileSystemOf),
-    foldersAt: (service: string, path: string): readonly Folder[] =>
+    directoriesAt: (service: string, path: string): readonly Directory[] =>
       mountsOf(service, "running")
         .flatMap((mounts) => mounts?.find(({ Target }) => Target === path)?.Source ?? [])
-        .map(folderOf),
+        .map(directoryOf),
   };
 }

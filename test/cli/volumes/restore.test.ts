@@ -13,14 +13,14 @@ import { pack } from "../../../src/worker/volumes/transfer/host/tar.js";
 import { sh } from "../../support/transfers.js";
 import { answer, chunks, daemon, fakeIo } from "../support/io.js";
 
-let folder: string;
+let directory: string;
 
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), "skep-restore-"));
-  sh(folder, `mkdir -p none folders/a/${"b".repeat(120)} files/a; echo text > files/a/f`);
+  directory = mkdtempSync(join(tmpdir(), "skep-restore-"));
+  sh(directory, `mkdir -p none folders/a/${"b".repeat(120)} files/a; echo text > files/a/f`);
 });
 
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 const backup = (volume: string, of: string) => async (): Promise<Buffer> => {
   const pieces: Uint8Array[] = [];
@@ -29,13 +29,13 @@ const backup = (volume: string, of: string) => async (): Promise<Buffer> => {
     yield* [];
   }
   const order = TransferOrder.fromPartial({ volume });
-  await pack(join(folder, of), { labels: {}, idMapping: "" }, { order, signal: new AbortController().signal, pipe });
+  await pack(join(directory, of), { labels: {}, idMapping: "" }, { order, signal: new AbortController().signal, pipe });
   return Buffer.concat(pieces);
 };
 
 const tar = (args: string) => async (): Promise<Buffer> => {
-  sh(folder, `tar -cf plain.tar ${args}`);
-  return readFileSync(join(folder, "plain.tar"));
+  sh(directory, `tar -cf plain.tar ${args}`);
+  return readFileSync(join(directory, "plain.tar"));
 };
 
 const oldComment = `comment=skep-volume-1:${Buffer.from('{"labels":{"volume":"x"},"idMapping":""}').toString("hex")}`;

@@ -90,7 +90,7 @@ export class SentFiles {
     this.#synced.delete(path);
   }
 
-  /** The version of the project that a container finds in this folder or file. */
+  /** The version of the project that a container finds in this directory or file. */
   versionIn(path: string): string | undefined {
     return /^\/sent\/(\d+)/.exec(path)?.[1] ?? this.#synced.get(path) ?? this.#synced.get(`${path}/index`);
   }

@@ -9,7 +9,7 @@ import { type CommandOptions, commandLineOf } from "../support/cluster.js";
 import { SentFiles } from "./sent-files.js";
 
 export interface ServerOptions {
-  /** Bends the time that the host reports for the last change in a folder. */
+  /** Bends the time that the host reports for the last change in a directory. */
   readonly reportedChangeMs?: (trueMs: number) => number;
   /** Lets the host report that nobody has written beside the sent files. */
   readonly overlooksWrites?: boolean;
@@ -35,10 +35,10 @@ export async function startServer({
   const [host] = cluster.hosts;
   if (host === undefined) throw new Error("the cluster has a host");
   const marks = new Map<string, string>();
-  const folders = new Set<string>();
+  const directories = new Set<string>();
   const below = (path: string) => [...files].filter(([file]) => isWithin(file, path));
 
-  /** The folders of the host that the service's running container has, by their paths in it. */
+  /** The directories of the host that the service's running container has, by their paths in it. */
   function mountsOf(service: string) {
     const ids = cluster.running(service).map(({ taskId }) => taskId);
     return (host?.engine.containers ?? [])
@@ -46,7 +46,7 @@ export async function startServer({
       .flatMap(({ config }) => config.HostConfig.Mounts ?? [])
       .filter(({ Type }) => Type !== "tmpfs")
       .map(({ Type, Source = "", Target, ReadOnly = false }) => ({
-        folder: Type === "bind" ? Source : `/var/lib/docker/volumes/${Source}/_data`,
+        directory: Type === "bind" ? Source : `/var/lib/docker/volumes/${Source}/_data`,
         name: Source,
         target: Target,
         isReadOnly: ReadOnly,
@@ -55,14 +55,14 @@ export async function startServer({
 
   const disk: HostFiles = {
     async look(path) {
-      // The engine creates the folders that a container mounts.
+      // The engine creates the directories that a container mounts.
       for (const { config } of host.engine.containers)
-        for (const { Source = "" } of config.HostConfig.Mounts ?? []) folders.add(Source);
+        for (const { Source = "" } of config.HostConfig.Mounts ?? []) directories.add(Source);
       const found = sent.describe(path);
       const laid = found && overlooksWrites ? { isUnchanged: true } : found;
       if (files.has(path)) return { isEmpty: false, isShared: false, isFile: true, laid };
       const isEmpty = below(path).length === 0;
-      return isEmpty && !folders.has(path) ? undefined : { isEmpty, isShared: false, laid, mark: marks.get(path) };
+      return isEmpty && !directories.has(path) ? undefined : { isEmpty, isShared: false, laid, mark: marks.get(path) };
     },
     list: async (path) => below(path).map(([file]) => file.slice(path.length + 1)),
     async measure(path) {
@@ -86,10 +86,10 @@ export async function startServer({
     await cluster.advance(1_000);
   }
 
-  /** `services`: lines of a Compose file in this folder. */
+  /** `services`: lines of a Compose file in this directory. */
   function run(
     command: string,
-    folder: string,
+    directory: string,
     services: readonly string[],
     stack = "shop",
     options: CommandOptions = {},
@@ -97,7 +97,7 @@ export async function startServer({
     // The simulator's checks take a service's first mount for a named volume.
     const lines = services.map((line) => line.replace("volumes: [", "volumes: [{type: tmpfs, target: /t}, "));
     const text = `services:\n  ${lines.join("\n  ")}\nvolumes: {data: , data17: , cache: , db1: , db2: , web1: , web2: }`;
-    const file = `${folder}/compose.yaml`;
+    const file = `${directory}/compose.yaml`;
     return skep(`stack ${command} --resolve-image=never -c ${file} ${stack}`, {
       runProgram: sent.git,
       ...options,
@@ -117,11 +117,11 @@ export async function startServer({
     mountsOf,
     has: (service: string) => [...cluster.store.table("service").by("name", service)].length > 0,
     run,
-    deploy: (folder: string, services: readonly string[], stack?: string) =>
-      run("deploy --prune", folder, services, stack),
+    deploy: (directory: string, services: readonly string[], stack?: string) =>
+      run("deploy --prune", directory, services, stack),
     /** Lets the service's task write a file at this path in its container. */
     taskWrites: (service: string, target: string, file = "/rows") =>
-      write(`${mountsOf(service).find((mount) => mount.target === target)?.folder}${file}`),
+      write(`${mountsOf(service).find((mount) => mount.target === target)?.directory}${file}`),
     problems: () =>
       scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() }).map(({ message }) => message),
   };

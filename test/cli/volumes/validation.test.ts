@@ -1,6 +1,6 @@
 // What deploys, updates and rollbacks say about data, on a server in memory that has files.
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { mountedSinceMs } from "../../../src/manager/control/volumes/mounted-folders.js";
+import { mountedSinceMs } from "../../../src/manager/control/volumes/mounted-directories.js";
 import { Store, type Transaction, type Writer } from "../../../src/store/index.js";
 import { startServer } from "./server.js";
 
@@ -33,12 +33,12 @@ describe("files of the project without :ro", () => {
     const web = [service("web", "a", "./html:/www")];
     await write("/releases/1/html/index");
     await deploy("/releases/1", web);
-    for (const folder of ["/releases/2", "/releases/1", "/releases/2"]) {
-      await write(`${folder}/html/index`);
-      expect(await deploy(folder, web)).toMatchObject({ exit: 0, err: "" });
+    for (const directory of ["/releases/2", "/releases/1", "/releases/2"]) {
+      await write(`${directory}/html/index`);
+      expect(await deploy(directory, web)).toMatchObject({ exit: 0, err: "" });
     }
     expect(await skep("stack rollback shop")).toMatchObject(quiet);
-    expect(mountsOf("shop_web")).toMatchObject([{ folder: "/releases/1/html" }]);
+    expect(mountsOf("shop_web")).toMatchObject([{ directory: "/releases/1/html" }]);
   });
 
   test("stay once a task has written there, also after a new name and a removal", async () => {
@@ -76,9 +76,9 @@ describe("during an upgrade", () => {
 
   test("the revisions tell since when a service has its folder", async () => {
     const { cluster, write, deploy } = await startServer();
-    for (const folder of ["/1", "/2"]) {
-      await write(`${folder}/html/index`);
-      await deploy(folder, web);
+    for (const directory of ["/1", "/2"]) {
+      await write(`${directory}/html/index`);
+      await deploy(directory, web);
     }
     const storedMs = mountedSinceMs(cluster.store, "/2/html") ?? expect.unreachable();
     const withoutRowMs = cluster.store.dryRun((draft) => {

@@ -34,7 +34,7 @@ afterEach(() => nodes.close());
 /** Runs a command at a node's socket, or with a value of SKEP_ACCESS. */
 async function skep(at: TestNode | string, line: string, host = "") {
   const env =
-    typeof at === "string" ? { SKEP_ACCESS: at, SKEP_HOST: host } : { SKEP_HOST: `unix://${at.folder}/api.sock` };
+    typeof at === "string" ? { SKEP_ACCESS: at, SKEP_HOST: host } : { SKEP_HOST: `unix://${at.directory}/api.sock` };
   const io = fakeIo({ env: { ...env, SKEP_ALLOW_ENGINE: "" }, transport: httpTransport(), nowMs: Date.now() });
   const exit = await runCli(line.split(" "), { ...io, exists, openFile, createSecretFile, writeSecretFile });
   return { exit, out: io.out(), err: io.err() };
@@ -86,7 +86,7 @@ async function threeManagers(): Promise<[TestNode, TestNode]> {
 
 describe("access create", () => {
   test("writes a file that only its owner reads, and the swarm keeps no key or certificate", async () => {
-    const file = join(first.folder, "ci.dockercontext");
+    const file = join(first.directory, "ci.dockercontext");
     const made = await skep(first, `access create --role deployer --stack shop --expires 30d -o ${file} ci`);
     expect(made.out).toContain(`docker context import ci ${file}`);
     expect(statSync(file).mode & 0o777).toBe(0o600);
@@ -101,7 +101,7 @@ describe("access create", () => {
   });
 
   test("replaces no file, and keeps no credential whose file cannot be written", async () => {
-    const file = join(first.folder, "taken");
+    const file = join(first.directory, "taken");
     writeFileSync(file, "mine");
     expect((await skep(first, `access create --role admin -o ${file} a`)).err).toContain("already exists");
     await expect(createSecretFile(file, Buffer.from("other"))).rejects.toThrow("EEXIST");
@@ -188,7 +188,7 @@ describe("access create", () => {
     const ci = await credential("--role viewer --address swarm.example.org --address [fd00::1]:443 ci");
     const { port } = splitAddress(first.addr);
     expect(readAccessVariable(ci.variable).hosts).toEqual([`tcp://swarm.example.org:${port}`, "tcp://[fd00::1]:443"]);
-    for (const servername of ["swarm.example.org", first.folder.slice(-6)])
+    for (const servername of ["swarm.example.org", first.directory.slice(-6)])
       expect(await get(first, { ...ci, servername })).toBe("200 []");
     await expect(get(first, { ...ci, servername: "other.example.org" })).rejects.toThrow("altnames");
   });
@@ -234,7 +234,7 @@ describe("the managers' port", () => {
         .resume();
       onTestFinished(() => void socket.destroy());
     });
-    await once(engine.listen(join(first.folder, "engine.sock")), "listening");
+    await once(engine.listen(join(first.directory, "engine.sock")), "listening");
     onTestFinished(() => void engine.close());
     const socket = connect({ ...splitAddress(first.addr), ...(await credential("--role admin root")) });
     socket.end("POST /containers/c/attach HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
@@ -343,7 +343,7 @@ describe("a revocation", () => {
 
   test("is undone by a restore, which says so", async () => {
     await credential("--role viewer ci");
-    const file = join(first.folder, "backup");
+    const file = join(first.directory, "backup");
     await skep(first, `system backup ${file}`);
     await skep(first, "access revoke ci");
     const next = await nodes.start();

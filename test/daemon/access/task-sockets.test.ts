@@ -31,14 +31,14 @@ let managers: TestNode[];
 let worker: TestNode;
 let viewer: Started;
 
-nodes.modulesOf = (folder, node) => {
+nodes.modulesOf = (directory, node) => {
   const engine = openEngine(parseEngineAddress("embedded:"), { clock: systemClock, random: systemRandom });
   let made: ApiServer | undefined;
   const api = (): ApiServer => {
     if (made === undefined) apis.push((made = apiOf(node(), engine as EmbeddedEngine)));
     return made;
   };
-  const name = basename(folder).slice(-6);
+  const name = basename(directory).slice(-6);
   const roleSockets = new HostRoleSockets({ name, place }, (taskId, task) => api().taskServer({ taskId, name: task }));
   allSockets.push(roleSockets);
   return {
@@ -108,7 +108,7 @@ async function run(name: string, on: TestNode, labels: Record<string, string>): 
     expect(found?.status).toMatchObject({ state: TaskState.RUNNING });
     return found?.id ?? "";
   }, slow);
-  return { taskId, socket: join(place, `skep-sockets-${on.folder.slice(-6)}`, taskId, "docker.sock") };
+  return { taskId, socket: join(place, `skep-sockets-${on.directory.slice(-6)}`, taskId, "docker.sock") };
 }
 
 async function open({ socket }: Started, path: string, method = "GET", body?: object, more = {}) {

@@ -5,12 +5,12 @@ import { afterAll, expect, test } from "vitest";
 import { readTlsFiles } from "../../../src/daemon/api/tls-files.js";
 import { pki } from "../../support/pki.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-tls-files-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "skep-tls-files-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function file(name: string, content: string | Buffer): string {
-  writeFileSync(join(folder, name), content);
-  return join(folder, name);
+  writeFileSync(join(directory, name), content);
+  return join(directory, name);
 }
 
 const selfSigned = () => pki.createRoot({ notBeforeMs: 0, notAfterMs: 1_000_000 });

@@ -25,11 +25,11 @@ async function joined(role: "manager" | "worker"): Promise<TestNode> {
 }
 
 /** Starts a stopped node again. */
-async function restarted({ folder }: TestNode, change = (known: SwarmMembership) => known): Promise<TestNode> {
-  const state = await openState(folder, process.pid);
+async function restarted({ directory }: TestNode, change = (known: SwarmMembership) => known): Promise<TestNode> {
+  const state = await openState(directory, process.pid);
   await state.setMembership(change((await state.membership()) as SwarmMembership));
   await state.close();
-  const node = await nodes.start(folder);
+  const node = await nodes.start(directory);
   await node.node.resume();
   return node;
 }

@@ -15,14 +15,14 @@ const after: Pems = { root: "root 2", certificate: "certificate 2", key: "key 2"
 
 describe("the files of an identity", () => {
   test("have Docker's names, are readable only by their owner, and leave no other files", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "skep-identity-"));
-    await storePems(openDisk(folder), before);
-    await storePems(openDisk(folder), after);
-    const certificates = join(folder, "certificates");
+    const directory = mkdtempSync(join(tmpdir(), "skep-identity-"));
+    await storePems(openDisk(directory), before);
+    await storePems(openDisk(directory), after);
+    const certificates = join(directory, "certificates");
     expect(readdirSync(certificates).sort()).toEqual(["swarm-node.crt", "swarm-node.key", "swarm-root-ca.crt"]);
     for (const file of readdirSync(certificates)) expect(statSync(join(certificates, file)).mode & 0o777).toBe(0o600);
-    expect(await loadPems(openDisk(folder))).toEqual(after);
-    rmSync(folder, { recursive: true });
+    expect(await loadPems(openDisk(directory))).toEqual(after);
+    rmSync(directory, { recursive: true });
   });
 
   test("do not exist before the node has an identity", async () => {

@@ -168,11 +168,11 @@ describe("a manager's keys", () => {
   });
 
   test("are readable by their owner only", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "skep-keys-"));
-    await settled(openDisk(folder), [k1]);
-    for (const file of ["raft.key", keyPath]) expect(statSync(join(folder, file)).mode & 0o777).toBe(0o600);
-    expect(readFileSync(join(folder, "raft.key")).length).toBeLessThan(1000);
-    rmSync(folder, { recursive: true });
+    const directory = mkdtempSync(join(tmpdir(), "skep-keys-"));
+    await settled(openDisk(directory), [k1]);
+    for (const file of ["raft.key", keyPath]) expect(statSync(join(directory, file)).mode & 0o777).toBe(0o600);
+    expect(readFileSync(join(directory, "raft.key")).length).toBeLessThan(1000);
+    rmSync(directory, { recursive: true });
   });
 
   const damaged = [

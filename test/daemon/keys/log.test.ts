@@ -26,7 +26,7 @@ async function startMember(disk: Disk, isFirst: boolean, clock = new VirtualCloc
   if (isFirst) await keyRing.create(undefined);
   const machine = new LineStateMachine();
   const member = new RaftMember(
-    { id: 7, folder: "raft", bootstrap: isFirst, segmentBytes: 4_096, snapshotEntries: 8, trailingEntries: 2 },
+    { id: 7, directory: "raft", bootstrap: isFirst, segmentBytes: 4_096, snapshotEntries: 8, trailingEntries: 2 },
     {
       disk,
       clock,

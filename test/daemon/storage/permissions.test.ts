@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type LogFields, silentLog } from "../../../src/base/index.js";
-import { makePrivate, makeSocketFolder } from "../../../src/daemon/storage/permissions.js";
-import { folders } from "../../../src/daemon/storage/state.js";
+import { makePrivate, makeSocketDirectory } from "../../../src/daemon/storage/permissions.js";
+import { directories } from "../../../src/daemon/storage/state.js";
 
 let root: string;
 let lines: (LogFields | undefined)[];
@@ -17,8 +17,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-/** A folder that others can read, as a package or a person may have made it, with files of an earlier daemon. */
-function openFolder(): string {
+/** A directory that others can read, as a package or a person may have made it, with files of an earlier daemon. */
+function openDirectory(): string {
   const data = join(root, "data");
   mkdirSync(join(data, "worker"), { recursive: true });
   writeFileSync(join(data, "worker", "000003.log"), "environments and registry logins");
@@ -30,17 +30,17 @@ function openFolder(): string {
 }
 
 test("a data folder that others could access becomes private with its directories, and the log says so once", async () => {
-  const data = openFolder();
+  const data = openDirectory();
   await makePrivate(data, log);
   expect([data, join(data, "worker")].map(modeOf)).toEqual(["700", "700"]);
   expect(modeOf(join(root, "not-ours"))).toBe("644");
-  expect(lines).toEqual([expect.objectContaining({ folder: data, count: 2 })]);
+  expect(lines).toEqual([expect.objectContaining({ directory: data, count: 2 })]);
   await makePrivate(data, log);
   expect(lines).toHaveLength(1);
 });
 
 test.each(["700", "744"])("open files in a folder with mode %s were not open to others", async (mode) => {
-  const data = openFolder();
+  const data = openDirectory();
   chmodSync(data, mode);
   await makePrivate(data, log);
   expect([data, join(data, "worker")].map(modeOf)).toEqual(["700", "700"]);
@@ -62,23 +62,23 @@ test.each([
 
 test("all users can enter a socket's folder, but only the owner can write to Skep's own folder", async () => {
   const made = join(root, "run", "skep");
-  await makeSocketFolder(made, true, log);
+  await makeSocketDirectory(made, true, log);
   expect([join(root, "run"), made].map(modeOf)).toEqual(["711", "711"]);
   chmodSync(made, 0o777);
-  await makeSocketFolder(made, false, log);
+  await makeSocketDirectory(made, false, log);
   expect(modeOf(made)).toBe("777");
-  await makeSocketFolder(made, true, log);
+  await makeSocketDirectory(made, true, log);
   expect(modeOf(made)).toBe("755");
-  expect(lines).toEqual([{ folder: made }]);
+  expect(lines).toEqual([{ directory: made }]);
 });
 
 test.each([
-  ...Object.values(folders).map((name) => [name, "644", "644"]),
+  ...Object.values(directories).map((name) => [name, "644", "644"]),
   ["resolv", "600", "644"],
   ["secrets-dir", "444", "444"],
-])("a mounted file in %s with mode %s has mode %s after a start", async (folder, before, after) => {
-  const file = join(root, folder, "task");
-  mkdirSync(join(root, folder));
+])("a mounted file in %s with mode %s has mode %s after a start", async (directory, before, after) => {
+  const file = join(root, directory, "task");
+  mkdirSync(join(root, directory));
   writeFileSync(file, "");
   chmodSync(file, before);
   await makePrivate(root, log);

@@ -18,14 +18,14 @@ import { sh } from "../../support/transfers.js";
 import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js";
 
 const { signal } = new AbortController();
-const newRestic = () => new HostRestic({ folders: [dirname(programPath("restic"))] });
+const newRestic = () => new HostRestic({ directories: [dirname(programPath("restic"))] });
 let repository: Repository;
 
 function rig(script: string) {
-  const folder = mkdtempSync("/var/tmp/skep-test-");
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const mountpoint = join(folder, "data");
-  const restored = join(folder, "tree");
+  const directory = mkdtempSync("/var/tmp/skep-test-");
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const mountpoint = join(directory, "data");
+  const restored = join(directory, "tree");
   const restic = newRestic();
   mkdirSync(mountpoint);
   sh(mountpoint, script);
@@ -37,7 +37,7 @@ function rig(script: string) {
   const modules = {
     // Each pass counts as quick, also on a busy machine.
     clock: { ...systemClock, monotonic: () => 0 },
-    files: new HostVolumeFiles(join(folder, "notes"), async () => join(folder, "memory")),
+    files: new HostVolumeFiles(join(directory, "notes"), async () => join(directory, "memory")),
     quiescer: { run } as Quiescer,
     restic,
   };
@@ -45,7 +45,7 @@ function rig(script: string) {
   const expectEqualBackup = async (): Promise<void> => {
     const volume = { name: "data", mountpoint } as EngineVolume;
     const { drafts } = await new InPlaceBackup([{ volume, repository }], step, modules).run();
-    await restic.restoreFolder(repository, drafts?.[0]?.saved?.id ?? "", restored, { signal });
+    await restic.restoreDirectory(repository, drafts?.[0]?.saved?.id ?? "", restored, { signal });
     expect(sh(restored, printTree)).toBe(sh(mountpoint, printTree));
   };
   return { mountpoint, restic, pause, expectEqualBackup };

@@ -13,7 +13,7 @@ import { sh, transferRig } from "../../support/transfers.js";
 import { makeTree, printTree, treePrograms } from "../../support/volume-tree.js";
 
 const below = "/var/tmp";
-const newRestic = () => new HostRestic({ folders: [dirname(programPath("restic"))] });
+const newRestic = () => new HostRestic({ directories: [dirname(programPath("restic"))] });
 let repository: Repository;
 
 /** Has saved the tree once. */
@@ -40,7 +40,7 @@ async function rig(script: string, restic = newRestic()) {
   };
   const expectEqualBackup = async (): Promise<void> => {
     const restored = join(a.root, "tree");
-    await restic.restoreFolder(repository, parents["data"] ?? "", restored, { signal });
+    await restic.restoreDirectory(repository, parents["data"] ?? "", restored, { signal });
     expect(sh(restored, printTree)).toBe(sh(source, printTree));
   };
   const testRestore = () =>
@@ -73,12 +73,12 @@ describe.skipIf(!canRun)(...title, () => {
     writeFileSync(spy, `#!/bin/sh\necho "$2" >>"$0.log"; exec ${programPath("restic")} "$@"`, { mode: 0o755 });
     const w = await rig(
       `${makeTree} mkdir p q; echo 1 > p/f; ln p/f z; echo 2 > q/f; ln q/f y`,
-      new HostRestic({ folders: [dirname(spy)] }),
+      new HostRestic({ directories: [dirname(spy)] }),
     );
     sh(w.source, "echo more >> d/deep/other; rm fifo; mv p r; echo new > new");
     const expectedBytes = await w.makeCopy("mv q s; rm new");
     expect([expectedBytes < 100_000, sh(w.copy, "stat -c '%s %b' large")]).toEqual([true, "3000000 0\n"]);
-    const saves = vi.spyOn(w.restic, "saveFolder");
+    const saves = vi.spyOn(w.restic, "saveDirectory");
     rmSync(`${spy}.log`);
     await w.upload();
     expect(readFileSync(`${spy}.log`, "utf8")).toBe("backup\ntag\n");

@@ -1,4 +1,4 @@
-// The folder of restic's cache, on a small file system.
+// The directory of restic's cache, on a small file system.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -7,14 +7,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { Scratch } from "../../../src/restic/host/scratch.js";
 
 test.skipIf(process.geteuid?.() !== 0)("restic's cache gives way to the next place, and leaves nothing", async () => {
-  const folder = mkdtempSync("/var/tmp/skep-test-");
-  const small = join(folder, "small");
-  const large = join(folder, "large");
+  const directory = mkdtempSync("/var/tmp/skep-test-");
+  const small = join(directory, "small");
+  const large = join(directory, "large");
   for (const path of [small, join(large, "of-a-dead-daemon")]) mkdirSync(path, { recursive: true });
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=2g", "tmpfs", small]);
   onTestFinished(() => {
     execFileSync("umount", [small]);
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   const resize = (size: string) => execFileSync("mount", ["-o", `remount,size=${size}`, small]);
   const scratch = new Scratch([small, large].map((path) => ({ open: async () => path, isMemory: false })));

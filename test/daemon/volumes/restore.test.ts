@@ -1,4 +1,4 @@
-// The leader's side of a restore, with real folders and the real tar.
+// The leader's side of a restore, with real directories and the real tar.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -10,22 +10,22 @@ import { sh } from "../../support/transfers.js";
 
 const facts = { labels: { "a,b": "c=\nü" }, idMapping: "100000.100000" };
 const step = { order: TransferOrder.fromPartial({ isFinal: true }), signal: new AbortController().signal };
-let folder: string;
+let directory: string;
 let archive: Buffer;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "skep-tar-"));
-  sh(folder, "mkdir in; echo text > in/a; head -c 4096 /dev/zero > in/zeros");
+  directory = mkdtempSync(join(tmpdir(), "skep-tar-"));
+  sh(directory, "mkdir in; echo text > in/a; head -c 4096 /dev/zero > in/zeros");
   const pieces: Uint8Array[] = [];
   async function* pipe(outgoing: Bytes): Bytes {
     for await (const bytes of outgoing) pieces.push(bytes);
     yield* [];
   }
-  await pack(join(folder, "in"), facts, { ...step, pipe });
+  await pack(join(directory, "in"), facts, { ...step, pipe });
   archive = Buffer.concat(pieces);
 });
 
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function checked(bytes: Buffer, pieceBytes: number) {
   const check = new ArchiveCheck();
@@ -34,7 +34,7 @@ function checked(bytes: Buffer, pieceBytes: number) {
 }
 
 function unpacked(bytes: Buffer) {
-  const into = join(mkdtempSync(join(folder, "out-")), "tree");
+  const into = join(mkdtempSync(join(directory, "out-")), "tree");
   mkdirSync(into);
   async function* pipe(): Bytes {
     yield bytes;
@@ -56,8 +56,8 @@ test("an archive returns its metadata, and any truncation or changed byte is ref
 });
 
 test("another program's archive is taken as unverified, unless it stops after a file that ends with zeros", async () => {
-  sh(folder, "tar -C in -cf other.tar zeros a");
-  const other = readFileSync(join(folder, "other.tar"));
+  sh(directory, "tar -C in -cf other.tar zeros a");
+  const other = readFileSync(join(directory, "other.tar"));
   const { into, result } = unpacked(other);
   expect([(await result).isVerified, readdirSync(into)]).toEqual([false, ["a", "zeros"]]);
   await expect(unpacked(other.subarray(0, 512 + 4096)).result).rejects.toThrow("truncated or damaged");
@@ -68,8 +68,8 @@ test.each([
   ["a path with ..", "tar -C in -P --transform 's,^,../,' -cf bad.tar a"],
   ["a file behind a link", "ln -sfn .. up; tar -cf bad.tar up; tar -C in --transform 's,^,up/,' -rf bad.tar a"],
 ])("an archive with %s is refused, and writes nothing outside", async (_title, script) => {
-  sh(folder, `(${script}) 2>/dev/null`);
-  const { into, result } = unpacked(readFileSync(join(folder, "bad.tar")));
+  sh(directory, `(${script}) 2>/dev/null`);
+  const { into, result } = unpacked(readFileSync(join(directory, "bad.tar")));
   await expect(result).rejects.toThrow("truncated or damaged");
   expect(readdirSync(join(into, ".."))).toEqual(["tree"]);
 });

@@ -47,12 +47,12 @@ onRealHosts(...needs(["python3-docker"], "credentials"), () => {
   test("one variable serves skep, the stock CLI and an SDK", async () => {
     const h2 = host(2);
     const h3 = host(3);
-    const env = { SKEP_ACCESS: viewer.variable, DOCKER_CONFIG: join(h3.folder, "job") };
+    const env = { SKEP_ACCESS: viewer.variable, DOCKER_CONFIG: join(h3.directory, "job") };
     const job = `echo "$SKEP_ACCESS" | base64 -d | docker context import ci - >/dev/null; docker -c ci "$@"`;
     expect((await h3.exec(["sh", "-ec", job, "job", ...names], { env })).stdout).toBe("web\n");
     expect((await viewer.skep(["access", "whoami", "--format", "{{.Name}} {{.Role}}"])).stdout).toBe("viewer viewer\n");
-    await h3.exec(["tar", "-xf", viewer.file, "-C", h3.folder]);
-    const sdk = ["/usr/bin/python3", "-c", listWithSdk, join(h3.folder, "tls/docker"), `tcp://${h2.address}:2377`];
+    await h3.exec(["tar", "-xf", viewer.file, "-C", h3.directory]);
+    const sdk = ["/usr/bin/python3", "-c", listWithSdk, join(h3.directory, "tls/docker"), `tcp://${h2.address}:2377`];
     // Python's requests would trust these bundles in place of ca.pem.
     expect((await h3.exec(sdk, { env: { REQUESTS_CA_BUNDLE: "", CURL_CA_BUNDLE: "" } })).stdout).toBe("web\n");
   });

@@ -30,15 +30,15 @@ onRealHosts(...needs(["openssl", "python3-docker"], "the API over TLS"), () => {
     await using hosts = await startHosts(2);
     const h1 = hosts.host(1);
     const h2 = hosts.host(2);
-    await h1.exec(["sh", "-ec", certificates, h1.folder, h1.address]);
-    const pem = (name: string): string => join(h1.folder, `${name}.pem`);
+    await h1.exec(["sh", "-ec", certificates, h1.directory, h1.address]);
+    const pem = (name: string): string => join(h1.directory, `${name}.pem`);
     const as = (name: string) => ["--tlscert", pem(name), "--tlskey", pem(`${name}-key`)];
     const flags = ["-H", "tcp://0.0.0.0:2376", "--tlsverify", ...as("server"), "--tlscacert"];
     await expect(h1.daemon.start([...flags, "/dev/null"])).rejects.toThrow("it has no PEM certificate");
     await h1.daemon.start([...flags, pem("ca")]);
 
     const url = `tcp://${h1.address}:2376`;
-    const env = { SKEP_HOST: url, DOCKER_HOST: url, DOCKER_TLS_VERIFY: "1", DOCKER_CERT_PATH: h1.folder };
+    const env = { SKEP_HOST: url, DOCKER_HOST: url, DOCKER_TLS_VERIFY: "1", DOCKER_CERT_PATH: h1.directory };
     await h2.skep(["swarm", "init", "--advertise-addr", h1.address], { env });
     await h2.skep(["service", "create", "--name", "web", "busybox:latest", "sleep", "1000"], { env });
     expect((await h2.skep(["service", "exec", "web", "echo", "hello"], { env })).stdout).toBe("hello\n");

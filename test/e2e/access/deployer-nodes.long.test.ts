@@ -77,16 +77,16 @@ onRealHosts(...needs(["docker-registry", "htpasswd"], "a deployer on real nodes"
 
   test("a volume with host options on a node that was down is refused there, until the grant", async () => {
     const h2 = hosts.host(2);
-    const folder = fileOf("of-host");
-    mkdirSync(folder);
-    await engine(2, `volume create -o type=none -o o=bind -o device=${folder} shop_host`);
+    const directory = fileOf("of-host");
+    mkdirSync(directory);
+    await engine(2, `volume create -o type=none -o o=bind -o device=${directory} shop_host`);
     await h2.killDaemon();
     await expect.poll(async () => (await nodeStates(hosts.host(1)))["h2"], patient).toMatch(/down/i);
     expect(await create("shop_down", "h2", "--mount src=shop_host,dst=/etc")).toMatchObject({ code: 0 });
     await h2.startDaemon();
     await expect.poll(() => tasks("shop_down"), patient).toMatch(/Rejected.*needs the grant volume=shop_host/);
-    // A create would have copied the image's /etc into the folder.
-    expect(readdirSync(folder)).toEqual([]);
+    // A create would have copied the image's /etc into the directory.
+    expect(readdirSync(directory)).toEqual([]);
     await admin("access update --grant-add volume=shop_host ci");
     await expect.poll(() => tasks("shop_down"), patient).toMatch(/^Running/);
   });
@@ -100,12 +100,12 @@ onRealHosts(...needs(["docker-registry", "htpasswd"], "a deployer on real nodes"
   });
 
   test("a submount of a read-only bind mount is not writable", async () => {
-    const folder = fileOf("www");
-    mkdirSync(`${folder}/disk`, { recursive: true });
-    await admin(`access update --grant-add bind=${folder}:ro ci`);
-    await create("shop_www", "h2", `--mount type=bind,src=${folder},dst=/m,ro`);
+    const directory = fileOf("www");
+    mkdirSync(`${directory}/disk`, { recursive: true });
+    await admin(`access update --grant-add bind=${directory}:ro ci`);
+    await create("shop_www", "h2", `--mount type=bind,src=${directory},dst=/m,ro`);
     await expect.poll(() => tasks("shop_www"), patient).toMatch(/^Running/);
-    await hosts.host(2).exec(words(`mount -t tmpfs tmpfs ${folder}/disk`));
+    await hosts.host(2).exec(words(`mount -t tmpfs tmpfs ${directory}/disk`));
     await skep("service update -d --force shop_www");
     if (Number.parseInt(await engine(2, "version --format {{.Server.Version}}"), 10) < 25) {
       await expect.poll(() => tasks("shop_www"), patient).toMatch(/Rejected.*disk would be writable/);

@@ -218,7 +218,7 @@ onRealHosts("locked managers and backups", () => {
 
 /** Every host can see this file. */
 function backupOf(host: Host): string {
-  return `${host.folder}/../backup`;
+  return `${host.directory}/../backup`;
 }
 
 /** The backup comes from a locked swarm, so the command asks for its key. */
@@ -228,7 +228,7 @@ function restore(host: Host, key: string): Promise<Result> {
 }
 
 function wipe(host: Host): Promise<Result> {
-  return host.exec(["find", host.daemon.dataFolder, "-mindepth", "1", "-delete"]);
+  return host.exec(["find", host.daemon.dataDirectory, "-mindepth", "1", "-delete"]);
 }
 
 function unlock(host: Host, key: string): Promise<Result> {
@@ -254,11 +254,11 @@ async function untilManager(host: Host): Promise<void> {
 }
 
 async function keyFile(host: Host): Promise<string> {
-  return (await host.exec(["cat", `${host.daemon.dataFolder}/raft.key`], { mayFail: true })).stdout;
+  return (await host.exec(["cat", `${host.daemon.dataDirectory}/raft.key`], { mayFail: true })).stdout;
 }
 
 /** Checks both files, as a thief of the disk would see them. */
 async function isLockedAtRest(host: Host): Promise<boolean> {
-  const pem = await host.exec(["cat", `${host.daemon.dataFolder}/certificates/swarm-node.key`]);
+  const pem = await host.exec(["cat", `${host.daemon.dataDirectory}/certificates/swarm-node.key`]);
   return (await keyFile(host)).includes('"sealed"') && pem.stdout.includes("BEGIN ENCRYPTED PRIVATE KEY");
 }

@@ -124,7 +124,7 @@ async function swarmAt(manager: Host): Promise<Swarm> {
 }
 
 function fileOf(host: Host, name: string): string {
-  return readFileSync(joinPath(host.daemon.dataFolder, "certificates", name), "utf8");
+  return readFileSync(joinPath(host.daemon.dataDirectory, "certificates", name), "utf8");
 }
 
 /** Waits until the disks of the nodes have only the swarm's root, and a certificate from it. Returns this root. */
@@ -146,10 +146,10 @@ async function untilRotated(nodes: readonly Host[] = hosts.all): Promise<string>
 
 /** It accepts only clients with a certificate from the swarm's current root or from its own root. */
 async function startCfssl(root: PemFiles): ReturnType<Host["start"]> {
-  const folder = hosts.run.path;
-  const server = serverCertificate(folder, root, h1.address);
-  const clients = joinPath(folder, "clients.crt");
-  const log = joinPath(folder, "cfssl.log");
+  const directory = hosts.run.path;
+  const server = serverCertificate(directory, root, h1.address);
+  const clients = joinPath(directory, "clients.crt");
+  const log = joinPath(directory, "cfssl.log");
   writeFileSync(clients, fileOf(h1, "swarm-root-ca.crt") + root.certificate);
   const signing = ["-ca", root.certificateFile, "-ca-key", root.keyFile];
   const tls = ["-tls-cert", server.certificateFile, "-tls-key", server.keyFile, "-mutual-tls-ca", clients];

@@ -21,9 +21,9 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
   const processes = async () => (await laptop.exec(["ps", "-eo", "args"])).stdout.split("\n");
   const leftovers = async () => [
     ...(await processes()).filter((line) => /^(ssh|\/bin\/sh -c) /.test(line)),
-    ...readdirSync(join(laptop.folder, "tmp")).filter((name) => name.startsWith("skep-")),
+    ...readdirSync(join(laptop.directory, "tmp")).filter((name) => name.startsWith("skep-")),
   ];
-  const logOf = (name: string) => join(laptop.folder, `${name}.log`);
+  const logOf = (name: string) => join(laptop.directory, `${name}.log`);
   const logged = (name: string, text: RegExp) =>
     eventually(() => text.exec(readFileSync(logOf(name), "utf8")) ?? undefined, { what: `${text}`, withinMs: slowMs });
 
@@ -34,7 +34,7 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
     laptop = await startSsh(hosts, { sshdConfig: ({ number }) => (number === 2 ? hardened : "") });
     await Promise.all(hosts.all.map((host) => host.startDaemon()));
     const h1 = hosts.host(1);
-    writeFileSync(join(h1.folder, "home/.bashrc"), "echo Welcome\n");
+    writeFileSync(join(h1.directory, "home/.bashrc"), "echo Welcome\n");
     await h1.skep(["swarm", "init", "--advertise-addr", h1.address]);
     const create = ["service", "create", "--name", "web", "--update-monitor", "1s", "busybox"];
     await out(["-H", "ssh://root@h1", ...create, "sh", "-c", "echo started; exec sleep 1000"]);
@@ -58,7 +58,7 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
   });
 
   test("the user's aliases, ports, jump hosts and agent count, and the user's own forwardings do not", async () => {
-    const key = join(laptop.folder, "home/.ssh/id_ed25519");
+    const key = join(laptop.directory, "home/.ssh/id_ed25519");
     appendFileSync(
       laptop.sshConfig,
       "Host far\n HostName 10.30.0.2\n Port 2222\n ProxyJump h1\n RemoteCommand tmux\n RequestTTY force\n" +
@@ -73,7 +73,7 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
   });
 
   test("a connection that the user has open is used, and stays open", async () => {
-    appendFileSync(laptop.sshConfig, `Host shared\n HostName 10.30.0.2\n ControlPath ${laptop.folder}/own\n`);
+    appendFileSync(laptop.sshConfig, `Host shared\n HostName 10.30.0.2\n ControlPath ${laptop.directory}/own\n`);
     await laptop.exec(["sh", "-c", "ssh -M -N -f shared >/dev/null 2>&1"]);
     const before = logins(2);
     expect(await out(["-H", "ssh://shared", ...hostname])).toBe("h2");
@@ -169,7 +169,7 @@ onRealHosts(...needs(["ssh", "sshd", "script", "curl"], "skep -H ssh://"), () =>
 
   test("the stock CLI reaches Skep by the socket's path, or by the remote user's context", async () => {
     const h1 = hosts.host(1);
-    writeFileSync(join(h1.folder, "home/.bashrc"), "");
+    writeFileSync(join(h1.directory, "home/.bashrc"), "");
     const list = ["service", "ls", "--format", "{{.Name}}"];
     const clis = await dockerClis();
     for (const { path: cli, version } of clis) {

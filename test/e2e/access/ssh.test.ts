@@ -23,9 +23,9 @@ onRealHosts(...needs(["ssh", "sshd"], "a laptop"), () => {
     const host = hosts.host(1);
     const laptop = await startSsh(hosts);
     await host.startDaemon();
-    const home = join(laptop.folder, "guest");
+    const home = join(laptop.directory, "guest");
     for (const path of ["bin", "dist/cli.js"]) cpSync(path, join(home, path), { recursive: true });
-    cpSync(join(laptop.folder, "home/.ssh"), join(home, ".ssh"), { recursive: true });
+    cpSync(join(laptop.directory, "home/.ssh"), join(home, ".ssh"), { recursive: true });
     writeFileSync(join(home, "mac.cjs"), 'Object.defineProperty(process, "platform", { value: "darwin" });');
     writeFileSync(join(home, "stack.yml"), "services: { web: { image: busybox, command: sleep 1000 } }");
     await laptop.exec(["chown", "-R", "guest", home]);

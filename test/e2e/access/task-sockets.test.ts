@@ -14,7 +14,7 @@ const socket = "/var/run/docker.sock";
 /** The role holds even where other tasks get the engine's socket. */
 const flags = ["--task-socket", "engine"];
 const site = web("1");
-/** As in Debian's images. The plain busybox has neither folder. */
+/** As in Debian's images. The plain busybox has neither directory. */
 const linkedRun: Image = {
   ...busybox,
   name: "linked-run:latest",
@@ -30,7 +30,7 @@ let manager: Host;
 let worker: Host;
 
 function stack(): object {
-  const config = join(worker.folder, "prometheus.yml");
+  const config = join(worker.directory, "prometheus.yml");
   const jobs = ["nodes", "services", "tasks"].map((role) => ({
     job_name: role,
     dockerswarm_sd_configs: [{ host: `unix://${socket}`, role, refresh_interval: "2s" }],
@@ -72,7 +72,7 @@ onRealHosts(...needs(["traefik", "prometheus"], "sockets with a role", { timeout
     [manager, worker] = [hosts.host(1), hosts.host(2)];
     await startSwarm(hosts, { flags });
     await setHeartbeat(manager, "4s");
-    const file = join(manager.folder, "compose.yaml");
+    const file = join(manager.directory, "compose.yaml");
     writeFileSync(file, JSON.stringify(stack()));
     await manager.skep(["stack", "deploy", "--detach", "--resolve-image", "never", "-c", file, "edge"], {
       timeoutMs: withinMs,
@@ -116,7 +116,7 @@ onRealHosts(...needs(["traefik", "prometheus"], "sockets with a role", { timeout
   });
 
   test("the plan of a stack names an admin socket, also for a service that would not change", async () => {
-    const file = join(manager.folder, "old.yaml");
+    const file = join(manager.directory, "old.yaml");
     const agent = { image: site.name, volumes: ["/var/run:/host"], deploy: { replicas: 0 } };
     writeFileSync(file, JSON.stringify({ services: { agent } }));
     const args = ["--resolve-image", "never", "-c", file, "old"];

@@ -99,7 +99,7 @@ onRealHosts("a mail server from a Compose file", () => {
   });
 });
 
-const path = () => join(hosts.host(1).folder, "compose.yaml");
+const path = () => join(hosts.host(1).directory, "compose.yaml");
 const skep = (words: string) => hosts.host(1).skep(words.split(" "), { timeoutMs: 180_000 });
 const compose = (words: string) => skep(`compose -f ${path()} ${words}`);
 
@@ -112,7 +112,7 @@ async function taskOf(key: string): Promise<Place> {
 async function expectResolver(number: number): Promise<Host> {
   const { host, pid } = await taskOf("resolver");
   const server = [process.execPath, resolve("test/e2e/support/names/upstream.mjs"), `0.0.0.0=${number}`];
-  await host.start(["nsenter", `--target=${pid}`, "--net", ...server], join(host.folder, "resolver.log"));
+  await host.start(["nsenter", `--target=${pid}`, "--net", ...server], join(host.directory, "resolver.log"));
   const postfix = await taskOf("postfix");
   const lookUp = async (name: string) => (await inContainer(postfix, ["nslookup", "-type=a", name])).stdout;
   await soon(async () => expect(await lookUp("who.test.")).toContain(`192.0.2.${number}`));

@@ -1,4 +1,4 @@
-// Prometheus with a settings folder: the example, and the plainest file that a user would write.
+// Prometheus with a settings directory: the example, and the plainest file that a user would write.
 
 import { describe, expect } from "vitest";
 import { needs } from "../../support/programs.js";
@@ -88,7 +88,7 @@ onRealHosts(...needs([...storyPrograms, "htpasswd", "prometheus"], "Prometheus")
       warning: "Add :ro wherever no task writes",
       prepare: (app) => app.project.add(plainProject),
       install: (app) => app.until("Prometheus is ready", () => app.request("/-/ready")),
-      /** A writable folder cannot leave its node. */
+      /** A writable directory cannot leave its node. */
       async beforeDrain(app) {
         await app.edit("compose.yaml", "/etc/prometheus", "/etc/prometheus:ro");
         await app.deploy();

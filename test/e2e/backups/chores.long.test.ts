@@ -64,7 +64,7 @@ async function type(section: string): Promise<string> {
 
 /** Sends about four requests a second during `work`, and returns its output and their statuses. */
 async function underTraffic(name: string, work: () => Promise<string>) {
-  const log = join(laptop.folder, `${name}.log`);
+  const log = join(laptop.directory, `${name}.log`);
   const loop = `while :; do ${curl(swarm.manager.address)} -o /dev/null; sleep 0.25; done`;
   const client = await laptop.start(["sh", "-c", loop], log);
   try {
@@ -84,7 +84,7 @@ onRealHosts(...needs(programs, "the recipe", { timeout }), () => {
     });
     target = await swarm.server.startRest();
     await swarm.init(target);
-    project = new Checkout(swarm.manager, join(swarm.manager.folder, "shop"));
+    project = new Checkout(swarm.manager, join(swarm.manager.directory, "shop"));
     await project.write({ "compose.yaml": shop, "password.txt": "first" });
     await project.run("skep compose up -d");
     await untilServed(1);
@@ -206,7 +206,7 @@ onRealHosts(...needs(programs, "the recipe", { timeout }), () => {
     expect(await project.run("skep access ls -q")).toBe("");
     await swarm.skep("backup run -q @state");
     const opens = async (at: Target) => (await swarm.server.restic(at, "state", swarm.recoveryKey, ["snapshots"])).code;
-    expect([await opens(target), await opens(next), existsSync(join(project.folder, "new.key"))]).toEqual([
+    expect([await opens(target), await opens(next), existsSync(join(project.directory, "new.key"))]).toEqual([
       0,
       12,
       true,

@@ -96,10 +96,13 @@ onRealHosts(...needs(["restic", "rclone", "postgres", "sqlite3", "redis-server",
       await swarm.until("PostgreSQL answers", () => query("alter system set jit = off"));
       await query("select pg_reload_conf()");
       await swarm.worker.exec([bin("pgbench"), "-iq", target()], { timeoutMs: 200_000 });
-      const checkpoint = join(swarm.worker.folder, "checkpoint.sql");
+      const checkpoint = join(swarm.worker.directory, "checkpoint.sql");
       writeFileSync(checkpoint, "checkpoint;\n");
       const load = ["-n", "-c", "2", "-R", "100", "-T", "7200", "-b", "tpcb-like@9", "-f", `${checkpoint}@1`];
-      pgbench = await swarm.worker.start([bin("pgbench"), ...load, target()], join(swarm.worker.folder, "pgbench.log"));
+      pgbench = await swarm.worker.start(
+        [bin("pgbench"), ...load, target()],
+        join(swarm.worker.directory, "pgbench.log"),
+      );
       await swarm.until("pgbench writes", async () => (await confirmed()) > 0);
     }, 600_000);
 
@@ -109,7 +112,7 @@ onRealHosts(...needs(["restic", "rclone", "postgres", "sqlite3", "redis-server",
     }, 200_000);
 
     test("can be wrong without the pause", async () => {
-      const file = join(swarm.manager.folder, "live.tar");
+      const file = join(swarm.manager.directory, "live.tar");
       for (let round = 1; round <= 100; round++) {
         const rows = await confirmed();
         // tar fails on a file that shrinks.
@@ -137,7 +140,7 @@ onRealHosts(...needs(["restic", "rclone", "postgres", "sqlite3", "redis-server",
         expect(await swarm.drill("pg", (copy) => faultOf(copy, rows))).toBeUndefined();
         console.log(`${round}: ${stdout.trim()}, ${rows} rows`);
       }
-      const log = join(swarm.worker.folder, "pgbench.log");
+      const log = join(swarm.worker.directory, "pgbench.log");
       expect([pgbench.isAlive, existsSync(log) && readFileSync(log, "utf8")]).toEqual([
         true,
         expect.not.stringContaining("abort"),

@@ -17,7 +17,7 @@ const timeout = 900_000;
 let swarm: BackupSwarm;
 
 async function deploy(name: string, stack: { services: { db: object } }, more: object = {}): Promise<void> {
-  const path = (file: string): string => join(swarm.manager.folder, file);
+  const path = (file: string): string => join(swarm.manager.directory, file);
   writeFileSync(path("password"), "example");
   writeFileSync(path("seed.sql"), "create role clerk; create table payments (id serial primary key, note text);");
   const configs = [{ source: "seed", target: "/docker-entrypoint-initdb.d/seed.sql" }];
@@ -144,17 +144,17 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
   });
 
   test("a dump of MariaDB replaces the rows in a folder", async () => {
-    const folder = "/srv/mariadb";
-    await swarm.worker.exec(["sh", "-ec", `mount -t tmpfs tmpfs /srv; mkdir ${folder}; chown 999:999 ${folder}`]);
-    await deploy("blog", mariadbStack, { volumes: [`${folder}:/var/lib/mysql`] });
+    const directory = "/srv/mariadb";
+    await swarm.worker.exec(["sh", "-ec", `mount -t tmpfs tmpfs /srv; mkdir ${directory}; chown 999:999 ${directory}`]);
+    await deploy("blog", mariadbStack, { volumes: [`${directory}:/var/lib/mysql`] });
     const sql = async (text: string) => {
       await inTask("blog", "sh", "-c", "netstat -ltn | grep :3306");
       return inTask("blog", "mariadb", "-uroot", "-pexample", "-N", "shop", "-e", text);
     };
     await sql("create table posts (id serial); insert into posts values (), ()");
-    await swarm.skep(`backup run -q ${folder}`);
+    await swarm.skep(`backup run -q ${directory}`);
     await sql("insert into posts values (), (); create table later (id int)");
-    await swarm.skep(`backup restore -q -y ${folder}`);
+    await swarm.skep(`backup restore -q -y ${directory}`);
     expect(await sql("insert into posts values (); select id from posts; show tables")).toBe("1\n2\n3\nposts");
   });
 
@@ -165,9 +165,9 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
     await pay("small", 1);
     await swarm.skep("backup run -q small_data");
     const container = await containerOf("small");
-    const folder = swarm.pathOf("small_data");
+    const directory = swarm.pathOf("small_data");
     await engine("kill", container);
-    for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+    for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true });
     expect(await count("small")).toBe("0");
 
     expect(await swarm.failure("backup run -q small_data")).toContain("its files were all replaced");
@@ -197,7 +197,7 @@ onRealHosts(...needs(["restic", "weed", "postgres", "mariadbd", "rsync"], "backu
     const restart = () => swarm.worker.killDaemon("SIGKILL").then(() => swarm.worker.startDaemon());
     const restartWithoutRecord = async () => {
       await swarm.worker.killDaemon("SIGKILL");
-      rmSync(join(swarm.worker.daemon.dataFolder, "dumps"), { recursive: true });
+      rmSync(join(swarm.worker.daemon.dataDirectory, "dumps"), { recursive: true });
       await swarm.worker.startDaemon();
     };
     // A node finds a dump by its recorded process or by its variable. Each case leaves only one of them.

@@ -37,7 +37,7 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
     await sh(`mkdir /srv/shop; echo saved > /srv/shop/db.conf`);
     await sh(`echo '${JSON.stringify({ services, volumes: { rows: {} } })}' > /srv/shop/compose.yaml`);
     await skep("stack deploy --resolve-image never -c /srv/shop/compose.yaml shop");
-    const files = `${join(host.folder, "docker/volumes/shop_rows/_data/f")} /srv/app/f /srv/app/uploads/f`;
+    const files = `${join(host.directory, "docker/volumes/shop_rows/_data/f")} /srv/app/f /srv/app/uploads/f`;
     await sh(`echo saved | tee ${files}`);
 
     await skep(`backup init ${url} --env-file ${envFile}`);
@@ -49,8 +49,8 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
     const ofGroup = (await listed()).flatMap((row) => (row.startsWith("@") ? [] : row.replace(/^[^,]*,/, "")));
     expect([...new Set(ofGroup)]).toEqual([expect.stringMatching(/^h1,ok,none,/)]);
 
-    await skep(`backup files -q /srv/app/uploads / -o ${host.folder}/got`);
-    expect(await sh(`cat ${host.folder}/got/f`)).toBe("saved\n");
+    await skep(`backup files -q /srv/app/uploads / -o ${host.directory}/got`);
+    expect(await sh(`cat ${host.directory}/got/f`)).toBe("saved\n");
 
     await skep("service scale shop_db=0 shop_app=0");
     await until("the volume is gone", () => host.engine.http.ok("DELETE", "/volumes/shop_rows"));

@@ -45,7 +45,7 @@ onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the example", { t
   beforeAll(async () => {
     swarm = await BackupSwarm.start([postgresWithClients]);
     s3 = await swarm.server.startS3();
-    project = new Checkout(swarm.manager, join(swarm.manager.folder, "shop"));
+    project = new Checkout(swarm.manager, join(swarm.manager.directory, "shop"));
     await deploy(stack.replace(/ +deploy:.*(?=^volumes:)/ms, ""));
   }, timeout);
 

@@ -62,7 +62,7 @@ onRealHosts(...needs(["restic", "rclone", "rsync", "traefik"], "a backup's pause
       StorageServer.start(hosts).then((server) => server.startRest()),
       startSwarm(hosts),
     ]);
-    const file = join(host.folder, "compose.yaml");
+    const file = join(host.directory, "compose.yaml");
     writeFileSync(file, JSON.stringify(project()));
     await skep(`compose -f ${file} -p shop up --wait`);
     await until("Traefik serves the site", async () => (await status()) === "200");

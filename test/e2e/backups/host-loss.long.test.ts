@@ -81,7 +81,7 @@ async function restoreSwarmAfterLeave(host: Host): Promise<void> {
 }
 
 async function expectNewerCopiesOn(host: Host): Promise<void> {
-  const hasDatabase = () => existsSync(joinPath(host.folder, "docker/volumes/gallery_db/_data/PG_VERSION"));
+  const hasDatabase = () => existsSync(joinPath(host.directory, "docker/volumes/gallery_db/_data/PG_VERSION"));
   await until("the old copies are reported", async () => (await objectsWith("volume-left-behind")).length === 3);
   await skep("system status");
   await skep("volume prune -f");

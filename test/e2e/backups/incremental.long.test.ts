@@ -37,7 +37,7 @@ async function expectEqualBackup(volume: string, print = printTree): Promise<voi
 
 /** Writes through a memory mapping every 20 ms. The result makes the last write, and ends the writer. */
 async function startMappedWrites(volume: string): Promise<() => Promise<unknown>> {
-  const stop = `${swarm.worker.folder}/stop-${volume}`;
+  const stop = `${swarm.worker.directory}/stop-${volume}`;
   const script = `import mmap, os, signal, sys, time
 m = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
 while not os.path.exists(sys.argv[2]): m[0] = 49; time.sleep(0.02)

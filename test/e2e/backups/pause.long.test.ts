@@ -20,7 +20,7 @@ let home: Host;
 let db: Database;
 
 const skep = (line: string, ...rest: string[]) => manager.skep([...line.split(" "), ...rest], { timeoutMs: withinMs });
-const file = (name: string): string => join(manager.folder, name);
+const file = (name: string): string => join(manager.directory, name);
 const backUp = (volume: string, ...flags: string[]) =>
   manager.skep(["volume", "backup", volume, "-o", file("backup.tar"), ...flags], { mayFail: true, timeoutMs: 400_000 });
 const until = (what: string, holds: () => Promise<boolean> | boolean) =>
@@ -172,9 +172,9 @@ onRealHosts(...needs(["postgres", "rsync"], "a backup"), () => {
 
   test(`of ${largeMiB} MiB closes no connection`, { timeout: 900_000 }, async () => {
     await db.expectWhole();
-    const folder = join(home.folder, "docker/volumes", db.volume, "_data");
+    const directory = join(home.directory, "docker/volumes", db.volume, "_data");
     await home.exec(
-      ["sh", "-c", `for n in $(seq ${largeMiB / 64}); do head -c 64M /dev/zero > ${folder}/large$n; done`],
+      ["sh", "-c", `for n in $(seq ${largeMiB / 64}); do head -c 64M /dev/zero > ${directory}/large$n; done`],
       {
         timeoutMs: withinMs,
       },

@@ -66,7 +66,7 @@ describe.skipIf(!hasRelease(fourthRelease))(...needs(programs, "a backup", { tim
     expect((await swarm.server.relay())["volume-files"]).toBeLessThan(150);
     console.log(stdout, await list());
     expect(await list()).not.toContain("never");
-    expect((await swarm.worker.exec(["ls", `${swarm.worker.daemon.dataFolder}/restic`])).stdout).toBe("");
+    expect((await swarm.worker.exec(["ls", `${swarm.worker.daemon.dataDirectory}/restic`])).stdout).toBe("");
   });
 
   test("of most of the disk is cloned, and its restore test leaves the room to the tasks", async () => {

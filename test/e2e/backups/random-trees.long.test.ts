@@ -32,7 +32,7 @@ const print = `(${printTree.replace(/.*has holes.*/, "")}) | cat -v`;
 function treeScript(seed: number): string {
   const random = new SeededRandom(freshSeed(seed));
   const below = (end: number): number => Math.floor(random.next() * end);
-  const folders = ["."];
+  const directories = ["."];
   const files = ["first"];
   const file = (path: string, command: string): string => {
     files.push(path);
@@ -43,7 +43,7 @@ function treeScript(seed: number): string {
   const dotted = (): string =>
     `perl -e 'for (1..${below(100)}) { seek STDOUT, ${below(2 ** (13 + below(8)))}, 1; print }'`;
   const makers: readonly ((path: string) => string)[] = [
-    (path) => `mkdir ${folders[folders.push(path) - 1]}`,
+    (path) => `mkdir ${directories[directories.push(path) - 1]}`,
     (path) => file(path, `${noise()} > ${path}`),
     (path) => file(path, `${dotted()} > ${path}`),
     (path) => file(path, `${noise()} > ${path}; truncate -s +${below(2 ** below(29))} ${path}`),
@@ -53,7 +53,7 @@ function treeScript(seed: number): string {
     (path) => `mkdir ${path}; for n in $(seq ${below(200)}); do echo $n > ${path}/$n; done`,
   ];
   const entries = Array.from({ length: 5 + below(30) }, (_, at) => {
-    const path = `${random.pick(folders)}/$'${random.pick(names)}${at}'`;
+    const path = `${random.pick(directories)}/$'${random.pick(names)}${at}'`;
     return `${random.pick(makers)?.(path)}; chown -h ${below(70_000)}:${below(999)} ${path}; touch -h -d @${below(2 ** 31)}.5 ${path}`;
   });
   const percent = seed % 2 === 0 ? 90 : 15 + below(75);
@@ -100,7 +100,7 @@ onRealHosts(...needs(programs, "a random tree", { timeout: 900_000 }), () => {
     const name = `tree${seed}`;
     await swarm.serve(name, busybox.name, "sleep", "99999");
     onTestFinished(async () => {
-      await swarm.worker.exec(["rm", "-rf", swarm.pathOf(name), `${swarm.worker.folder}/docker/volumes/ballast`]);
+      await swarm.worker.exec(["rm", "-rf", swarm.pathOf(name), `${swarm.worker.directory}/docker/volumes/ballast`]);
     });
     await swarm.inVolume(name, treeScript(seed));
     const saved = await swarm.skep(`backup run -q ${name}`).catch((error) => void failures.push(String(error)));

@@ -52,7 +52,7 @@ let saved: string;
 let savedTree: string;
 
 const h = (number: number): Host => hosts.host(number);
-const volumePath = (host: Host, name: string): string => joinPath(host.folder, "docker/volumes", name, "_data");
+const volumePath = (host: Host, name: string): string => joinPath(host.directory, "docker/volumes", name, "_data");
 const until = async <T>(what: string, look: () => Promise<T> | T) =>
   (await eventually(look, { what, withinMs, everyMs: 500 })).value;
 
@@ -134,9 +134,9 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
       await setHeartbeat(manager, "4s");
       for (const worker of [h(2), h(3)]) await join(worker, manager, "worker");
       await skep(`node update --label-add disk=ssd ${await readyIdOf(h(2))}`);
-      writeFileSync(joinPath(manager.folder, "password.txt"), "open sesame");
-      writeFileSync(joinPath(manager.folder, "compose.yaml"), stack);
-      await skep(`stack deploy -c ${manager.folder}/compose.yaml shop`);
+      writeFileSync(joinPath(manager.directory, "password.txt"), "open sesame");
+      writeFileSync(joinPath(manager.directory, "compose.yaml"), stack);
+      await skep(`stack deploy -c ${manager.directory}/compose.yaml shop`);
       await until("the database answers", () => sql("select 1"));
       await sql(
         "alter system set max_wal_size = '64MB'",
@@ -168,8 +168,8 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
     });
 
     test("refuses a restore that does not fit, before it makes a copy", async () => {
-      const folder = joinPath(h(3).folder, "docker/volumes");
-      await h(3).exec(["mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", folder]);
+      const directory = joinPath(h(3).directory, "docker/volumes");
+      await h(3).exec(["mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", directory]);
       try {
         expect(await attempt("backup restore shop_data --as drill --node h3")).toMatchObject({
           code: 1,
@@ -177,9 +177,9 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
             /h3 cannot store volume drill: the data needs \d+ MB, but the node has only 42 MB free/,
           ),
         });
-        expect((await h(3).exec(["ls", folder])).stdout).toBe("");
+        expect((await h(3).exec(["ls", directory])).stdout).toBe("");
       } finally {
-        await h(3).exec(["umount", folder]);
+        await h(3).exec(["umount", directory]);
       }
     });
 
@@ -269,14 +269,14 @@ onRealHosts("a swarm with backups", { timeout: 2 * timeoutMs }, () => {
       };
       for (const host of [h(1), h(2), h(3)]) {
         if (host.engine.isAlive) await host.cutPower();
-        rmSync(host.daemon.dataFolder, { recursive: true });
+        rmSync(host.daemon.dataDirectory, { recursive: true });
         await host.exec([
           "sh",
           "-c",
           'grep -o " $0/docker[^ ]*" /proc/mounts | sort -r | xargs -r umount -l',
-          host.folder,
+          host.directory,
         ]);
-        rmSync(joinPath(host.folder, "docker"), { recursive: true });
+        rmSync(joinPath(host.directory, "docker"), { recursive: true });
       }
       const before = await listSnapshots();
       // One new host has a new name, and the other has the name of a lost host.

@@ -8,7 +8,7 @@ import { type BackedUpGroup, rows, startGroup, uploads } from "../../support/bac
 afterEach(() => void vi.restoreAllMocks());
 
 const hostsOf = (w: BackedUpGroup) => w.running().map(({ host }) => host);
-const writesOf = ({ home }: BackedUpGroup) => home.disk?.folderOf(rows)?.content.count ?? 0;
+const writesOf = ({ home }: BackedUpGroup) => home.disk?.directoryOf(rows)?.content.count ?? 0;
 
 async function expectWrites(w: BackedUpGroup): Promise<void> {
   const before = writesOf(w);
@@ -31,23 +31,26 @@ test("after a reboot of every host, a database waits for the one that has its vo
 // https://github.com/moby/swarmkit/issues/2373, https://github.com/coollabsio/coolify/issues/5099
 test("crashes and restarts keep the node and the volume", async () => {
   const w = await startGroup();
-  const volume = w.home.disk?.folderOf(rows);
+  const volume = w.home.disk?.directoryOf(rows);
   for (const { containerId } of w.running()) w.home.engine.killProcess(containerId);
   await w.cluster.advance(10_000);
   expect(await w.skep("service restart db")).toMatchObject({ exit: 0 });
   await expectWrites(w);
-  expect(w.home.disk?.folderOf(rows)).toBe(volume);
+  expect(w.home.disk?.directoryOf(rows)).toBe(volume);
 });
 
 // https://github.com/Dokploy/dokploy/issues/4263, https://github.com/blacklabelops/volumerize/issues/43
-test.each(["saveFolder", "snapshots"] as const)("a backup that fails in %s leaves the tasks running", async (call) => {
-  const w = await startGroup();
-  w.storage.before = (method) => {
-    if (method === call) throw new SwarmError("Unknown", "the target is unreachable");
-  };
-  expect(await w.skep("backup run")).toMatchObject({ exit: 1 });
-  await expectWrites(w);
-});
+test.each(["saveDirectory", "snapshots"] as const)(
+  "a backup that fails in %s leaves the tasks running",
+  async (call) => {
+    const w = await startGroup();
+    w.storage.before = (method) => {
+      if (method === call) throw new SwarmError("Unknown", "the target is unreachable");
+    };
+    expect(await w.skep("backup run")).toMatchObject({ exit: 1 });
+    await expectWrites(w);
+  },
+);
 
 // https://github.com/Dokploy/dokploy/issues/2616
 test("a service returns if its container is removed during the pause", async () => {
@@ -79,7 +82,7 @@ test("an exited container does not block the restore of its volume", async () =>
 test("a failed restore names the volume and the cause", async () => {
   const w = await startGroup();
   await w.loseHome();
-  w.failOn("restoreFolder", uploads);
+  w.failOn("restoreDirectory", uploads);
   const { exit, err } = await w.skep("backup restore --all -qy");
   expect([exit, err.includes(uploads), err.includes("the target failed")]).toEqual([1, true, true]);
 });

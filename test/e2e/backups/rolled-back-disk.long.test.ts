@@ -20,8 +20,8 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "a rolled-back server", { ti
       eventually(() => host.skep(["service", "exec", "db", "sh", "-c", script]), { what: script, withinMs });
     const copyState = async (from: string, to: string) => {
       await host.killDaemon("SIGTERM");
-      rmSync(join(host.folder, to), { recursive: true, force: true });
-      await run(["cp", "-a", join(host.folder, from), join(host.folder, to)]);
+      rmSync(join(host.directory, to), { recursive: true, force: true });
+      await run(["cp", "-a", join(host.directory, from), join(host.directory, to)]);
       await host.startDaemon();
     };
     const [{ url, envFile }] = await Promise.all([

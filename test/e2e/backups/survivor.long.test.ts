@@ -20,7 +20,7 @@ async function skep(host: Host, line: string, expectedCode: number | "any" = 0):
 }
 
 const until = (what: string, look: () => Promise<unknown>) => eventually(look, { what, withinMs, everyMs: 2_000 });
-const fileOf = (host: Host, volume: string) => joinPath(host.folder, "docker/volumes", volume, "_data/file");
+const fileOf = (host: Host, volume: string) => joinPath(host.directory, "docker/volumes", volume, "_data/file");
 
 onRealHosts(...needs(["restic", "weed", "rsync"], "a worker that survives its manager", { timeout: 900_000 }), () => {
   afterAll(() => hosts?.end(), withinMs);

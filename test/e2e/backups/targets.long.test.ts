@@ -53,7 +53,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     if (task.result?.state === "fail") console.log(swarm.manager.daemon.log(25), swarm.worker.daemon.log(15));
     await swarm.until("the task runs", async () => (await swarm.stateOf(container)).Status === "running");
     expect(await swarm.stateOf(container)).toEqual(started);
-    const volumes = () => readdirSync(join(swarm.worker.folder, "docker/volumes"));
+    const volumes = () => readdirSync(join(swarm.worker.directory, "docker/volumes"));
     await swarm.until("no staging copy is left", () => !volumes().some((name) => name.includes("skep-staging")));
   }, 200_000);
 
@@ -83,7 +83,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     expect(environment).not.toContain(swarm.recoveryKey);
     for (const secret of [password, swarm.recoveryKey, s3.env["AWS_SECRET_ACCESS_KEY"] ?? ""]) {
       expect(commandLines).not.toContain(secret);
-      const places = [swarm.worker.folder, join(swarm.manager.folder, "skep.log")];
+      const places = [swarm.worker.directory, join(swarm.manager.directory, "skep.log")];
       expect(
         await swarm.worker.exec(["grep", "-rlF", "-D", "skip", secret, ...places], { mayFail: true }),
       ).toMatchObject({ stdout: "" });
@@ -145,7 +145,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
   });
 
   test("refuses a wrong recovery key", async () => {
-    const file = join(swarm.manager.folder, "wrong-key");
+    const file = join(swarm.manager.directory, "wrong-key");
     writeFileSync(file, `SKEPKEY-1-${randomBytes(32).toString("base64url")}`);
     const line = `backup init ${s3.url} --env-file ${s3.envFile} --recovery-key-file ${file}`;
     expect(await swarm.failure(line)).toContain("recovery key does not open");
@@ -155,13 +155,13 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
   test("over SFTP needs no key on a node, and checks the server's key", async () => {
     const sftp = await swarm.server.startSftp();
     const envFile = `${sftp.envFile}.wrong`;
-    const otherKey = readFileSync(join(swarm.server.folder, "key.pub"), "utf8");
+    const otherKey = readFileSync(join(swarm.server.directory, "key.pub"), "utf8");
     writeFileSync(envFile, `SFTP_PRIVATE_KEY=${sftp.env["SFTP_PRIVATE_KEY"]}\nSFTP_HOST_KEY=${otherKey}`);
     await expect(swarm.init({ ...sftp, envFile })).rejects.toThrow("does not have the key in SFTP_HOST_KEY");
     await swarm.init(sftp);
     await save("over SFTP");
     expect(await restored()).toBe("over SFTP");
-    expect(readdirSync(join(swarm.server.folder, "sftp"))).toContain("volume-files");
+    expect(readdirSync(join(swarm.server.directory, "sftp"))).toContain("volume-files");
   });
 
   test("on a REST server names a damaged pack, and the volume and the earlier backup stay", async () => {
@@ -170,7 +170,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
     const earlier = /as (\w{8})/.exec((await swarm.skep("backup run files")).stdout)?.[1];
     writeFileSync(join(swarm.pathOf("files"), "large"), randomBytes(3_000_000));
     await save("damaged");
-    const data = join(swarm.server.folder, "rest/swarm/volume-files/data");
+    const data = join(swarm.server.directory, "rest/swarm/volume-files/data");
     const pack = (await swarm.server.exec(["find", data, "-size", "+2M"])).stdout.trim();
     writeFileSync(pack, readFileSync(pack).fill(0, 100_000, 100_100));
     expect(await swarm.failure("backup restore -q --yes files")).toContain("is damaged");
@@ -184,7 +184,7 @@ onRealHosts(...needs(["restic", "weed", "rclone", "sshd", "rsync", "curl"], "a b
   test("in a folder fails on a node that does not mount it, and when it is full", async () => {
     const shared = join(swarm.hosts.run.path, "shared");
     const url = join(swarm.hosts.run.path, "mounted");
-    for (const folder of [shared, url]) mkdirSync(folder);
+    for (const directory of [shared, url]) mkdirSync(directory);
     await swarm.manager.exec(["mount", "--bind", shared, url]);
     await swarm.init({ url });
     expect(await failsToSave()).toMatch(/node h2: the backup directory .* mount it on every node/);

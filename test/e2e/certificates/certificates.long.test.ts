@@ -111,8 +111,8 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
       /Fix the error that/,
     );
 
-    const folder = join(hosts.run.path, "pebble");
-    await pebble.machine.start([process.execPath, "-e", limitingServer, folder], join(folder, "limiting.log"));
+    const files = join(hosts.run.path, "pebble");
+    await pebble.machine.start([process.execPath, "-e", limitingServer, files], join(files, "limiting.log"));
     const directory = `https://${pebble.address}:14001/dir`;
     const reach = ["curl", "-s", "--cacert", pebble.serverRootFile, directory];
     await eventually(() => pebble.machine.run(reach), { ...patience, what: "the limiting server answers" });
@@ -133,7 +133,7 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
   test("an own wildcard certificate is rotated without a restart, and its end is a problem", async () => {
     showLogsOnFailure();
     const before = pebble.orders;
-    const authority = new SiteAuthority(h1.folder);
+    const authority = new SiteAuthority(h1.directory);
     const names = ["own.test", "*.own.test"];
     await h1.skep(["secret", "create", "tls", "-"], { input: authority.bundle(names) });
     const labels = ["--label", "skep.http=own.test:80,*.own.test:80", "--label", "skep.http.certificate=tls"];
@@ -147,7 +147,7 @@ onRealHosts(...needs(["pebble", "haproxy"], "certificates of sites", { timeout: 
     expect((await h1.skep(["secret", "rm", "tls"], { mayFail: true })).stderr).toContain("in use");
     const { certificate, key } = await oldCertificate(names);
     expect(await rotate((key + certificate).replaceAll("\n", "\r\n"))).toMatchObject({ code: 0 });
-    const rootFile = join(h1.folder, "old.crt");
+    const rootFile = join(h1.directory, "old.crt");
     writeFileSync(rootFile, certificate);
     await eventually(() => works(rootFile), { ...patience, what: "the rotated certificate works" });
     await untilProblem("certificate-expiring", /\*.own.test expires in 4 days/, /skep secret rotate tls/);
@@ -229,7 +229,7 @@ async function oldCertificate(names: readonly string[]): Promise<{ certificate: 
   return { certificate: `${certificate.toString()}\n`, key };
 }
 
-/** Pebble has no rate limits. The argument is the folder with its server's certificate. */
+/** Pebble has no rate limits. The argument is the directory with its server's certificate. */
 const limitingServer = `
 const read = (name) => require("fs").readFileSync(process.argv[1] + "/" + name);
 const problem = JSON.stringify({ type: "urn:ietf:params:acme:error:rateLimited", detail: "too many orders" });

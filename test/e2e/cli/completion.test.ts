@@ -9,20 +9,29 @@ import { needs } from "../../support/programs.js";
 import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually, run } from "../support/index.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-tab-"));
-const socket = join(folder, "skep.sock");
+const directory = mkdtempSync(join(tmpdir(), "skep-tab-"));
+const socket = join(directory, "skep.sock");
 const env = {
-  PATH: `${folder}:${process.env["PATH"] ?? ""}`,
+  PATH: `${directory}:${process.env["PATH"] ?? ""}`,
   SKEP_HOST: `unix://${socket}`,
-  HOME: folder,
+  HOME: directory,
   TERM: "dumb",
 };
 let daemon: ChildProcess;
 
 beforeAll(async () => {
-  symlinkSync(resolve("bin/skep"), join(folder, "skep"));
-  writeFileSync(join(folder, "only-one.env"), "");
-  const flags = ["--data-dir", join(folder, "data"), "--host", env.SKEP_HOST, "--engine", "embedded:", "--name", "h1"];
+  symlinkSync(resolve("bin/skep"), join(directory, "skep"));
+  writeFileSync(join(directory, "only-one.env"), "");
+  const flags = [
+    "--data-dir",
+    join(directory, "data"),
+    "--host",
+    env.SKEP_HOST,
+    "--engine",
+    "embedded:",
+    "--name",
+    "h1",
+  ];
   daemon = spawn(skepNode, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   const http = new DockerHttp(socket);
   await eventually(async () => (await http.get("/_ping")).status === 200, {
@@ -40,7 +49,7 @@ afterAll(async () => {
   const gone = new Promise((done) => daemon.once("exit", done));
   daemon.kill("SIGTERM");
   await gone;
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 /** The typed text, and the line that appears after a tab. */
@@ -51,7 +60,7 @@ const lines = [
   ["skep node update --role=w", "skep node update --role=worker "],
   ["skep node update --availability dr", "skep node update --availability drain "],
   ["skep service scale sh", "skep service scale shop="],
-  [`skep service create --env-file ${folder}/only`, `skep service create --env-file ${folder}/only-one.env `],
+  [`skep service create --env-file ${directory}/only`, `skep service create --env-file ${directory}/only-one.env `],
 ] as const;
 
 const shells = [
@@ -78,7 +87,17 @@ test(...needs(["fish"], "fish offers the same words, with descriptions"), async 
   const offered = stdout.split("\n.\n");
   expect(offered[0]).toBe("service\tManage Swarm services");
   expect(stdout.split(/^\.$/m).map((each) => each.trim().split("\t")[0])).toEqual([
-    ...["service", "shop", "--restart-condition", "--role=worker", "drain", "shop=", `${folder}/only-one.env`, "", ""],
+    ...[
+      "service",
+      "shop",
+      "--restart-condition",
+      "--role=worker",
+      "drain",
+      "shop=",
+      `${directory}/only-one.env`,
+      "",
+      "",
+    ],
   ]);
 });
 

@@ -88,7 +88,7 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
 
   test("finds a Docker swarm, a missing program, a wrong clock, a full disk, a closed chain and a clashing route", async () => {
     await h1.docker(["swarm", "init", "--advertise-addr", h1.address], { to: "engine" });
-    const date = join(h2.folder, "date");
+    const date = join(h2.directory, "date");
     const ahead = `LD_PRELOAD=${programPath("libfaketime")} FAKETIME=+3h`;
     writeFileSync(date, `#!/bin/sh\n${ahead} exec perl -le 'print time'\n`, { mode: 0o755 });
     await sh(h2, `mount -t tmpfs tmpfs /dev/shm; mount --bind ${date} $(command -v date)`);
@@ -157,7 +157,7 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
     await expect.poll(async () => (await local(h2)).faults, patiently).toEqual(["h2 failure network-warning"]);
     await h2.killDaemon();
     await expect.poll(async () => (await local(h1)).faults, patiently).toContain("h2 failure node-not-ready");
-    expect((await doctor(["--data-dir", h2.daemon.dataFolder, "ssh://root@h2"])).faults).toEqual([
+    expect((await doctor(["--data-dir", h2.daemon.dataDirectory, "ssh://root@h2"])).faults).toEqual([
       "h2 failure daemon-down",
     ]);
   });

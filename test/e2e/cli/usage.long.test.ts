@@ -59,10 +59,10 @@ onRealHosts("usage", () => {
     await expect.poll(peakOf, patiently).toBeGreaterThan(32 * mib);
     const first = hosts.host(1);
     await first.daemon.end("SIGKILL");
-    rmSync(join(first.daemon.dataFolder, "usage"), { recursive: true });
+    rmSync(join(first.daemon.dataDirectory, "usage"), { recursive: true });
     await first.daemon.start(metricsFlags);
     await expect.poll(peakOf, patiently).toBeGreaterThan(32 * mib);
-    await expect.poll(() => existsSync(join(first.daemon.dataFolder, "usage/service.large")), patiently).toBe(true);
+    await expect.poll(() => existsSync(join(first.daemon.dataDirectory, "usage/service.large")), patiently).toBe(true);
     expect(await skep("node", "stats", "--since", "1h")).toMatch(/^h2 +\S+ +\dm +\w+ +(\d+% \/ \d+% +){3}/m);
   });
 

@@ -86,7 +86,12 @@ const socketOf = (host: Host): string => `unix://${host.daemon.socketPath}`;
 async function ansible(...args: string[]): Promise<string> {
   const nodes = hosts.all.map((host) => ({ socket: socketOf(host), address: host.address }));
   const variables = JSON.stringify({ nodes, ansible_python_interpreter: python });
-  const env = { LC_ALL: "C.UTF-8", ANSIBLE_PIPELINING: "1", ANSIBLE_REMOTE_TMP: h1.folder, DOCKER_HOST: socketOf(h1) };
+  const env = {
+    LC_ALL: "C.UTF-8",
+    ANSIBLE_PIPELINING: "1",
+    ANSIBLE_REMOTE_TMP: h1.directory,
+    DOCKER_HOST: socketOf(h1),
+  };
   const command = ["ansible-playbook", "--diff", "-e", variables, ...args, script("playbook.yml")];
   return (await h1.exec(command, { env, timeoutMs })).stdout;
 }
@@ -109,7 +114,7 @@ async function discover(): Promise<readonly Labels[]> {
     dockerswarm_sd_configs: [{ host: socketOf(h1), role }],
     relabel_configs: [{ action: "drop" }],
   }));
-  const base = join(h1.folder, "prometheus");
+  const base = join(h1.directory, "prometheus");
   writeFileSync(`${base}.yml`, JSON.stringify({ scrape_configs: jobs }));
   const flags = [`--config.file=${base}.yml`, `--storage.tsdb.path=${base}`, "--web.listen-address=127.0.0.1:9090"];
   await h1.start(["prometheus", ...flags], `${base}.log`);

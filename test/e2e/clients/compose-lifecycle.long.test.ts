@@ -46,7 +46,7 @@ onRealHosts(...needs(["git", "haproxy", "restic", "rclone"], "the life of a Comp
     const prelude = `mount -t tmpfs tmpfs /srv; cp -a "$0" /srv/shop; cd /srv/shop
       skep() { ${skepProgram.map(shellQuote).join(" ")} "$@"; }`;
     const socket = `unix://${hosts.host(1).daemon.socketPath}`;
-    const command = ["unshare", "--mount", "sh", "-ec", `${prelude}\n${script}`, laptop.folder];
+    const command = ["unshare", "--mount", "sh", "-ec", `${prelude}\n${script}`, laptop.directory];
     const env = { SKEP_HOST: socket, DOCKER_HOST: socket, RELEASE: "1" };
     return (await hosts.host(1).exec(command, { env, timeoutMs: 400_000 })).stdout;
   }
@@ -72,7 +72,7 @@ onRealHosts(...needs(["git", "haproxy", "restic", "rclone"], "the life of a Comp
     await startSwarm(hosts);
     laptop = new Laptop(hosts.host(1), "shop");
     await laptop.add(files);
-    await hosts.host(1).exec(["chmod", "+x", `${laptop.folder}/site/cgi-bin/index.cgi`]);
+    await hosts.host(1).exec(["chmod", "+x", `${laptop.directory}/site/cgi-bin/index.cgi`]);
     await laptop.add({});
     await laptop.commit();
   });

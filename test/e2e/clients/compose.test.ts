@@ -55,7 +55,7 @@ onRealHosts(...needs(["docker-compose-2", "git"], "Skep beside Docker Compose"),
     expect,
   }) => {
     const host = hosts().host(2);
-    const file = `${host.folder}/fixed.yaml`;
+    const file = `${host.directory}/fixed.yaml`;
     const app = `image: "${registry}/app:1", stop_grace_period: 0s`;
     writeFileSync(
       file,

@@ -9,8 +9,8 @@ import { type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { type Call, deployRecorded, type RecordedStack } from "../support/recorded-stack.js";
 
-const folder = "../shared/stacks/real";
-const recorded = existsSync(folder) ? readdirSync(folder).filter((name) => name.includes(".api-")) : [];
+const directory = "../shared/stacks/real";
+const recorded = existsSync(directory) ? readdirSync(directory).filter((name) => name.includes(".api-")) : [];
 
 let hosts: Hosts;
 
@@ -150,7 +150,9 @@ onRealHosts("Skep answers as Docker's swarm mode does", () => {
 
   describe.skipIf(recorded.length === 0)("stacks of the stock CLI (skipped where ../shared/stacks is absent)", () => {
     test.each(recorded)("%s", async (name) => {
-      const stack = JSON.parse(readFileSync(`${folder}/${name}`, "utf8").replaceAll("@DIR@", "/srv")) as RecordedStack;
+      const stack = JSON.parse(
+        readFileSync(`${directory}/${name}`, "utf8").replaceAll("@DIR@", "/srv"),
+      ) as RecordedStack;
       await expectSameAnswers((call) => deployRecorded(stack, call));
       await deployRecorded(stack, sendTwice);
     });

@@ -30,7 +30,7 @@ onRealHosts("Docker's answers", { timeout: 240_000 }, () => {
     appId = await docker(manager, "network create -d overlay --attachable app");
     await manager.docker(["secret", "create", "token", "-"], { to: "skep", input: "hush" });
     await manager.docker(["config", "create", "settings", "-"], { to: "skep", input: "a=1" });
-    const mounts = `--mount src=data,dst=/data --mount type=bind,src=${manager.folder}/home,dst=/home,ro --mount type=tmpfs,dst=/scratch`;
+    const mounts = `--mount src=data,dst=/data --mount type=bind,src=${manager.directory}/home,dst=/home,ro --mount type=tmpfs,dst=/scratch`;
     const more = "--secret token --config settings --network app --constraint node.role==manager -p 8080:80";
     await docker(manager, `${service} --name site ${mounts} ${more} web:1`);
     await docker(worker, "run -d --name box --network app web:1");
@@ -40,7 +40,7 @@ onRealHosts("Docker's answers", { timeout: 240_000 }, () => {
   test(...needs(["docker-compose-2"], "a second `docker compose up -d` keeps the containers"), async () => {
     const box = { image: "web:1", stop_grace_period: "0s", networks: ["app", "own"] };
     const networks = { app: { external: true }, own: { driver: "overlay", attachable: true } };
-    const file = join(manager.folder, "compose.json");
+    const file = join(manager.directory, "compose.json");
     writeFileSync(file, JSON.stringify({ services: { box }, networks }));
     const compose = async (...args: string[]) => {
       const cli = programPath("docker-compose-2");
@@ -145,7 +145,7 @@ onRealHosts("Docker's answers", { timeout: 240_000 }, () => {
     await manager.exec(["mkdir", "-p", "/run/docker/plugins"]);
     for (const scope of ["global", "local"]) {
       const socket = `/run/docker/plugins/${scope}-net.sock`;
-      await manager.start([process.execPath, "-e", plugin, socket, scope], join(manager.folder, "plugin.log"));
+      await manager.start([process.execPath, "-e", plugin, socket, scope], join(manager.directory, "plugin.log"));
       await soon(() => manager.exec(["test", "-S", socket]));
     }
     await docker(manager, "network create -d local-net near");

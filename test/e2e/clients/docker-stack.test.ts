@@ -9,7 +9,7 @@ import { allContainers, setHeartbeat, startSwarm, untilRunning } from "../suppor
 const clis = await selectedDockerClis();
 const patient = { timeout: 60_000, interval: 200 };
 
-/** With these folders of the host, a task can run the stock CLI. */
+/** With these directories of the host, a task can run the stock CLI. */
 const programs = ["/usr", "/lib", "/lib64"].filter(existsSync).map((path) => `"${path}:${path}:ro"`);
 
 const stackFile = `
@@ -68,9 +68,9 @@ onRealHosts("docker stack", () => {
     "$version deploys, lists, deploys again after a rotation, and removes",
     async ({ path: cli, version }) => {
       const h1 = hosts.host(1);
-      const save = (name: string, text: string) => writeFileSync(`${h1.folder}/${name}`, text);
+      const save = (name: string, text: string) => writeFileSync(`${h1.directory}/${name}`, text);
       const docker = async (line: string) => (await h1.docker(line.split(" "), { to: "skep", cli })).stdout;
-      const deploy = () => docker(`stack deploy --prune --resolve-image never -c ${h1.folder}/stack.yml shop`);
+      const deploy = () => docker(`stack deploy --prune --resolve-image never -c ${h1.directory}/stack.yml shop`);
       const tasks = () => docker("stack ps --format {{.ID}}:{{.DesiredState}} shop");
       const expectNoChange = async () => {
         const before = await tasks();
@@ -84,7 +84,7 @@ onRealHosts("docker stack", () => {
       save("page", '{{.Node.Hostname}} {{secret "/www/key"}}');
 
       if (!version.startsWith("20."))
-        expect(await docker(`stack config -c ${h1.folder}/stack.yml`)).toContain("golang");
+        expect(await docker(`stack config -c ${h1.directory}/stack.yml`)).toContain("golang");
       expect(await deploy()).toContain("Creating secret shop_key\nCreating config shop_page\n");
       await expect
         .poll(() => docker("stack services --format {{.Name}},{{.Replicas}},{{.Ports}} shop"), patient)

@@ -132,7 +132,7 @@ onRealHosts("through Skep's socket to the engine", () => {
     test("events of the swarm and of the engine come in one stream", async () => {
       const format = "{{.Scope}} {{.Type}} {{.Action}}";
       const nowS = () => Math.floor(Date.now() / 1000);
-      const log = `${host.folder}/events-${nowS()}.log`;
+      const log = `${host.directory}/events-${nowS()}.log`;
       const events = [cli, "-H", `unix://${host.daemon.socketPath}`, "events", "--since", `${nowS()}`];
       const follower = await host.start([...events, "--format", format], log);
       await docker(["run", "--rm", "busybox", "true"]);

@@ -296,7 +296,7 @@ function isNothing(key: string, shown: unknown): boolean {
 
 /**
  * Removes differences without meaning. A container without a given hostname uses its id, and anonymous volumes have
- * ids, too. Each engine has its own folders, and mounts come in any order.
+ * ids, too. Each engine has its own directories, and mounts come in any order.
  */
 function comparable(shown: unknown, id: string): unknown {
   const text = JSON.stringify(shown);

@@ -13,7 +13,7 @@ onRealHosts(...needs(["tofu", "terraform-provider-docker"], "Terraform's Docker 
     await using hosts = await startHosts(1, { images: [web("1"), web("2")] });
     await startSwarm(hosts);
     const host = hosts.host(1);
-    const project = join(host.folder, "terraform");
+    const project = join(host.directory, "terraform");
     const settings = join(project, "tofurc");
     mkdirSync(project);
     cpSync("test/e2e/clients/main.tf", join(project, "main.tf"));

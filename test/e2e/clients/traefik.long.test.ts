@@ -102,7 +102,7 @@ onRealHosts(...needs(["traefik"], "behind Traefik", { timeout: 4 * withinMs }), 
 });
 
 async function skep(version: string, ...command: string[]): Promise<string> {
-  const file = join(host.folder, "compose.yaml");
+  const file = join(host.directory, "compose.yaml");
   writeFileSync(file, JSON.stringify(stack(version)));
   const { stdout, stderr } = await host.skep(["stack", ...command, "-c", file, "shop"], { timeoutMs: withinMs });
   return stdout + stderr;

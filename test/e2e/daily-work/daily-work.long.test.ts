@@ -67,7 +67,7 @@ let deployer: CredentialUser;
 /** Runs a script as the deployer. */
 function shell(script: string, { env, ...options }: RunOptions = {}) {
   const own = { SKEP_ACCESS: deployer.variable, SKEP: skepProgram.join(" "), SHELL: "/bin/sh", ...env };
-  const lines = `cd ${door.folder}; skep() { $SKEP "$@"; }; ${script}`;
+  const lines = `cd ${door.directory}; skep() { $SKEP "$@"; }; ${script}`;
   return door.exec(["sh", "-c", lines], { timeoutMs: 500_000, ...options, env: own });
 }
 const attempt = (script: string, options?: RunOptions) => shell(script, { ...options, mayFail: true });
@@ -102,7 +102,7 @@ onRealHosts(...needs(["postgres", "restic", "rclone"], "daily work"), () => {
     await startSwarm(hosts, { managers: 2 });
     await door.skep(["swarm", "update", "--dispatcher-heartbeat", "30s"]);
     deployer = await createCredential(door, "ci", ["--role", "deployer", "--stack", "shop"]);
-    writeFileSync(join(door.folder, "compose.yaml"), composeFile());
+    writeFileSync(join(door.directory, "compose.yaml"), composeFile());
     await shell("KEY=hush skep stack deploy --resolve-image never shop");
   }, 600_000);
   afterAll(() => hosts?.end());
@@ -127,9 +127,12 @@ onRealHosts(...needs(["postgres", "restic", "rclone"], "daily work"), () => {
     ]);
     const tasks = await output("skep stack ps -q shop | sort");
     const { url, envFile } = await (await StorageServer.start(hosts)).startRest();
-    await door.skep(["backup", "init", url, "--env-file", envFile, "--recovery-key-file", join(door.folder, "key")], {
-      timeoutMs: 180_000,
-    });
+    await door.skep(
+      ["backup", "init", url, "--env-file", envFile, "--recovery-key-file", join(door.directory, "key")],
+      {
+        timeoutMs: 180_000,
+      },
+    );
     expect(await output("skep backup run shop_data 2>&1")).toContain("shop_data: saved");
     await Promise.all(hosts.all.map((host) => host.reboot("orderly")));
     await expect.poll(() => output("skep service run shop_web echo back"), patient).toBe("back");

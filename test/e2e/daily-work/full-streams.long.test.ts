@@ -22,7 +22,7 @@ let worker: Host;
 async function laptop(name: string, door: Host, port: number) {
   const { variable } = await createCredential(door, name, ["--role", "admin", "--address", door.address]);
   const skep = `env SKEP_ACCESS=${variable} ${skepProgram.join(" ")} service`;
-  await door.start(["sh", "-c", `exec ${skep} port-forward app ${port}:7000`], join(door.folder, `${name}.log`));
+  await door.start(["sh", "-c", `exec ${skep} port-forward app ${port}:7000`], join(door.directory, `${name}.log`));
   const shell = (script: string) =>
     door.exec(["sh", "-c", script], { env: { EXEC: `${skep} exec app` }, mayFail: true, timeoutMs: 400_000 });
   await expect.poll(async () => (await shell(`${peer} ask ${port} 1`)).code).toBe(0);
@@ -52,7 +52,7 @@ onRealHosts("streams at full speed", () => {
     const [task] = await worker.containers();
     const { json } = await worker.engine.http.ok("GET", `/containers/${task?.id}/json`);
     const serve = `exec nsenter -n -t ${(json as { State: { Pid: number } }).State.Pid} ${peer} serve 7000`;
-    await worker.start(["sh", "-c", serve], join(worker.folder, "peer.log"));
+    await worker.start(["sh", "-c", serve], join(worker.directory, "peer.log"));
   });
   afterAll(() => hosts?.end());
 
@@ -90,7 +90,7 @@ onRealHosts("streams at full speed", () => {
       stdout: "aaa\nend\n",
     });
     // https://github.com/docker-archive/classicswarm/pull/1305: the command ends while its input is open and silent.
-    const silent = join(follower.folder, "silent");
+    const silent = join(follower.directory, "silent");
     expect((await shell(`mkfifo ${silent}; $EXEC sh -c 'exit 3' <>${silent}`)).code).toBe(3);
     // https://github.com/lima-vm/lima/issues/5264: the answer comes after the client has closed its side.
     expect(await shell(`${peer} up 7003 20000000`)).toMatchObject({ code: 0 });

@@ -81,8 +81,8 @@ onRealHosts("log search", () => {
       const script = "for i in $(seq 300); do head -c 20000 /dev/zero | tr '\\0' x; echo; done; echo last; exit 1";
       await create("loud --tty --restart-condition none", script);
       await expect.poll(() => sh("skep service logs --raw --failed loud"), slowly).toMatch(/x…\s+last\s+skep: /);
-      const folder = `${h2.daemon.dataFolder}/failed-logs`;
-      const largest = () => Math.max(...readdirSync(folder).map((name) => statSync(`${folder}/${name}`).size));
+      const directory = `${h2.daemon.dataDirectory}/failed-logs`;
+      const largest = () => Math.max(...readdirSync(directory).map((name) => statSync(`${directory}/${name}`).size));
       await expect.poll(largest, slowly).toBeGreaterThan(32 * 1024);
       expect(largest()).toBeLessThanOrEqual(64 * 1024);
     });
@@ -95,7 +95,7 @@ onRealHosts("log search", () => {
 
     test("a node that leaves deletes the lines, and its listed tasks are no error", async () => {
       await h2.skep(["swarm", "leave"]);
-      expect(readdirSync(h2.daemon.dataFolder)).not.toContain("failed-logs");
+      expect(readdirSync(h2.daemon.dataDirectory)).not.toContain("failed-logs");
       await sh("skep node rm --force h2");
       expect(await sh("skep service ps shop_web")).toContain("Failed");
       expect(await sh("skep service logs shop_web")).toBe("");

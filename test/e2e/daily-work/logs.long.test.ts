@@ -112,7 +112,7 @@ onRealHosts("service logs", () => {
   });
 
   test("a silent host is named, and no command hangs", async () => {
-    const file = `${hosts.host(1).folder}/followed`;
+    const file = `${hosts.host(1).directory}/followed`;
     const followed = (stream: "out" | "err") => readFileSync(`${file}.${stream}`, "utf8");
     const inBackground = ["sh", "-c", '"$@" >"$0.out" 2>"$0.err" &', file];
     await logs(clis[0] ?? skep, inBackground, "--follow", "--tail", "1", "web");

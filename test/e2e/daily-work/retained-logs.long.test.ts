@@ -16,7 +16,7 @@ let h2: Host;
 
 const skep = (line: string) => h1.skep(line.split(" "), { mayFail: true, timeoutMs: 180_000 });
 const orders = ({ stdout }: { stdout: string }) => stdout.match(/order \d+/g)?.join(", ");
-const files = (host: Host) => readdirSync(`${host.daemon.dataFolder}/retained-logs`);
+const files = (host: Host) => readdirSync(`${host.daemon.dataDirectory}/retained-logs`);
 const failed = () => skep("site logs --since 1h --status 501 --format {{.Node}}{{.Path}} shop.test");
 
 async function up(version: number): Promise<void> {
@@ -27,8 +27,8 @@ async function up(version: number): Promise<void> {
     command: ["sh", "-c", `echo order ${version}; exec httpd -f -p 8080`],
     deploy: { labels: { "skep.http": "http://shop.test:8080" }, placement: { constraints: ["node.role==worker"] } },
   };
-  writeFileSync(`${h1.folder}/compose.yaml`, JSON.stringify({ name: "shop", services: { web } }));
-  expect(await skep(`compose -f ${h1.folder}/compose.yaml up -d --wait --pull never`)).toMatchObject({ code: 0 });
+  writeFileSync(`${h1.directory}/compose.yaml`, JSON.stringify({ name: "shop", services: { web } }));
+  expect(await skep(`compose -f ${h1.directory}/compose.yaml up -d --wait --pull never`)).toMatchObject({ code: 0 });
 }
 
 /** busybox's server answers PUT with 501. */
@@ -107,7 +107,7 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
       const [first] = files(h2)
         .filter((name) => name.endsWith(".gz") && !name.includes("requests"))
         .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
-      const path = `${h2.daemon.dataFolder}/retained-logs/${first}`;
+      const path = `${h2.daemon.dataDirectory}/retained-logs/${first}`;
       writeFileSync(path, readFileSync(path).subarray(0, 20));
       const read = await h1.docker(["service", "logs", "--since", "1h", "shop_web"], { to: "skep", mayFail: true });
       expect([orders(read), read.code]).toEqual(["order 2, order 3, order 4, order 4", 1]);

@@ -24,7 +24,7 @@ function shell(script: string, { cli = skepProgram } = {}) {
     SKEP: cli.join(" "),
     EXEC: `${cli.join(" ")} service exec web`,
   };
-  return manager.exec(["sh", "-c", `cd ${manager.folder}; ${script}`], { env, mayFail: true, timeoutMs: 180_000 });
+  return manager.exec(["sh", "-c", `cd ${manager.directory}; ${script}`], { env, mayFail: true, timeoutMs: 180_000 });
 }
 
 async function expectEcho(cli: readonly string[]): Promise<void> {
@@ -56,7 +56,7 @@ onRealHosts("streams", () => {
       "-c",
       "seq 50000; exec sleep 9999",
     ]);
-    writeFileSync(join(manager.folder, "content"), content);
+    writeFileSync(join(manager.directory, "content"), content);
   });
   afterAll(() => hosts?.end());
 

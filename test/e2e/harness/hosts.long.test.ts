@@ -115,7 +115,7 @@ onRealHosts("real hosts", () => {
       killed.stdout.once("data", (chunk: Buffer) => resolve(String(chunk))),
     );
     const { pid, id, path } = JSON.parse(said) as { pid: number; id: string; path: string };
-    const { leftovers } = await import("../support/run-folder.js");
+    const { leftovers } = await import("../support/run-directory.js");
     expect(leftovers({ id, path }).some((left) => left.startsWith("process"))).toBe(true);
     process.kill(pid, "SIGKILL");
     await eventually(() => leftovers({ id, path }).every((left) => !left.startsWith("process")), {

@@ -121,7 +121,10 @@ onRealHosts("topologies", () => {
 /** Starts a server that answers with the host's name and the client's address. */
 async function listen(host: Host): Promise<void> {
   const server = `TCP6-LISTEN:${port},fork,reuseaddr,ipv6only=0`;
-  await host.start(["socat", server, "SYSTEM:echo $(hostname) $SOCAT_PEERADDR; cat"], join(host.folder, "socat.log"));
+  await host.start(
+    ["socat", server, "SYSTEM:echo $(hostname) $SOCAT_PEERADDR; cat"],
+    join(host.directory, "socat.log"),
+  );
   await eventually(async () => (await seenAs(host, "127.0.0.1")) !== nobody, { what: "it listens", withinMs: 20_000 });
 }
 

@@ -27,8 +27,9 @@ let worker: Host;
 let shop: Project;
 let version = 0;
 
-const folderOf = ({ daemon }: Host): string => joinPath(daemon.dataFolder, "images");
-const filesOf = (host: Host): readonly string[] => (existsSync(folderOf(host)) ? readdirSync(folderOf(host)) : []);
+const directoryOf = ({ daemon }: Host): string => joinPath(daemon.dataDirectory, "images");
+const filesOf = (host: Host): readonly string[] =>
+  existsSync(directoryOf(host)) ? readdirSync(directoryOf(host)) : [];
 const isReceiving = (host: Host): boolean => filesOf(host).some((name) => name.endsWith(".partial"));
 const leader = async (): Promise<Host> =>
   (await eventually(() => leaderOf(hosts, hosts.host(1)), { what: "a manager leads", withinMs })).value;
@@ -60,11 +61,11 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
 
   test("a nearly full manager refuses the upload, and the swarm goes on", async () => {
     const full = await leader();
-    await full.exec(["sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=1g tmpfs "$0"', folderOf(full)]);
+    await full.exec(["sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=1g tmpfs "$0"', directoryOf(full)]);
     const { code, stderr } = await change().skep(deploy, { mayFail: true });
     expect([code, stderr]).toEqual([1, expect.stringContaining("would have less than 2 GiB free")]);
     expect((await full.skep(["service", "ls", "-q"])).stdout).toBe("");
-    await full.exec(["umount", folderOf(full)]);
+    await full.exec(["umount", directoryOf(full)]);
     await shop.skep(deploy);
     expect(await runningVersion()).toBe(version);
   });
@@ -106,7 +107,7 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
   test.each(cases)("after kill -9 of the %s during the %s, the next deploy continues", async (victim, step) => {
     const first = await leader();
     const before = managers.flatMap(filesOf);
-    const log = joinPath(change().folder, `../deploy-${version}.log`);
+    const log = joinPath(change().directory, `../deploy-${version}.log`);
     const cli = await hosts.host(5).start(shop.command([...skepProgram, ...deploy]), log);
     await eventually(() => steps[step]({ log, pid: cli.pid, first, before }), {
       what: `the ${step} runs`,
@@ -126,7 +127,7 @@ onRealHosts(...needs(["docker-buildx", "restic", "weed"], "faults of a deploy th
   test("no half layer stays, and a damaged layer is noticed and fetched from another manager", async () => {
     await eventually(() => !managers.some(isReceiving), { what: "no partial file is left", withinMs });
     const [host] = managers as [Host];
-    const paths = filesOf(host).map((name) => joinPath(folderOf(host), name));
+    const paths = filesOf(host).map((name) => joinPath(directoryOf(host), name));
     const [path = ""] = paths
       .filter((each) => statSync(each).size > 10_000_000)
       .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);

@@ -1,5 +1,5 @@
-// From a folder to the cluster, on the three kinds of engines. h1 to h3 are managers. h4 to h6 build as laptops do, and
-// join as new nodes in the end. The tests build on one another.
+// From a directory to the cluster, on the three kinds of engines. h1 to h3 are managers. h4 to h6 build as laptops do,
+// and join as new nodes in the end. The tests build on one another.
 
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
@@ -205,7 +205,7 @@ ${sleeps}\n`,
     for (let at = 1; at <= deploys; at++)
       await many.write({ version: `many ${at}` }).skep(["stack", "deploy", "-d", "-q", "blog"]);
     const count = async () => (await h1().skep(["image", "ls", "-q"])).stdout.match(/blog\/many@/g)?.length;
-    const files = () => managers.map(({ daemon }) => readdirSync(joinPath(daemon.dataFolder, "images")).length);
+    const files = () => managers.map(({ daemon }) => readdirSync(joinPath(daemon.dataDirectory, "images")).length);
     await eventually(() => new Set(files()).size === 1, { what: "all managers have the same files", withinMs: 60_000 });
     const [before = 0] = files();
     // The leader deletes an old revision a moment after the deploy.

@@ -29,14 +29,14 @@ let separate: Record<string, string>;
 
 type Kind = "classic" | "containerd" | "separate";
 
-/** A project on h1, with a temporary folder of its own. */
+/** A project on h1, with a temporary directory of its own. */
 function projectOf(kind: Kind, name: string) {
   const stack = `${name}-${kind}`;
-  const TMPDIR = join(h1.folder, `t,${name}${kind[1]}`);
+  const TMPDIR = join(h1.directory, `t,${name}${kind[1]}`);
   mkdirSync(TMPDIR);
   const project = new Project(h1, stack).with({
     TMPDIR,
-    HOME: join(h1.folder, "home"),
+    HOME: join(h1.directory, "home"),
     ...(kind === "separate" && separate),
   });
   const words = ["stack", "deploy", "-d", ...(kind === "containerd" ? ["--build-host", engine] : [])];
@@ -56,8 +56,8 @@ const imagesOn = async (host: Host, ...flags: string[]) =>
   (await host.docker(["images", "--format", "{{.Repository}} {{.ID}}", ...flags], { to: "engine" })).stdout;
 
 function loseLargeLayers(): void {
-  const folder = join(h1.daemon.dataFolder, "images");
-  for (const name of readdirSync(folder)) if (Number(name.split(".")[1]) > largeBytes) rmSync(join(folder, name));
+  const directory = join(h1.daemon.dataDirectory, "images");
+  for (const name of readdirSync(directory)) if (Number(name.split(".")[1]) > largeBytes) rmSync(join(directory, name));
 }
 
 /** Each service ends with a text in /out that tells how it was built. */
@@ -83,7 +83,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
     hosts = await startHosts(2, { images: [asRoot(busybox)], engine: ["installed", "newest"] });
     [h1, h2] = [hosts.host(1), hosts.host(2)];
     for (const host of hosts.all) {
-      const plugins = join(host.folder, "home/.docker/cli-plugins");
+      const plugins = join(host.directory, "home/.docker/cli-plugins");
       mkdirSync(plugins, { recursive: true });
       symlinkSync(programPath("docker-buildx"), join(plugins, "docker-buildx"));
       await host.docker(["tag", "busybox", "taken"], { to: "engine" });
@@ -114,7 +114,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
     expect([stdout, await page()]).toEqual([expect.stringMatching(shown.replaceAll("…\n", "[^]*")), "two"]);
 
     await h2.importImage(nginxImage("nginx:latest"));
-    opensslCertificate(project.folder, "a");
+    opensslCertificate(project.directory, "a");
     project.write({
       Dockerfile: "FROM nginx\nCOPY a.* /etc/nginx/conf.d/\n",
       "a.conf": "server { listen 8080 ssl; ssl_certificate conf.d/a.crt; ssl_certificate_key conf.d/a.key; }",
@@ -154,7 +154,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
     });
 
     test("a deleted or damaged list and a pruned layer each cost one export", async () => {
-      const list = join(h1.folder, "home/.cache/skep/images", `${shop.stack}.json`);
+      const list = join(h1.directory, "home/.cache/skep/images", `${shop.stack}.json`);
       for (const harm of [() => rmSync(list), () => writeFileSync(list, '{"layers":{"\0'), loseLargeLayers]) {
         harm();
         const { exported, stderr } = await shop.deploy();
@@ -169,7 +169,7 @@ onRealHosts(...needs(["docker-buildx", "docker-compose-2", "haproxy", "nginx", "
     });
 
     async function startSlowDeploy(out: string) {
-      const log = join(h1.folder, `${kind}-${out}.log`);
+      const log = join(h1.directory, `${kind}-${out}.log`);
       change(out).write({ Dockerfile: dockerfile("RUN sleep 3") });
       const cli = await h1.start(shop.project.command([...skepProgram, ...shop.words, shop.stack]), log);
       const said = () => readFileSync(log, "utf8");

@@ -19,7 +19,7 @@ onRealHosts(...needs(["docker-buildx"], "a build of skep compose"), () => {
     onTestFinished(() => hosts.end());
     await startSwarm(hosts);
     const host = hosts.host(1);
-    const directory = join(host.folder, "shop");
+    const directory = join(host.directory, "shop");
     const registry = [
       process.execPath,
       resolve("test/e2e/support/registry-server.mjs"),

@@ -37,19 +37,19 @@ onRealHosts("an image for arm64", () => {
       // In a user namespace, nft refuses a rule that overlay networks need.
       const plain = { network_mode: "none", user: "1000", stop_signal: "KILL" };
       const app = { image: armImage.name, command: ["sleep", "1000"], ...plain, ...keys };
-      const file = join(host.folder, "compose.yaml");
+      const file = join(host.directory, "compose.yaml");
       writeFileSync(file, JSON.stringify({ name: "shop", services: { app } }));
       return host.skep(["compose", "-f", file, ...words.split(" ")], { mayFail: true, timeoutMs: 90_000 });
     }
     const docker = (words: string, input = "") => host.docker(words.split(" "), { to: "engine", input });
 
     /** A registry lists an image's platform in an index, which `docker push` does not write. */
-    async function push(folder: string): Promise<void> {
+    async function push(directory: string): Promise<void> {
       await docker(`import --platform linux/arm64 ${await tarOf(armImage)} ${armImage.name}`);
       await docker(`push ${armImage.name}`);
       await docker(`rmi ${armImage.name}`);
       const digestOf = (bytes: Buffer | string) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
-      const manifest = readFileSync(join(folder, "arm@1"));
+      const manifest = readFileSync(join(directory, "arm@1"));
       const { mediaType } = JSON.parse(manifest.toString());
       const platform = { os: "linux", architecture: "arm64" };
       const manifests = [{ mediaType, digest: digestOf(manifest), size: manifest.length, platform }];
@@ -58,20 +58,26 @@ onRealHosts("an image for arm64", () => {
         mediaType: "application/vnd.oci.image.index.v1+json",
         manifests,
       });
-      for (const file of ["arm@1", digestOf(index).replace(":", "_")]) writeFileSync(join(folder, file), index);
+      for (const file of ["arm@1", digestOf(index).replace(":", "_")]) writeFileSync(join(directory, file), index);
     }
 
     beforeAll(async () => {
       await run(["scripts/emulator.sh"], { timeoutMs: 300_000 });
       hosts = await startHosts(1, { images: [], hasOwnUsers: true });
       host = hosts.host(1);
-      const folder = join(host.folder, "registry");
-      const server = [process.execPath, resolve("test/e2e/support/registry-server.mjs"), "5000", folder, "ann:sesame"];
-      await host.start(server, `${folder}.log`);
+      const directory = join(host.directory, "registry");
+      const server = [
+        process.execPath,
+        resolve("test/e2e/support/registry-server.mjs"),
+        "5000",
+        directory,
+        "ann:sesame",
+      ];
+      await host.start(server, `${directory}.log`);
       await host.startDaemon();
       await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "30s"]);
       await soon(async () => void (await docker(`login -u ann --password-stdin ${registry}`, "sesame")));
-      await push(folder);
+      await push(directory);
     }, 900_000);
     afterAll(() => hosts?.end());
 

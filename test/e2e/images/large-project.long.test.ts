@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { skepProgram } from "../support/daemon.js";
 import { busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { cgroupOf } from "../support/run-folder.js";
+import { cgroupOf } from "../support/run-directory.js";
 import { join as joinSwarm, serviceContainers } from "../support/swarm.js";
 
 const timeoutMs = 900_000;
@@ -28,14 +28,14 @@ let hosts: Hosts;
 let manager: Host;
 let worker: Host;
 
-const projectOn = (host: Host, project = "shop") => join(host.folder, "srv", project);
+const projectOn = (host: Host, project = "shop") => join(host.directory, "srv", project);
 const sh = async (host: Host, script: string) =>
   (await host.exec(["sh", "-ec", `cd /srv/shop; ${script}`], { timeoutMs })).stdout;
 
 /** The kilobytes of a directory in the daemon's data. */
 async function storedKb(host: Host, name: string): Promise<number> {
   return Number.parseInt(
-    (await host.exec(["du", "-sk", join(host.daemon.dataFolder, name)], { timeoutMs })).stdout,
+    (await host.exec(["du", "-sk", join(host.daemon.dataDirectory, name)], { timeoutMs })).stdout,
     10,
   );
 }
@@ -56,7 +56,7 @@ function capped(name: string): readonly string[] {
 }
 
 async function startDaemon(host: Host): Promise<void> {
-  await host.exec(["sh", "-ec", 'mkdir -p "$0"; mount --bind "$0" /srv', join(host.folder, "srv")]);
+  await host.exec(["sh", "-ec", 'mkdir -p "$0"; mount --bind "$0" /srv', join(host.directory, "srv")]);
   if (!host.engine.isAlive) await host.startEngine();
   host.daemon.program = program;
   await host.startDaemon({ before: capped(`daemon-${host.name}`) });

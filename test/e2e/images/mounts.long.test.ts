@@ -70,7 +70,10 @@ onRealHosts(...needs(["docker-buildx"], "image mounts", { timeout: 600_000 }), (
   test.runIf(hasRelease(eighthRelease))("a pulled image that 0.8 has mounted is replaced only by another", async () => {
     const h1 = hosts.host(1);
     const program = resolve("test/e2e/support/registry-server.mjs");
-    await h1.start([process.execPath, program, "5000", join(h1.folder, "registry"), ""], join(h1.folder, "hub.log"));
+    await h1.start(
+      [process.execPath, program, "5000", join(h1.directory, "registry"), ""],
+      join(h1.directory, "hub.log"),
+    );
     await eventually(() => h1.exec(["curl", "-f", "http://127.0.0.1:5000/v2/"]), {
       what: "the registry listens",
       withinMs: 60_000,

@@ -12,7 +12,7 @@ import { HostSentCopies, HostSyncedDirectories, type SentImage } from "../../../
 import { NewCopy } from "../../../src/worker/project-files/host/new-copy.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
 import { needs } from "../../support/programs.js";
-import { archiveOf, newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
+import { archiveOf, newDirectory, owner, treeOf, writeTree } from "../../support/project-files.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 type Files = Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ const user = { ...owner, service: "web", role: "writer" } as const;
 const postMessage = Reflect.get(Worker.prototype, "postMessage");
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 
-const archive: Format = async (files) => ({ archive: singleChunk(await archiveOf(writeTree(newFolder(), files))) });
+const archive: Format = async (files) => ({ archive: singleChunk(await archiveOf(writeTree(newDirectory(), files))) });
 
 const indexed: Format = async (files) => {
   const lines = Object.entries(files).map(([name, text], pack) => {
@@ -42,7 +42,7 @@ async function cutEverywhere(
   count: number,
   { isFirst = false, isPacked = false } = {},
 ): Promise<number> {
-  const top = newFolder();
+  const top = newDirectory();
   const path = join(top, "disk/app");
   const sh = (script: string) => execFileSync("sh", ["-ec", script], { cwd: top });
   const shared = Array.from({ length: count }, (_, at) => `f${at}`);
@@ -57,7 +57,7 @@ async function cutEverywhere(
   const directories = new HostSyncedDirectories(join(top, "disk/records"), silentLog);
   const deploy = async (version: string) => {
     const source = await copies.provide(version, isPacked ? undefined : owner, signal);
-    const expected = treeOf(writeTree(newFolder(), filesOf(version)));
+    const expected = treeOf(writeTree(newDirectory(), filesOf(version)));
     if (!isPacked) expect(treeOf(source), "a copy is whole").toEqual(expected);
     const conflicts = await directories.sync({ source, path, user, hasOlderTasks: false, async *otherVersions() {} });
     expect([conflicts, treeOf(path)]).toEqual([[], expected]);

@@ -55,12 +55,12 @@ let deployer: CredentialUser;
 const h = (number: number): Host => hosts.host(number);
 const admin = async (line: string) => (await manager.skep(line.split(" "), { timeoutMs })).stdout;
 
-/** Each command has a new checkout, in a folder that only the laptop sees. */
+/** Each command has a new checkout, in a directory that only the laptop sees. */
 async function fromLaptop(line: string, interval: string, { user = deployer } = {}) {
-  const source = writeTree(joinPath(laptop.folder, `source-${interval}`), project(interval));
+  const source = writeTree(joinPath(laptop.directory, `source-${interval}`), project(interval));
   chmodSync(joinPath(source, "conf/check.sh"), 0o755);
   rmSync(joinPath(source, "conf/host"), { force: true });
-  symlinkSync(manager.daemon.dataFolder, joinPath(source, "conf/host"));
+  symlinkSync(manager.daemon.dataDirectory, joinPath(source, "conf/host"));
   const script = 'cd "$(mktemp -d /srv/job-XXXX)"; cp -a "$0"/. .; exec "$@"';
   const command = ["sh", "-ec", script, source, ...skepProgram, ...line.split(" ")];
   const { code, stdout, stderr } = await laptop.exec(["env", `SKEP_ACCESS=${user.variable}`, ...command], {
@@ -165,7 +165,7 @@ onRealHosts("Prometheus with ./conf", { timeout: 2 * timeoutMs }, () => {
     });
 
     test("leaves no copy on the node after the stack is removed", async () => {
-      const copies = () => readdirSync(joinPath(manager.daemon.dataFolder, "sent-files"));
+      const copies = () => readdirSync(joinPath(manager.daemon.dataDirectory, "sent-files"));
       expect(copies()).toHaveLength(2);
       await admin("stack rm mon");
       await expect.poll(copies).toEqual([]);

@@ -94,9 +94,9 @@ describe.skipIf(!hasRelease(eighthRelease))(
       } finally {
         process.kill(pid, "SIGCONT");
       }
-      const folder = join(h2.daemon.dataFolder, "worker");
-      const stored = readdirSync(folder)
-        .map((name) => readFileSync(join(folder, name), "latin1"))
+      const directory = join(h2.daemon.dataDirectory, "worker");
+      const stored = readdirSync(directory)
+        .map((name) => readFileSync(join(directory, name), "latin1"))
         .join();
       await startDaemon(h2);
       expect(stored).toContain("shop/late");

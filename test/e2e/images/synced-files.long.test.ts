@@ -244,7 +244,7 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
         "conf/a.key": "a",
         "b.key": "b",
       });
-      await swarm.h(2).exec(["cp", "-a", laptop.folder, "/srv/keys"]);
+      await swarm.h(2).exec(["cp", "-a", laptop.directory, "/srv/keys"]);
       await swarm.skep("node update --availability drain h3");
       await run("deploy");
       await swarm.skep("node update --availability active h3");

@@ -34,8 +34,8 @@ onRealHosts(...needs(["haproxy", "pebble", "curl", "perl"], "cloud images", { ti
     // The resolver of an AWS network with the addresses 10.0.0.0/16, which lies in the ingress network.
     await sh(outside, "ip addr add 10.0.0.2/32 dev lo; sysctl -qw net.ipv4.ip_forward=1");
     const resolver = [process.execPath, resolve("test/e2e/support/names/upstream.mjs"), "10.0.0.2=7"];
-    await outside.start(resolver, join(outside.folder, "dns.log"));
-    writeFileSync(join(other.folder, "resolv.conf"), "nameserver 10.0.0.2\n");
+    await outside.start(resolver, join(outside.directory, "dns.log"));
+    writeFileSync(join(other.directory, "resolv.conf"), "nameserver 10.0.0.2\n");
     await sh(
       other,
       `# Hetzner and Google: a /32 behind a gateway, and an MTU below 1500.
@@ -98,7 +98,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl", "perl"], "cloud images", { ti
     expect(await docker(other, `exec ${await taskOn(other, "web")} sh -c`, script)).toBe("1000000");
     // From outside the swarm, as on Google Cloud in moby/moby#13952.
     const server = "require('http').createServer((_, answer) => answer.end(Buffer.alloc(1e6))).listen(81)";
-    await outside.start([process.execPath, "-e", server], join(outside.folder, "http.log"));
+    await outside.start([process.execPath, "-e", server], join(outside.directory, "http.log"));
     const download = script.replace("on-h1", `${outside.address}:81`);
     const task = await taskOn(other, "web");
     await soon(async () => expect(await docker(other, `exec ${task} sh -c`, download)).toBe("1000000"));
@@ -184,7 +184,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl", "perl"], "cloud images", { ti
       `${outside.address}:2377`,
     );
     // No IPv4 route to the registry, as on Hetzner's servers with only IPv6 (coollabsio/coolify#1610).
-    const file = join(outside.folder, "compose.yaml");
+    const file = join(outside.directory, "compose.yaml");
     writeFileSync(file, "{ name: shop, services: { app: { image: '192.0.2.1/app:1' } } }");
     const pullError = await errorOf(`compose -f ${file} pull`);
     expect(pullError).toContain("network is unreachable");

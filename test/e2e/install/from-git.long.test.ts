@@ -13,15 +13,15 @@ import { onRealHosts } from "../support/on-real-hosts.js";
 import { run } from "../support/process.js";
 import { Rental, rentalPrograms } from "../support/rented/index.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-from-git-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-from-git-"));
 
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 describe(...needs(["git"], "npm install --global of a git repository"), () => {
-  const installation = new Installation(join(folder, "cloned"));
+  const installation = new Installation(join(directory, "cloned"));
 
   beforeAll(async () => {
-    const repository = join(folder, "repository");
+    const repository = join(directory, "repository");
     await run(["sh", "-ec", copyAsRepository, "sh", repository]);
     // The second one is an upgrade, which npm has got wrong for packages with a prepare script.
     for (let times = 0; times < 2; times++) await installation.install("--allow-git=all", `git+file://${repository}`);

@@ -126,7 +126,7 @@ onRealHosts(
     describe("a worker", () => {
       const data = "/var/lib/docker/volumes/notes/_data";
       const describeFiles = "stat -c '%n %a %u:%g %h %s %Y %F' *; md5sum big";
-      const dataOnH1 = () => `${h1.folder}/docker/volumes/notes/_data`;
+      const dataOnH1 = () => `${h1.directory}/docker/volumes/notes/_data`;
       const onH1 = async (line: string) => (await h1.exec(["sh", "-ec", line])).stdout;
       const tasksOnVm = () => taskContainers(vm.engine);
       const bootId = () => vm.type("cat /proc/sys/kernel/random/boot_id");

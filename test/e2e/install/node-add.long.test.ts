@@ -13,7 +13,10 @@ import { testDeb, testRelease } from "../support/tarball.js";
 
 const slowMs = 400_000;
 
-/** $1 is a .deb, $2 the new folder and $3 shell code that changes the release. The folder gets both kinds of package. */
+/**
+ * $1 is a .deb, $2 the new directory and $3 shell code that changes the release. The directory gets both kinds of
+ * package.
+ */
 const rebuild = `
 mkdir $2; cd $2; dpkg-deb -R $1 deb; arch=$(dpkg --print-architecture)
 (cd deb/usr/lib/skep; sed -i 's/"digest":"..../"digest":"'$(basename $2)/ release.json; eval "$3")
@@ -60,7 +63,7 @@ describe.skipIf(!hasRelease(eighthRelease))("over ssh", { timeout: slowMs }, () 
 
     beforeAll(async () => {
       const old = String(releasedProgram(eighthRelease).at(-1));
-      [{ folder: release }, { deb }] = [await testRelease(), await testDeb()];
+      [{ directory: release }, { deb }] = [await testRelease(), await testDeb()];
       hosts = await startHosts(4);
       laptop = await startSsh(hosts, { systemd: true });
       // Every process that the CLI starts on a host is among the arguments of ssh.
@@ -127,7 +130,7 @@ describe.skipIf(!hasRelease(eighthRelease))("over ssh", { timeout: slowMs }, () 
     });
 
     test("no process and no log has seen a join token", () => {
-      const logs = hosts.all.flatMap((host) => [sshdLog(host), readFileSync(join(host.folder, "skep.log"), "utf8")]);
+      const logs = hosts.all.flatMap((host) => [sshdLog(host), readFileSync(join(host.directory, "skep.log"), "utf8")]);
       const all = [readFileSync(inRun("ssh.log"), "utf8"), ...logs].join("\n");
       expect(all).toContain("install.sh");
       expect(all).toContain("swarm joined");

@@ -8,17 +8,17 @@ import { Installation, installMs } from "../support/installed.js";
 import { mainJob, version } from "../support/installed-main-job.js";
 import { run } from "../support/process.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-pack-"));
+const directory = mkdtempSync(join(tmpdir(), "skep-pack-"));
 const notLinux = { NODE_OPTIONS: `--require ${resolve("test/e2e/support/not-linux.cjs")}` };
 
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 describe("the package that npm pack makes", () => {
-  const installation = new Installation(join(folder, "packed"));
+  const installation = new Installation(join(directory, "packed"));
 
   beforeAll(async () => {
-    await run(["npm", "pack", "--pack-destination", folder], { timeoutMs: installMs });
-    await installation.install("--ignore-scripts", join(folder, `skep-${version}.tgz`));
+    await run(["npm", "pack", "--pack-destination", directory], { timeoutMs: installMs });
+    await installation.install("--ignore-scripts", join(directory, `skep-${version}.tgz`));
   }, installMs);
 
   test("contains the files that a host needs and no development files, and has no dependencies", () => {
@@ -49,7 +49,7 @@ describe("the package that npm pack makes", () => {
   test("has the licence notice of each package that is bundled", () => {
     const maps = filesBelow(resolve("dist/maps")).map((name) => readFileSync(`dist/maps/${name}`, "utf8"));
     const sources = maps.flatMap((text) => (JSON.parse(text) as { readonly sources: readonly string[] }).sources);
-    // One package's own source map points to a hidden folder, which is no package.
+    // One package's own source map points to a hidden directory, which is no package.
     const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?\w[^/]*)\//g)]);
     const names = new Set(files.map(([, name = ""]) => name));
     expect(names.size).toBeGreaterThan(40);

@@ -14,7 +14,7 @@ onRealHosts(...needs(["systemd", "dpkg-deb", "tar"], "a host without Node"), () 
   let deb = "";
   let tarball = "";
   const patiently = { timeout: 90_000, interval: 500 };
-  /** Every file and link of Skep outside its data folder. */
+  /** Every file and link of Skep outside its data directory. */
   const files = String.raw`find /opt/skep* /usr/lib/skep /usr/bin/skep /usr/local/bin/skep /usr/share/doc/skep /etc/systemd/system \
     /usr/lib/systemd/system /usr/local/lib/systemd /usr/share/*sh*/*completions* /usr/local/share/*sh* /var/lib/misc \
     -path '*skep*' 2>/dev/null | sort`;

@@ -13,7 +13,7 @@ import { eventually, type Host, type Hosts, type Image, startHosts } from "../su
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { Pebble } from "../support/pebble.js";
 import { docker, soon, taskOn } from "../support/plain-containers.js";
-import { cgroupOf } from "../support/run-folder.js";
+import { cgroupOf } from "../support/run-directory.js";
 
 const name = "shop.example.com";
 const controller = "/sys/fs/cgroup/memory";
@@ -64,8 +64,8 @@ onRealHosts(...needed, () => {
 
     /** Deploys the README's file as it is, and a database in an override file. */
     function up(version: string) {
-      const base = join(host.folder, "compose.yaml");
-      const override = join(host.folder, "compose.override.yaml");
+      const base = join(host.directory, "compose.yaml");
+      const override = join(host.directory, "compose.override.yaml");
       writeFileSync(base, /```yaml\n([^`]+)```/.exec(readFileSync("README.md", "utf8"))?.[1] ?? "");
       const services = {
         front: { environment: { VERSION: version } },
@@ -125,7 +125,7 @@ onRealHosts(...needed, () => {
     });
 
     test("backs it up, and tests the restore", async () => {
-      await skep(`backup init ${bucket.url} --env-file ${bucket.envFile} --recovery-key-file ${host.folder}/key`);
+      await skep(`backup init ${bucket.url} --env-file ${bucket.envFile} --recovery-key-file ${host.directory}/key`);
       expect((await skep("backup run -q --test-restore")).stdout.match(/restore tested/g)).toHaveLength(3);
     });
 
@@ -148,14 +148,14 @@ onRealHosts(...needed, () => {
       const before = anonMebibytes();
       let most = before;
       await skep("service scale -d loud=0");
-      const folder = `${host.daemon.dataFolder}/retained-logs`;
-      const names = () => readdirSync(folder).join(" ");
+      const directory = `${host.daemon.dataDirectory}/retained-logs`;
+      const names = () => readdirSync(directory).join(" ");
       await expect.poll(names, patient).toContain("uncopied");
       while (names().includes("uncopied")) {
         most = Math.max(most, anonMebibytes());
         expect(await pebble.fetch(name, host)).toBe("shop\n");
       }
-      const bytes = readdirSync(folder).reduce((sum, file) => sum + statSync(join(folder, file)).size, 0);
+      const bytes = readdirSync(directory).reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
       console.log(`${Math.round(bytes / mebibyte)} MiB are retained; the daemon grew from ${before} to ${most} MiB`);
       expect(bytes).toBeGreaterThan(15 * mebibyte);
       await expect.poll(() => host.containers(["com.docker.swarm.service.name=loud"]), patient).toEqual([]);

@@ -8,7 +8,7 @@ import { needs } from "../../support/programs.js";
 import { defaultsFlags } from "../support/daemon.js";
 import { asRoot, busybox, eventually, type Host, type Hosts, run, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { cgroupOf } from "../support/run-folder.js";
+import { cgroupOf } from "../support/run-directory.js";
 import { Systemd, unitFile } from "../support/systemd.js";
 
 describe("packaging/skep.service", () => {
@@ -130,7 +130,7 @@ onRealHosts(...needs(["systemd"], "under systemd"), () => {
       if (code !== 0) throw new Error(`${line}: ${stderr}`);
       return stdout;
     };
-    const saved = `${host.folder}/nftables.conf`;
+    const saved = `${host.directory}/nftables.conf`;
     await systemd.skep("network", "create", "-d", "overlay", "net");
     const flags = "--name saved --network net --update-monitor 100ms --stop-signal KILL";
     await systemd.skep("service", "create", ...flags.split(" "), "busybox", "sleep", "1000");

@@ -16,7 +16,7 @@ const history = (name: string) => () => skep(`job history --format {{.Run}}:{{.S
 
 /** The program ends when `finish` is called. */
 async function create(name: string, flags: string) {
-  const marks = join(hosts.host(1).folder, name);
+  const marks = join(hosts.host(1).directory, name);
   writeFileSync(marks, "");
   await skep(
     `service create --no-resolve-image --mode replicated-job --name ${name} --cron @yearly --stop-grace-period 1s ${flags}`,

@@ -31,7 +31,7 @@ onRealHosts("scheduled jobs", () => {
     afterAll(() => hosts?.end());
 
     test("each stock CLI ends after a create, an update and a deploy, and says that nothing was started", async () => {
-      const file = join(hosts.host(1).folder, "stack.yml");
+      const file = join(hosts.host(1).directory, "stack.yml");
       const deploy = { mode: "global-job", labels: { "skep.cron": "@yearly", "skep.cron.timezon": "UTC" } };
       writeFileSync(file, JSON.stringify({ version: "3.8", services: { job: { image: busybox.name, deploy } } }));
       for (const [at, { path, version }] of (await dockerClis()).entries()) {
@@ -72,7 +72,7 @@ onRealHosts("scheduled jobs", () => {
     });
 
     test("a job runs once each minute while the leader is killed just before and just after a due time", async () => {
-      const marks = join(hosts.host(1).folder, "marks");
+      const marks = join(hosts.host(1).directory, "marks");
       writeFileSync(marks, "");
       const mount = ["--mount", `type=bind,src=${marks},dst=/marks`];
       await docker(create("tick", ["skep.cron=* * * * *"], ...mount, busybox.name, "sh", "-c", "date +%s >> /marks"));

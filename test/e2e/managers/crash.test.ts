@@ -24,15 +24,15 @@ type Possible = Set<number | undefined>;
 
 const random = new SeededRandom(freshSeed(Number(process.env["SKEP_CRASH_SEED"] ?? Date.now() % 1_000_000)));
 const possible = new Map<string, Possible>(names.map((name) => [name, new Set([undefined])]));
-let folder = "";
+let directory = "";
 let http: DockerHttp;
 let daemon: ChildProcess | undefined;
 let acknowledged = 0;
 let isKilling = false;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "skep-crash-"));
-  http = new DockerHttp(join(folder, "skep.sock"));
+  directory = mkdtempSync(join(tmpdir(), "skep-crash-"));
+  http = new DockerHttp(join(directory, "skep.sock"));
   await start();
   const port = await freePort();
   const init = { ListenAddr: `127.0.0.1:${port}`, AdvertiseAddr: `127.0.0.1:${port}` };
@@ -41,7 +41,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await kill();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 test(`a daemon that is killed ${kills} times at random moments has the right state after every restart`, async () => {
@@ -144,8 +144,8 @@ async function check(round: number): Promise<void> {
 }
 
 async function start(): Promise<void> {
-  const command = [...skepProgram.slice(1), "daemon", "--data-dir", join(folder, "data")];
-  const flags = ["--host", `unix://${join(folder, "skep.sock")}`, "--engine", "embedded:", "--name", "crash"];
+  const command = [...skepProgram.slice(1), "daemon", "--data-dir", join(directory, "data")];
+  const flags = ["--host", `unix://${join(directory, "skep.sock")}`, "--engine", "embedded:", "--name", "crash"];
   const shell = spawn(skepNode, [...command, ...flags], {
     stdio: ["ignore", "pipe", "pipe"],
   });

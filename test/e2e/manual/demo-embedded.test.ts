@@ -1,12 +1,12 @@
 // The README's demo does the main job with six real daemons. Their engine is the embedded one, so it needs no root.
 
 import { expect, test } from "vitest";
-import { Demo, noEngine, nothingIsLeft, tellsTheStory, useDemoFolder } from "../support/demo.js";
+import { Demo, noEngine, nothingIsLeft, tellsTheStory, useDemoDirectory } from "../support/demo.js";
 
 /** Ends only a demo that hangs, because a busy laptop may take minutes. */
 const hangsMs = 540_000;
 
-useDemoFolder();
+useDemoDirectory();
 
 test("without a Docker Engine, npm run demo runs all steps on the embedded engine, and names that engine", async () => {
   const demo = new Demo(noEngine, ["--once"]);

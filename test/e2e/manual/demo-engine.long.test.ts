@@ -2,10 +2,10 @@
 
 import { availableParallelism, loadavg } from "node:os";
 import { expect, test } from "vitest";
-import { Demo, nothingIsLeft, storyMs, tellsTheStory, useDemoFolder, useEngine } from "../support/demo.js";
+import { Demo, nothingIsLeft, storyMs, tellsTheStory, useDemoDirectory, useEngine } from "../support/demo.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
-useDemoFolder();
+useDemoDirectory();
 
 onRealHosts("npm run demo, with a Docker Engine", () => {
   const engine = useEngine();

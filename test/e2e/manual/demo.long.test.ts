@@ -9,13 +9,13 @@ import {
   onlyLogsAreLeft,
   pidOf,
   storyMs,
-  useDemoFolder,
+  useDemoDirectory,
   useEngine,
 } from "../support/demo.js";
 import { eventually } from "../support/eventually.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 
-useDemoFolder();
+useDemoDirectory();
 
 describe("npm run demo, without a Docker Engine", () => {
   test("keeps running for the stock CLI until Ctrl-C, and then exits with 0", async () => {

@@ -50,13 +50,13 @@ const containers = async (host: Host, service: string, side: "docker" | "skep") 
     ({ labels }) => "skep.cluster.id" in labels === (side === "skep"),
   );
 const deployToDocker = () =>
-  h1.docker(["stack", "deploy", "--resolve-image=never", "-c", join(h1.folder, "shop.yml"), "shop"], {
+  h1.docker(["stack", "deploy", "--resolve-image=never", "-c", join(h1.directory, "shop.yml"), "shop"], {
     to: "engine",
     mayFail: true,
   });
 /** The containers that have written to the volume, once for each turn. */
 const writers = () =>
-  readFileSync(join(h2.folder, "docker/volumes/shop_data/_data/writers"), "utf8")
+  readFileSync(join(h2.directory, "docker/volumes/shop_data/_data/writers"), "utf8")
     .trim()
     .split("\n")
     .filter((name, at, all) => name !== all[at - 1]);
@@ -77,7 +77,7 @@ beforeAll(async () => {
   hosts = await startHosts(2);
   [h1, h2] = [hosts.host(1), hosts.host(2)];
   docker = await startDockerSwarm(hosts.all);
-  writeFileSync(join(h1.folder, "shop.yml"), stackFile);
+  writeFileSync(join(h1.directory, "shop.yml"), stackFile);
   expect(await deployToDocker()).toMatchObject({ code: 0 });
   await Promise.all([h1.startDaemon(), h2.startDaemon({ extra: ["--metrics-addr", "127.0.0.1:9323"] })]);
   await docker.converged();

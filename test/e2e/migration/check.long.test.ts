@@ -38,7 +38,7 @@ async function startSecretDriver(): Promise<void> {
   const socket = "/run/docker/plugins/vault.sock";
   await host.exec(["mkdir", "-p", "/run/docker/plugins"]);
   const program = `require("http").createServer((_, response) => response.end(${answer})).listen("${socket}")`;
-  await host.start([process.execPath, "-e", program], join(host.folder, "vault.log"));
+  await host.start([process.execPath, "-e", program], join(host.directory, "vault.log"));
   await eventually(() => host.exec(["test", "-S", socket]), { what: "the plugin listens", withinMs: 30_000 });
 }
 
@@ -53,7 +53,7 @@ onRealHosts("before a move", () => {
     for (const host of hosts.all)
       await host.start(
         [...server, join(hosts.run.path, "registry"), `user:${password}`],
-        join(host.folder, "registry.log"),
+        join(host.directory, "registry.log"),
       );
     [laptop, old] = await Promise.all([startSsh(hosts), startDockerSwarm(hosts.all.slice(0, 2))]);
     await Promise.all(hosts.all.map((host) => host.startDaemon()));
@@ -220,7 +220,7 @@ onRealHosts("before a move", () => {
       const environment = `DOCKER_AUTH_CONFIG=${login.DOCKER_AUTH_CONFIG}`;
       const command = await laptop.start(
         ["env", environment, ...skepProgram, "move", ...copy.split(" ")],
-        join(laptop.folder, "copy.log"),
+        join(laptop.directory, "copy.log"),
       );
       // The stand-ins for the unused template come last. So this task has all values.
       const isLast = async () => JSON.stringify(await old.get("/services")).includes('"tier"');

@@ -66,8 +66,8 @@ test("finish loses no request, resumes without a quorum, migrates plain containe
   expect(await requests.next(20)).toEqual(Array(20).fill("hush"));
   expect(await requests.end()).toEqual([]);
   expect(await swarmStates()).toEqual(["inactive", "inactive", "inactive"]);
-  for (const { folder } of hosts.all)
-    expect(statSync(join(folder, "docker/swarm.before-skep"))).toMatchObject({ mode: 0o40700, uid: 0 });
+  for (const { directory } of hosts.all)
+    expect(statSync(join(directory, "docker/swarm.before-skep"))).toMatchObject({ mode: 0o40700, uid: 0 });
   await h2.docker(["start", "stopped"], { to: "skep" });
   await engine(h2, "restart tool");
   expect((await h1.skep(["network", "inspect", "back"])).code).toBe(0);
@@ -85,7 +85,7 @@ test("the copies bring Docker's swarm back, with its quorum, its secret and the 
   await Promise.all(
     hosts.all.map(async (host) => {
       await host.engine.stop();
-      await host.exec(["sh", "-c", restore.replaceAll(h1.folder, host.folder)]);
+      await host.exec(["sh", "-c", restore.replaceAll(h1.directory, host.directory)]);
       await host.startEngine();
     }),
   );

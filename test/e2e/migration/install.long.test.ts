@@ -31,7 +31,7 @@ onRealHosts(...needs(["ssh", "sshd", "systemd"], "a Docker swarm without Skep", 
   }
 
   beforeAll(async () => {
-    [{ folder: release }, hosts] = await Promise.all([testRelease(), startHosts(3)]);
+    [{ directory: release }, hosts] = await Promise.all([testRelease(), startHosts(3)]);
     [docker, laptop] = await Promise.all([startDockerSwarm(hosts.all), startSsh(hosts, { systemd: true })]);
     await docker.docker("secret create word -", "sesame\n");
     const flags = "--name db --secret word --mount src=data,dst=/data --constraint node.role==worker";

@@ -28,7 +28,7 @@ const writer = untilStopped("echo start >> /data/log", "sleep 0.3; echo stop >> 
 const serve = (text: string) => untilStopped(`mkdir /www; echo ${text} > /www/index.html; httpd -p 80 -h /www`);
 const listens = { test: "netstat -ltn | grep -q ':80 '", interval: "5s", timeout: "60s", retries: 100 };
 
-function stacksFor(folder: string) {
+function stacksFor(directory: string) {
   const image = busybox.name;
   const dnsrr = { endpoint_mode: "dnsrr" };
   const socket = "/var/run/docker.sock";
@@ -92,7 +92,7 @@ function stacksFor(folder: string) {
       },
       networks: { back: { attachable: true } },
       volumes: { data: {}, shard: { name: "shard{{.Task.Slot}}" } },
-      secrets: { word: { file: join(folder, "word") } },
+      secrets: { word: { file: join(directory, "word") } },
     },
     lab: {
       services: { notes: { image, command: writer, volumes: ["notes:/data"], networks: ["fixed"], ports: ["80"] } },
@@ -109,7 +109,7 @@ function stacksFor(folder: string) {
           {
             image,
             command: ["sh", "-c", `echo ran >> /runs/${name}`],
-            volumes: [`${folder}/runs:/runs`],
+            volumes: [`${directory}/runs:/runs`],
             deploy: { mode },
           },
         ]),
@@ -134,9 +134,9 @@ onRealHosts(
           timeoutMs: withinMs,
         },
       );
-    const fileOf = (stack: string) => join(h1.folder, `${stack}.json`);
+    const fileOf = (stack: string) => join(h1.directory, `${stack}.json`);
     const runs = () =>
-      ["once", "each"].map((name) => readFileSync(join(h1.folder, "runs", name), "utf8").split("ran").length - 1);
+      ["once", "each"].map((name) => readFileSync(join(h1.directory, "runs", name), "utf8").split("ran").length - 1);
     const dockerSpecs = async () =>
       (await swarm.get<{ Spec: { Name: string } }[]>("/services"))
         .map(({ Spec }) => Spec)
@@ -203,9 +203,9 @@ onRealHosts(
         ...hosts.all.map((host) => host.startDaemon()),
       ]);
       await swarm.docker(["node", "update", "--label-add", "disk=ssd", "--label-add", `note=${hostile}`, "h2"]);
-      mkdirSync(join(h1.folder, "runs"));
-      writeFileSync(join(h1.folder, "word"), "sesame");
-      for (const [name, stack] of Object.entries(stacksFor(h1.folder))) {
+      mkdirSync(join(h1.directory, "runs"));
+      writeFileSync(join(h1.directory, "word"), "sesame");
+      for (const [name, stack] of Object.entries(stacksFor(h1.directory))) {
         writeFileSync(fileOf(name), JSON.stringify({ version: "3.9", ...stack }));
         await swarm.docker(["stack", "deploy", "--detach", "--resolve-image", "never", "-c", fileOf(name), name]);
       }
@@ -221,7 +221,7 @@ onRealHosts(
         "site_front",
         "8081",
       ];
-      await h1.start(ingress, join(h1.folder, "ingress.log"));
+      await h1.start(ingress, join(h1.directory, "ingress.log"));
       database = new CountingWriter(h2, 5432);
       await eventually(() => database.query("create table if not exists counted (n int primary key)"), {
         what: "PostgreSQL answers",
@@ -290,14 +290,14 @@ onRealHosts(
       expect(stdout.match(/^Differs.*/gm)).toEqual(["Differs  shop_db will lose the changes made in Skep: Labels.new"]);
       await expectAllIn("docker");
       await requests.next(5);
-      expect([await requests.end(), readFileSync(join(h1.folder, "ingress.log"), "utf8")]).toEqual([[], ""]);
+      expect([await requests.end(), readFileSync(join(h1.directory, "ingress.log"), "utf8")]).toEqual([[], ""]);
       expect(await dockerSpecs()).toEqual(before.specs);
       expect((await nodes("engine")).map((line) => line.split(" ")[2])).toEqual(["active", "active", "pause"]);
       expect(runs()).toEqual([1, 3]);
     });
 
     test("after a kill while the database is down, start resumes", async () => {
-      const log = join(laptop.folder, "killed.log");
+      const log = join(laptop.directory, "killed.log");
       const command = await laptop.start([...skepProgram, "move", "start", "--yes", "ssh://root@h1", "shop"], log);
       const isParked = async () => JSON.stringify(await swarm.get("/services/shop_db")).includes("moved-to-skep");
       await eventually(isParked, { what: "the database is parked", withinMs, everyMs: 50 });

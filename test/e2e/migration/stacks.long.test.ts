@@ -68,10 +68,10 @@ onRealHosts("public stacks in a Docker swarm", () => {
         await old.docker(
           `node update ${labels.map(([, key, value]) => `--label-add ${key}=${value}`).join(" ")} ${host}`,
         );
-      const folders = [
+      const directories = [
         ...JSON.stringify(stacks.map((stack) => stack.deployment())).matchAll(/\/run\/binds\/[^:]+/g),
       ].flat();
-      await Promise.all(hosts.all.map((host) => host.exec(["mkdir", "-p", ...folders])));
+      await Promise.all(hosts.all.map((host) => host.exec(["mkdir", "-p", ...directories])));
       for (const stack of stacks) await deployWithDocker(stack, "engine");
       await Promise.all([old.converged([], timeoutMs), ...hosts.all.map((host) => host.startDaemon())]);
     }, timeoutMs);
@@ -104,7 +104,7 @@ onRealHosts("public stacks in a Docker swarm", () => {
           ];
           const hasNetwork = TaskTemplate.Networks?.some(({ Target }) => Target !== "host");
           const script = [
-            ...files.map(([folder, file]) => `sha256sum < ${posix.resolve(folder, file ?? "")}`),
+            ...files.map(([directory, file]) => `sha256sum < ${posix.resolve(directory, file ?? "")}`),
             hasNetwork ? `wget -qO- http://${Name}:${namePort}` : `echo ${Name}`,
           ];
           const sums = files.map(

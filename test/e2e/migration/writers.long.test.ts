@@ -34,7 +34,7 @@ onRealHosts(...needs(["sshd"], "deploys to a swarm that has moved in part", { ti
     ]);
   const createOnH2 = (name: string, volume: string) =>
     create(name, `--constraint node.hostname==h2 --mount src=${volume},dst=/data`);
-  const logOf = (volume: string) => readFileSync(join(h2.folder, "docker/volumes", volume, "_data/log"), "utf8");
+  const logOf = (volume: string) => readFileSync(join(h2.directory, "docker/volumes", volume, "_data/log"), "utf8");
   const availabilities = () => docker.docker("node ls --format {{.Availability}}");
   const findsNoNode = (name: string) =>
     soon(`Docker finds no node for ${name}`, async () => {
@@ -86,7 +86,7 @@ onRealHosts(...needs(["sshd"], "deploys to a swarm that has moved in part", { ti
 
   test("after a kill while a service is down, back returns it to its data, and pauses the nodes again", async () => {
     const start = [...skepProgram, "move", "start", "--yes", "ssh://root@h1", "queue"];
-    const command = await laptop.start(start, join(laptop.folder, "killed.log"));
+    const command = await laptop.start(start, join(laptop.directory, "killed.log"));
     await eventually(() => logOf("queue") !== "start\n", { what: "queue stops", withinMs: timeoutMs, everyMs: 20 });
     await command.end("SIGKILL");
     expect(await succeed("back", "queue")).toContain("queue  is back in Docker");

@@ -26,7 +26,7 @@ onRealHosts("a host whose overlay ports are closed", () => {
     const serving = (version: string) => [0, 1].map(() => expect.stringContaining(`web ${version} on`));
 
     async function deploy(version: string, host: string) {
-      const file = join(topology.host(1).folder, "compose.yaml");
+      const file = join(topology.host(1).directory, "compose.yaml");
       const deployed = {
         labels: { "skep.http": "http://shop.test:80" },
         placement: { constraints: [`node.hostname==${host}`] },

@@ -128,7 +128,7 @@ onRealHosts("the fast path", () => {
       await docker(h1, "network create -d overlay -o encrypted --subnet 10.0.3.0/24 safe");
       const safe = await pair("safe", "--network safe");
       await untilFast(safe[0], safe[1].ip);
-      const path = join(h1.folder, "wire.log");
+      const path = join(h1.directory, "wire.log");
       await h1.start("tcpdump -i eth0 -n -l -A --immediate-mode -c 1500 udp".split(" "), path);
       await soon(async () => expect(readFileSync(path, "latin1")).toContain("listening on"));
       expect(await answers(safe[0], `-p 5a ${safe[1].ip}`)).toBeGreaterThan(0);
@@ -320,6 +320,6 @@ async function arrivingPlain(from: Place, to: Place): Promise<number> {
 }
 
 async function startWireGuard(host: Host): Promise<void> {
-  await host.start(["wireguard-go", "--foreground", "skw0"], join(host.folder, "wireguard.log"));
+  await host.start(["wireguard-go", "--foreground", "skw0"], join(host.directory, "wireguard.log"));
   await soon(() => shell(host, "wg show skw0"));
 }

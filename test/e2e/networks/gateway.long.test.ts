@@ -273,7 +273,7 @@ async function bridgeOf(network: string): Promise<string> {
 }
 
 function logOf(host: Host): string {
-  return join(host.folder, "servers.log");
+  return join(host.directory, "servers.log");
 }
 
 async function sh(at: Host | Place, line: string): Promise<string> {

@@ -32,7 +32,8 @@ onRealHosts("the health of overlay networks in a mixed swarm", () => {
     hosts = await startHosts(3, { images: [web("1")] });
     [manager, worker, old] = [hosts.host(1), hosts.host(2), hosts.host(3)];
     if (hasRelease(eighthRelease)) old.daemon.program = releasedProgram(eighthRelease);
-    if (canEncrypt) await worker.start(["wireguard-go", "--foreground", "skw0"], join(worker.folder, "wireguard.log"));
+    if (canEncrypt)
+      await worker.start(["wireguard-go", "--foreground", "skw0"], join(worker.directory, "wireguard.log"));
     await startWebSwarm(hosts);
     await soon("all tasks answer", async () => expect(await answering(worker)).toEqual(["h1", "h2", "h3"]));
   }, 400_000);

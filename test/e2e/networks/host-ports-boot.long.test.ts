@@ -26,10 +26,10 @@ onRealHosts("a host port after a boot", () => {
     await startSwarm(new Hosts(hosts.run, [h1]));
     await docker(h1, "network create -d overlay --subnet 10.0.1.0/24 --attachable front");
     const id = await docker(h1, "run -d --init --restart always --network front -p 9000:80 busybox sleep 3000");
-    const file = join(h1.daemon.dataFolder, "boot.nft");
+    const file = join(h1.daemon.dataDirectory, "boot.nft");
     await soon(async () => expect(readFileSync(file, "utf8")).toContain("tcp . 9000"));
     const [, command = ""] = /^ExecStartPost=-(.*)/m.exec(readFileSync("packaging/skep.socket", "utf8")) ?? [];
-    const startSocket = () => sh(h1, `${command.replaceAll("/var/lib/skep", h1.daemon.dataFolder)} || true`);
+    const startSocket = () => sh(h1, `${command.replaceAll("/var/lib/skep", h1.daemon.dataDirectory)} || true`);
     const answers = async () => names(await ask(h1, `tcp://${h1.address}:9000`, "tcp://127.0.0.1:9000"));
 
     await h1.shutDown("power cut");

@@ -77,9 +77,9 @@ onRealHosts("names", () => {
       hosts = await startHosts(2, { images: [proxies] });
       host = hosts.host(1);
       const other = hosts.host(2);
-      const socket = join(other.folder, "pretend.sock");
+      const socket = join(other.directory, "pretend.sock");
       const pretend = [process.execPath, resolve("test/e2e/support/names/pretend-engine.mjs")];
-      await other.start([...pretend, socket, other.engine.socketPath], join(other.folder, "pretend.log"));
+      await other.start([...pretend, socket, other.engine.socketPath], join(other.directory, "pretend.log"));
       await soon(async () => expect(existsSync(socket)).toBe(true));
       await Promise.all([host.startDaemon(), other.startDaemon({ extra: ["--engine", `unix://${socket}`] })]);
       await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "5s"]);
@@ -154,7 +154,7 @@ onRealHosts("names", () => {
         ["daemon.json", { dns: ["10.30.0.2"], "dns-search": ["corp.test"], "dns-opts": ["ndots:2"] }, "", 2],
         ["flags", {}, "--dns 10.30.0.1 --dns 10.30.0.2 --dns-search=corp.test --dns-opt ndots:2", 3],
       ])("from %s", async (_, settings, flags, server) => {
-        const file = join(host.folder, "daemon.json");
+        const file = join(host.directory, "daemon.json");
         writeFileSync(file, JSON.stringify(settings));
         await host.engine.stop();
         await host.startEngine({ extra: ["--config-file", file, ...flags.split(" ").filter(Boolean)] });

@@ -35,7 +35,7 @@ onRealHosts("names", () => {
         deploy: { placement: { constraints: [`node.hostname==${host.name}`] } },
         networks: ["default", "shared"],
       });
-      const file = join(manager.folder, "stack.json");
+      const file = join(manager.directory, "stack.json");
       const services = { app: on(worker), db: on(manager) };
       writeFileSync(file, JSON.stringify({ version: "3.8", services, networks: { shared: { external: true } } }));
       for (const stack of ["a", "b"]) await docker(manager, `stack deploy --resolve-image never -c ${file} ${stack}`);
@@ -186,7 +186,7 @@ onRealHosts("names", () => {
       await goesOn().finally(() => [daemon, parent].map((each) => process.kill(each, "SIGCONT")));
       expect(await nameServerPid(worker)).toBe(pid);
 
-      const next = join(worker.folder, "next");
+      const next = join(worker.directory, "next");
       for (const path of ["bin", "dist", "package.json"]) {
         cpSync(path, join(next, path), { recursive: true, filter: (from) => !from.includes("dist/maps") });
       }
@@ -207,7 +207,7 @@ onRealHosts("names", () => {
     test("the old name server keeps answering until the program of a new release starts", async () => {
       const pid = await nameServerPid(worker);
       const db = await first(app, "db");
-      const program = join(worker.folder, "next/dist/names.cjs");
+      const program = join(worker.directory, "next/dist/names.cjs");
       await worker.killDaemon();
       writeFileSync(program, "process.exit(1);\n");
       await worker.startDaemon();
@@ -246,7 +246,7 @@ onRealHosts("names", () => {
       await worker.killDaemon();
       await worker.exec(["kill", "-9", await nameServerPid(worker)]);
       const hold = 'const socket = dgram.createSocket("udp4").on("error", () => socket.bind(5300)).bind(5300)';
-      const log = join(worker.folder, "holder.log");
+      const log = join(worker.directory, "holder.log");
       const holder = await worker.start(
         [
           "nsenter",

@@ -69,7 +69,7 @@ onRealHosts("a host with a life of its own", () => {
     const untilNew = (name: string, id: string) => soon(async () => expect(await bridgeId(name)).not.toBe(id));
 
     test("loses no request of the routing mesh", async () => {
-      const log = join(outside.folder, "requests.log");
+      const log = join(outside.directory, "requests.log");
       const loop = `for i in $(seq 3000); do curl -s -m 5 -o /dev/null -w '%{http_code}\\n' ${h1.address}:8080; done`;
       const client = await outside.start(["sh", "-c", loop], log);
       const answers = () => readFileSync(log, "utf8").split("\n").slice(0, -1);

@@ -177,7 +177,7 @@ onRealHosts("options of overlay networks", () => {
       proxy: { external: true, name: "app" },
       host: { external: true, name: "host" },
     };
-    const file = join(manager.folder, "stack.json");
+    const file = join(manager.directory, "stack.json");
     writeFileSync(file, JSON.stringify({ version: "3.8", services, networks }));
     await docker(manager, `stack deploy --resolve-image never -c ${file} shop`);
     expect(await addressOf(worker, await taskOn(worker, "shop_api"), "shop_back")).toMatch(/^172\.29\.20\./);
@@ -333,13 +333,13 @@ async function harden(host: Host): Promise<void> {
 }
 
 async function startWireGuard(host: Host): Promise<void> {
-  await host.start(["wireguard-go", "--foreground", "skw0"], join(host.folder, "wireguard.log"));
+  await host.start(["wireguard-go", "--foreground", "skw0"], join(host.directory, "wireguard.log"));
   await soon(() => shell(host, "wg show skw0"));
 }
 
 /** Records the UDP packets on the host's cable as text, until the host ends. */
 async function record(host: Host): Promise<() => string> {
-  const path = join(host.folder, `wire-${performance.now()}.log`);
+  const path = join(host.directory, `wire-${performance.now()}.log`);
   await host.start("tcpdump -i eth0 -n -l -A --immediate-mode -c 10000 udp".split(" "), path);
   const text = (): string => readFileSync(path, "latin1");
   await soon(async () => expect(text()).toContain("listening on"));

@@ -105,7 +105,7 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "nginx"], "sidecars"), ()
     ] as const) {
       const forward = await h1.start(
         [...skepProgram, "-H", `unix://${h1.daemon.socketPath}`, "service", "port-forward", name, `${port}:8080`],
-        join(h1.folder, "forward.log"),
+        join(h1.directory, "forward.log"),
       );
       await swarm.until(
         "the forwarded port answers",
@@ -114,7 +114,7 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "nginx"], "sidecars"), ()
       );
       await forward.end("SIGKILL");
     }
-    const log = join(h1.folder, "load.log");
+    const log = join(h1.directory, "load.log");
     const load = await h1.start([process.execPath, "-e", loadScript], log);
     let app = 0;
     let nginx = 0;
@@ -139,7 +139,7 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "nginx"], "sidecars"), ()
     const site = "10.30.0.100";
     const call = `nc -w 1 ${site} 7777 < /dev/null`;
     const packets = (device: string): number =>
-      readFileSync(join(swarm.h(1).folder, device), "utf8").split("Flags [S]").length - 1;
+      readFileSync(join(swarm.h(1).directory, device), "utf8").split("Flags [S]").length - 1;
     const tunnel = (key: string, peer: string, address: string): string =>
       `mkdir -p /var/run; wireguard-go wg0; echo ${key} > /tmp/key; wg set wg0 private-key /tmp/key ${peer}; ip addr add ${address}/24 dev wg0; ip link set wg0 up`;
     let file: (vpn: number, client: number) => object;
@@ -162,9 +162,12 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "nginx"], "sidecars"), ()
         (await h1.exec(["ip", "link", "show", "up"])).stdout.includes("wg0"),
       );
       for (const device of ["eth0", "wg0"])
-        await h1.start(["tcpdump", "-lni", device, "--immediate-mode", "tcp dst port 7777"], join(h1.folder, device));
+        await h1.start(
+          ["tcpdump", "-lni", device, "--immediate-mode", "tcp dst port 7777"],
+          join(h1.directory, device),
+        );
       await swarm.until("both captures run", () =>
-        ["eth0", "wg0"].every((device) => readFileSync(join(h1.folder, device), "utf8").includes("listening")),
+        ["eth0", "wg0"].every((device) => readFileSync(join(h1.directory, device), "utf8").includes("listening")),
       );
       for (const name of ["h2", "h3"]) await swarm.skep(`node update --allow devices ${name}`);
       // Like a real gateway, it has a kill switch only from some time after its start until its stop signal.

@@ -156,7 +156,7 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
       await h2.killDaemon("SIGTERM");
       await shell(h2, "ip link delete skw0");
       await within("wireguard-go has ended", () => shell(h2, "test ! -e /run/wireguard/skw0.sock"));
-      await h2.start([wireguardAhead(h2), "--foreground", "skw0"], join(h2.folder, "wireguard.log"));
+      await h2.start([wireguardAhead(h2), "--foreground", "skw0"], join(h2.directory, "wireguard.log"));
       await within("the device exists", () => shell(h2, "wg show skw0"));
       await h2.startDaemon();
       await order(topology, h1);
@@ -206,7 +206,7 @@ function wireguardAhead(host: Host): string {
   const epoch = 0x4000_0000_0000_000an;
   const parts = readFileSync(programPath("wireguard-go"), "latin1").split(bytesOf(epoch));
   expect(parts.length).toBeGreaterThan(1);
-  const path = join(host.folder, "wireguard-ahead");
+  const path = join(host.directory, "wireguard-ahead");
   writeFileSync(path, parts.join(bytesOf(epoch + 86_400n)), { encoding: "latin1", mode: 0o755 });
   return path;
 }

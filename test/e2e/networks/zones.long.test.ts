@@ -59,7 +59,7 @@ onRealHosts("zones", () => {
           control: site("control", { placement: { constraints: ["node.hostname==h1"] } }),
           db: { image: image.name, stop_signal: "SIGKILL", volumes: ["data:/data"] },
         };
-        const file = join(h1.folder, "shop.json");
+        const file = join(h1.directory, "shop.json");
         writeFileSync(file, JSON.stringify({ services, volumes: { data: {} } }));
         await skep(h1, `stack deploy --resolve-image never -c ${file} shop`);
       }

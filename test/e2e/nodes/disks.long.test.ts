@@ -31,7 +31,7 @@ const until = (what: string, check: () => Promise<unknown>) =>
   eventually(async () => (await check()) !== false, { what, withinMs, everyMs: 200 }).catch((error: unknown) => {
     throw new Error(`${String(error)}\n${host().daemon.log(30)}`);
   });
-const disk = () => join(host().folder, "small");
+const disk = () => join(host().directory, "small");
 const store = () => join(hosts.run.path, "registry");
 const usedPercent = async () => Number.parseInt(await sh(`df --output=pcent ${disk()} | tail -1`), 10);
 const problems = async () => (await host().skep(["system", "status"], { mayFail: true })).stdout;
@@ -92,7 +92,7 @@ async function startWithRegistry(): Promise<void> {
   await run(["tar", "-C", work, "-cf", `${work}.tar`, "ballast"]);
   layers = { base: layerOf(readFileSync(await tarOf(busybox))), ballast: layerOf(readFileSync(`${work}.tar`)) };
   const program = resolve("test/e2e/support/registry-server.mjs");
-  await host().start([process.execPath, program, "5000", store(), ""], join(host().folder, "registry.log"));
+  await host().start([process.execPath, program, "5000", store(), ""], join(host().directory, "registry.log"));
   await startSwarm(hosts);
   await setHeartbeat(host(), "4s");
 }
@@ -231,11 +231,11 @@ onRealHosts("a node's disk", () => {
       hosts = await startHosts(1, { images: [], engine: "newest" });
       await host().engine.stop();
       await sh(`mkdir -p ${disk()} ${store()} && mount -t tmpfs -o size=${12 * imageMb}m tmpfs ${disk()}`);
-      const config = join(host().folder, "containerd.toml");
+      const config = join(host().directory, "containerd.toml");
       const plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"];
       writeFileSync(config, `version = 2\nroot = "${disk()}"\ndisabled_plugins = ${JSON.stringify(plugins)}\n`);
       const containerd = ["env", `PATH=${chooseEngine("newest").env["PATH"]}`, "containerd", "--config", config];
-      await host().start(containerd, join(host().folder, "containerd.log"));
+      await host().start(containerd, join(host().directory, "containerd.log"));
       await until("containerd listens", () => sh(`test -S ${socket}`));
       await host().startEngine({ extra: ["--containerd", socket] });
       await startWithRegistry();

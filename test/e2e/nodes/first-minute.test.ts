@@ -9,13 +9,13 @@ import { skepNode, skepProgram } from "../support/daemon.js";
 import { DockerHttp, eventually } from "../support/index.js";
 import { run } from "../support/process.js";
 
-const folder = mkdtempSync(join(tmpdir(), "skep-first-"));
-const socket = join(folder, "skep.sock");
+const directory = mkdtempSync(join(tmpdir(), "skep-first-"));
+const socket = join(directory, "skep.sock");
 const http = new DockerHttp(socket);
 let daemon: ChildProcess;
 
 beforeAll(async () => {
-  const flags = ["--data-dir", join(folder, "data"), "--host", `unix://${socket}`, "--engine", "embedded:"];
+  const flags = ["--data-dir", join(directory, "data"), "--host", `unix://${socket}`, "--engine", "embedded:"];
   const from = performance.now();
   daemon = spawn(skepNode, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   await eventually(async () => (await http.get("/_ping")).status === 200, {
@@ -30,7 +30,7 @@ afterAll(async () => {
   const gone = new Promise((resolve) => daemon.once("exit", resolve));
   daemon.kill("SIGTERM");
   expect(await gone).toBe(0);
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test("the first service of a new swarm has version 11, as on a fresh Docker swarm", async () => {

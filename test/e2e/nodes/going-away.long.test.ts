@@ -265,6 +265,6 @@ async function countsBecome(counts: Readonly<Record<string, number>>, where: rea
 
 /** Signals dockerd and containerd. While they are stopped, their clients wait. */
 async function signalEngine(host: Host, signal: "STOP" | "CONT"): Promise<void> {
-  const pids = ["docker.pid", "exec/containerd/containerd.pid"].map((file) => `$(cat ${host.folder}/${file})`);
+  const pids = ["docker.pid", "exec/containerd/containerd.pid"].map((file) => `$(cat ${host.directory}/${file})`);
   await host.exec(["sh", "-c", `kill -${signal} ${pids.join(" ")}`]);
 }

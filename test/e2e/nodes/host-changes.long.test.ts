@@ -22,7 +22,7 @@ const skep = async (line: string, ...more: string[]) =>
 const sh = async (host: Host, script: string) => (await host.exec(["sh", "-ec", script])).stdout.trim();
 const running = (name: string, host = h1) => host.containers([`com.docker.swarm.service.name=${name}`]);
 const problems = async () => ((await h1.daemon.http.ok("GET", "/skep/v1/problems")).json as ProblemList).Problems;
-const filesOf = (host: Host) => readdirSync(host.daemon.dataFolder).sort();
+const filesOf = (host: Host) => readdirSync(host.daemon.dataDirectory).sort();
 const until = (what: string, check: () => Promise<unknown>) =>
   eventually(async () => (await check()) !== false, { what, withinMs, everyMs: 500 }).catch((error: unknown) => {
     throw new Error([String(error), ...hosts.all.map((host) => host.daemon.log(15))].join("\n"));
@@ -72,10 +72,10 @@ onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () =>
     afterAll(() => hosts?.end(), withinMs);
 
     test("a restart of the daemon keeps names and secrets, and mends a resolv.conf that 0.4.0 made private", async () => {
-      const folder = joinPath(h1.daemon.dataFolder, "resolv");
+      const directory = joinPath(h1.daemon.dataDirectory, "resolv");
       await h1.killDaemon("SIGTERM");
-      expect(readdirSync(folder)).not.toEqual([]);
-      for (const name of readdirSync(folder)) chmodSync(joinPath(folder, name), 0o600);
+      expect(readdirSync(directory)).not.toEqual([]);
+      for (const name of readdirSync(directory)) chmodSync(joinPath(directory, name), 0o600);
       await h1.startDaemon();
       await untilServing();
     });
@@ -84,7 +84,7 @@ onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () =>
       "a restart of the daemon after 'service %s' sends no second TERM",
       async (verb) => {
         const name = `slow-${verb.slice(0, 2)}`;
-        const log = joinPath(h1.folder, name);
+        const log = joinPath(h1.directory, name);
         writeFileSync(log, "");
         chmodSync(log, 0o666);
         const script = "trap 'echo TERM >> /log' TERM; echo up >> /log; until grep -q end /log; do sleep 1; done";
@@ -164,7 +164,7 @@ onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () =>
       await skep("node promote h2");
       await until(
         "h2 has the image",
-        async () => (await sh(h2, `find ${h2.daemon.dataFolder}/images -size +99k`)) !== "",
+        async () => (await sh(h2, `find ${h2.daemon.dataDirectory}/images -size +99k`)) !== "",
       );
       await until("h2 is a manager", async () => (await managerStates(h1))["h2"] === "Reachable");
       await skep("node demote h2");
@@ -197,22 +197,22 @@ onRealHosts(...needs(["curl", "haproxy", "rsync"], "a host that changes"), () =>
     });
 
     test("a node's first backup works on a full disk, and the node recovers without a restart", async () => {
-      const folder = h2.daemon.dataFolder;
+      const directory = h2.daemon.dataDirectory;
       await h2.killDaemon("SIGTERM");
       await skep("node rm --force h2");
-      mkdirSync(folder, { recursive: true });
-      await sh(h2, `mount -t tmpfs -o size=4m,nr_inodes=100 tmpfs ${folder}`);
+      mkdirSync(directory, { recursive: true });
+      await sh(h2, `mount -t tmpfs -o size=4m,nr_inodes=100 tmpfs ${directory}`);
       await h2.startDaemon();
       await join(h2, h1, "worker");
       await start("rows", "--mount src=rows,dst=/data", untilTerm, h2);
-      await sh(h2, `echo precious > ${h2.folder}/docker/volumes/rows/_data/row`);
+      await sh(h2, `echo precious > ${h2.directory}/docker/volumes/rows/_data/row`);
       await sh(
         h2,
-        `cd ${folder}; head -c 5M /dev/zero > fill || true; touch $(seq -f fill%g 100) || true; ! mkdir fill.d`,
+        `cd ${directory}; head -c 5M /dev/zero > fill || true; touch $(seq -f fill%g 100) || true; ! mkdir fill.d`,
       );
-      await skep(`volume backup --mode stop -o ${h1.folder}/rows.tar rows`);
-      expect(await sh(h1, `tar -xOf ${h1.folder}/rows.tar`)).toBe("precious");
-      await sh(h2, `rm ${folder}/fill*`);
+      await skep(`volume backup --mode stop -o ${h1.directory}/rows.tar rows`);
+      expect(await sh(h1, `tar -xOf ${h1.directory}/rows.tar`)).toBe("precious");
+      await sh(h2, `rm ${directory}/fill*`);
       await start("staging", "--mount src=staging,dst=/data", untilTerm, h2);
     });
 

@@ -41,11 +41,11 @@ onRealHosts("flags for the host", () => {
   test("a task gets the chosen folder for secrets, and its shared memory", async () => {
     await using hosts = await startHosts(1);
     const host = hosts.host(1);
-    const secrets = join(host.folder, "secrets");
-    await sh(host, `mkdir ${secrets}; mount -t tmpfs tmpfs ${secrets}; echo sesame >${host.folder}/word`);
+    const secrets = join(host.directory, "secrets");
+    await sh(host, `mkdir ${secrets}; mount -t tmpfs tmpfs ${secrets}; echo sesame >${host.directory}/word`);
     await host.daemon.start(["--secrets-dir", secrets]);
     await skep(host, `swarm init --advertise-addr ${host.address}`);
-    await skep(host, `secret create word ${host.folder}/word`);
+    await skep(host, `secret create word ${host.directory}/word`);
     await skep(host, "service create --name web --secret word --shm-size 8m busybox:latest sleep 1000");
     expect(await skep(host, "service exec web cat /run/secrets/word")).toBe("sesame");
     expect(await skep(host, "service exec web grep /dev/shm /proc/mounts")).toContain("size=8192k");

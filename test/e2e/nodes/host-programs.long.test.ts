@@ -57,7 +57,7 @@ onRealHosts("a published port on which a program listens", () => {
   test("stays with that program, is a problem of the node, and opens when the program ends", async () => {
     const tcp = ["127.0.0.1,5000", "0.0.0.0,5001", "::1,5002", "::,5003", "10.30.0.2,5004"].map((at) => `tcp,${at}`);
     const udp = ["127.0.0.1,5000", "0.0.0.0,5001", "::1,5002"].map((at) => `udp,${at}`);
-    const log = join(worker.folder, "program.log");
+    const log = join(worker.directory, "program.log");
     const holder = await worker.start([process.execPath, "-e", program, ...tcp, ...udp], log);
     await soon(async () => expect(readFileSync(log, "utf8").match(/ready/g)).toHaveLength(8));
     await worker.docker("run -d --name plain -p 5005:80 -p 127.0.0.1:5006:80 web:1".split(" "), { to: "engine" });
@@ -114,13 +114,13 @@ onRealHosts("an engine with userns-remap", () => {
       ["subuid", "nobody:100000:65536"],
       ["subgid", "nogroup:200000:65536\nnobody:200000:65536"],
     ] as const) {
-      writeFileSync(join(host.folder, file), `${range}\n`);
-      await host.exec(["mount", "--bind", join(host.folder, file), `/etc/${file}`]);
+      writeFileSync(join(host.directory, file), `${range}\n`);
+      await host.exec(["mount", "--bind", join(host.directory, file), `/etc/${file}`]);
     }
     // A user namespace cannot mount /proc while the test host's own boot id covers a file there.
     await host.exec(["umount", "/proc/sys/kernel/random/boot_id"]);
-    // The remapped root must reach the engine's folder.
-    for (const folder of [dirname(host.folder), host.folder]) chmodSync(folder, 0o711);
+    // The remapped root must reach the engine's directory.
+    for (const directory of [dirname(host.directory), host.directory]) chmodSync(directory, 0o711);
     await host.startEngine({ extra: ["--userns-remap", "nobody:nogroup"] });
     await host.importImage(asRoot(busybox));
     await startSwarm(hosts);

@@ -17,8 +17,8 @@ const probe = `
     return compileFunction(source, parameters, options);
   };`;
 
-function probed({ folder }: Host, name: string) {
-  const path = join(folder, `${name}.cjs`);
+function probed({ directory }: Host, name: string) {
+  const path = join(directory, `${name}.cjs`);
   writeFileSync(path, probe);
   const chunks = (): string => readFileSync(`${path}.log`, "utf8").trim();
   return { program: skepProgram.toSpliced(1, 0, "--require", path), chunks };

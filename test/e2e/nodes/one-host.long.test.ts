@@ -28,8 +28,8 @@ onRealHosts("one host", () => {
   afterAll(() => hosts?.end());
 
   test("a second daemon on the same data folder names the process that holds it, and changes nothing", async () => {
-    const second = new OneMoreDaemon(host, { name: "second", dataDir: host.daemon.dataFolder });
-    const pidfile = join(host.folder, "skep.pid");
+    const second = new OneMoreDaemon(host, { name: "second", dataDir: host.daemon.dataDirectory });
+    const pidfile = join(host.directory, "skep.pid");
     await host.exec(["sh", "-c", `echo untouched > ${pidfile}`]);
     const before = statSync(host.daemon.socketPath).ino;
     const flags = ["--host", `unix://${host.daemon.socketPath}`, "--pidfile", pidfile];
@@ -37,7 +37,7 @@ onRealHosts("one host", () => {
     const said = stdout + stderr;
     console.log(said.trim());
     expect(code).toBe(1);
-    expect(said).toContain(`${host.daemon.dataFolder} is in use by the daemon with process id `);
+    expect(said).toContain(`${host.daemon.dataDirectory} is in use by the daemon with process id `);
     expect((await host.exec(["cat", pidfile])).stdout).toBe("untouched\n");
     expect(statSync(host.daemon.socketPath).ino).toBe(before);
     expect(existsSync(second.socketPath)).toBe(false);

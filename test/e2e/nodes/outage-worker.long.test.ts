@@ -127,7 +127,7 @@ onRealHosts("a worker in an outage", () => {
     const [old] = await idsOf("db");
     const oldNode = (await h2().skep(["system", "status", "--format", "{{.Node.NodeID}}"])).stdout.trim();
     await h2().killDaemon();
-    await h2().exec(["rm", "-rf", h2().daemon.dataFolder]);
+    await h2().exec(["rm", "-rf", h2().daemon.dataDirectory]);
     await h2().startDaemon();
     await join(h2(), h1(), "worker");
     await until("the status names them", async () => /db\.1\.\w+.*skep node rm/.test(await status()));

@@ -47,7 +47,7 @@ onRealHosts(...needs(programs, "patch day"), () => {
     const [first] = day.all as [BareHost];
     for (const bare of day.all) expect(missingLines(shown, await bare.type(command))).toEqual([]);
     expect(await first.type("skep doctor")).not.toMatch(/^\S+ +(firewall|ports) +(FAILURE|WARNING)/m);
-    await first.host.start(["busybox", "httpd", "-f", "-p", "8000"], `${first.host.folder}/httpd.log`);
+    await first.host.start(["busybox", "httpd", "-f", "-p", "8000"], `${first.host.directory}/httpd.log`);
     const connect = (port: number) => ["busybox", "nc", "-w", "2", first.host.address, `${port}`, "-e", "true"];
     await expect.poll(async () => (await first.host.exec(connect(8000), { mayFail: true })).code).toBe(0);
     const codes = [await day.visitorRuns(connect(8000)), await day.visitorRuns(connect(5432))].map(({ code }) => code);

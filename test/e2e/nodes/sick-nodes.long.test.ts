@@ -44,20 +44,20 @@ async function placesOf(service: string): Promise<readonly string[]> {
 
 onRealHosts("a worker's disk", () => {
   describe("that is unusable", { timeout }, () => {
-    const folders = { skep: () => host(2).daemon.dataFolder, engine: () => join(host(2).folder, "small") };
-    const fill = (folder: string) => `cat /dev/zero > ${folder}/filler; true`;
+    const directories = { skep: () => host(2).daemon.dataDirectory, engine: () => join(host(2).directory, "small") };
+    const fill = (directory: string) => `cat /dev/zero > ${directory}/filler; true`;
     /** LevelDB's log has room up to the end of its page. */
     const ballast = `--env BALLAST=${"x".repeat(9_000)}`;
 
     beforeAll(async () => {
       hosts = await startHosts(2);
-      const own = folders.skep();
-      const engine = folders.engine();
+      const own = directories.skep();
+      const engine = directories.engine();
       await host(2).engine.stop();
       await sh(2, `mkdir -p ${own} ${engine} && mount -t tmpfs -o size=8m,nr_inodes=2000,mode=700 tmpfs ${own}`);
       await sh(2, `mount -t tmpfs -o size=200m tmpfs ${engine}`);
       await host(2).startEngine({ extra: ["--data-root", engine] });
-      const image = join(host(1).folder, "image.tar");
+      const image = join(host(1).directory, "image.tar");
       await host(1).docker(["save", "-o", image, busybox.name], { to: "engine" });
       await host(2).docker(["load", "-i", image], { to: "engine" });
       await startSwarm(hosts);
@@ -85,29 +85,29 @@ onRealHosts("a worker's disk", () => {
         (at: string) => `mkdir ${at}/filler; cd ${at}/filler; seq 2000 | xargs touch; true`,
       ],
     ] as const)("is named, and a dead container is replaced elsewhere: %s %s", async (use, fault, script) => {
-      const folder = folders[use]();
+      const directory = directories[use]();
       await create("--name web --replicas 2");
       await runsOn("web", "h1", "h2");
-      await sh(2, script(folder));
-      await messageIs(`disk unusable: ${use === "skep" ? "Skep's" : "the engine's"} directory ${folder} ${fault}`);
+      await sh(2, script(directory));
+      await messageIs(`disk unusable: ${use === "skep" ? "Skep's" : "the engine's"} directory ${directory} ${fault}`);
       await until("it is a problem", async () =>
         expect(await problems()).toContain("h2 cannot accept new tasks, because"),
       );
       const [container] = await host(2).containers();
       await host(2).docker(["kill", container?.id ?? ""], { to: "engine", mayFail: true });
       await runsOn("web", "h1", "h1");
-      await sh(2, `rm -r ${folder}/filler`);
+      await sh(2, `rm -r ${directory}/filler`);
       await messageIs("");
       await skep("service rm web");
       await runsOn("web");
     });
 
     test("is named if it is read-only", async () => {
-      const folder = folders.engine();
+      const directory = directories.engine();
       // The kernel refuses to remount a file system with open files, so a read-only one covers it.
-      await sh(2, `mount -t tmpfs -o ro tmpfs ${folder}`);
-      await messageIs(`disk unusable: the engine's directory ${folder} is read-only`);
-      await sh(2, `umount ${folder}`);
+      await sh(2, `mount -t tmpfs -o ro tmpfs ${directory}`);
+      await messageIs(`disk unusable: the engine's directory ${directory} is read-only`);
+      await sh(2, `umount ${directory}`);
       await messageIs("");
     });
 
@@ -117,12 +117,12 @@ onRealHosts("a worker's disk", () => {
       await runsOn("db", "h2");
       await until("the leader knows it", async () => expect(await skep("service ls")).toContain("1/1"));
       await skep("node update --availability active h1");
-      await sh(2, fill(folders.skep()));
+      await sh(2, fill(directories.skep()));
       await skep("node update --availability drain h2");
       await runsOn("db", "h1");
       expect(host(2).daemon.log(200)).toContain("writing task state to disk failed");
       await Promise.all(hosts.all.map((each) => each.killDaemon()));
-      await sh(2, `rm ${folders.skep()}/filler`);
+      await sh(2, `rm ${directories.skep()}/filler`);
       await host(2).startDaemon();
       await delay(20_000);
       expect(await placesOf("db")).toEqual(["h1"]);
@@ -135,7 +135,7 @@ onRealHosts("a worker's disk", () => {
 
 onRealHosts(...needs(["libfaketime"], "a clock"), () => {
   describe("that is wrong", { timeout }, () => {
-    const fileOf = (number: number) => join(host(number).folder, "clock");
+    const fileOf = (number: number) => join(host(number).directory, "clock");
     const setClock = (number: number, offset: string) => writeFileSync(fileOf(number), `${offset}\n`);
     const start = (number: number) => host(number).startDaemon({ before: clockFromFile(fileOf(number)) });
     const areReady = () =>

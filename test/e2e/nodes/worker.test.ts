@@ -63,8 +63,8 @@ class Life {
     this.#running = [engineWatch.run(this.#abort.signal)];
   }
 
-  static async start(dockerd: Dockerd, folder: string): Promise<Life> {
-    const life = new Life(dockerd, await LevelState.open(folder));
+  static async start(dockerd: Dockerd, directory: string): Promise<Life> {
+    const life = new Life(dockerd, await LevelState.open(directory));
     life.#tasks.restore(await life.#state.load());
     life.#running.push(life.#tasks.run(life.#abort.signal));
     for (const running of life.#running) running.catch(() => undefined);
@@ -114,20 +114,20 @@ const to = (desiredState: TaskState, assignment: TaskAssignment): TaskAssignment
 
 describe.skipIf(why !== undefined)(`a worker on Docker's engine${why ? ` (none here: ${why})` : ""}`, () => {
   let dockerd: Dockerd;
-  let folder: string;
+  let directory: string;
   let life: Life;
 
   beforeAll(async () => {
     dockerd = await Dockerd.start();
-    folder = mkdtempSync(join(tmpdir(), "skep-worker-"));
-    life = await Life.start(dockerd, folder);
+    directory = mkdtempSync(join(tmpdir(), "skep-worker-"));
+    life = await Life.start(dockerd, directory);
     life.assign();
   });
 
   afterAll(async () => {
     await life.end();
     await dockerd.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   const ps = (...words: string[]): string[] =>
@@ -157,7 +157,7 @@ describe.skipIf(why !== undefined)(`a worker on Docker's engine${why ? ` (none h
     const before = ps();
     expect(before).toHaveLength(10);
     await life.end();
-    life = await Life.start(dockerd, folder);
+    life = await Life.start(dockerd, directory);
     life.assign(...ids.map((id) => task(id)));
     await life.until(RUNNING, ...ids);
     await dockerd.crash();

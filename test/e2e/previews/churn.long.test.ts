@@ -44,8 +44,8 @@ const heapProbe = (file: string) => `process.on("SIGUSR2", () => {
 const counts = (host: Host) => `count() { echo "$1 $(wc -l)"; }
 docker ps -aq | count containers; docker volume ls -q | count volumes; docker network ls -q | count networks
 docker images -aq | count images
-find ${host.folder}/docker -maxdepth 3 | count engine-files
-find ${host.daemon.dataFolder} -name raft -prune -o -print | count daemon-files
+find ${host.directory}/docker -maxdepth 3 | count engine-files
+find ${host.daemon.dataDirectory} -name raft -prune -o -print | count daemon-files
 count mounts < /proc/mounts; ip -o link | count links; ip route show table all | count routes
 iptables-save | grep -v '^#' | count iptables; nft -s list ruleset | count nftables
 nsenter --net=/run/netns/skep-lb sh -c 'ip -o link; ip rule; nft -s list ruleset | grep -v expires' | count balancer`;
@@ -59,10 +59,10 @@ onRealHosts(...needs(["haproxy", "git"], "many previews"), () => {
     await using hosts = await startHosts(2);
     const manager = hosts.host(1);
     const worker = hosts.host(2);
-    const heapFile = (host: Host) => join(host.folder, "heap");
+    const heapFile = (host: Host) => join(host.directory, "heap");
     for (const host of hosts.all) {
-      writeFileSync(join(host.folder, "probe.cjs"), heapProbe(heapFile(host)));
-      await host.startDaemon({ before: ["env", `NODE_OPTIONS=--require=${host.folder}/probe.cjs`] });
+      writeFileSync(join(host.directory, "probe.cjs"), heapProbe(heapFile(host)));
+      await host.startDaemon({ before: ["env", `NODE_OPTIONS=--require=${host.directory}/probe.cjs`] });
     }
     await manager.skep(["swarm", "init", "--advertise-addr", manager.address]);
     await setHeartbeat(manager, "4s");

@@ -48,7 +48,7 @@ const succeeded = ({ code, stdout, stderr }: Awaited<ReturnType<Project["exec"]>
 /** Neither LFS files nor submodules are fetched unless `flags` asks for them. */
 async function clone(flags = ""): Promise<Project> {
   const job = new Project(host, `job-${++jobs}`, env);
-  await sh(laptop, `GIT_LFS_SKIP_SMUDGE=1 git clone -q ${flags} ${gitea.cloneUrl} ${job.folder}`);
+  await sh(laptop, `GIT_LFS_SKIP_SMUDGE=1 git clone -q ${flags} ${gitea.cloneUrl} ${job.directory}`);
   return job;
 }
 
@@ -57,7 +57,7 @@ async function act(name: string, event: object, secrets: object) {
   const workflow = "examples/git/deploy.yml";
   const job = await clone(readFileSync(workflow, "utf8").includes("submodules: recursive") ? "--recursive" : "");
   await sh(job, `git remote set-url origin ${server}/team/shop.git`);
-  const file = join(host.folder, "event.json");
+  const file = join(host.directory, "event.json");
   writeFileSync(file, JSON.stringify(event));
   const pairs = (flag: string, values: object) => Object.entries(values).map((pair) => `--${flag}=${pair.join("=")}`);
   const flags = [
@@ -116,7 +116,7 @@ onRealHosts(
       await gitea.call("PATCH", "repos/team/shop", { private: true });
       await gitea.call("POST", "user/repos", { name: "theme", default_branch: "main" });
 
-      const tarball = join(host.folder, "skep.tgz");
+      const tarball = join(host.directory, "skep.tgz");
       await host.exec([
         "tar",
         "-C",
@@ -138,8 +138,8 @@ onRealHosts(
           ...["docker-buildx", "git-lfs"].map((name) => dirname(programPath(name))),
           process.env["PATH"],
         ].join(":"),
-        XDG_CACHE_HOME: join(host.folder, "cache"),
-        TMPDIR: host.folder,
+        XDG_CACHE_HOME: join(host.directory, "cache"),
+        TMPDIR: host.directory,
         ACT_DISABLE_VERSION_CHECK: "1",
         GIT_AUTHOR_NAME: "team",
         GIT_COMMITTER_NAME: "team",
@@ -152,7 +152,7 @@ onRealHosts(
       );
       const Dockerfile = readFileSync("examples/git/Dockerfile", "utf8").replace("index.html", "www");
       laptop = new Project(host, "laptop", env).write({ Dockerfile, "compose.yaml": compose });
-      cpSync("examples/git/preview.yaml", join(laptop.folder, "preview.yaml"));
+      cpSync("examples/git/preview.yaml", join(laptop.directory, "preview.yaml"));
       await sh(
         laptop,
         `git init -qb main; git remote add origin ${gitea.cloneUrl}; git lfs install --local; git lfs track '*.png'`,
@@ -201,7 +201,7 @@ onRealHosts(
     test("pull.sh fetches submodules and LFS files", async () => {
       const job = (await clone()).with({ SKEP_ACCESS: access.production });
       await push("three");
-      await job.exec([resolve("examples/git/pull.sh"), job.folder, "main", "shop"]);
+      await job.exec([resolve("examples/git/pull.sh"), job.directory, "main", "shop"]);
       await expect.poll(served).toEqual(["three", "dark"]);
     });
   },

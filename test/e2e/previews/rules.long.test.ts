@@ -31,8 +31,8 @@ function app({ tag = "1", replicas = 1, labels = {}, volume = {} } = {}) {
 type User = Pick<CredentialUser, "skep">;
 const skep = (line: string, user: User = manager) => user.skep(line.split(" "), { mayFail: true, timeoutMs: 240_000 });
 
-function deploy(line: string, file = app(), user: User = manager, folder = manager.folder) {
-  const path = join(folder, `compose-${++files}.json`);
+function deploy(line: string, file = app(), user: User = manager, directory = manager.directory) {
+  const path = join(directory, `compose-${++files}.json`);
   writeFileSync(path, JSON.stringify(file));
   return skep(`stack deploy --resolve-image=never -c ${path} ${line}`, user);
 }
@@ -92,7 +92,7 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
   });
 
   test("each intervention holds, until a deploy without --auto", async () => {
-    const dirty = join(manager.folder, "dirty");
+    const dirty = join(manager.directory, "dirty");
     mkdirSync(dirty);
     const commit =
       "git init -q; echo a >f; git add f; git -c user.name=t -c user.email=t@t.test commit -qm a; echo b >f";
@@ -183,10 +183,10 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
   });
 
   test("many previews with a wildcard certificate place no order, and write no backup", async () => {
-    const input = new SiteAuthority(manager.folder).bundle(["*.example.net"]);
+    const input = new SiteAuthority(manager.directory).bundle(["*.example.net"]);
     await manager.skep(["secret", "create", "tls_wildcard", "-"], { input });
     const { url, envFile } = await startBucket(hosts);
-    await ok(skep(`backup init ${url} --env-file ${envFile} --recovery-key-file ${join(manager.folder, "key")}`));
+    await ok(skep(`backup init ${url} --env-file ${envFile} --recovery-key-file ${join(manager.directory, "key")}`));
     // Without its grant, the credential could open only ten.
     const names = Array.from({ length: scaled({ release: 11, soak: 20 }) }, (_, at) => `shop-pr-w${at}`);
     const open = (name: string) => {

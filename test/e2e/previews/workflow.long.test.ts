@@ -52,7 +52,7 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
       SKEP_PREVIEW_ACCESS: await credential("previews", "shop-pr-*", "*.example.net"),
       PREVIEW_USERS: users.ann,
     };
-    const tarball = join(runner.folder, "skep.tgz");
+    const tarball = join(runner.directory, "skep.tgz");
     await runner.exec([
       "tar",
       "-C",
@@ -74,8 +74,8 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
       GIT_COMMITTER_NAME: "team",
       EMAIL: "team@example.com",
     });
-    cpSync("examples/git", laptop.folder, { recursive: true });
-    cpSync("examples/git/deploy.yml", join(laptop.folder, ".github/workflows/deploy.yml"));
+    cpSync("examples/git", laptop.directory, { recursive: true });
+    cpSync("examples/git/deploy.yml", join(laptop.directory, ".github/workflows/deploy.yml"));
     const git = (script: string) => laptop.exec(["sh", "-ec", script]);
     const push = (page: string, flags = "") =>
       laptop
@@ -86,12 +86,12 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
     let jobs = 0;
     /** A fresh runner has no build cache, and no list of the layers that it has sent. */
     async function freshClone(commit: string): Promise<Project> {
-      const folder = `job-${++jobs}`;
-      const clone = new Project(runner, folder, {
-        XDG_CACHE_HOME: join(runner.folder, `cache-${jobs}`),
+      const directory = `job-${++jobs}`;
+      const clone = new Project(runner, directory, {
+        XDG_CACHE_HOME: join(runner.directory, `cache-${jobs}`),
         ACT_DISABLE_VERSION_CHECK: "1",
       });
-      await runner.exec(["git", "clone", "-q", gitea.cloneUrl, clone.folder]);
+      await runner.exec(["git", "clone", "-q", gitea.cloneUrl, clone.directory]);
       await clone.exec(["sh", "-ec", `git fetch -q origin ${commit}; git checkout -q ${commit}`]);
       await clone.exec([
         "sh",
@@ -106,7 +106,7 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
       exit = 0,
     ): Promise<string> {
       const clone = await freshClone(payload.pull_request?.head.sha ?? payload.after ?? "");
-      const event = join(runner.folder, "event.json");
+      const event = join(runner.directory, "event.json");
       writeFileSync(event, JSON.stringify(payload));
       const pairs = (flag: string, values: object) =>
         Object.entries(values).map((pair) => `--${flag}=${pair.join("=")}`);
@@ -191,14 +191,14 @@ onRealHosts(...needs(["gitea", "act", "git", "docker-buildx", "haproxy", "pebble
 
     // The cache is as the guide has it, and the script of a closed network deploys.
     const compose = readFileSync("examples/git/compose.yaml", "utf8");
-    const cache = join(runner.folder, "buildcache");
+    const cache = join(runner.directory, "buildcache");
     const cached = `build: {context: ., cache_from: ["type=local,src=${cache}"], cache_to: ["type=local,dest=${cache},mode=max"]}`;
     laptop.write({ "compose.yaml": compose.replace("build: .", cached) });
     await push("main 3");
     const { after = "" } = (await gitea.next("push")).payload;
     const pull = async (clone: Project) => {
       const path = `${resolve("bin")}:${dirname(programPath("docker-buildx"))}:${process.env["PATH"]}`;
-      const script = [resolve("examples/git/pull.sh"), clone.folder, "main", "shop"];
+      const script = [resolve("examples/git/pull.sh"), clone.directory, "main", "shop"];
       return (await clone.with({ SKEP_ACCESS: secrets.SKEP_ACCESS, PATH: path }).exec(script)).stdout;
     };
     const clone = await freshClone(after);

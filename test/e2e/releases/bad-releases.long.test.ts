@@ -22,17 +22,17 @@ onRealHosts("a bad release", () => {
   afterAll(() => hosts?.end());
 
   test.concurrent("that lacks a module fails with Node's error, and the next deploy ends the backoff", async () => {
-    const folder = join(hosts.run.path, "app");
-    mkdirSync(folder);
-    writeFileSync(join(folder, "app.js"), 'require("./settings.js");\nrequire("/server.js");\n');
-    const app = `{image: node-web, command: [/bin/node, /app/app.js], volumes: ["${folder}:/app:ro"], labels: {traefik.enable: "true"}}`;
+    const directory = join(hosts.run.path, "app");
+    mkdirSync(directory);
+    writeFileSync(join(directory, "app.js"), 'require("./settings.js");\nrequire("/server.js");\n');
+    const app = `{image: node-web, command: [/bin/node, /app/app.js], volumes: ["${directory}:/app:ro"], labels: {traefik.enable: "true"}}`;
     const deploy = () =>
       skep(["stack", "deploy", "--resolve-image=never", "-c", "-", "shop"], `services: {app: ${app}}`);
     const first = await deploy();
     expect(first.stderr).toMatch(/because tasks keep failing[^]*\| Error: Cannot find module '\.\/settings\.js'/);
     expect(first.stderr).toContain("ignores the traefik.* labels of shop_app");
     expect(first.code).toBe(1);
-    writeFileSync(join(folder, "settings.js"), "");
+    writeFileSync(join(directory, "settings.js"), "");
     expect(await deploy()).toMatchObject({ code: 0, stdout: expect.stringContaining("Updating service shop_app") });
   });
 
@@ -83,8 +83,8 @@ onRealHosts("a bad release", () => {
   test.concurrent("from a private registry suggests a login", async () => {
     const server = fileURLToPath(new URL("../support/registry-server.mjs", import.meta.url));
     const h2 = hosts.host(2);
-    const folder = join(hosts.run.path, "registry");
-    await h2.start([process.execPath, server, "5000", folder, "user:hush"], `${folder}.log`);
+    const directory = join(hosts.run.path, "registry");
+    await h2.start([process.execPath, server, "5000", directory, "user:hush"], `${directory}.log`);
     await eventually(() => h2.exec(["curl", "-s", "--noproxy", "*", registry]), {
       what: "a registry",
       withinMs: 60_000,

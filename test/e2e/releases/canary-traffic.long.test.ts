@@ -93,7 +93,7 @@ onRealHosts(...needs(["traefik"], "canaries behind Traefik", { timeout: 3 * with
     await host.startDaemon();
     await host.skep(["swarm", "init", "--advertise-addr", host.address]);
     await setHeartbeat(host, "4s");
-    const file = join(host.folder, "compose.yaml");
+    const file = join(host.directory, "compose.yaml");
     writeFileSync(file, JSON.stringify(stack()));
     await skep(`stack deploy -c ${file} shop`);
     for (const path of [`${plain}/vip`, `${guided}/vip`, `${plain}/direct`])
@@ -195,7 +195,7 @@ onRealHosts("canaries behind a published port", { timeout: 3 * withinMs }, () =>
     await skep(`${options} --name shop_host --network host ${nodeWeb.name} sleep 1000`);
     const flow = `const socket = dgram.createSocket("udp4");
       setInterval(() => socket.send("x", 9099, "${host.address}"), 100);`;
-    await host.start([process.execPath, "-e", flow], join(host.folder, "flow.log"));
+    await host.start([process.execPath, "-e", flow], join(host.directory, "flow.log"));
     await sleep(5_000);
     for (const name of ["udp", "host"]) await skep(`service update -d --no-resolve-image --env-add V=2 shop_${name}`);
     await untilSays("service explain shop_udp", /The canaries are waiting for traffic/);
@@ -232,7 +232,7 @@ async function ask(path: string, limit: number | string, connections = 1, cookie
 let clients = 0;
 
 async function keepUntil(path: string, connections: number, work: () => Promise<void>, cookie?: string) {
-  const end = join(host.folder, `end-${++clients}`);
+  const end = join(host.directory, `end-${++clients}`);
   const [counts] = await Promise.all([
     ask(path, end, connections, cookie),
     work().finally(() => writeFileSync(end, "")),

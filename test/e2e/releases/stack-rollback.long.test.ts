@@ -116,13 +116,13 @@ onRealHosts(...needs(["docker-buildx", "git", "haproxy", "chromium", "tmux"], "t
 
   // https://github.com/basecamp/kamal/pull/270, https://github.com/coollabsio/coolify/issues/8445
   test("a rollback needs no folder, and survives pruned images, a killed CLI and a change of leader", async () => {
-    rmSync(shop.folder, { recursive: true });
+    rmSync(shop.directory, { recursive: true });
     await hosts.host(3).skep(["image", "prune", "--force"]);
     for (const host of hosts.all) await host.docker(["container", "prune", "--force"], { to: "engine" });
     for (const host of hosts.all) await host.docker(["image", "prune", "--all", "--force"], { to: "engine" });
     const leader = await leaderOf(hosts, hosts.host(3));
     const command = elsewhere.command([...skepProgram, "stack", "rollback", "shop"]);
-    const cli = await hosts.host(3).start(command, joinPath(elsewhere.folder, "log"));
+    const cli = await hosts.host(3).start(command, joinPath(elsewhere.directory, "log"));
     await untilNewest("5 * deploying worker");
     await cli.end("SIGKILL");
     await leader.killDaemon();

@@ -24,12 +24,12 @@ onRealHosts("autoscaling", () => {
     afterAll(() => hosts?.end());
 
     test("a CPU burner goes from 1 to its maximum and back, and a redeploy keeps the count", async () => {
-      const folder = hosts.host(1).folder;
-      writeFileSync(join(folder, "burn"), "1");
+      const directory = hosts.host(1).directory;
+      writeFileSync(join(directory, "burn"), "1");
       const burner = {
         image: busybox.name,
         command: ["sh", "-c", "while :; do [ -s /burn ] || sleep 2; done"],
-        volumes: [`${folder}/burn:/burn:ro`],
+        volumes: [`${directory}/burn:/burn:ro`],
         stop_grace_period: "1s",
         deploy: {
           resources: { limits: { cpus: "0.03" } },
@@ -41,14 +41,14 @@ onRealHosts("autoscaling", () => {
           },
         },
       };
-      writeFileSync(join(folder, "stack.yml"), JSON.stringify({ version: "3.8", services: { burner } }));
-      const deploy = ["stack", "deploy", "--resolve-image=never", "-c", join(folder, "stack.yml"), "app"];
+      writeFileSync(join(directory, "stack.yml"), JSON.stringify({ version: "3.8", services: { burner } }));
+      const deploy = ["stack", "deploy", "--resolve-image=never", "-c", join(directory, "stack.yml"), "app"];
       await hosts.host(1).docker(deploy, { to: "skep" });
       await untilRunning(hosts, "app_burner", 4, waitMs);
       const again = await hosts.host(1).docker(deploy, { to: "skep" });
       expect(again.stderr).toContain("app_burner has 4 replicas, because it scales automatically between 1 and 4.");
       expect(await skep("service ls --filter name=app --format {{.Replicas}}")).toMatch(/^\d\/4\n$/);
-      writeFileSync(join(folder, "burn"), "");
+      writeFileSync(join(directory, "burn"), "");
       await untilRunning(hosts, "app_burner", 1, waitMs);
       expect(await skep("service explain app_burner")).toMatch(/Scaled from \d to 1 replica: /);
       expect(await skep("service history --format {{.Rev}} app_burner")).toBe("1\n");
@@ -83,7 +83,7 @@ async function skep(words: string, ...more: string[]): Promise<string> {
 
 /** It scrapes the leader, and ends with its host. */
 async function startPrometheus(): Promise<void> {
-  const base = join(hosts.host(1).folder, "prometheus");
+  const base = join(hosts.host(1).directory, "prometheus");
   const job = { job_name: "skep", scrape_interval: "2s", static_configs: [{ targets: ["127.0.0.1:9323"] }] };
   writeFileSync(`${base}.yml`, JSON.stringify({ scrape_configs: [job] }));
   const flags = [`--config.file=${base}.yml`, `--storage.tsdb.path=${base}`, "--web.listen-address=127.0.0.1:9090"];

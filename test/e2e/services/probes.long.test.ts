@@ -81,13 +81,13 @@ onRealHosts(...needs(["curl", "postgres", "perl", "rsync"], "probes and pre_star
   });
 
   test("a kept task leaves the balancer and the names, also through a restart of its daemon, and returns", async () => {
-    const page = (slot: number, name: string) => join(worker.folder, `www${slot}`, name);
+    const page = (slot: number, name: string) => join(worker.directory, `www${slot}`, name);
     for (const slot of [1, 2]) {
       mkdirSync(page(slot, ""));
       for (const name of ["health", "index.html"]) writeFileSync(page(slot, name), `${slot}\n`);
     }
     await skep("network create -d overlay --attachable net");
-    const mount = `--mount type=bind,src=${worker.folder}/www{{.Task.Slot}},dst=/www`;
+    const mount = `--mount type=bind,src=${worker.directory}/www{{.Task.Slot}},dst=/www`;
     const probe = "--probe http://:80/health --unhealthy keep";
     await skep(`${create} --name web ${probe} ${onWorker} ${mount} --replicas 2 -p 8080:80 --network net static`);
     await skep(
@@ -128,7 +128,7 @@ onRealHosts(...needs(["curl", "postgres", "perl", "rsync"], "probes and pre_star
     await skep(`${create} --name tcp --probe tcp://:80 ${onWorker} --mount src=pages,dst=/www static`);
     const [first] = await idsOf("tcp");
     for (const mode of ["snapshot", "stop"])
-      await skep(`volume backup pages --mode ${mode} -o ${manager.folder}/${mode}.tar`);
+      await skep(`volume backup pages --mode ${mode} -o ${manager.directory}/${mode}.tar`);
     expect(await idsOf("tcp")).toEqual([first]);
     await worker.engine.http.ok("POST", `/containers/${first}/pause`);
     await expect.poll(() => skep("service ps --no-trunc tcp"), patient).toContain("port 80 gives no answer within 3 s");
@@ -157,7 +157,7 @@ onRealHosts(...needs(["curl", "postgres", "perl", "rsync"], "probes and pre_star
     await inWeb("touch", "/files/hold");
     const deploying = deploy(shop(3, "alter table orders add total int;"));
     await expect.poll(() => inWeb("cat", "/files/log"), patient).toBe("1\n3\n");
-    await skep(`volume backup shop_files --mode snapshot -o ${manager.folder}/files.tar`);
+    await skep(`volume backup shop_files --mode snapshot -o ${manager.directory}/files.tar`);
     await inWeb("rm", "/files/hold");
     expect(await deploying).toMatchObject({ code: 0 });
     expect(await inWeb("sh", "-c", "echo $RELEASE; cat /files/log; psql -Atc 'select count(total) from orders'")).toBe(

@@ -73,7 +73,7 @@ onRealHosts("secrets and configs", () => {
     await expect
       .poll(() => skep("service ps --no-trunc broken"), { timeout: withinMs })
       .toContain("failed to expand templated secret broken: line 2: ");
-    await skep(`system backup ${h1.folder}/backup`);
+    await skep(`system backup ${h1.directory}/backup`);
     const events = `/events?since=1&until=${Math.ceil(Date.now() / 1000)}`;
     const paths = [
       "/secrets",
@@ -92,7 +92,7 @@ onRealHosts("secrets and configs", () => {
     expect(shown).toContain('"Type":"secret"');
     expect(spellings.filter((spelling) => shown.includes(spelling))).toEqual([]);
     for (const host of hosts.all) {
-      expect(await filesWithSecret(host, `${host.folder} /proc/[0-9]*/cmdline /proc/[0-9]*/environ`)).toEqual([]);
+      expect(await filesWithSecret(host, `${host.directory} /proc/[0-9]*/cmdline /proc/[0-9]*/environ`)).toEqual([]);
       const inMemory = host === h2 ? Array(3).fill(expect.stringMatching(/^\/run\/skep-secrets-/)) : [];
       expect(await filesWithSecret(host, "/run")).toEqual(inMemory);
     }
@@ -137,9 +137,9 @@ onRealHosts("secrets and configs", () => {
   });
 
   test("a backup brings the secret back, and a backup with a key file opens only with that key", async () => {
-    const plain = `${h1.folder}/backup`;
-    const locked = `${h1.folder}/locked`;
-    const keyFile = `${h1.folder}/key`;
+    const plain = `${h1.directory}/backup`;
+    const locked = `${h1.directory}/locked`;
+    const keyFile = `${h1.directory}/key`;
     await skep(`system backup --key-file ${keyFile} ${locked}`);
     await h1.killDaemon();
     const restore = ["system", "restore", "--advertise-addr", h2.address];

@@ -242,11 +242,11 @@ function nameProbes({ TaskTemplate }: ServiceSpec, { recording }: PublicStack): 
 function fileProbes({ TaskTemplate }: ServiceSpec, stack: PublicStack): readonly Probe[] {
   const { Secrets, Configs } = TaskTemplate.ContainerSpec ?? {};
   const files = [
-    ...(Secrets ?? []).map(({ File, SecretName }) => ({ ...File, folder: "/run/secrets/", source: SecretName })),
-    ...(Configs ?? []).map(({ File, ConfigName }) => ({ ...File, folder: "/", source: ConfigName })),
+    ...(Secrets ?? []).map(({ File, SecretName }) => ({ ...File, directory: "/run/secrets/", source: SecretName })),
+    ...(Configs ?? []).map(({ File, ConfigName }) => ({ ...File, directory: "/", source: ConfigName })),
   ];
-  return files.flatMap(({ Name = "", UID, GID, Mode, folder, source }): Probe[] => {
-    const path = Name.startsWith("/") ? Name : folder + Name;
+  return files.flatMap(({ Name = "", UID, GID, Mode, directory, source }): Probe[] => {
+    const path = Name.startsWith("/") ? Name : directory + Name;
     return [
       [`stat -c '%u %g %a' ${path}`, `${UID} ${GID} ${Mode?.toString(8)}`],
       [`sha256sum < ${path}`, `${createHash("sha256").update(stack.contentOf(source)).digest("hex")}  -`],

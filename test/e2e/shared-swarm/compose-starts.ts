@@ -28,7 +28,7 @@ const release = (version: number, migration: string) => ({
 
 onRealHosts("compose starts", () => {
   let hosts: Hosts;
-  const directory = () => join(hosts.host(1).folder, "starts");
+  const directory = () => join(hosts.host(1).directory, "starts");
   const write = (services: object, rest: object = {}) =>
     writeTree(directory(), { "compose.yaml": JSON.stringify({ name, services, volumes: { data: {} }, ...rest }) });
   const attempt = (line: string) =>

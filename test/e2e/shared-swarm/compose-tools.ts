@@ -22,7 +22,7 @@ const slow = { timeout: 400_000 };
 
 onRealHosts("compose tools", () => {
   let hosts: Hosts;
-  const directory = () => join(hosts.host(1).folder, "tools");
+  const directory = () => join(hosts.host(1).directory, "tools");
   const attempt = (line: string, ...more: readonly string[]) =>
     hosts.host(1).skep(["compose", "--project-directory", directory(), ...line.split(" "), ...more], {
       mayFail: true,

@@ -44,10 +44,10 @@ onRealHosts("a deployer of one stack", () => {
     const h1 = hosts.host(1);
     const h2 = hosts.host(2);
     ci = await createCredential(h1, "ci", ["--role", "deployer", "--stack", "shop"], h2);
-    values.set("FOLDER", `${h2.folder}/files`);
-    mkdirSync(`${h2.folder}/files`);
+    values.set("FOLDER", `${h2.directory}/files`);
+    mkdirSync(`${h2.directory}/files`);
     for (const [name, text] of Object.entries({ "stack.yml": stackFile, key: "one\n", page: "two\n" }))
-      writeFileSync(`${h2.folder}/files/${name}`, text);
+      writeFileSync(`${h2.directory}/files/${name}`, text);
     const blog = "--label com.docker.stack.namespace=blog";
     const idle = "service create -d --no-resolve-image --replicas 0";
     await admin(`secret create ${blog} blog_key -`, "theirs");

@@ -9,7 +9,7 @@ onRealHosts("a new directory", () => {
   test("belongs to the first service, although another one starts earlier", { timeout: 240_000 }, async () => {
     const host = (await sharedSwarm([busybox])).host(1);
     const skep = (line: string, input = "") => host.skep(line.split(" "), { input });
-    const path = `${host.folder}/owners`;
+    const path = `${host.directory}/owners`;
     const service = (user: string, constraint: string) => ({
       image: busybox.name,
       command: "sleep 9999",

@@ -37,9 +37,9 @@ onRealHosts(...needs(["haproxy", "curl", ...frontDoorPrograms], "the front door"
     hosts = await sharedSwarm([frontDoorImage]);
     visitor = await Visitor.start(hosts);
     const manager = hosts.host(1);
-    const outside = [programPath("busybox"), "httpd", "-f", "-p", "5000", "-h", visitor.folder];
-    writeFileSync(join(visitor.folder, "index.html"), "nas");
-    await visitor.machine.start(outside, join(visitor.folder, "nas.log"));
+    const outside = [programPath("busybox"), "httpd", "-f", "-p", "5000", "-h", visitor.directory];
+    writeFileSync(join(visitor.directory, "index.html"), "nas");
+    await visitor.machine.start(outside, join(visitor.directory, "nas.log"));
     await manager.skep(["secret", "create", "tls", "-"], { input: visitor.authority.bundle(["*.example.com"]) });
     await manager.skep(["swarm", "update", "--trusted-proxy", "127.0.0.1"]);
     const front = recipeOf("proxies#a-web-server-behind-skep", "front");

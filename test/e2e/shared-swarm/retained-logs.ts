@@ -26,7 +26,9 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
     await expect.poll(async () => (await h1.skep(["service", "ps", "-q", "kept"])).stdout, patient).toBe("");
     const read = () => h1.docker(["service", "logs", "--since", "1h", "kept"], { to: "skep" });
     await expect.poll(async () => (await read()).stdout, patient).toMatch(/^kept\.1\.\w+@h\d +\| order 7 failed\n$/);
-    await expect.poll(() => readdirSync(`${h1.daemon.dataFolder}/retained-logs`).join(), patient).toContain("requests");
+    await expect
+      .poll(() => readdirSync(`${h1.daemon.dataDirectory}/retained-logs`).join(), patient)
+      .toContain("requests");
     const { stdout } = await h1.skep("site logs --since 1h --status 501 --format {{.Path}}".split(" "));
     expect(stdout).toBe("/order\n");
   });

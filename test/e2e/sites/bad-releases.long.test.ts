@@ -110,7 +110,7 @@ onRealHosts(...needs(["haproxy"], "bad releases of a site"), () => {
       const first = await deploy({});
       expect(first.code, first.stderr).toBe(0);
       for (const [what, release] of Object.entries(badReleases)) {
-        const stopFile = join(host.folder, `${stack} ${what}`);
+        const stopFile = join(host.directory, `${stack} ${what}`);
         const [loaded, { code, stderr }] = await Promise.all([
           host.exec([process.execPath, "-e", load, host.address, `${stack}.test`, stopFile], { timeoutMs: 400_000 }),
           deploy(release).finally(() => writeFileSync(stopFile, "")),

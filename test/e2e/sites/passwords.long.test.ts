@@ -24,9 +24,9 @@ function service(routes: string, labels = {}, replicas = 1) {
 }
 
 function deploy(stack: string, services: object, line = users.ann) {
-  const file = join(host.folder, "compose.json");
+  const file = join(host.directory, "compose.json");
   // Only its owner can read the file. https://github.com/dokku/dokku-http-auth/issues/19
-  writeFileSync(join(host.folder, "users"), line, { mode: 0o600 });
+  writeFileSync(join(host.directory, "users"), line, { mode: 0o600 });
   const configs = { page: { content: "<p>Back soon</p>" } };
   writeFileSync(file, JSON.stringify({ services, configs, secrets: { users: { file: "users" } } }));
   return skep(`stack deploy --resolve-image=never -c ${file} ${stack}`);

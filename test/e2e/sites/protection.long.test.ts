@@ -46,8 +46,8 @@ function fileOf(services: Record<string, readonly [route: string, labels?: objec
     name,
     { image: siteImage.name, deploy: { labels: { "skep.http": `http://${route}:80`, ...labels } } },
   ]);
-  const file = join(manager.folder, "compose.json");
-  writeFileSync(join(manager.folder, "users"), users.ann);
+  const file = join(manager.directory, "compose.json");
+  writeFileSync(join(manager.directory, "users"), users.ann);
   writeFileSync(
     file,
     JSON.stringify({ version: "3.8", services: Object.fromEntries(entries), secrets: { users: { file: "users" } } }),

@@ -6,7 +6,7 @@ import { defaultsFlags } from "../support/daemon.js";
 import { documentedPorts, sh, startFirewalld, startUfw } from "../support/firewalls.js";
 import { eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
-import { cgroupOf } from "../support/run-folder.js";
+import { cgroupOf } from "../support/run-directory.js";
 import { proxyPids, siteImage, Visitor } from "../support/site-traffic/index.js";
 import { Systemd } from "../support/systemd.js";
 
@@ -46,7 +46,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     );
     const token = await systemd.skep("swarm", "join-token", "-q", "worker");
     await h2.skep(["swarm", "join", "--token", token, `${h1.address}:2377`]);
-    const bundle = `${visitor.folder}/bundle`;
+    const bundle = `${visitor.directory}/bundle`;
     await h1.exec(["tee", bundle], { input: visitor.authority.bundle(["shop.sites.test"]) });
     await systemd.skep("secret", "create", "tls", bundle);
   }, 400_000);
@@ -60,7 +60,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await visitor.untilServed(h1, "http://shop.sites.test:8080/");
     expect([await isGone(h1), await isGone(h2)]).toEqual([true, true]);
 
-    const other = await h2.start(["busybox", "httpd", "-f", "-p", "80"], `${h2.folder}/httpd.log`);
+    const other = await h2.start(["busybox", "httpd", "-f", "-p", "80"], `${h2.directory}/httpd.log`);
     const labels = ["skep.http=shop.sites.test:80", "skep.http.certificate=tls"];
     await systemd.skep("service", "update", "-d", ...labels.flatMap((label) => ["--label-add", label]), "shop");
     await visitor.untilServed(h1, url);

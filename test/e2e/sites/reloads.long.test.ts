@@ -19,7 +19,7 @@ const restartsMin = 60;
 const batch = 850;
 
 interface Server {
-  readonly command: (folder: string, port: number) => readonly string[];
+  readonly command: (directory: string, port: number) => readonly string[];
   /** Absent: the server replaces its workers by itself. */
   readonly reloadSignal?: NodeJS.Signals;
   /** The server logs this for each new worker. */
@@ -27,11 +27,11 @@ interface Server {
 }
 
 const nginx: Server = {
-  command(folder, port) {
+  command(directory, port) {
     const server = `server { listen 127.0.0.1:${port} backlog=4096; return 200 "ok"; }`;
-    const config = `daemon off; pid ${folder}/pid; error_log ${folder}/log notice; events {} http { access_log off; ${server} }`;
-    writeFileSync(join(folder, "nginx.conf"), config);
-    return ["nginx", "-c", join(folder, "nginx.conf")];
+    const config = `daemon off; pid ${directory}/pid; error_log ${directory}/log notice; events {} http { access_log off; ${server} }`;
+    writeFileSync(join(directory, "nginx.conf"), config);
+    return ["nginx", "-c", join(directory, "nginx.conf")];
   },
   reloadSignal: "SIGHUP",
   newWorker: /start worker process \d/g,
@@ -39,29 +39,29 @@ const nginx: Server = {
 
 /** Only its threaded workers keep connections open: https://github.com/benoitc/gunicorn/issues/3038 */
 const gunicorn: Server = {
-  command(folder, port) {
+  command(directory, port) {
     const app = 'def app(environ, respond):\n  respond("200 OK", [("Content-Length", "2")])\n  return [b"ok"]\n';
-    writeFileSync(join(folder, "app.py"), app);
-    const flags = [`--chdir=${folder}`, `--bind=127.0.0.1:${port}`, "--threads=2", `--log-file=${folder}/log`];
+    writeFileSync(join(directory, "app.py"), app);
+    const flags = [`--chdir=${directory}`, `--bind=127.0.0.1:${port}`, "--threads=2", `--log-file=${directory}/log`];
     return ["gunicorn", ...flags, `--max-requests=${batch}`, "app:app"];
   },
   newWorker: /Booting worker/g,
 };
 
 async function start({ command, newWorker }: Server) {
-  const folder = mkdtempSync(join(tmpdir(), "skep-server-"));
+  const directory = mkdtempSync(join(tmpdir(), "skep-server-"));
   const [port = 0] = await freePorts(1);
-  const [program = "", ...words] = command(folder, port);
+  const [program = "", ...words] = command(directory, port);
   const child: ChildProcess = spawn(program, words, { stdio: "ignore" });
   onTestFinished(async () => {
     child.kill();
     await once(child, "exit");
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   const { serve, get, httpPort } = await startProxy({ reuseRate: 0 });
   await serve([site("a.test", [route(port)])]);
   await get("a.test");
-  const workers = (): number => readFileSync(join(folder, "log"), "utf8").match(newWorker)?.length ?? 0;
+  const workers = (): number => readFileSync(join(directory, "log"), "utf8").match(newWorker)?.length ?? 0;
   return { child, httpPort, workers };
 }
 

@@ -189,9 +189,9 @@ onRealHosts(...needs(["haproxy", "traefik"], "sites", { timeout: 2 * withinMs })
   });
 
   test("one deploy brings a site with its own certificate, and its rotation replaces no task", async () => {
-    const authority = new SiteAuthority(host.folder);
+    const authority = new SiteAuthority(host.directory);
     const web = app({ V: "tls" }, { "skep.http": "own.test:3000", "skep.http.certificate": "tls" });
-    const pem = join(host.folder, "tls.pem");
+    const pem = join(host.directory, "tls.pem");
     const deployed = async (): Promise<string> => {
       writeFileSync(pem, authority.bundle(["own.test"]));
       const result = await deploy("own", { web }, "", { secrets: { tls: { file: pem } } });
@@ -215,7 +215,7 @@ async function tried(command: string): Promise<{ code: number; text: string }> {
 }
 
 async function deploy(stack: string, services: object, flags = "", more: object = {}) {
-  const file = join(host.folder, "compose.yaml");
+  const file = join(host.directory, "compose.yaml");
   writeFileSync(file, JSON.stringify({ services, ...more }));
   const result = await tried(`stack deploy --resolve-image never ${flags} -c ${file} ${stack}`);
   if (result.code !== 0) console.log(result.text);
@@ -240,7 +240,7 @@ async function load(count: number, perSecond: number, stopFile = "/none"): Promi
 let loads = 0;
 
 async function underLoad<T>(perSecond: number, work: () => Promise<T>) {
-  const stopFile = join(host.folder, `stop-${(loads += 1)}`);
+  const stopFile = join(host.directory, `stop-${(loads += 1)}`);
   const counted = load((perSecond * withinMs) / 1000, perSecond, stopFile);
   const [value, counts] = await Promise.all([work().finally(() => writeFileSync(stopFile, "")), counted]);
   return { value, counts };

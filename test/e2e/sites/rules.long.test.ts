@@ -68,8 +68,8 @@ function deploy(labels: object, web: object = {}) {
     web: { ...app({ "skep.http": `${name}:80`, ...labels }), ...web },
     open: app({ "skep.http": "http://open.test:80" }),
   };
-  const file = join(first.folder, "compose.json");
-  writeFileSync(join(first.folder, "users"), `${users.ann}\n\n`);
+  const file = join(first.directory, "compose.json");
+  writeFileSync(join(first.directory, "users"), `${users.ann}\n\n`);
   writeFileSync(file, JSON.stringify({ services, secrets: { users: { file: "users" } } }));
   return first.skep(["stack", "deploy", "--resolve-image=never", "-c", file, "staging"], {
     mayFail: true,
@@ -176,7 +176,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
   });
 
   test("an address list believes only a trusted proxy, and the log shows what it saw", async () => {
-    const file = join(first.folder, "followed");
+    const file = join(first.directory, "followed");
     const follower = await first.start(
       [
         "env",
@@ -235,7 +235,7 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
   });
 
   test("Docker's --prune does not open the site of a renamed service", async () => {
-    const file = join(first.folder, "renamed.json");
+    const file = join(first.directory, "renamed.json");
     const deployAs = (service: string, more: object) => {
       const labels = { "skep.http": "http://renamed.test:80", ...more };
       const services = { [service]: { image: siteImage.name, user: "1000", deploy: { labels } } };

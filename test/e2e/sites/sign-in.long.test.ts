@@ -93,8 +93,8 @@ onRealHosts(
         1,
       ]);
       await expect.poll(apiLog, patiently).toBe("listening\n1 records\n0 records\n");
-      for (const { folder } of hosts.all)
-        expect(readFileSync(join(folder, "skep.log"), "utf8")).not.toContain(cloudflareToken);
+      for (const { directory } of hosts.all)
+        expect(readFileSync(join(directory, "skep.log"), "utf8")).not.toContain(cloudflareToken);
     });
 
     test("Chromium signs in, returns to its page, opens a WebSocket and signs out", async () => {
@@ -146,7 +146,7 @@ onRealHosts(
     });
 
     test("a restore of the swarm keeps the sign-in, the redirect and the certificate", async () => {
-      const backup = join(first.folder, "swarm.backup");
+      const backup = join(first.directory, "swarm.backup");
       await skep(`system backup ${backup}`);
       await skep("swarm leave --force");
       await skep(`system restore --advertise-addr ${first.address} ${backup}`);

@@ -115,14 +115,14 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
 
   // Only wrk sends 600 requests a second on a busy machine.
   test("updates and reloads lose no request of a busy site", { timeout: 600_000 }, async () => {
-    const names = join(visitor.folder, "hosts");
+    const names = join(visitor.directory, "hosts");
     writeFileSync(names, `${door.address} shop.sites.test\n`);
     await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
     const paced = ["-s", resolve("bench/support/sites/paced.lua"), "--", "300"];
     const words = [programPath("wrk"), "-t1", "-c16", "-d600s", "--timeout", "60s", "https://shop.sites.test/"];
     const clients = await Promise.all(
       ["GET", "POST"].map(async (method) => {
-        const log = join(visitor.folder, `wrk-${method}.log`);
+        const log = join(visitor.directory, `wrk-${method}.log`);
         const client = await visitor.machine.start([...words, ...paced, method, "1000"], log);
         onTestFinished(async () => void (await client.end("SIGKILL")));
         return { client, log };
@@ -153,7 +153,7 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
   });
 
   test("a large upload streams through a small proxy", { timeout: 600_000 }, async () => {
-    const file = join(visitor.folder, "upload");
+    const file = join(visitor.directory, "upload");
     await visitor.machine.run(["truncate", "-s", String(uploadBytes), file]);
     const upload = [...visitor.curl(door, "https://chat.sites.test/upload"), "-T", file];
     expect((await visitor.machine.run(upload, { timeoutMs: 550_000 })).stdout).toMatch(new RegExp(` ${uploadBytes}$`));
@@ -182,7 +182,7 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
 
   /** Chromium runs in the visitor's network, and trusts the key of the sites' authority. */
   async function openChat() {
-    const executablePath = join(visitor.folder, "chromium");
+    const executablePath = join(visitor.directory, "chromium");
     const enter = `nsenter --target=${visitor.machine.pid} --net`;
     writeFileSync(executablePath, `#!/bin/sh\nexec ${enter} ${programPath("chromium")} "$@"\n`, { mode: 0o755 });
     const { publicKey } = new X509Certificate(visitor.authority.intermediate.certificate);
@@ -203,14 +203,14 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
 
   /** Makes a copy of the checkout that writes another configuration. */
   function nextRelease(): readonly string[] {
-    const folder = join(door.folder, "next");
-    for (const name of ["bin", "dist", "package.json"]) cpSync(name, join(folder, name), { recursive: true });
-    symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
-    const path = join(folder, "dist/daemon.js");
+    const directory = join(door.directory, "next");
+    for (const name of ["bin", "dist", "package.json"]) cpSync(name, join(directory, name), { recursive: true });
+    symlinkSync(resolve("node_modules"), join(directory, "node_modules"));
+    const path = join(directory, "dist/daemon.js");
     const code = readFileSync(path, "latin1");
     const line = "timeout client-fin 30s";
     if (!code.includes(line)) throw new Error(`the proxy's configuration no longer has "${line}"`);
     writeFileSync(path, code.replace(line, "timeout client-fin 31s"), "latin1");
-    return [...skepProgram.slice(0, -1), join(folder, "bin/skep.js")];
+    return [...skepProgram.slice(0, -1), join(directory, "bin/skep.js")];
   }
 });

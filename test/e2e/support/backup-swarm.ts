@@ -70,12 +70,12 @@ export class BackupSwarm {
     return (await untilRunning(this.hosts, name, 1, withinMs)).containers[0]?.id ?? "";
   }
 
-  /** The folder of a volume on the worker. */
+  /** The directory of a volume on the worker. */
   pathOf(volume: string): string {
-    return join(this.worker.folder, "docker/volumes", volume, "_data");
+    return join(this.worker.directory, "docker/volumes", volume, "_data");
   }
 
-  /** Runs a script in a volume's folder on the worker, and returns its output. */
+  /** Runs a script in a volume's directory on the worker, and returns its output. */
   async inVolume(volume: string, script: string): Promise<string> {
     const command = ["bash", "-ec", `cd "$0"; ${script}`, this.pathOf(volume)];
     return (await this.worker.exec(command, { timeoutMs: withinMs })).stdout;
@@ -103,7 +103,7 @@ export class BackupSwarm {
   }
 
   async stagingCopies(host = this.worker): Promise<readonly string[]> {
-    return (await host.exec(["ls", join(host.folder, "docker/volumes")])).stdout.match(/.*skep-staging.*/g) ?? [];
+    return (await host.exec(["ls", join(host.directory, "docker/volumes")])).stdout.match(/.*skep-staging.*/g) ?? [];
   }
 
   /** Restores the latest backup beside the volume, and removes that copy after `look`. */
@@ -134,16 +134,17 @@ export class BackupSwarm {
   #drills = 0;
 
   get #keyFile(): string {
-    return join(this.manager.folder, "recovery-key");
+    return join(this.manager.directory, "recovery-key");
   }
 }
 
 /** Gives the volumes of a host an empty disk of their own. Only that host sees their files then. */
 export async function mountVolumeDisk(host: Host, megabytes: number, type: "ext4" | "xfs" = "ext4"): Promise<void> {
   const format = type === "ext4" ? "mkfs.ext4 -q -m 0 -b 4096" : "mkfs.xfs -q";
-  const sh = (script: string) => host.exec(["sh", "-ec", `cd "$0"; ${script}`, host.folder], { timeoutMs: withinMs });
+  const sh = (script: string) =>
+    host.exec(["sh", "-ec", `cd "$0"; ${script}`, host.directory], { timeoutMs: withinMs });
   await host.engine.stop();
-  // Otherwise the engine mounts its folder on itself, which hides the new disk.
+  // Otherwise the engine mounts its directory on itself, which hides the new disk.
   await sh("mount --bind docker docker; mount --make-shared docker");
   await sh(`truncate -s ${megabytes}M ${type}; ${format} ${type}; mount -o loop ${type} docker/volumes`);
   await host.startEngine();

@@ -52,8 +52,8 @@ export type Night = Awaited<ReturnType<typeof stageBadNight>>;
 /** Returns when each thing happened. The hosts need the image `busybox`. */
 export async function stageBadNight(hosts: Hosts) {
   const first = hosts.host(1);
-  const file = join(first.folder, "shop", "compose.yaml");
-  mkdirSync(join(first.folder, "shop"));
+  const file = join(first.directory, "shop", "compose.yaml");
+  mkdirSync(join(first.directory, "shop"));
   const deploy = (version: number) => {
     writeFileSync(file, composeFile(version));
     return first.skep(["compose", "-f", file, "up", "--wait"]);

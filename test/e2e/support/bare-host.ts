@@ -6,7 +6,7 @@ import type { Host, Shutdown } from "./host.js";
 import type { Hosts } from "./hosts.js";
 import type { Image } from "./images.js";
 import type { Result } from "./process.js";
-import { cgroupOf } from "./run-folder.js";
+import { cgroupOf } from "./run-directory.js";
 import { Systemd } from "./systemd.js";
 
 const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -23,14 +23,14 @@ export class BareHost {
     this.#systemd = systemd;
   }
 
-  /** `files` are copied into the folder in which commands are typed. */
+  /** `files` are copied into the directory in which commands are typed. */
   static async start(hosts: Hosts, host: Host, images: readonly Image[], files: readonly string[]): Promise<BareHost> {
     // The daemon must see the engine's processes and files, so systemd starts the engine again.
     await host.engine.stop();
     const bare = new BareHost(hosts, host, await boot(hosts, host, 1));
     for (const image of images) await host.importImage(image);
-    for (const file of files) copyFileSync(file, join(host.folder, basename(file)));
-    copyFileSync("/var/lib/dpkg/status", join(host.folder, "dpkg-status"));
+    for (const file of files) copyFileSync(file, join(host.directory, basename(file)));
+    copyFileSync("/var/lib/dpkg/status", join(host.directory, "dpkg-status"));
     await bare.type(host.system === undefined ? strip : takeOver(host.system));
     await bare.type("! command -v node && ! command -v npm && ! command -v restic");
     return bare;
@@ -52,13 +52,13 @@ export class BareHost {
   async type(line: string): Promise<string> {
     const { code, stdout, stderr } = await this.attempt(line);
     if (code === 0) return stdout;
-    const log = readFileSync(join(this.host.folder, "skep.log"), { encoding: "utf8", flag: "a+" }).slice(-3_000);
+    const log = readFileSync(join(this.host.directory, "skep.log"), { encoding: "utf8", flag: "a+" }).slice(-3_000);
     throw new Error(`${line}: exit code ${code} on ${this.host.name}\n${stdout}${stderr}\n${log}`);
   }
 
   attempt(line: string): Promise<Result> {
-    const env = ["env", "-i", `PATH=${path}`, `HOME=${join(this.host.folder, "home")}`];
-    return this.#systemd.run([...env, "sh", "-ec", `sudo() { "$@"; }; cd "$0"; ${line}`, this.host.folder], 300_000);
+    const env = ["env", "-i", `PATH=${path}`, `HOME=${join(this.host.directory, "home")}`];
+    return this.#systemd.run([...env, "sh", "-ec", `sudo() { "$@"; }; cd "$0"; ${line}`, this.host.directory], 300_000);
   }
 }
 
@@ -76,7 +76,7 @@ function takeOver(system: string): string {
   return `cp -a ${system}/var/lib/. /var/lib; systemctl --quiet mask haproxy.service`;
 }
 
-/** The arguments are further folders of the machine. */
+/** The arguments are further directories of the machine. */
 const hide = `
 for folder in "$@" /var/log /var/cache; do [ ! -d "$folder" ] || mount -t tmpfs tmpfs "$folder"; done
 mkdir -p /var/log/apt /etc/apt/apt.conf.d /etc/apt/preferences.d

@@ -37,8 +37,8 @@ export const baseImage: Image = {
     await layProgram(root, process.execPath, "usr/bin/node");
     await layLibrt(root);
     await layIptables(root);
-    for (const folder of ["images", "var/run", "var/log", "var/lib", "opt", "usr/sbin"])
-      mkdirSync(join(root, folder), { recursive: true });
+    for (const directory of ["images", "var/run", "var/log", "var/lib", "opt", "usr/sbin"])
+      mkdirSync(join(root, directory), { recursive: true });
     cpSync(await tarOf(busybox), join(root, "images/busybox.tar"));
   },
 };

@@ -29,30 +29,30 @@ export async function startBucket(hosts: Hosts): Promise<Target & { readonly ser
 }
 
 export class StorageServer {
-  readonly folder: string;
+  readonly directory: string;
   readonly #namespaces: Namespaces;
   readonly #network: Switch;
   #s3: Resident | undefined;
 
-  private constructor(folder: string, namespaces: Namespaces, network: Switch) {
-    this.folder = folder;
+  private constructor(directory: string, namespaces: Namespaces, network: Switch) {
+    this.directory = directory;
     this.#namespaces = namespaces;
     this.#network = network;
   }
 
   static async start(hosts: Hosts): Promise<StorageServer> {
-    const folder = join(hosts.run.path, "storage");
-    for (const name of ["s3", "rest", "sftp", "home"]) mkdirSync(join(folder, name), { recursive: true });
-    writeFileSync(join(folder, "resolv.conf"), "nameserver 127.0.0.1\n");
+    const directory = join(hosts.run.path, "storage");
+    for (const name of ["s3", "rest", "sftp", "home"]) mkdirSync(join(directory, name), { recursive: true });
+    writeFileSync(join(directory, "resolv.conf"), "nameserver 127.0.0.1\n");
     const setUp = [
       "resolv=$(readlink -f /etc/resolv.conf); mount -t tmpfs tmpfs /run; mkdir -p /run/sshd $(dirname $resolv)",
-      `[ -e $resolv ] || : > $resolv; mount --bind ${folder}/resolv.conf $resolv`,
-      ownAccounts(folder),
+      `[ -e $resolv ] || : > $resolv; mount --bind ${directory}/resolv.conf $resolv`,
+      ownAccounts(directory),
     ];
     const namespaces = await Namespaces.start(hosts.run, "storage", setUp.join("; "));
     const { network } = hosts.host(1);
     await network.connect(namespaces, serverNumber);
-    return new StorageServer(folder, namespaces, network);
+    return new StorageServer(directory, namespaces, network);
   }
 
   exec(command: readonly string[], options: RunOptions = {}): Promise<Result> {
@@ -114,7 +114,7 @@ export class StorageServer {
 
   async #startS3Once(secretKey: string): Promise<Target> {
     await this.stopS3();
-    const config = join(this.folder, "s3.json");
+    const config = join(this.directory, "s3.json");
     const accessKey = "SKEPTESTKEY";
     const identity = {
       name: "skep",
@@ -123,14 +123,14 @@ export class StorageServer {
     };
     writeFileSync(config, JSON.stringify({ identities: [identity] }));
     const flags = [
-      ...[`-dir=${this.folder}/s3`, `-ip=${address}`, "-master.telemetry=false", "-master.volumeSizeLimitMB=1024"],
+      ...[`-dir=${this.directory}/s3`, `-ip=${address}`, "-master.telemetry=false", "-master.volumeSizeLimitMB=1024"],
       ...["-master.electionTimeout=1s", "-volume.max=30", "-volume.minFreeSpace=1MiB"],
       ...["-s3", `-s3.config=${config}`, "-s3.port.iceberg=0"],
     ];
     // Its sockets have fixed names in /tmp. The program is opened first, because the checkout may be there too.
     const ownTmp = `exec 3<"$1"; shift; cd "$0"; mount -t tmpfs tmpfs /tmp; mkdir -p "$0"
       mount --no-canonicalize --rbind . "$0"; exec /proc/self/fd/3 "$@"`;
-    const weed = ["unshare", "--mount", "sh", "-ec", ownTmp, this.folder, programPath("weed"), "server", ...flags];
+    const weed = ["unshare", "--mount", "sh", "-ec", ownTmp, this.directory, programPath("weed"), "server", ...flags];
     this.#s3 = await this.#start("s3", weed);
     const bucket = `http://${address}:8333/backups`;
     const curl = [
@@ -180,7 +180,7 @@ export class StorageServer {
     await this.#until("s3", async () => {
       const { stdout } = await this.exec(shell, {
         input: `${lines.join("\n")}\n`,
-        env: { HOME: join(this.folder, "home") },
+        env: { HOME: join(this.directory, "home") },
       });
       return stdout.includes(expected);
     });
@@ -191,7 +191,7 @@ export class StorageServer {
     await this.#s3?.end("SIGKILL");
   }
 
-  /** Its repositories are in the folder `rest`. */
+  /** Its repositories are in the directory `rest`. */
   async startRest(): Promise<Target> {
     const env = { RESTIC_REST_USERNAME: "skep", RESTIC_REST_PASSWORD: "rest-secret-of-the-test" };
     const flags = ["--addr", `${address}:8000`, "--user", env.RESTIC_REST_USERNAME, "--pass", env.RESTIC_REST_PASSWORD];
@@ -201,16 +201,16 @@ export class StorageServer {
       "--config=/dev/null",
       "--cache-objects=false",
       ...flags,
-      join(this.folder, "rest"),
+      join(this.directory, "rest"),
     ];
     await this.#start("rest", [programPath("rclone"), ...serve]);
     await this.#until("rest", () => this.exec(["curl", "-sS", "--noproxy", "*", `http://${address}:8000/`]));
     return this.#target("rest", `rest:http://${address}:8000/swarm`, env);
   }
 
-  /** Its repositories are in the folder `sftp`. */
+  /** Its repositories are in the directory `sftp`. */
   async startSftp(): Promise<Target> {
-    const path = (name: string): string => join(this.folder, name);
+    const path = (name: string): string => join(this.directory, name);
     const [hostKey] = await Promise.all([newKey(path("host-key")), newKey(path("key"))]);
     const config = [
       ...[`HostKey ${path("host-key")}`, `AuthorizedKeysFile ${path("key.pub")}`, "StrictModes no", "PidFile none"],
@@ -225,7 +225,7 @@ export class StorageServer {
   }
 
   #start(name: string, command: readonly string[]): Promise<Resident> {
-    return this.#namespaces.start(command, join(this.folder, `${name}.log`), { HOME: join(this.folder, "home") });
+    return this.#namespaces.start(command, join(this.directory, `${name}.log`), { HOME: join(this.directory, "home") });
   }
 
   async #until(name: string, isReady: () => unknown): Promise<void> {
@@ -235,11 +235,11 @@ export class StorageServer {
   }
 
   #log(name: string): string {
-    return readFileSync(join(this.folder, `${name}.log`), "utf8");
+    return readFileSync(join(this.directory, `${name}.log`), "utf8");
   }
 
   #target(name: string, url: string, env: Target["env"]): Target {
-    const envFile = join(this.folder, `${name}.env`);
+    const envFile = join(this.directory, `${name}.env`);
     writeFileSync(
       envFile,
       Object.entries(env)

@@ -1,4 +1,4 @@
-// Projects with Dockerfiles, and the CLI in their folders.
+// Projects with Dockerfiles, and the CLI in their directories.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -12,7 +12,7 @@ import type { Result, RunOptions } from "./process.js";
 export const engineKinds = ["installed", "newest", "newest-classic"];
 
 export class Project {
-  readonly folder: string;
+  readonly directory: string;
   readonly #host: Host;
   readonly #env: Readonly<Record<string, string>>;
 
@@ -22,20 +22,20 @@ export class Project {
     name: string,
     env: Readonly<Record<string, string>> = { SKEP_HOST: `unix://${host.daemon.socketPath}` },
   ) {
-    this.folder = join(host.folder, name);
+    this.directory = join(host.directory, name);
     this.#host = host;
     this.#env = { PATH: `${dirname(programPath("docker-buildx"))}:${hostEnv["PATH"] ?? process.env["PATH"]}`, ...env };
   }
 
-  /** The same folder, with further variables. */
+  /** The same directory, with further variables. */
   with(env: Readonly<Record<string, string>>): Project {
-    return new Project(this.#host, relative(this.#host.folder, this.folder), { ...this.#env, ...env });
+    return new Project(this.#host, relative(this.#host.directory, this.directory), { ...this.#env, ...env });
   }
 
   write(files: Readonly<Record<string, string | Uint8Array>>): this {
     for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(this.folder, name)), { recursive: true });
-      writeFileSync(join(this.folder, name), content);
+      mkdirSync(dirname(join(this.directory, name)), { recursive: true });
+      writeFileSync(join(this.directory, name), content);
     }
     return this;
   }
@@ -48,9 +48,9 @@ export class Project {
     return this.#host.exec(this.command(command), { timeoutMs: 600_000, ...options });
   }
 
-  /** The command in the project's folder and environment. */
+  /** The command in the project's directory and environment. */
   command(command: readonly string[]): readonly string[] {
-    return ["env", "-C", this.folder, ...Object.entries(this.#env).map((pair) => pair.join("=")), ...command];
+    return ["env", "-C", this.directory, ...Object.entries(this.#env).map((pair) => pair.join("=")), ...command];
   }
 }
 
@@ -81,7 +81,7 @@ async function trafficOf(host: Host): Promise<Record<"rx" | "tx", { readonly byt
 
 /** Opens the host's engine to the other hosts, and returns its address. Port 2376 leads straight to its BuildKit. */
 export async function serveEngine(host: Host): Promise<string> {
-  await host.start([process.execPath, "-e", engineRelay, host.address], join(host.folder, "relay.log"));
+  await host.start([process.execPath, "-e", engineRelay, host.address], join(host.directory, "relay.log"));
   await eventually(() => host.exec(["docker", "-H", `tcp://${host.address}:2375`, "version"]), {
     what: "the relay listens",
     withinMs: 60_000,

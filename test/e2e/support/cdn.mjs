@@ -7,8 +7,8 @@ import http from "node:http";
 import https from "node:https";
 import process from "node:process";
 
-const [folder, address, origin] = process.argv.slice(2);
-const [cert, key] = ["server.crt", "server.key"].map((name) => readFileSync(`${folder}/${name}`));
+const [directory, address, origin] = process.argv.slice(2);
+const [cert, key] = ["server.crt", "server.key"].map((name) => readFileSync(`${directory}/${name}`));
 const nameOf = ({ headers }) => headers.host.split(":")[0];
 
 http

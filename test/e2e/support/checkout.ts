@@ -1,4 +1,4 @@
-// A user's project folder on a host, with PostgreSQL in ./data.
+// A user's project directory on a host, with PostgreSQL in ./data.
 
 import { skepProgram } from "./daemon.js";
 import { CountingWriter, postgres } from "./databases.js";
@@ -6,25 +6,25 @@ import { eventually } from "./eventually.js";
 import type { Host } from "./host.js";
 
 export class Checkout {
-  readonly folder: string;
+  readonly directory: string;
   readonly #host: Host;
 
-  constructor(host: Host, folder: string) {
+  constructor(host: Host, directory: string) {
     this.#host = host;
-    this.folder = folder;
+    this.directory = directory;
   }
 
   async write(files: Readonly<Record<string, string>>): Promise<this> {
     const script = 'mkdir -p "$(dirname "$0")" && cat >"$0"';
     for (const [name, input] of Object.entries(files))
-      await this.#host.exec(["sh", "-c", script, `${this.folder}/${name}`], { input });
+      await this.#host.exec(["sh", "-c", script, `${this.directory}/${name}`], { input });
     return this;
   }
 
-  /** Runs shell lines in the folder. Returns the exit code, and both outputs. */
+  /** Runs shell lines in the directory. Returns the exit code, and both outputs. */
   async attempt(script: string): Promise<{ readonly code: number; readonly text: string }> {
     const skep = `skep() { SKEP_HOST=unix://${this.#host.daemon.socketPath} ${skepProgram.join(" ")} "$@"; }`;
-    const command = ["sh", "-ec", `${skep}\ncd "$0"\nexec 2>&1\n${script}`, this.folder];
+    const command = ["sh", "-ec", `${skep}\ncd "$0"\nexec 2>&1\n${script}`, this.directory];
     const { code, stdout, stderr } = await this.#host.exec(command, { timeoutMs: 300_000, mayFail: true });
     if (process.env["SKEP_TRANSCRIPT"]) process.stdout.write(`$ ${script}\n${stdout}`);
     return { code, text: stdout + stderr };

@@ -32,6 +32,6 @@ END`,
 /** The codes and messages of `skep doctor` for the host's firewall. */
 export async function firewallFindings(host: Host): Promise<string> {
   const format = '{{if eq .Check "firewall"}}{{.Code}}: {{.Message}}{{end}}';
-  const words = ["doctor", "--data-dir", host.daemon.dataFolder, "--format", format];
+  const words = ["doctor", "--data-dir", host.daemon.dataDirectory, "--format", format];
   return (await host.skep(words, { mayFail: true, timeoutMs: 120_000 })).stdout.trim();
 }

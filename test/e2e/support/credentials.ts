@@ -10,7 +10,7 @@ export interface CredentialUser {
   readonly file: string;
   /** The value of SKEP_ACCESS. */
   readonly variable: string;
-  /** Docker's configuration folder, which has the context under the credential's name. */
+  /** Docker's configuration directory, which has the context under the credential's name. */
   readonly dockerConfig: string;
   /** The stock CLI, through the imported context. `cli` is a path; when absent, the first in PATH. */
   docker(args: readonly string[], options?: RunOptions & { readonly cli?: string }): Promise<Result>;
@@ -24,8 +24,8 @@ export async function createCredential(
   flags: readonly string[],
   client: Host = manager,
 ): Promise<CredentialUser> {
-  const file = join(manager.folder, `${name}.dockercontext`);
-  const dockerConfig = join(client.folder, `docker-${name}`);
+  const file = join(manager.directory, `${name}.dockercontext`);
+  const dockerConfig = join(client.directory, `docker-${name}`);
   await manager.skep(["access", "create", "--output", file, ...flags, name]);
   await client.exec(["docker", "--config", dockerConfig, "context", "import", name, file]);
   const variable = readFileSync(file).toString("base64");

@@ -46,7 +46,7 @@ export const hostEnv: Readonly<Record<string, string>> = {
 
 export interface DaemonOptions {
   readonly namespaces: Namespaces;
-  readonly folder: string;
+  readonly directory: string;
   readonly hostname: string;
   readonly engineSocketPath: string;
 }
@@ -57,15 +57,15 @@ export class Daemon {
   readonly socketPath: string;
   /** A test may set another release before the start. */
   program = skepProgram;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly http: DockerHttp;
   readonly #options: DaemonOptions;
   #process: Resident | undefined;
 
   constructor(options: DaemonOptions) {
     this.#options = options;
-    this.socketPath = join(options.folder, "skep.sock");
-    this.dataFolder = join(options.folder, "skep");
+    this.socketPath = join(options.directory, "skep.sock");
+    this.dataDirectory = join(options.directory, "skep");
     this.http = new DockerHttp(this.socketPath);
   }
 
@@ -83,14 +83,22 @@ export class Daemon {
    * a command before it.
    */
   async start(extra: readonly string[] = [], before: readonly string[] = []): Promise<number> {
-    const { namespaces, folder, hostname, engineSocketPath } = this.#options;
+    const { namespaces, directory, hostname, engineSocketPath } = this.#options;
     const command = [
-      ...[...before, ...this.program, "daemon", "--data-dir", this.dataFolder, "--host", `unix://${this.socketPath}`],
+      ...[
+        ...before,
+        ...this.program,
+        "daemon",
+        "--data-dir",
+        this.dataDirectory,
+        "--host",
+        `unix://${this.socketPath}`,
+      ],
       ...["--engine", `unix://${engineSocketPath}`, "--name", hostname, ...extra],
     ];
     // With this variable, a daemon that stops asks whether its host shuts down.
     const env = { ...hostEnv, NOTIFY_SOCKET: "/run/no-systemd" };
-    const daemon = await namespaces.start(command, join(folder, "skep.log"), env);
+    const daemon = await namespaces.start(command, join(directory, "skep.log"), env);
     this.#process = daemon;
     const { tookMs } = await eventually(async () => !daemon.isAlive || (await this.http.get("/_ping")).status === 200, {
       what: `the daemon on ${hostname} answers`,
@@ -109,7 +117,7 @@ export class Daemon {
   }
 
   log(lines: number): string {
-    const path = join(this.#options.folder, "skep.log");
+    const path = join(this.#options.directory, "skep.log");
     return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(-lines).join("\n") : "(no log)";
   }
 }

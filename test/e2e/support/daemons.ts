@@ -1,4 +1,4 @@
-// Further Skep daemons on a host, on the host's engine. Each has its own data folder and socket.
+// Further Skep daemons on a host, on the host's engine. Each has its own data directory and socket.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import type { Result, RunOptions } from "./process.js";
 export interface OneMoreOptions {
   /** The name of its socket and its log. */
   readonly name: string;
-  /** When absent, a folder below the host's folder. */
+  /** When absent, a directory below the host's directory. */
   readonly dataDir?: string;
 }
 
@@ -26,8 +26,8 @@ export class OneMoreDaemon {
   constructor(host: Host, { name, dataDir }: OneMoreOptions) {
     this.#host = host;
     this.#name = name;
-    this.dataDir = dataDir ?? join(host.folder, name);
-    this.socketPath = join(host.folder, `${name}.sock`);
+    this.dataDir = dataDir ?? join(host.directory, name);
+    this.socketPath = join(host.directory, `${name}.sock`);
     this.http = new DockerHttp(this.socketPath);
   }
 
@@ -38,7 +38,7 @@ export class OneMoreDaemon {
   }
 
   async start(): Promise<void> {
-    const script = `setsid "$@" >> ${this.#host.folder}/${this.#name}.log 2>&1 < /dev/null & echo $!`;
+    const script = `setsid "$@" >> ${this.#host.directory}/${this.#name}.log 2>&1 < /dev/null & echo $!`;
     const { stdout } = await this.#host.exec(["sh", "-c", script, "sh", ...this.command()]);
     this.#pid = Number(stdout);
     await eventually(async () => (await this.http.get("/_ping")).status === 200, {
@@ -62,6 +62,6 @@ export class OneMoreDaemon {
   }
 
   log(): string {
-    return readFileSync(join(this.#host.folder, `${this.#name}.log`), "utf8");
+    return readFileSync(join(this.#host.directory, `${this.#name}.log`), "utf8");
   }
 }

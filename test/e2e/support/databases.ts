@@ -7,7 +7,7 @@ import type { Host } from "./host.js";
 import { type Image, layBusybox, layProgram } from "./images.js";
 import type { Resident } from "./namespaces.js";
 
-/** Like the official image, it makes a new database in an empty folder. Its log then says `STARTED EMPTY`. */
+/** Like the official image, it makes a new database in an empty directory. Its log then says `STARTED EMPTY`. */
 export const postgres: Image = {
   name: "postgres:latest",
   changes: ['CMD ["/bin/start"]'],
@@ -60,7 +60,7 @@ export class CountingWriter {
     this.#host = host;
     const target = `host=127.0.0.1 port=${port} user=postgres connect_timeout=2`;
     this.#psql = [join(dirname(programPath("postgres")), "psql"), "-XqAt", target, "-c"];
-    this.#logPath = join(host.folder, `committed-${port}.log`);
+    this.#logPath = join(host.directory, `committed-${port}.log`);
   }
 
   async query(sql: string): Promise<string> {

@@ -10,16 +10,16 @@ export interface Delay {
   /** Of each direction. */
   readonly ms: number;
   /** For a socket and the logs. */
-  readonly folder: string;
+  readonly directory: string;
 }
 
 /** Makes a second bridge whose frames reach `bridge` late, and returns its name. It lasts as long as the namespaces. */
-export async function addDelay(where: Namespaces, { bridge, ms, folder }: Delay, number: number): Promise<string> {
+export async function addDelay(where: Namespaces, { bridge, ms, directory }: Delay, number: number): Promise<string> {
   const near = `near${number}`;
   const far = `far${number}`;
   const delayed = `d${number}`;
   const ip = (command: string) => where.run(["ip", ...command.split(" ")]);
-  const socket = join(folder, `vde${number}`);
+  const socket = join(directory, `vde${number}`);
   // A router would answer for its addresses on this bridge too, and the frames would skip the delay.
   await ip(`link add ${delayed} arp off up type bridge`);
   for (const tap of [near, far]) await ip(`tuntap add ${tap} mode tap`);

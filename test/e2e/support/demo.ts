@@ -11,17 +11,17 @@ import { eventually } from "./eventually.js";
 export const storyMs = 120_000;
 export const noEngine = "unix:///nonexistent/docker.sock";
 
-let folder: string;
+let directory: string;
 
-/** Gives each test of the file a temporary folder for its demo. */
-export function useDemoFolder(): void {
+/** Gives each test of the file a temporary directory for its demo. */
+export function useDemoDirectory(): void {
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "skep-demo-test-"));
+    directory = mkdtempSync(join(tmpdir(), "skep-demo-test-"));
   });
   afterEach(() => {
     // Ends the processes that a failed test left, by their ids.
-    for (const { pid } of processesOf(folder)) process.kill(pid, "SIGKILL");
-    rmSync(folder, { recursive: true });
+    for (const { pid } of processesOf(directory)) process.kill(pid, "SIGKILL");
+    rmSync(directory, { recursive: true });
   });
 }
 
@@ -56,10 +56,10 @@ export function tellsTheStory(output: string): number {
   return Number(/steps were seen, in (\d+)/.exec(output)?.[1]);
 }
 
-/** Checks that no process and no file of the demo is left. All of its files are below its temporary folder. */
+/** Checks that no process and no file of the demo is left. All of its files are below its temporary directory. */
 export function nothingIsLeft(): void {
-  expect(readdirSync(folder)).toEqual([]);
-  expect(processesOf(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
+  expect(processesOf(directory)).toEqual([]);
 }
 
 export function onlyLogsAreLeft(output: string): void {
@@ -70,7 +70,7 @@ export function onlyLogsAreLeft(output: string): void {
 }
 
 export function pidOf(host: string): number | undefined {
-  return processesOf(folder).find(({ command }) => command.includes(`daemon --name ${host} `))?.pid;
+  return processesOf(directory).find(({ command }) => command.includes(`daemon --name ${host} `))?.pid;
 }
 
 export function kill(host: string): void {
@@ -80,7 +80,8 @@ export function kill(host: string): void {
 }
 
 /**
- * The processes with the folder in their command line. Ended processes that still wait for their parent do not count.
+ * The processes with the directory in their command line. Ended processes that still wait for their parent do not
+ * count.
  */
 function processesOf(named: string): readonly { readonly pid: number; readonly command: string }[] {
   return readdirSync("/proc")
@@ -109,7 +110,7 @@ export class Demo {
     this.#child = spawn(isBuilt ? process.execPath : "npm", [...script, ...args], {
       detached: true,
       // From Node 22 on, npm itself would leave a cache in TMPDIR.
-      env: { ...process.env, DOCKER_HOST: dockerHost, TMPDIR: folder, NODE_DISABLE_COMPILE_CACHE: "1" },
+      env: { ...process.env, DOCKER_HOST: dockerHost, TMPDIR: directory, NODE_DISABLE_COMPILE_CACHE: "1" },
       stdio: ["ignore", "pipe", "pipe"],
     });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {

@@ -41,7 +41,7 @@ function look(): RealHosts {
   return tried.status === 0 ? { ok: true } : { ok: false, why: `no namespaces here: ${tried.stderr.trim()}` };
 }
 
-/** The first file of that name in PATH (and in the sbin folders, which a user's PATH may lack). */
+/** The first file of that name in PATH (and in the sbin directories, which a user's PATH may lack). */
 export function which(program: string): string | undefined {
   return whichAll(program)[0];
 }

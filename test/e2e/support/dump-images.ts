@@ -1,4 +1,4 @@
-// PostgreSQL and MariaDB with their clients. Like the official images, each sets an empty folder up with a temporary
+// PostgreSQL and MariaDB with their clients. Like the official images, each sets an empty directory up with a temporary
 // server that has no TCP port.
 
 import { appendFileSync, chownSync, cpSync, mkdirSync, writeFileSync } from "node:fs";
@@ -65,10 +65,10 @@ exec mariadbd`,
   },
 };
 
-function layStart(root: string, folders: readonly string[], script: string): void {
-  for (const folder of folders) {
-    mkdirSync(join(root, folder), { recursive: true });
-    chownSync(join(root, folder), 999, 999);
+function layStart(root: string, directories: readonly string[], script: string): void {
+  for (const directory of directories) {
+    mkdirSync(join(root, directory), { recursive: true });
+    chownSync(join(root, directory), 999, 999);
   }
   writeFileSync(join(root, "bin/start"), `#!/bin/sh -e\n${script}\n`, { mode: 0o755 });
 }

@@ -1,4 +1,4 @@
-// A host's own Docker Engine: dockerd with its containerd, and all their data in the host's folder.
+// A host's own Docker Engine: dockerd with its containerd, and all their data in the host's directory.
 
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -10,8 +10,8 @@ import { childrenOf, kill } from "./process.js";
 
 export interface EngineOptions {
   readonly namespaces: Namespaces;
-  /** The host's folder. */
-  readonly folder: string;
+  /** The host's directory. */
+  readonly directory: string;
   readonly cgroup: string;
   /** Whether containers outlive a stop of the engine. */
   readonly isLiveRestore: boolean;
@@ -31,7 +31,7 @@ export class Engine {
   constructor(options: EngineOptions) {
     this.#options = options;
     this.#choice = chooseEngine(options.version);
-    this.socketPath = join(options.folder, "docker.sock");
+    this.socketPath = join(options.directory, "docker.sock");
     this.http = new DockerHttp(this.socketPath);
   }
 
@@ -46,11 +46,11 @@ export class Engine {
 
   /** The command that starts it. */
   command(cgroup = this.#options.cgroup): readonly string[] {
-    const { folder, isLiveRestore } = this.#options;
+    const { directory, isLiveRestore } = this.#options;
     return [
       ...["env", ...Object.entries(this.#choice.env).map((pair) => pair.join("="))],
-      ...["dockerd", "--data-root", join(folder, "docker"), "--exec-root", join(folder, "exec")],
-      ...["--pidfile", join(folder, "docker.pid"), "-H", `unix://${this.socketPath}`, "--cgroup-parent", cgroup],
+      ...["dockerd", "--data-root", join(directory, "docker"), "--exec-root", join(directory, "exec")],
+      ...["--pidfile", join(directory, "docker.pid"), "-H", `unix://${this.socketPath}`, "--cgroup-parent", cgroup],
       ...(isLiveRestore ? ["--live-restore"] : []),
       ...this.#choice.flags,
     ];
@@ -58,18 +58,18 @@ export class Engine {
 
   /** `extra` are further flags of `dockerd`. `before` is a command that runs it. */
   async start(extra: readonly string[] = [], before: readonly string[] = []): Promise<void> {
-    const { namespaces, folder } = this.#options;
+    const { namespaces, directory } = this.#options;
     // After a kill -9, these files name processes that are gone. dockerd would refuse to start or would wait.
     for (const stale of ["docker.pid", "exec/containerd/containerd.pid", "docker.sock"])
-      rmSync(join(folder, stale), { force: true });
-    const engine = await namespaces.start([...before, ...this.command(), ...extra], join(folder, "docker.log"));
+      rmSync(join(directory, stale), { force: true });
+    const engine = await namespaces.start([...before, ...this.command(), ...extra], join(directory, "docker.log"));
     this.#process = engine;
     await eventually(async () => (await this.http.get("/_ping")).status === 200 || !engine.isAlive, {
-      what: `the engine in ${folder} answers\n${this.log(15)}`,
+      what: `the engine in ${directory} answers\n${this.log(15)}`,
       withinMs: START_MS,
       everyMs: 20,
     });
-    if (!engine.isAlive) throw new Error(`the engine in ${folder} ended by itself:\n${this.log(15)}`);
+    if (!engine.isAlive) throw new Error(`the engine in ${directory} ended by itself:\n${this.log(15)}`);
   }
 
   /** Stops the engine as `systemctl stop docker` does. */
@@ -87,6 +87,6 @@ export class Engine {
 
   /** The last lines of its log. */
   log(lines: number): string {
-    return readFileSync(join(this.#options.folder, "docker.log"), "utf8").split("\n").slice(-lines).join("\n");
+    return readFileSync(join(this.#options.directory, "docker.log"), "utf8").split("\n").slice(-lines).join("\n");
   }
 }

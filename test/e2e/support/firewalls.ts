@@ -12,7 +12,7 @@ export async function sh(host: Host, script: string): Promise<string> {
 
 async function makePrivate(host: Host, ...paths: readonly string[]): Promise<void> {
   for (const path of paths) {
-    const copy = join(host.folder, path.replaceAll("/", "_"));
+    const copy = join(host.directory, path.replaceAll("/", "_"));
     await sh(host, `cp -a ${path} ${copy}; mount --bind ${copy} ${path}`);
   }
 }
@@ -36,14 +36,14 @@ export async function startFirewalld(host: Host, ports: readonly string[]): Prom
   await sh(host, "sed -i 's/^CleanupModulesOnExit=.*/CleanupModulesOnExit=no/' /etc/firewalld/firewalld.conf");
   await sh(host, "mount -t tmpfs tmpfs /var/log; mkdir /run/dbus");
   await sh(host, `firewall-offline-cmd ${ports.map((port) => `--add-port=${port}`).join(" ")}`);
-  const config = join(host.folder, "dbus.conf");
+  const config = join(host.directory, "dbus.conf");
   writeFileSync(config, busConfig);
-  await host.start(["dbus-daemon", "--nofork", `--config-file=${config}`], join(host.folder, "dbus.log"));
+  await host.start(["dbus-daemon", "--nofork", `--config-file=${config}`], join(host.directory, "dbus.log"));
   const until = (script: string) =>
     eventually(() => sh(host, script).then(() => true), { what: script, withinMs: 90_000, everyMs: 500 });
   await until("test -S /run/dbus/system_bus_socket");
   const start = async () => {
-    const firewalld = await host.start(["firewalld", "--nofork", "--nopid"], join(host.folder, "firewalld.log"));
+    const firewalld = await host.start(["firewalld", "--nofork", "--nopid"], join(host.directory, "firewalld.log"));
     await until("firewall-cmd --state");
     return firewalld;
   };

@@ -21,8 +21,8 @@ export const frontDoorImage: Image = {
   async fill(root) {
     await layBusybox(root);
     for (const name of frontDoorPrograms) await layProgram(root, programPath(name), `bin/${name}`);
-    for (const folder of ["etc/nginx/conf.d", "var/lib/nginx", "var/log/nginx", "usr/share/nginx/html"])
-      mkdirSync(join(root, folder), { recursive: true });
+    for (const directory of ["etc/nginx/conf.d", "var/lib/nginx", "var/log/nginx", "usr/share/nginx/html"])
+      mkdirSync(join(root, directory), { recursive: true });
     writeFileSync(join(root, "etc/nginx/nginx.conf"), nginxConfig);
     writeFileSync(join(root, "usr/share/nginx/html/index.html"), "static");
   },

@@ -100,7 +100,7 @@ export class Gallery {
   /** The manager that the laptop connects to. */
   manager: Host;
   readonly #hosts: Hosts;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #logPath: string;
   #client: Resident | undefined;
   #clientCount = 0;
@@ -108,15 +108,15 @@ export class Gallery {
   constructor(hosts: Hosts) {
     this.#hosts = hosts;
     this.manager = hosts.host(1);
-    this.#folder = join(hosts.run.path, "gallery");
+    this.#directory = join(hosts.run.path, "gallery");
     this.#logPath = join(hosts.run.path, "gallery-client.log");
   }
 
   /** Deploys the project, and waits until it serves. */
   async up(): Promise<void> {
     await Promise.all(this.#hosts.all.map(mountOwnSrv));
-    writeTree(this.#folder, { "compose.yaml": composeFile, "uploads/.gitkeep": "" });
-    await this.manager.exec(["sh", "-ec", 'cd "$0"; git init -q; git add -A', this.#folder]);
+    writeTree(this.#directory, { "compose.yaml": composeFile, "uploads/.gitkeep": "" });
+    await this.manager.exec(["sh", "-ec", 'cd "$0"; git init -q; git add -A', this.#directory]);
     await this.skep(["compose", "up", "-d", "--pull", "never"]);
     await this.untilServing();
   }
@@ -133,7 +133,7 @@ export class Gallery {
   skep(args: readonly string[], { mayFail = false } = {}): Promise<Result> {
     const prepare = 'mount -t tmpfs tmpfs /srv; cp -a "$0" /srv/gallery; cd /srv/gallery; exec "$@"';
     const skep = [...skepProgram, "-H", `unix://${this.manager.daemon.socketPath}`, ...args];
-    const command = ["unshare", "--mount", "--propagation", "private", "sh", "-ec", prepare, this.#folder, ...skep];
+    const command = ["unshare", "--mount", "--propagation", "private", "sh", "-ec", prepare, this.#directory, ...skep];
     return this.manager.exec(command, { timeoutMs: withinMs, mayFail });
   }
 
@@ -190,5 +190,5 @@ export class Gallery {
 
 /** Otherwise all hosts would share the machine's /srv. */
 async function mountOwnSrv(host: Host): Promise<void> {
-  await host.exec(["sh", "-ec", 'mkdir -p "$0"; mount --bind "$0" /srv', join(host.folder, "srv")]);
+  await host.exec(["sh", "-ec", 'mkdir -p "$0"; mount --bind "$0" /srv', join(host.directory, "srv")]);
 }

@@ -61,7 +61,7 @@ export class Gitea {
   }
 
   static async start(host: Host): Promise<Gitea> {
-    const gitea = new Gitea(host, join(host.folder, "events.log"));
+    const gitea = new Gitea(host, join(host.directory, "events.log"));
     const program = [
       ...["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"],
       ...["env", "-C", home, `HOME=${home}`, "USER=nobody", programPath("gitea"), "--config", `${home}/app.ini`],
@@ -81,7 +81,7 @@ export class Gitea {
     ];
     for (const args of [["migrate"], ["admin", "user", "create", ...account]])
       await host.exec([...program, ...args], { timeoutMs: 180_000 });
-    await host.start([...program, "web"], join(host.folder, "gitea.log"));
+    await host.start([...program, "web"], join(host.directory, "gitea.log"));
     await host.start([process.execPath, "-e", webhook], gitea.#log);
     await eventually(() => gitea.call("GET", "version"), { what: "Gitea answers", withinMs: 180_000, everyMs: 500 });
     await gitea.call("POST", "user/repos", { name: "shop", default_branch: "main" });

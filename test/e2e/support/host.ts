@@ -11,10 +11,10 @@ import { type Image, importImage } from "./images.js";
 import { Namespaces, type Resident } from "./namespaces.js";
 import type { Switch } from "./network.js";
 import { type Result, type RunOptions, run } from "./process.js";
-import { cgroupOf, type RunFolder } from "./run-folder.js";
+import { cgroupOf, type RunDirectory } from "./run-directory.js";
 
 export interface HostOptions {
-  readonly run: RunFolder;
+  readonly run: RunDirectory;
   readonly network: Switch;
   /** 1 means h1 with 10.30.0.1. */
   readonly number: number;
@@ -39,40 +39,40 @@ export interface RunningContainer {
 export class Host {
   readonly name: string;
   readonly address: string;
-  /** The host's folder for sockets, logs and data. It is removed when the run ends. */
-  readonly folder: string;
+  /** The host's directory for sockets, logs and data. It is removed when the run ends. */
+  readonly directory: string;
   readonly engine: Engine;
   readonly daemon: Daemon;
   readonly #namespaces: Namespaces;
   readonly network: Switch;
   /** Counted from 1, like names and addresses. */
   readonly number: number;
-  /** The root folder of its system. Undefined: it has the machine's programs. */
+  /** The root directory of its system. Undefined: it has the machine's programs. */
   readonly system: string | undefined;
 
-  private constructor(options: HostOptions, folder: string, namespaces: Namespaces) {
+  private constructor(options: HostOptions, directory: string, namespaces: Namespaces) {
     this.name = `h${options.number}`;
     this.address = options.network.addressOf(options.number);
-    this.folder = folder;
+    this.directory = directory;
     this.#namespaces = namespaces;
     this.network = options.network;
     this.number = options.number;
     this.system = options.system;
     const cgroup = cgroupOf(options.run, this.name);
     const { isLiveRestore, engine: version } = options;
-    this.engine = new Engine({ namespaces, folder, cgroup, isLiveRestore, version });
-    this.daemon = new Daemon({ namespaces, folder, hostname: this.name, engineSocketPath: this.engine.socketPath });
+    this.engine = new Engine({ namespaces, directory, cgroup, isLiveRestore, version });
+    this.daemon = new Daemon({ namespaces, directory, hostname: this.name, engineSocketPath: this.engine.socketPath });
   }
 
   /** Returns when the host is connected and its engine answers. */
   static async start(options: HostOptions): Promise<Host> {
     const name = `h${options.number}`;
-    const folder = join(options.run.path, name);
-    mkdirSync(join(folder, "home"), { recursive: true });
-    writeFileSync(join(folder, "resolv.conf"), "nameserver 127.0.0.1\n");
-    const namespaces = await Namespaces.start(options.run, name, setUp(folder, options.system), options.hasOwnUsers);
+    const directory = join(options.run.path, name);
+    mkdirSync(join(directory, "home"), { recursive: true });
+    writeFileSync(join(directory, "resolv.conf"), "nameserver 127.0.0.1\n");
+    const namespaces = await Namespaces.start(options.run, name, setUp(directory, options.system), options.hasOwnUsers);
     await options.network.connect(namespaces, options.number);
-    const host = new Host(options, folder, namespaces);
+    const host = new Host(options, directory, namespaces);
     await host.engine.start();
     return host;
   }
@@ -81,7 +81,7 @@ export class Host {
   exec(command: readonly string[], options: RunOptions = {}): Promise<Result> {
     return this.#namespaces.run(command, {
       ...options,
-      env: { ...hostEnv, HOME: join(this.folder, "home"), ...options.env },
+      env: { ...hostEnv, HOME: join(this.directory, "home"), ...options.env },
     });
   }
 
@@ -175,18 +175,18 @@ export class Host {
 
   /**
    * Boots the host, but starts neither engine nor daemon. Only its disk is as before: it has a new boot id, empty
-   * folders in memory, and none of its former mounts, devices and firewall rules.
+   * directories in memory, and none of its former mounts, devices and firewall rules.
    */
   async powerOn(): Promise<void> {
     await this.network.unplug(this.number);
     await this.#namespaces.renew();
     // A real host has these below /run.
     for (const name of ["exec", "docker.pid", "docker.sock", "skep.sock"])
-      rmSync(join(this.folder, name), { recursive: true, force: true });
+      rmSync(join(this.directory, name), { recursive: true, force: true });
     await this.network.connect(this.#namespaces, this.number);
   }
 
-  /** Kills every process of the host. Unlike `reboot`, it keeps the kernel's state and the folders in memory. */
+  /** Kills every process of the host. Unlike `reboot`, it keeps the kernel's state and the directories in memory. */
   async cutPower(): Promise<void> {
     // This checks the host's name, so that it never kills the processes of the machine itself.
     await this.exec(["sh", "-c", '[ "$(hostname)" = "$0" ] && kill -9 -1', this.name], { mayFail: true });
@@ -250,29 +250,29 @@ chmod +x /run/systemctl
 mount --bind /run/systemctl "$(command -v systemctl)"
 `;
 
-/** The host has its own resolver, boot id and folders in memory. The engine's socket is at its usual place. */
-function setUp(folder: string, system: string | undefined): string {
+/** The host has its own resolver, boot id and directories in memory. The engine's socket is at its usual place. */
+function setUp(directory: string, system: string | undefined): string {
   return [
-    ...(system === undefined ? [] : systemSetUp(folder, system)),
+    ...(system === undefined ? [] : systemSetUp(directory, system)),
     "resolv=$(readlink -f /etc/resolv.conf)",
     "mount -t tmpfs tmpfs /run",
     "mount -t tmpfs tmpfs /dev/shm",
     "cat /proc/sys/kernel/random/uuid > /run/boot_id",
     "mount --bind /run/boot_id /proc/sys/kernel/random/boot_id",
     "mkdir -p /run/lock /run/docker /run/skep $(dirname $resolv)",
-    `ln -s ${folder}/docker.sock /run/docker.sock`,
+    `ln -s ${directory}/docker.sock /run/docker.sock`,
     "[ -e $resolv ] || : > $resolv",
-    `mount --bind ${folder}/resolv.conf $resolv`,
+    `mount --bind ${directory}/resolv.conf $resolv`,
     ...bridgeFilterSetUp(),
   ].join("; ");
 }
 
-/** The system's own folder stays unchanged. ssh takes the home folder from the accounts. */
-function systemSetUp(folder: string, system: string): readonly string[] {
+/** The system's own directory stays unchanged. ssh takes the home directory from the accounts. */
+function systemSetUp(directory: string, system: string): readonly string[] {
   return [
-    `mkdir -p ${folder}/etc/upper ${folder}/etc/work`,
-    `mount -t overlay overlay -o lowerdir=${system}/etc,upperdir=${folder}/etc/upper,workdir=${folder}/etc/work /etc`,
-    `sed -i 's|:/root:|:${folder}/home:|' /etc/passwd`,
+    `mkdir -p ${directory}/etc/upper ${directory}/etc/work`,
+    `mount -t overlay overlay -o lowerdir=${system}/etc,upperdir=${directory}/etc/upper,workdir=${directory}/etc/work /etc`,
+    `sed -i 's|:/root:|:${directory}/home:|' /etc/passwd`,
     `mount --bind -o ro ${system}/usr /usr`,
   ];
 }

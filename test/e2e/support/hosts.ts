@@ -3,7 +3,7 @@
 import { Host } from "./host.js";
 import { busybox, type Image } from "./images.js";
 import { Switch } from "./network.js";
-import { closeRunFolder, leftovers, openRunFolder, type RunFolder } from "./run-folder.js";
+import { closeRunDirectory, leftovers, openRunDirectory, type RunDirectory } from "./run-directory.js";
 
 export interface StartHostsOptions {
   /** The images that every engine gets; busybox when absent. */
@@ -18,8 +18,8 @@ export interface StartHostsOptions {
    */
   readonly engine?: string | readonly string[];
   /** Builds the network between the hosts; one switch when absent. `startTopology` has others. */
-  readonly network?: (run: RunFolder) => Promise<Switch>;
-  /** The root folder of another system, whose programs and settings the hosts get. */
+  readonly network?: (run: RunDirectory) => Promise<Switch>;
+  /** The root directory of another system, whose programs and settings the hosts get. */
   readonly system?: string;
   /** Each host gets a user namespace, and with it a binfmt_misc of its own. That needs Linux 6.7. */
   readonly hasOwnUsers?: boolean;
@@ -29,7 +29,7 @@ export interface StartHostsOptions {
  * Starts hosts h1 … hN at 10.30.0.1 … N. Call `end` when done. The next run removes the remains of a killed process.
  */
 export async function startHosts(count: number, options: StartHostsOptions = {}): Promise<Hosts> {
-  const run = openRunFolder();
+  const run = openRunDirectory();
   try {
     const network = await (options.network?.(run) ?? Switch.start(run));
     const { isLiveRestore = false, images = [busybox], engine, system, hasOwnUsers } = options;
@@ -50,16 +50,16 @@ export async function startHosts(count: number, options: StartHostsOptions = {})
     for (const image of images) await Promise.all(all.map((host) => host.importImage(image)));
     return new Hosts(run, all);
   } catch (error) {
-    await closeRunFolder(run);
+    await closeRunDirectory(run);
     throw error;
   }
 }
 
 export class Hosts implements AsyncDisposable {
   readonly all: readonly Host[];
-  readonly run: RunFolder;
+  readonly run: RunDirectory;
 
-  constructor(run: RunFolder, all: readonly Host[]) {
+  constructor(run: RunDirectory, all: readonly Host[]) {
     this.run = run;
     this.all = all;
   }
@@ -73,7 +73,7 @@ export class Hosts implements AsyncDisposable {
 
   /** Ends all processes and removes every trace. */
   async end(): Promise<void> {
-    await closeRunFolder(this.run);
+    await closeRunDirectory(this.run);
   }
 
   /** The remains of this run. There are none after `end`. */

@@ -22,7 +22,7 @@ import { gzipSync } from "node:zlib";
 import { which } from "./detect.js";
 import type { DockerHttp } from "./http.js";
 import { run } from "./process.js";
-import { base } from "./run-folder.js";
+import { base } from "./run-directory.js";
 
 export interface Image {
   /** The name with its tag. */
@@ -31,7 +31,7 @@ export interface Image {
   readonly changes: readonly string[];
   /** The name of the files' version. Changed files need a new name. */
   readonly recipe: string;
-  /** Fills the empty folder that becomes the image's root. */
+  /** Fills the empty directory that becomes the image's root. */
   readonly fill: (root: string) => Promise<void>;
   /** Otherwise root owns all files. */
   readonly keepsOwners?: boolean;
@@ -142,7 +142,7 @@ function addAppUser(root: string): void {
 export async function layBusybox(root: string): Promise<void> {
   const program = which("busybox");
   if (program === undefined) throw new Error("busybox is not installed");
-  for (const folder of ["bin", "etc", "tmp", "root", "var", "proc", "sys", "dev"]) mkdirSync(join(root, folder));
+  for (const directory of ["bin", "etc", "tmp", "root", "var", "proc", "sys", "dev"]) mkdirSync(join(root, directory));
   chmodSync(join(root, "tmp"), 0o1777);
   cpSync(program, join(root, "bin/busybox"));
   chmodSync(join(root, "bin/busybox"), 0o755);

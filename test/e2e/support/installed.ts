@@ -45,14 +45,14 @@ export class InstalledDaemon {
   readonly #socket: string;
 
   constructor(installation: Installation, name: string) {
-    const folder = join(installation.prefix, name);
-    mkdirSync(folder);
-    this.#socket = join(folder, "s.sock");
+    const directory = join(installation.prefix, name);
+    mkdirSync(directory);
+    this.#socket = join(directory, "s.sock");
     this.host = `unix://${this.#socket}`;
     const unit = readFileSync(installation.file("packaging/skep.service"), "utf8");
     const [program = "", ...args] = /^ExecStart=(.+)$/m.exec(unit)?.[1]?.split(" ") ?? [];
-    const flags = ["--engine", "embedded:", "--data-dir", join(folder, "data"), "--host", this.host, "--name", name];
-    this.#process = spawn(program, [...args, ...flags], { stdio: "ignore", cwd: folder, env: installation.env });
+    const flags = ["--engine", "embedded:", "--data-dir", join(directory, "data"), "--host", this.host, "--name", name];
+    this.#process = spawn(program, [...args, ...flags], { stdio: "ignore", cwd: directory, env: installation.env });
   }
 
   async answers(): Promise<void> {

@@ -26,7 +26,7 @@ export class Machine {
   /** The engine and the daemon, through sockets that ssh forwards. Clients then run outside the emulation. */
   readonly engine: DockerHttp;
   readonly daemon: DockerHttp;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #laptop: Laptop;
   readonly #network: Switch;
   #qemu: readonly string[] = [];
@@ -34,7 +34,7 @@ export class Machine {
   #login: Resident | undefined;
 
   private constructor(hosts: Hosts, laptop: Laptop) {
-    this.#folder = join(hosts.run.path, this.name);
+    this.#directory = join(hosts.run.path, this.name);
     this.#laptop = laptop;
     this.#network = hosts.host(1).network;
     this.engine = new DockerHttp(this.#path("docker.sock"));
@@ -92,10 +92,10 @@ export class Machine {
   }
 
   async #assemble(image: string): Promise<void> {
-    mkdirSync(this.#folder);
+    mkdirSync(this.#directory);
     const disk = this.#path("disk.qcow2");
     await run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", join(image, "disk"), disk]);
-    const ssh = join(this.#laptop.folder, "home/.ssh");
+    const ssh = join(this.#laptop.directory, "home/.ssh");
     appendFileSync(join(ssh, "known_hosts"), `${this.address} ${readFileSync(join(image, "host-key.pub"), "utf8")}`);
     const key = readFileSync(join(ssh, "id_ed25519.pub")).toString("base64");
     const boot = [
@@ -139,14 +139,14 @@ export class Machine {
   }
 
   #path(name: string): string {
-    return join(this.#folder, name);
+    return join(this.#directory, name);
   }
 }
 
-/** The folder of the image, which is built once for each version of its script. */
+/** The directory of the image, which is built once for each version of its script. */
 async function builtImage(): Promise<string> {
   const version = createHash("sha256").update(readFileSync(imageScript)).digest("hex").slice(0, 16);
-  const folder = resolve(".cache/machine", version);
-  if (!existsSync(folder)) await run([imageScript, folder], { timeoutMs: 2 * hangsMs });
-  return folder;
+  const directory = resolve(".cache/machine", version);
+  if (!existsSync(directory)) await run([imageScript, directory], { timeoutMs: 2 * hangsMs });
+  return directory;
 }

@@ -10,18 +10,20 @@ import type { DockerHttp } from "./http.js";
 import { Namespaces } from "./namespaces.js";
 import { SUBNET, Switch } from "./network.js";
 import { type Result, type RunOptions } from "./process.js";
-import { cgroupOf, closeRunFolder, openRunFolder, type RunFolder } from "./run-folder.js";
+import { cgroupOf, closeRunDirectory, openRunDirectory, type RunDirectory } from "./run-directory.js";
 import { SkepProgram } from "./skep-program.js";
 
 export type Kind = "docker" | "skep";
 
 export interface StartManagersOptions {
-  /** The size of the file system for each data folder (Skep only). When absent, the data is on the machine's disk. */
+  /**
+   * The size of the file system for each data directory (Skep only). When absent, the data is on the machine's disk.
+   */
   readonly diskBytes?: number;
   /** The engine of each Skep daemon. The tests start no containers on it. */
   readonly engine?: string;
   /** More arguments for node, before those of the program. */
-  readonly nodeArgs?: (folder: string) => readonly string[];
+  readonly nodeArgs?: (directory: string) => readonly string[];
   /** Another version of Skep than the checkout's, from `releasedProgram`. */
   readonly program?: readonly string[];
 }
@@ -42,23 +44,23 @@ const JOIN_MS = 60_000;
 
 /** Starts `count` hosts h1 … hN at 10.30.0.1 … N. Their programs run, but are in no swarm yet. */
 export async function startManagers(kind: Kind, count: number, options: StartManagersOptions = {}): Promise<Managers> {
-  const run = openRunFolder();
+  const run = openRunDirectory();
   try {
     const network = await Switch.start(run);
     const numbers = Array.from({ length: count }, (_, index) => index + 1);
     const all = await Promise.all(numbers.map((number) => ManagerHost.start({ kind, run, network, number, options })));
     return new Managers(run, all);
   } catch (error) {
-    await closeRunFolder(run);
+    await closeRunDirectory(run);
     throw error;
   }
 }
 
 export class Managers implements AsyncDisposable {
   readonly all: readonly ManagerHost[];
-  readonly #run: RunFolder;
+  readonly #run: RunDirectory;
 
-  constructor(run: RunFolder, all: readonly ManagerHost[]) {
+  constructor(run: RunDirectory, all: readonly ManagerHost[]) {
     this.#run = run;
     this.all = all;
   }
@@ -120,7 +122,7 @@ export class Managers implements AsyncDisposable {
   /** Ends all processes and removes every trace. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { http } of this.all) http.close();
-    await closeRunFolder(this.#run);
+    await closeRunDirectory(this.#run);
   }
 
   async #healthy(host: ManagerHost, count: number): Promise<ManagerHost> {
@@ -138,18 +140,18 @@ export class Managers implements AsyncDisposable {
 export class ManagerHost {
   readonly name: string;
   readonly address: string;
-  /** The folder for its sockets, logs and data. It is removed when the run ends. */
-  readonly folder: string;
+  /** The directory for its sockets, logs and data. It is removed when the run ends. */
+  readonly directory: string;
   readonly http: DockerHttp;
   readonly #namespaces: Namespaces;
   readonly #network: Switch;
   readonly #number: number;
   readonly #program: Program;
 
-  private constructor(at: StartOptions, folder: string, namespaces: Namespaces, program: Program) {
+  private constructor(at: StartOptions, directory: string, namespaces: Namespaces, program: Program) {
     this.name = `h${at.number}`;
     this.address = `${SUBNET}.${at.number}`;
-    this.folder = folder;
+    this.directory = directory;
     this.#namespaces = namespaces;
     this.#network = at.network;
     this.#number = at.number;
@@ -158,11 +160,11 @@ export class ManagerHost {
   }
 
   static async start(at: StartOptions): Promise<ManagerHost> {
-    const folder = join(at.run.path, `h${at.number}`);
-    mkdirSync(folder, { recursive: true });
-    const namespaces = await Namespaces.start(at.run, `h${at.number}`, setUp(folder, at.options.diskBytes));
+    const directory = join(at.run.path, `h${at.number}`);
+    mkdirSync(directory, { recursive: true });
+    const namespaces = await Namespaces.start(at.run, `h${at.number}`, setUp(directory, at.options.diskBytes));
     await at.network.connect(namespaces, at.number);
-    const host = new ManagerHost(at, folder, namespaces, program(at, folder, namespaces));
+    const host = new ManagerHost(at, directory, namespaces, program(at, directory, namespaces));
     await host.start();
     return host;
   }
@@ -184,7 +186,7 @@ export class ManagerHost {
 
   /** Removes the data of the Skep daemon, which must not be running. */
   async wipe(): Promise<void> {
-    await this.exec(["find", this.skep.dataFolder, "-mindepth", "1", "-delete"]);
+    await this.exec(["find", this.skep.dataDirectory, "-mindepth", "1", "-delete"]);
   }
 
   /** From now on, this host is cut off from the network. Its own link stays up. */
@@ -223,7 +225,7 @@ export class ManagerHost {
 
 interface StartOptions {
   readonly kind: Kind;
-  readonly run: RunFolder;
+  readonly run: RunDirectory;
   readonly network: Switch;
   /** 1 means h1 with 10.30.0.1. */
   readonly number: number;
@@ -239,20 +241,20 @@ async function nodesOf(host: ManagerHost): Promise<readonly Listed[]> {
   return (await host.http.ok("GET", "/nodes", { timeoutMs: 5_000 })).json as readonly Listed[];
 }
 
-function program({ kind, run, number, options }: StartOptions, folder: string, namespaces: Namespaces): Program {
+function program({ kind, run, number, options }: StartOptions, directory: string, namespaces: Namespaces): Program {
   const hostname = `h${number}`;
   if (kind === "skep") {
     const { engine = "embedded:", nodeArgs, program: skep } = options;
     return new SkepProgram({
       namespaces,
-      folder,
+      directory,
       hostname,
       engine,
-      nodeArgs: nodeArgs?.(folder) ?? [],
+      nodeArgs: nodeArgs?.(directory) ?? [],
       program: skep,
     });
   }
-  const engine = new Engine({ namespaces, folder, cgroup: cgroupOf(run, hostname), isLiveRestore: false });
+  const engine = new Engine({ namespaces, directory, cgroup: cgroupOf(run, hostname), isLiveRestore: false });
   return {
     http: engine.http,
     start: () => engine.start(),
@@ -260,10 +262,10 @@ function program({ kind, run, number, options }: StartOptions, folder: string, n
   };
 }
 
-/** The host has its own /run. Its data folder may be on its own file system, which a test can fill. */
-function setUp(folder: string, diskBytes: number | undefined): string {
-  rmSync(join(folder, "skep"), { recursive: true, force: true });
-  const disk = `mkdir -p ${folder}/skep; mount -t tmpfs -o size=${diskBytes} tmpfs ${folder}/skep`;
+/** The host has its own /run. Its data directory may be on its own file system, which a test can fill. */
+function setUp(directory: string, diskBytes: number | undefined): string {
+  rmSync(join(directory, "skep"), { recursive: true, force: true });
+  const disk = `mkdir -p ${directory}/skep; mount -t tmpfs -o size=${diskBytes} tmpfs ${directory}/skep`;
   return ["mount -t tmpfs tmpfs /run", "mkdir -p /run/lock /run/docker /run/skep", ...(diskBytes ? [disk] : [])].join(
     "; ",
   );

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { openSync, writeFileSync } from "node:fs";
 import { eventually } from "./eventually.js";
 import { childrenOf, kill, type Result, type RunOptions, run } from "./process.js";
-import { noteProcess, type RunFolder } from "./run-folder.js";
+import { noteProcess, type RunDirectory } from "./run-directory.js";
 
 /** Reaps orphaned processes in the namespace, as any first process must. */
 const LIVE = "while :; do sleep 86400 & wait $!; done";
@@ -32,13 +32,13 @@ export class Namespaces {
   }
 
   /** `setUp` is shell code that runs inside before this returns. `hasOwnUsers` adds a user namespace. */
-  static async start(folder: RunFolder, name: string, setUp: string, hasOwnUsers = false): Promise<Namespaces> {
-    const make = () => Namespaces.#startFirst(folder, name, setUp, hasOwnUsers);
+  static async start(directory: RunDirectory, name: string, setUp: string, hasOwnUsers = false): Promise<Namespaces> {
+    const make = () => Namespaces.#startFirst(directory, name, setUp, hasOwnUsers);
     return new Namespaces(await make(), make);
   }
 
   static async #startFirst(
-    folder: RunFolder,
+    directory: RunDirectory,
     name: string,
     setUp: string,
     hasOwnUsers: boolean,
@@ -46,7 +46,7 @@ export class Namespaces {
     const script = `set -e; hostname "$1"; ip link set lo up; ${setUp}\nset +e; echo ready; ${LIVE}`;
     const words = [
       ...["--pdeathsig", "KILL", "unshare", "--pid", "--fork", "--kill-child", "--mount", "--propagation", "private"],
-      ...["--net", "--uts", "--ipc", "--mount-proc", "bash", "-c", script, `${folder.path}/${name}`, name],
+      ...["--net", "--uts", "--ipc", "--mount-proc", "bash", "-c", script, `${directory.path}/${name}`, name],
     ];
     const holder = hasOwnUsers
       ? await spawnWithOwnUsers(["setpriv", ...words])
@@ -54,7 +54,7 @@ export class Namespaces {
     await isReady(holder, name);
     const pid = childrenOf(holder.pid)[0];
     if (pid === undefined) throw new Error(`host ${name} has no first process`);
-    noteProcess(folder, name, pid);
+    noteProcess(directory, name, pid);
     return { pid, holder, hasOwnUsers };
   }
 

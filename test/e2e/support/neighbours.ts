@@ -10,7 +10,7 @@ import { setHeartbeat, startSwarm } from "./swarm.js";
 export async function startWebSwarm(nodes: readonly Host[], outside: Host): Promise<void> {
   const [manager = expect.unreachable()] = nodes;
   const serve = 'require("http").createServer((_, answer) => answer.end("outside")).listen(80)';
-  await outside.start([process.execPath, "-e", serve], `${outside.folder}/http.log`);
+  await outside.start([process.execPath, "-e", serve], `${outside.directory}/http.log`);
   await startSwarm({ all: nodes, host: (number) => nodes[number - 1] } as Hosts);
   await setHeartbeat(manager, "4s");
   await docker(manager, "network create -d overlay --attachable app");

@@ -24,14 +24,14 @@ export async function startWebSwarm(hosts: Hosts): Promise<void> {
 
 /** The daemon serves metrics, and finds the programs of `replaceProgram` first. */
 export function startDaemon(host: Host): Promise<number> {
-  mkdirSync(join(host.folder, "bin"), { recursive: true });
-  const before = ["sh", "-c", 'PATH="$0:$PATH" exec "$@"', join(host.folder, "bin")];
+  mkdirSync(join(host.directory, "bin"), { recursive: true });
+  const before = ["sh", "-c", 'PATH="$0:$PATH" exec "$@"', join(host.directory, "bin")];
   return host.startDaemon({ extra: ["--metrics-addr", "127.0.0.1:9323"], before });
 }
 
 /** The daemon's calls of the program first run this script, in which `real` is the program. */
 export function replaceProgram(host: Host, program: string, script: string): Promise<unknown> {
-  const path = join(host.folder, "bin", program);
+  const path = join(host.directory, "bin", program);
   const text = `#!/bin/sh\nreal() { PATH="\${PATH#*:}" command ${program} "$@"; }\n${script}\nreal "$@"\n`;
   writeFileSync(`${path}.new`, text, { mode: 0o755 });
   return host.exec(["mv", `${path}.new`, path]);

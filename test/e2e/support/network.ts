@@ -3,7 +3,7 @@
 import { addDelay } from "./delay.js";
 import { Namespaces, type Resident } from "./namespaces.js";
 import { run } from "./process.js";
-import type { RunFolder } from "./run-folder.js";
+import type { RunDirectory } from "./run-directory.js";
 
 export const SUBNET = "10.30.0";
 
@@ -14,9 +14,9 @@ export class Switch {
     this.namespaces = namespaces;
   }
 
-  static async start(folder: RunFolder): Promise<Switch> {
+  static async start(directory: RunDirectory): Promise<Switch> {
     const setUp = "ip link add sw0 type bridge; ip link set sw0 up";
-    return new Switch(await Namespaces.start(folder, "switch", setUp));
+    return new Switch(await Namespaces.start(directory, "switch", setUp));
   }
 
   /** The address on eth0 of host `number`. */
@@ -53,9 +53,9 @@ export class Switch {
     return this.namespaces.start(command, logPath);
   }
 
-  /** Delays each direction of the host's cable, until the switch ends. `folder` is for a socket and the logs. */
-  async delay(number: number, ms: number, folder: string): Promise<void> {
-    const bridge = await addDelay(this.namespaces, { bridge: "sw0", ms, folder }, number);
+  /** Delays each direction of the host's cable, until the switch ends. `directory` is for a socket and the logs. */
+  async delay(number: number, ms: number, directory: string): Promise<void> {
+    const bridge = await addDelay(this.namespaces, { bridge: "sw0", ms, directory }, number);
     await this.#ip(`link set p${number} master ${bridge}`);
   }
 

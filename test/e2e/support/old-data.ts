@@ -7,8 +7,8 @@ import { eventually } from "./eventually.js";
 import { DockerHttp } from "./http.js";
 import { type RunOptions, run } from "./process.js";
 
-export const oldDataFolder = "test/e2e/upgrade/old-data";
-/** The data folder stores this address, so only one such manager runs at a time. */
+export const oldDataDirectory = "test/e2e/upgrade/old-data";
+/** The data directory stores this address, so only one such manager runs at a time. */
 export const managerAddress = "127.86.0.1:2377";
 
 /** The answers of the API, by path. Each lists its objects by id, without the fields that change by themselves. */
@@ -19,18 +19,18 @@ export class LoneManager implements AsyncDisposable {
   readonly #program: readonly string[];
   readonly #child: ChildProcess;
 
-  private constructor(program: readonly string[], folder: string) {
+  private constructor(program: readonly string[], directory: string) {
     this.#program = program;
-    this.http = new DockerHttp(join(folder, "skep.sock"));
+    this.http = new DockerHttp(join(directory, "skep.sock"));
     const [node = "node", ...args] = program;
-    const flags = ["--data-dir", join(folder, "data"), "--host", `unix://${this.http.socketPath}`];
+    const flags = ["--data-dir", join(directory, "data"), "--host", `unix://${this.http.socketPath}`];
     this.#child = spawn(node, [...args, "daemon", ...flags, "--engine", "embedded:", "--name", "old"], {
       stdio: "ignore",
     });
   }
 
-  static async start(program: readonly string[], folder: string): Promise<LoneManager> {
-    const manager = new LoneManager(program, folder);
+  static async start(program: readonly string[], directory: string): Promise<LoneManager> {
+    const manager = new LoneManager(program, directory);
     await until("the daemon answers", () => manager.http.ok("GET", "/_ping"));
     return manager;
   }

@@ -62,8 +62,8 @@ export class Ledger {
   }
 }
 
-async function linesOf({ folder }: Host, path: string): Promise<readonly string[]> {
-  const { stdout } = await run(["cat", join(folder, "docker/volumes", path)], { mayFail: true });
+async function linesOf({ directory }: Host, path: string): Promise<readonly string[]> {
+  const { stdout } = await run(["cat", join(directory, "docker/volumes", path)], { mayFail: true });
   return stdout.split("\n").slice(0, -1);
 }
 
@@ -71,12 +71,12 @@ async function linesOf({ folder }: Host, path: string): Promise<readonly string[
 export async function bootClone(original: Host, clone: Host, flags: readonly string[] = []): Promise<void> {
   await clone.shutDown("power cut");
   for (const name of ["skep", "docker"]) {
-    rmSync(join(clone.folder, name), { recursive: true, force: true });
-    await run(["cp", "-a", join(original.folder, name), clone.folder]);
+    rmSync(join(clone.directory, name), { recursive: true, force: true });
+    await run(["cp", "-a", join(original.directory, name), clone.directory]);
   }
   await clone.powerOn();
   // The engine stores absolute paths, which must lead to the clone's own files.
-  await clone.exec(["mount", "--bind", clone.folder, original.folder]);
+  await clone.exec(["mount", "--bind", clone.directory, original.directory]);
   await clone.startEngine();
   await clone.startDaemon({ extra: ["--name", original.name, ...flags] });
 }

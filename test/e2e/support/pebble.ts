@@ -35,27 +35,27 @@ export class Pebble {
   readonly rootFile: string;
   /** A machine outside the swarm, for clients. */
   readonly machine: Namespaces;
-  readonly #folder: string;
+  readonly #directory: string;
   #process: Resident | undefined;
 
-  private constructor(folder: string, machine: Namespaces) {
-    this.#folder = folder;
+  private constructor(directory: string, machine: Namespaces) {
+    this.#directory = directory;
     this.machine = machine;
-    this.serverRootFile = join(folder, "server-root.crt");
-    this.rootFile = join(folder, "root.crt");
+    this.serverRootFile = join(directory, "server-root.crt");
+    this.rootFile = join(directory, "root.crt");
   }
 
   /** All hosts ask its DNS server from now on. It ends with the hosts. */
   static async start(hosts: Hosts, options: PebbleOptions = {}): Promise<Pebble> {
-    const folder = join(hosts.run.path, "pebble");
-    mkdirSync(folder);
-    const pebble = new Pebble(folder, await Namespaces.start(hosts.run, "pebble", ":"));
+    const directory = join(hosts.run.path, "pebble");
+    mkdirSync(directory);
+    const pebble = new Pebble(directory, await Namespaces.start(hosts.run, "pebble", ":"));
     await hosts.host(1).network.connect(pebble.machine, number);
-    serverCertificate(folder, opensslCertificate(folder, "server-root"), pebble.address);
+    serverCertificate(directory, opensslCertificate(directory, "server-root"), pebble.address);
     const off = ["http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6"].map((flag) => `-${flag}=`);
     const dns = [`${programPath("pebble")}-challtestsrv`, `-dns01=${pebble.address}:53`, ...off];
-    await pebble.machine.start(dns, join(folder, "dns.log"));
-    for (const host of hosts.all) writeFileSync(join(host.folder, "resolv.conf"), `nameserver ${pebble.address}\n`);
+    await pebble.machine.start(dns, join(directory, "dns.log"));
+    for (const host of hosts.all) writeFileSync(join(host.directory, "resolv.conf"), `nameserver ${pebble.address}\n`);
     await pebble.restart(options);
     if (options.isStrict) await pebble.#startStrict();
     return pebble;
@@ -69,7 +69,7 @@ export class Pebble {
   /** It forgets its accounts and orders, and gets a new root. */
   async restart({ lifeSeconds, blocked = [], bindings, isStrict }: PebbleOptions = {}): Promise<void> {
     await this.stop();
-    const path = (name: string) => join(this.#folder, name);
+    const path = (name: string) => join(this.#directory, name);
     const pebble = {
       listenAddress: `${this.address}:${isStrict ? innerPort : 14000}`,
       managementListenAddress: `${this.address}:15000`,
@@ -94,12 +94,12 @@ export class Pebble {
     const node = [process.execPath, "--import", resolve("test/support/typescript.mjs")];
     const words = [
       resolve("test/e2e/support/strict-authority.mjs"),
-      this.#folder,
+      this.#directory,
       this.address,
       "14000",
       `${innerPort}`,
     ];
-    await this.machine.start([...node, ...words], join(this.#folder, "strict.log"));
+    await this.machine.start([...node, ...words], join(this.#directory, "strict.log"));
     await eventually(() => this.strict(), { what: "the strict authority answers", withinMs: 120_000, everyMs: 500 });
   }
 
@@ -123,7 +123,7 @@ export class Pebble {
 
   /** `curl` on the host trusts its certificates from now on. */
   trustOn(host: Host): void {
-    writeFileSync(join(host.folder, "home/.curlrc"), `cacert = ${this.rootFile}\n`);
+    writeFileSync(join(host.directory, "home/.curlrc"), `cacert = ${this.rootFile}\n`);
   }
 
   /** Fetches a page from one host, with a verified certificate. */
@@ -139,7 +139,7 @@ export class Pebble {
   }
 
   get log(): string {
-    return readFileSync(join(this.#folder, "pebble.log"), "utf8");
+    return readFileSync(join(this.#directory, "pebble.log"), "utf8");
   }
 
   /** How many orders it has accepted. */

@@ -15,7 +15,7 @@ export async function serveTask(host: Host, service: string): Promise<Place> {
 }
 
 export async function serve(at: Host | Place, name: string): Promise<void> {
-  await hostOf(at).start([...enter(at), ...peer, "serve", name], join(hostOf(at).folder, "servers.log"));
+  await hostOf(at).start([...enter(at), ...peer, "serve", name], join(hostOf(at).directory, "servers.log"));
   await soon(async () => expect(names(await ask(at, "tcp://127.0.0.1:80"))).toEqual([name]));
 }
 

@@ -1,4 +1,5 @@
-// A Docker registry (v2, HTTP, basic auth) with only the calls that engines need; blobs and manifests are files in a folder.
+// A Docker registry (v2, HTTP, basic auth) with only the calls that engines need; blobs and manifests are files in a
+// directory.
 //   node registry-server.mjs PORT FOLDER USER:PASSWORD [BYTES_PER_SECOND]
 // Empty credentials allow everybody. The rate limits each download. The next port accepts connections and never answers.
 // The repository `limited` answers as Docker Hub does at its rate limit.
@@ -20,11 +21,11 @@ import process from "node:process";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const [port, folder, credentials, rate] = process.argv.slice(2);
+const [port, directory, credentials, rate] = process.argv.slice(2);
 const expected = `Basic ${Buffer.from(credentials).toString("base64")}`;
-mkdirSync(folder, { recursive: true });
+mkdirSync(directory, { recursive: true });
 
-const fileOf = (name) => join(folder, name.replaceAll(/[/:]/g, "_"));
+const fileOf = (name) => join(directory, name.replaceAll(/[/:]/g, "_"));
 const digestOf = (bytes) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 
 const routes = [

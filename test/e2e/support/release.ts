@@ -28,7 +28,7 @@ export const ninthRelease = "6a92eab1";
 /** The release whose scripts the checkout must run. `SKEP_LAST_RELEASE` names another commit. */
 export const lastRelease = process.env["SKEP_LAST_RELEASE"] ?? ninthRelease;
 
-const folder = resolve(".cache/releases");
+const directory = resolve(".cache/releases");
 
 /** Whether the git history has the commit. If not, it says why. Where real hosts are required, that is an error. */
 export function hasRelease(commit: string): boolean {
@@ -45,15 +45,15 @@ export function hasRelease(commit: string): boolean {
 
 /** The program of a release, in the form of `skepProgram`. It is built once and kept in .cache. */
 export function releasedProgram(commit: string): readonly string[] {
-  const built = join(folder, commit);
+  const built = join(directory, commit);
   if (!existsSync(built)) build(commit, built);
   const program = join(built, "bin/skep.js");
   return [skepNode, ...nodeFlags(program), program];
 }
 
 function build(commit: string, into: string): void {
-  mkdirSync(folder, { recursive: true });
-  const making = mkdtempSync(join(folder, "making-"));
+  mkdirSync(directory, { recursive: true });
+  const making = mkdtempSync(join(directory, "making-"));
   try {
     const archive = execFileSync("git", ["archive", "--format=tar", commit], { maxBuffer: 1 << 30 });
     execFileSync("tar", ["-x", "-C", making], { input: archive });

@@ -17,7 +17,7 @@ export interface Requests {
 
 /** `target` is HOST:PORT, and answers with one line. */
 export async function startRequests(from: Host, target: string, pauseSeconds = 0.03): Promise<Requests> {
-  const log = join(from.folder, "requests.log");
+  const log = join(from.directory, "requests.log");
   writeFileSync(log, "");
   const request = 'answer=$(timeout 20 busybox wget -Y off -qO- "http://$0/" 2>&1) || answer="FAILED $answer"';
   const loop = `for _ in $(seq ${requestsMax}); do ${request}; echo $answer; sleep ${pauseSeconds}; done`;

@@ -10,7 +10,7 @@ import { kill } from "./process.js";
 
 export interface SkepProgramOptions {
   readonly namespaces: Namespaces;
-  readonly folder: string;
+  readonly directory: string;
   readonly hostname: string;
   readonly engine: string;
   /** More arguments for node itself. */
@@ -24,7 +24,7 @@ const METRICS_PORT = 9323;
 
 export class SkepProgram {
   readonly http: DockerHttp;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** The command of the next start: node with its flags, and then the file. */
   program: readonly string[];
   readonly #options: SkepProgramOptions;
@@ -33,8 +33,8 @@ export class SkepProgram {
   constructor(options: SkepProgramOptions) {
     this.#options = options;
     this.program = options.program ?? skepProgram;
-    this.dataFolder = join(options.folder, "skep");
-    this.http = new DockerHttp(join(options.folder, "skep.sock"));
+    this.dataDirectory = join(options.directory, "skep");
+    this.http = new DockerHttp(join(options.directory, "skep.sock"));
   }
 
   get isAlive(): boolean {
@@ -43,10 +43,10 @@ export class SkepProgram {
 
   /** Returns when its socket answers. */
   async start(): Promise<void> {
-    const { namespaces, folder, hostname, engine, nodeArgs } = this.#options;
+    const { namespaces, directory, hostname, engine, nodeArgs } = this.#options;
     const [node = "node", ...program] = this.program;
     const command = [
-      ...[node, ...nodeArgs, ...program, "daemon", "--data-dir", this.dataFolder],
+      ...[node, ...nodeArgs, ...program, "daemon", "--data-dir", this.dataDirectory],
       ...["--host", `unix://${this.http.socketPath}`, "--engine", engine, "--name", hostname],
       ...["--metrics-addr", `127.0.0.1:${METRICS_PORT}`],
     ];
@@ -57,7 +57,7 @@ export class SkepProgram {
       withinMs: START_MS,
       everyMs: 20,
     });
-    if (!daemon.isAlive) throw new Error(`the daemon on ${hostname} in ${folder} ended by itself:\n${this.log(30)}`);
+    if (!daemon.isAlive) throw new Error(`the daemon on ${hostname} in ${directory} ended by itself:\n${this.log(30)}`);
   }
 
   /** Signals the daemon and returns at once. */
@@ -84,7 +84,7 @@ export class SkepProgram {
   }
 
   get logPath(): string {
-    return join(this.#options.folder, "skep.log");
+    return join(this.#options.directory, "skep.log");
   }
 
   log(lines: number): string {

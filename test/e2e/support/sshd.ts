@@ -9,7 +9,7 @@ import type { Host } from "./host.js";
 import type { Hosts } from "./hosts.js";
 import { Namespaces, type Resident } from "./namespaces.js";
 import { type Result, type RunOptions, run } from "./process.js";
-import { cgroupOf } from "./run-folder.js";
+import { cgroupOf } from "./run-directory.js";
 import { Systemd } from "./systemd.js";
 
 export interface SshOptions {
@@ -26,43 +26,43 @@ const laptopNumber = 200;
 
 /** The laptop logs in to `h1` or `10.30.0.1` as `root`, as `deploy` in the group docker, or as `guest`. */
 export async function startSsh(hosts: Hosts, options: SshOptions = {}): Promise<Laptop> {
-  const folder = join(hosts.run.path, "laptop");
-  const ssh = join(folder, "home/.ssh");
+  const directory = join(hosts.run.path, "laptop");
+  const ssh = join(directory, "home/.ssh");
   mkdirSync(ssh, { recursive: true });
-  mkdirSync(join(folder, "tmp"));
+  mkdirSync(join(directory, "tmp"));
   const key = await newKey(join(ssh, "id_ed25519"));
   const servers = await Promise.all(hosts.all.map((host) => startServer(hosts, host, key, options)));
   writeFileSync(join(ssh, "known_hosts"), servers.map(({ known }) => known).join(""));
   const aliases = hosts.all.map(({ name, address }) => `Host ${name}\n  HostName ${address}\n`);
   writeFileSync(join(ssh, "config"), aliases.join(""), { mode: 0o600 });
-  writeFileSync(join(folder, "resolv.conf"), "nameserver 127.0.0.1\n");
+  writeFileSync(join(directory, "resolv.conf"), "nameserver 127.0.0.1\n");
   const setUp = [
     "resolv=$(readlink -f /etc/resolv.conf); mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /etc/ssh",
-    `mkdir -p $(dirname $resolv); [ -e $resolv ] || : > $resolv; mount --bind ${folder}/resolv.conf $resolv`,
-    ownAccounts(folder),
+    `mkdir -p $(dirname $resolv); [ -e $resolv ] || : > $resolv; mount --bind ${directory}/resolv.conf $resolv`,
+    ownAccounts(directory),
   ];
   const namespaces = await Namespaces.start(hosts.run, "laptop", setUp.join("; "));
   await hosts.host(1).network.connect(namespaces, laptopNumber);
-  return new Laptop(folder, namespaces, new Map(servers.map(({ host, systemd }) => [host, systemd])));
+  return new Laptop(directory, namespaces, new Map(servers.map(({ host, systemd }) => [host, systemd])));
 }
 
 /** A machine on the hosts' network that has no engine and no daemon. */
 export class Laptop {
-  readonly folder: string;
+  readonly directory: string;
   /** The user's ssh configuration. A test may add to it. */
   readonly sshConfig: string;
   readonly #namespaces: Namespaces;
   readonly #systemds: ReadonlyMap<Host, Systemd | undefined>;
   readonly #env: Readonly<Record<string, string>>;
 
-  constructor(folder: string, namespaces: Namespaces, systemds: ReadonlyMap<Host, Systemd | undefined>) {
-    this.folder = folder;
-    this.sshConfig = join(folder, "home/.ssh/config");
+  constructor(directory: string, namespaces: Namespaces, systemds: ReadonlyMap<Host, Systemd | undefined>) {
+    this.directory = directory;
+    this.sshConfig = join(directory, "home/.ssh/config");
     this.#namespaces = namespaces;
     this.#systemds = systemds;
     const unset = ["SSH_AUTH_SOCK", "SKEP_HOST", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG"];
     const empty = Object.fromEntries(unset.map((name) => [name, ""]));
-    this.#env = { ...empty, HOME: join(folder, "home"), TMPDIR: join(folder, "tmp") };
+    this.#env = { ...empty, HOME: join(directory, "home"), TMPDIR: join(directory, "tmp") };
   }
 
   /** A non-zero exit throws unless `mayFail` is set. The command has no terminal, so ssh asks nothing. */
@@ -93,12 +93,12 @@ export class Laptop {
 
 /** The log of a host's sshd. It has a line `Accepted publickey` for each login. */
 export function sshdLog(host: Host): string {
-  const path = join(host.folder, "sshd.log");
+  const path = join(host.directory, "sshd.log");
   return existsSync(path) ? readFileSync(path, "utf8") : "";
 }
 
 async function startServer(hosts: Hosts, host: Host, key: string, options: SshOptions) {
-  const path = (name: string): string => join(host.folder, name);
+  const path = (name: string): string => join(host.directory, name);
   const hostKey = await newKey(path("host-key"));
   const config = [
     ...[`HostKey ${path("host-key")}`, "AuthorizedKeysFile /run/authorized_keys", "StrictModes no", "PidFile none"],
@@ -107,9 +107,9 @@ async function startServer(hosts: Hosts, host: Host, key: string, options: SshOp
   ];
   writeFileSync(path("sshd_config"), `${config.join("\n")}\n`);
   // Users other than root must reach the sockets.
-  for (const folder of [hosts.run.path, host.folder]) chmodSync(folder, 0o755);
+  for (const directory of [hosts.run.path, host.directory]) chmodSync(directory, 0o755);
   const link = options.systemd === true ? "" : `ln -sfn ${host.daemon.socketPath} /run/skep/skep.sock`;
-  const setUp = `mkdir -p /run/sshd; cat > /run/authorized_keys; ${ownAccounts(host.folder)}; ${link}`;
+  const setUp = `mkdir -p /run/sshd; cat > /run/authorized_keys; ${ownAccounts(host.directory)}; ${link}`;
   await host.exec(["sh", "-ec", setUp], { input: key });
   const cgroup = cgroupOf(hosts.run, `systemd${host.number}`);
   const systemd = options.systemd === true ? await Systemd.startEmpty(host, cgroup) : undefined;
@@ -128,17 +128,17 @@ export async function newKey(path: string): Promise<string> {
   return readFileSync(`${path}.pub`, "utf8");
 }
 
-/** Shell code that hides the machine's accounts. ssh takes the home folder from them, not from HOME. */
-export function ownAccounts(folder: string): string {
+/** Shell code that hides the machine's accounts. ssh takes the home directory from them, not from HOME. */
+export function ownAccounts(directory: string): string {
   const docker = /^docker:.*?:(\d+):/m.exec(readFileSync("/etc/group", "utf8"))?.[1] ?? "999";
   const others = readFileSync("/etc/passwd", "utf8").replace(/^(root|deploy|guest):.*\n/gm, "");
   const own = [
-    `root:*:0:0::${folder}/home:/bin/bash`,
+    `root:*:0:0::${directory}/home:/bin/bash`,
     `deploy:*:61001:${docker}::/:/bin/sh`,
-    `guest:*:61002:61002::${folder}/guest:/bin/sh`,
+    `guest:*:61002:61002::${directory}/guest:/bin/sh`,
   ];
-  mkdirSync(join(folder, "guest"));
-  writeFileSync(join(folder, "passwd"), `${own.join("\n")}\n${others}`);
-  writeFileSync(join(folder, "shadow"), "root:*:::::::\ndeploy:*:::::::\nguest:*:::::::\n");
-  return `mount --bind ${folder}/passwd /etc/passwd; mount --bind ${folder}/shadow /etc/shadow`;
+  mkdirSync(join(directory, "guest"));
+  writeFileSync(join(directory, "passwd"), `${own.join("\n")}\n${others}`);
+  writeFileSync(join(directory, "shadow"), "root:*:::::::\ndeploy:*:::::::\nguest:*:::::::\n");
+  return `mount --bind ${directory}/passwd /etc/passwd; mount --bind ${directory}/shadow /etc/shadow`;
 }

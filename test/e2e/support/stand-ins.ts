@@ -25,8 +25,8 @@ export const nginxImage = (name: string): Image => ({
   async fill(root) {
     await layBusybox(root);
     await layProgram(root, programPath("nginx"), "bin/nginx");
-    for (const folder of ["etc/nginx/conf.d", "var/lib/nginx", "var/log/nginx", "run"])
-      mkdirSync(join(root, folder), { recursive: true });
+    for (const directory of ["etc/nginx/conf.d", "var/lib/nginx", "var/log/nginx", "run"])
+      mkdirSync(join(root, directory), { recursive: true });
     const config = "events {}\nhttp { access_log off; include /etc/nginx/conf.d/*.conf; }\n";
     writeFileSync(join(root, "etc/nginx/nginx.conf"), config);
   },

@@ -5,9 +5,9 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { json, StrictAuthority } from "../../support/acme/strict-authority.ts";
 
-const [folder, address, port, pebblePort] = process.argv.slice(2);
+const [directory, address, port, pebblePort] = process.argv.slice(2);
 const [cert, key, ca] = ["server.crt", "server.key", "server-root.crt"].map((name) =>
-  readFileSync(`${folder}/${name}`, "utf8"),
+  readFileSync(`${directory}/${name}`, "utf8"),
 );
 const authority = new StrictAuthority({ address, pebblePort: Number(pebblePort), tls: { cert, key, ca } });
 authority.intercept = ({ path }) => {

@@ -37,18 +37,18 @@ export class Systemd {
   }
 
   /**
-   * Starts systemd on a host without Skep. The host gets folders of its own, so that a test can install there, and they
-   * outlast a reboot. With `engine`, that command is docker.service.
+   * Starts systemd on a host without Skep. The host gets directories of its own, so that a test can install there, and
+   * they outlast a reboot. With `engine`, that command is docker.service.
    */
   static async startEmpty(host: Host, cgroup: string, engine?: readonly string[]): Promise<Systemd> {
-    await host.exec(["sh", "-ec", ownFolders, "sh", host.folder]);
+    await host.exec(["sh", "-ec", ownDirectories, "sh", host.directory]);
     const units = layUnits(host, false);
     if (engine !== undefined) layEngineUnit(host, units, engine);
-    return Systemd.#boot(host, cgroup, [units, ...unitFolders].join(":"), `--bind ${host.folder}/own/var/lib`);
+    return Systemd.#boot(host, cgroup, [units, ...unitDirectories].join(":"), `--bind ${host.directory}/own/var/lib`);
   }
 
   static async #boot(host: Host, cgroup: string, units: string, varLib = "-t tmpfs tmpfs"): Promise<Systemd> {
-    const log = join(host.folder, "systemd.log");
+    const log = join(host.directory, "systemd.log");
     const shell = await host.start(["sh", "-c", boot, "boot", cgroup, units, systemdProgram, varLib], log);
     const pid = await firstProcess(shell).catch((error: unknown) => {
       throw new Error(`systemd did not start: ${readFileSync(log, "utf8")}`, { cause: error });
@@ -106,7 +106,7 @@ export class Systemd {
 }
 
 function logFile(host: Host): string {
-  return join(host.folder, "skep.log");
+  return join(host.directory, "skep.log");
 }
 
 /**
@@ -136,16 +136,16 @@ exec unshare --pid --fork --kill-child --mount --cgroup --mount-proc sh -ec '
 `;
 
 const adminUnits = "/etc/systemd/system";
-const unitFolders = [adminUnits, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"];
+const unitDirectories = [adminUnits, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"];
 
-/** $1 is the host's folder. The machine's own units and its own installation of Skep disappear. */
-const ownFolders = `
+/** $1 is the host's directory. The machine's own units and its own installation of Skep disappear. */
+const ownDirectories = `
 for name in usr opt; do
   mkdir -p $1/$name/upper $1/$name/work
   mount -t overlay overlay -o lowerdir=/$name,upperdir=$1/$name/upper,workdir=$1/$name/work /$name
 done
 [ -d $1/own ] || rm -rf /opt/skep /usr/lib/skep /usr/local/bin/skep /usr/bin/skep
-for folder in ${unitFolders.join(" ")}; do mkdir -p $folder $1/own$folder; mount --bind $1/own$folder $folder; done
+for folder in ${unitDirectories.join(" ")}; do mkdir -p $folder $1/own$folder; mount --bind $1/own$folder $folder; done
 mkdir -p $1/own/var/lib
 # systemd names the host after this file.
 hostname > /run/hostname
@@ -153,7 +153,7 @@ hostname > /run/hostname
 `;
 
 function layUnits(host: Host, hasSkep: boolean): string {
-  const units = join(host.folder, "units");
+  const units = join(host.directory, "units");
   for (const name of ["skep.service.d", "nftables.service.d"]) mkdirSync(join(units, name), { recursive: true });
   for (const name of targets) place(units, `${name}.target`, "[Unit]\nDefaultDependencies=no\n");
   place(units, "docker.service", "[Unit]\nDefaultDependencies=no\n[Service]\nType=oneshot\nExecStart=true\n");
@@ -172,14 +172,14 @@ function layUnits(host: Host, hasSkep: boolean): string {
 function layEngineUnit(host: Host, units: string, command: readonly string[]): void {
   const lines = [
     ...["[Service]", "Type=notify", `ExecStart=${command.map((word) => `"${word}"`).join(" ")}`, "TimeoutSec=0"],
-    ...["Restart=always", "Delegate=yes", "KillMode=process", `StandardOutput=append:${host.folder}/docker.log`],
+    ...["Restart=always", "Delegate=yes", "KillMode=process", `StandardOutput=append:${host.directory}/docker.log`],
   ];
   place(units, "docker.service", `${lines.join("\n")}\n`);
   place(units, "multi-user.target", "[Unit]\nDefaultDependencies=no\nWants=docker.service\n");
 }
 
-function place(folder: string, name: string, content: string): void {
-  writeFileSync(join(folder, name), content);
+function place(directory: string, name: string, content: string): void {
+  writeFileSync(join(directory, name), content);
 }
 
 /** The first process of the namespace that `unshare --fork` made, with its id outside. */

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { buildOnce, useBuildFolder } from "./build-folders.js";
+import { buildOnce, useBuildDirectory } from "./build-directories.js";
 import { skepNode } from "./daemon.js";
 import { run } from "./process.js";
 import { releasedProgram } from "./release.js";
@@ -20,50 +20,50 @@ const inputs = [
   "scripts/release.mjs",
 ];
 
-/** A folder with the tarball and its SHA256SUMS. */
-export async function testRelease(): Promise<{ readonly folder: string; readonly tarball: string }> {
-  const { folder, file } = await made("tarball");
-  return { folder, tarball: file };
+/** A directory with the tarball and its SHA256SUMS. */
+export async function testRelease(): Promise<{ readonly directory: string; readonly tarball: string }> {
+  const { directory, file } = await made("tarball");
+  return { directory, tarball: file };
 }
 
-/** A folder with the .deb and its SHA256SUMS. SKEP_PACKAGE names a finished .deb to test instead. */
-export async function testDeb(): Promise<{ readonly folder: string; readonly deb: string }> {
+/** A directory with the .deb and its SHA256SUMS. SKEP_PACKAGE names a finished .deb to test instead. */
+export async function testDeb(): Promise<{ readonly directory: string; readonly deb: string }> {
   const given = process.env["SKEP_PACKAGE"];
-  if (given) return { folder: resolve(given, ".."), deb: resolve(given) };
-  const { folder, file } = await made("deb");
-  return { folder, deb: file };
+  if (given) return { directory: resolve(given, ".."), deb: resolve(given) };
+  const { directory, file } = await made("deb");
+  return { directory, deb: file };
 }
 
 /** The .deb of an earlier release, made by that release's own script. It gets the restic of today's package. */
 export async function releasedDeb(commit: string): Promise<string> {
   const checkout = resolve(releasedProgram(commit).at(-1) ?? "", "../..");
-  const folder = join(checkout, "release");
-  if (!existsSync(join(folder, "SHA256SUMS"))) {
+  const directory = join(checkout, "release");
+  if (!existsSync(join(directory, "SHA256SUMS"))) {
     const home = join(checkout, "today/usr/lib/skep");
     await run(["dpkg-deb", "--extract", (await testDeb()).deb, join(checkout, "today")]);
     copyFileSync(join(home, "RESTIC-LICENSE"), join(home, "bin/LICENSE"));
     const { arch } = JSON.parse(readFileSync(join(home, "release.json"), "utf8"));
-    await pack(checkout, "deb", folder, [`--restic-${arch}`, join(home, "bin")]);
+    await pack(checkout, "deb", directory, [`--restic-${arch}`, join(home, "bin")]);
   }
-  return packageIn(folder);
+  return packageIn(directory);
 }
 
-async function made(kind: string): Promise<{ readonly folder: string; readonly file: string }> {
+async function made(kind: string): Promise<{ readonly directory: string; readonly file: string }> {
   const digest = createHash("sha256").update(skepNode).update(statSync(skepNode).ctime.toISOString());
   for (const path of inputs.flatMap(filesOf)) digest.update(readFileSync(path));
-  const folder = join(useBuildFolder(cache, digest.digest("hex").slice(0, 16)), kind);
-  if (!existsSync(join(folder, "SHA256SUMS"))) await pack(".", kind, folder);
-  return { folder, file: packageIn(folder) };
+  const directory = join(useBuildDirectory(cache, digest.digest("hex").slice(0, 16)), kind);
+  if (!existsSync(join(directory, "SHA256SUMS"))) await pack(".", kind, directory);
+  return { directory, file: packageIn(directory) };
 }
 
 /** The files inside are those of a plain `npm run release`, with less compression. Test hosts have this machine's libraries. */
-async function pack(checkout: string, kind: string, folder: string, extra: readonly string[] = []): Promise<void> {
-  const flags = ["--quick", "--allow-libraries", "--only", kind, "--out", folder, ...extra];
-  await buildOnce(join(folder, "SHA256SUMS"), [skepNode, join(checkout, "scripts/release.mjs"), ...flags]);
+async function pack(checkout: string, kind: string, directory: string, extra: readonly string[] = []): Promise<void> {
+  const flags = ["--quick", "--allow-libraries", "--only", kind, "--out", directory, ...extra];
+  await buildOnce(join(directory, "SHA256SUMS"), [skepNode, join(checkout, "scripts/release.mjs"), ...flags]);
 }
 
-function packageIn(folder: string): string {
-  return join(folder, readdirSync(folder).find((name) => name.startsWith("skep")) ?? "");
+function packageIn(directory: string): string {
+  return join(directory, readdirSync(directory).find((name) => name.startsWith("skep")) ?? "");
 }
 
 function filesOf(path: string): readonly string[] {

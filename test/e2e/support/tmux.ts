@@ -7,7 +7,7 @@ import { eventually } from "./eventually.js";
 import { run } from "./process.js";
 
 export class Tmux {
-  readonly #folder = mkdtempSync(join(tmpdir(), "skep-tmux-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "skep-tmux-"));
 
   static async start(columns: number, rows: number): Promise<Tmux> {
     const tmux = new Tmux();
@@ -17,7 +17,7 @@ export class Tmux {
   }
 
   async command(...args: readonly string[]): Promise<string> {
-    return (await run(["tmux", "-u", "-f", "/dev/null", "-S", join(this.#folder, "socket"), ...args])).stdout;
+    return (await run(["tmux", "-u", "-f", "/dev/null", "-S", join(this.#directory, "socket"), ...args])).stdout;
   }
 
   /** Each argument is a text, or tmux's name of a key. */
@@ -41,6 +41,6 @@ export class Tmux {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.command("kill-server");
-    rmSync(this.#folder, { recursive: true });
+    rmSync(this.#directory, { recursive: true });
   }
 }

@@ -7,8 +7,8 @@ import { createServer, request as forward } from "node:http";
 import { join } from "node:path";
 import process from "node:process";
 
-const [port, registryPort, folder] = process.argv.slice(2);
-const isValid = (password) => readFileSync(join(folder, "passwords"), "utf8").split(" ").includes(password);
+const [port, registryPort, directory] = process.argv.slice(2);
+const isValid = (password) => readFileSync(join(directory, "passwords"), "utf8").split(" ").includes(password);
 
 createServer((request, response) => {
   const { method, url, headers } = request;
@@ -28,9 +28,9 @@ createServer((request, response) => {
     return refuse(401, "UNAUTHORIZED", "authentication required");
   }
   if (method === "GET" && url.includes("/manifests/")) {
-    if (existsSync(join(folder, "limited")))
+    if (existsSync(join(directory, "limited")))
       return refuse(429, "TOOMANYREQUESTS", "You have reached your unauthenticated pull rate limit.");
-    appendFileSync(join(folder, "pulls"), `${url}\n`);
+    appendFileSync(join(directory, "pulls"), `${url}\n`);
   }
   const upstream = forward({ host: "127.0.0.1", port: registryPort, method, path: url, headers }, (answer) =>
     answer.pipe(response.writeHead(answer.statusCode, answer.headers)),

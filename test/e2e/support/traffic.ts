@@ -40,7 +40,7 @@ export interface HeldFlow extends AsyncDisposable {
 
 /** Keeps sending over one connection, or from one UDP port. */
 export async function hold(from: Client, target: string): Promise<HeldFlow> {
-  const log = join(hostOf(from).folder, `flow-${randomUUID()}.log`);
+  const log = join(hostOf(from).directory, `flow-${randomUUID()}.log`);
   const client = await hostOf(from).start(commandOf(from, "hold", [target]), log);
   const answers = (): readonly string[] => readFileSync(log, "utf8").split("\n").slice(0, -1);
   const isLatest = (answer: string): true => {

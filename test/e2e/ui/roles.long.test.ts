@@ -16,7 +16,7 @@ import { eventually, run } from "../support/index.js";
 const withinMs = 90_000;
 const inStack = (name: string): string => `--label com.docker.stack.namespace=${name}`;
 
-let folder: string;
+let directory: string;
 let daemon: ChildProcess;
 let browser: Browser;
 let page: Page;
@@ -38,7 +38,7 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
   afterAll(async () => {
     await browser?.close();
     if (daemon?.kill("SIGKILL")) await once(daemon, "exit");
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 
   test("a viewer sees full names, networks, secrets and configs, but no value and no control", async () => {
@@ -112,8 +112,8 @@ describe(...needs(["chromium"], "skep ui with a role"), () => {
 });
 
 async function startSwarm(): Promise<void> {
-  folder = mkdtempSync(join(tmpdir(), "skep-ui-"));
-  const flags = ["--data-dir", join(folder, "data"), "--host", socket(), "--engine", "embedded:", "--name", "local"];
+  directory = mkdtempSync(join(tmpdir(), "skep-ui-"));
+  const flags = ["--data-dir", join(directory, "data"), "--host", socket(), "--engine", "embedded:", "--name", "local"];
   daemon = spawn(skepNode, [...skepProgram.slice(1), "daemon", ...flags], { stdio: "ignore" });
   await eventually(() => skep("info"), { what: "the daemon answers", withinMs });
   const address = `127.0.0.1:${await freePort()}`;
@@ -121,7 +121,7 @@ async function startSwarm(): Promise<void> {
 }
 
 function socket(): string {
-  return `unix://${join(folder, "skep.sock")}`;
+  return `unix://${join(directory, "skep.sock")}`;
 }
 
 async function skep(line: string, input = ""): Promise<string> {

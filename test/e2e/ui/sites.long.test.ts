@@ -67,24 +67,24 @@ onRealHosts(...needs(["chromium", "tmux", "haproxy", "restic"], "the boards"), (
 });
 
 async function setUp(host: Host): Promise<void> {
-  const folder = `${host.daemon.dataFolder}-user`;
-  mkdirSync(`${folder}/backups`, { recursive: true });
-  await host.exec(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", `${folder}/backups`]);
+  const directory = `${host.daemon.dataDirectory}-user`;
+  mkdirSync(`${directory}/backups`, { recursive: true });
+  await host.exec(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", `${directory}/backups`]);
   await setHeartbeat(host, "4s");
   await skep(
     host,
     "secret create tls -",
-    new SiteAuthority(folder).bundle(["shop.test", "www.shop.test"], [...ecKey(), "-days", "90"]),
+    new SiteAuthority(directory).bundle(["shop.test", "www.shop.test"], [...ecKey(), "-days", "90"]),
   );
   await deployShop(host, "true");
   const visit =
     "curl -sk --noproxy '*' --resolve shop.test:443:127.0.0.1 --rate 3/s 'https://shop.test/cgi-bin/a?[1-2000]'";
-  await host.start(["sh", "-c", visit], `${folder}/visits`);
+  await host.start(["sh", "-c", visit], `${directory}/visits`);
   const blog = { services: { web: server({ "skep.http": "http://blog.test:8000" }) } };
   await skep(host, "stack deploy --resolve-image never -c - blog", JSON.stringify(blog));
   await skep(host, "stack stop blog");
   await skep(host, "site maintenance on wiki.test");
-  await skep(host, `backup init ${folder}/backups --yes`);
+  await skep(host, `backup init ${directory}/backups --yes`);
   await skep(host, "backup run");
 }
 

@@ -1,31 +1,32 @@
-// The checkout opens the data folder and the backup of one manager of each release. releases.test.ts has whole swarms.
+// The checkout opens the data directory and the backup of one manager of each release. releases.test.ts has whole
+// swarms.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { skepProgram } from "../support/daemon.js";
-import { type Answers, LoneManager, managerAddress, oldDataFolder, until } from "../support/old-data.js";
+import { type Answers, LoneManager, managerAddress, oldDataDirectory, until } from "../support/old-data.js";
 import { run } from "../support/process.js";
 
-describe.each(readdirSync(oldDataFolder))("%s", (archive) => {
+describe.each(readdirSync(oldDataDirectory))("%s", (archive) => {
   test("the data folder opens whole, and the swarm goes on", async () => {
-    const folder = await unpack(archive);
-    await expectWhole(await start(folder), folder);
+    const directory = await unpack(archive);
+    await expectWhole(await start(directory), directory);
   });
 
   test("the backup is restored whole, and the swarm goes on", async () => {
-    const folder = await unpack(archive);
-    rmSync(join(folder, "data"), { recursive: true });
-    const manager = await start(folder);
+    const directory = await unpack(archive);
+    rmSync(join(directory, "data"), { recursive: true });
+    const manager = await start(directory);
     const addresses = `--advertise-addr ${managerAddress} --listen-addr ${managerAddress}`;
-    await manager.skep(`system restore ${addresses} ${join(folder, "backup")}`);
-    await expectWhole(manager, folder);
+    await manager.skep(`system restore ${addresses} ${join(directory, "backup")}`);
+    await expectWhole(manager, directory);
   });
 });
 
-async function expectWhole(manager: LoneManager, folder: string): Promise<void> {
-  const recorded = JSON.parse(readFileSync(join(folder, "answers.json"), "utf8")) as Answers;
+async function expectWhole(manager: LoneManager, directory: string): Promise<void> {
+  const recorded = JSON.parse(readFileSync(join(directory, "answers.json"), "utf8")) as Answers;
   expect(await manager.answers(Object.keys(recorded))).toMatchObject(recorded);
   await manager.skep("service rollback --detach web");
   await manager.skep("service scale --detach web=2");
@@ -36,20 +37,20 @@ async function expectWhole(manager: LoneManager, folder: string): Promise<void> 
   });
 }
 
-async function start(folder: string): Promise<LoneManager> {
-  const manager = await LoneManager.start(skepProgram, folder);
+async function start(directory: string): Promise<LoneManager> {
+  const manager = await LoneManager.start(skepProgram, directory);
   onTestFinished(() => manager[Symbol.asyncDispose]());
   return manager;
 }
 
 async function unpack(archive: string): Promise<string> {
-  const folder = temporaryFolder();
-  await run(["tar", "--no-same-owner", "-xzf", join(oldDataFolder, archive), "-C", folder]);
-  return folder;
+  const directory = temporaryDirectory();
+  await run(["tar", "--no-same-owner", "-xzf", join(oldDataDirectory, archive), "-C", directory]);
+  return directory;
 }
 
-function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "skep-old-data-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "skep-old-data-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
 }

@@ -8,12 +8,12 @@ import { realHosts } from "../support/detect.js";
 import { run } from "../support/process.js";
 import { ninthRelease } from "../support/release.js";
 
-const folder = "test/e2e/upgrade/releases";
+const directory = "test/e2e/upgrade/releases";
 const timeoutMs = 600_000;
 const programs = ["curl", "restic", "rsync", "haproxy", "pebble", "wg", "wireguard-go"];
 
 const releasesWith = (script: string): readonly string[] =>
-  readdirSync(folder, { recursive: true, encoding: "utf8" })
+  readdirSync(directory, { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(`/${script}`) && !path.startsWith("lib/"))
     .map((path) => path.slice(0, -script.length - 1));
 
@@ -48,7 +48,10 @@ describe.concurrent(...needs(programs, "a release", { timeout: timeoutMs }), () 
 
 /** Prints each step that the script skipped or repeated. Where real hosts are required, it may skip none. */
 async function runScript(script: string, env = {}): Promise<string> {
-  const { stdout } = await run([`${folder}/run.sh`, script, process.env["SKEP_CHECKOUT"] ?? "."], { timeoutMs, env });
+  const { stdout } = await run([`${directory}/run.sh`, script, process.env["SKEP_CHECKOUT"] ?? "."], {
+    timeoutMs,
+    env,
+  });
   for (const line of stdout.match(/^(skip|again) .*/gm) ?? []) console.log(line);
   if (process.env["SKEP_REAL_HOSTS"] === "required") expect(stdout).not.toMatch(/^skip /m);
   return stdout;

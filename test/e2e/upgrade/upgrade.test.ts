@@ -198,7 +198,7 @@ describe.skipIf(!hasRelease(eighthRelease))(
     async function deployWith(cli: readonly string[], door: ManagerHost): Promise<void> {
       const skep = async (line: string): Promise<string> =>
         (await door.exec([...cli, "--host", `unix://${door.http.socketPath}`, ...line.split(" ")])).stdout;
-      const file = join(door.folder, "compose.yaml");
+      const file = join(door.directory, "compose.yaml");
       writeFileSync(file, "services: {idle: {image: 'idle:1', network_mode: host, deploy: {replicas: 0}}}");
       await skep(`stack deploy --detach --resolve-image never -c ${file} shop`);
       expect(await skep("service ls --format {{.Name}}={{.Replicas}}")).toMatch(/^shop_idle=0\/0$.*^web=\d\/4$/ms);
@@ -276,7 +276,7 @@ function withoutImage(spec: typeof web): object {
 
 /** The store of a manager, read from its backup. */
 async function storeOf(host: ManagerHost): Promise<Store> {
-  const file = join(host.folder, "backup");
+  const file = join(host.directory, "backup");
   await host.exec([...skepProgram, "--host", `unix://${host.http.socketPath}`, "system", "backup", file]);
   const modules = { clock: systemClock, newDigest: sha256, sealer: undefined };
   return (await readBackup(createReadStream(file), modules)).store;

@@ -88,7 +88,7 @@ onRealHosts("anonymous volumes", () => {
     await untilNoContainer("app");
     const found = await hosts
       .host(1)
-      .exec(["sh", "-c", `cat ${await volumesFolder()}/app*/_data/rows`], { mayFail: true });
+      .exec(["sh", "-c", `cat ${await volumesDirectory()}/app*/_data/rows`], { mayFail: true });
     expect(found.stdout).toBe("42\n");
 
     expect(explained.stdout).toContain("app keeps /bin, /db/data, /empty in anonymous volumes");
@@ -150,7 +150,7 @@ async function untilNoContainer(service: string): Promise<void> {
   await eventually(async () => (await list()) === "", { what: `${service} has no container`, withinMs, everyMs: 500 });
 }
 
-async function volumesFolder(): Promise<string> {
+async function volumesDirectory(): Promise<string> {
   return `${(await engine("info", "--format", "{{.DockerRootDir}}")).trim()}/volumes`;
 }
 

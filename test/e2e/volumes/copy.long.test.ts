@@ -16,15 +16,15 @@ let hosts: Hosts;
 let door: Host;
 let worker: Host;
 
-const folderOf = (host: Host, volume: string): string => join(host.folder, "docker/volumes", volume, "_data");
-const file = (name: string): string => join(door.folder, name);
+const directoryOf = (host: Host, volume: string): string => join(host.directory, "docker/volumes", volume, "_data");
+const file = (name: string): string => join(door.directory, name);
 const volume = (...args: string[]): Promise<Result> =>
   door.skep(["volume", ...args], { mayFail: true, timeoutMs: withinMs });
 
 /** `$SKEP` is the command. */
-async function shell(host: Host, folder: string, script: string): Promise<string> {
+async function shell(host: Host, directory: string, script: string): Promise<string> {
   const env = { SKEP_HOST: `unix://${host.daemon.socketPath}`, SKEP: skepProgram.join(" ") };
-  const command = ["bash", "-eo", "pipefail", "-c", `cd ${folder}\n${script}`];
+  const command = ["bash", "-eo", "pipefail", "-c", `cd ${directory}\n${script}`];
   return (await host.exec(command, { env, timeoutMs: withinMs })).stdout;
 }
 
@@ -36,7 +36,7 @@ async function volumesOn(host: Host): Promise<string[]> {
 /** The service follows the copy that the worker has. */
 async function serve(name: string, fill: string, script: string): Promise<void> {
   await worker.engine.http.ok("POST", "/volumes/create", { body: { Name: name, Labels: { team: "a, b=ü" } } });
-  await shell(worker, folderOf(worker, name), fill);
+  await shell(worker, directoryOf(worker, name), fill);
   await door.skep([
     ...["service", "create", "-d", "--name", name, "--no-resolve-image", "--label", "skep.data=follow"],
     ...["--mount", `src=${name},dst=/data`, busybox.name, "sh", "-c", `cd /data; ${script}`],
@@ -57,7 +57,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     door = hosts.host(3 - (await leaderOf(hosts, hosts.host(1))).number);
     worker = hosts.host(3);
     await serve("tree", makeTree, idle);
-    tree = await shell(worker, folderOf(worker, "tree"), printTree);
+    tree = await shell(worker, directoryOf(worker, "tree"), printTree);
   });
 
   afterAll(() => hosts?.end());
@@ -74,10 +74,10 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     );
     await shell(
       door,
-      door.folder,
+      door.directory,
       `$SKEP volume backup tree --mode stop | $SKEP volume restore twin --yes --node ${door.name}`,
     );
-    expect(await shell(door, folderOf(door, "twin"), printTree)).toBe(tree);
+    expect(await shell(door, directoryOf(door, "twin"), printTree)).toBe(tree);
     expect((await door.engine.http.get("/volumes/twin")).json).toMatchObject({ Labels: { team: "a, b=ü" } });
     const { json: status } = await door.daemon.http.ok("GET", "/skep/v1/volumes/twin/move");
     const { json: node } = await door.daemon.http.ok("GET", `/nodes/${door.name}`);
@@ -91,7 +91,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     flipped.writeUInt8(255 - whole.readUInt8(1_500_000), 1_500_000);
     writeFileSync(file("flipped"), flipped);
     writeFileSync(file("half"), whole.subarray(0, whole.length / 2));
-    await shell(door, door.folder, "gzip -1 < tree.tar > packed; tar -cf empty -T /dev/null");
+    await shell(door, door.directory, "gzip -1 < tree.tar > packed; tar -cf empty -T /dev/null");
     const before = await containerOf("tree");
     for (const [name, text] of [
       ["flipped", "its checksum is wrong"],
@@ -104,13 +104,13 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
         stderr: expect.stringContaining(text),
       });
     }
-    expect(await shell(worker, folderOf(worker, "tree"), printTree)).toBe(tree);
+    expect(await shell(worker, directoryOf(worker, "tree"), printTree)).toBe(tree);
     expect([await containerOf("tree"), await volumesOn(worker)]).toEqual([before, ["tree"]]);
   });
 
   test("a move keeps every attribute, and the volume's labels", async () => {
     expect(await volume("move", "tree", door.name)).toMatchObject({ code: 0 });
-    expect(await shell(door, folderOf(door, "tree"), printTree)).toBe(tree);
+    expect(await shell(door, directoryOf(door, "tree"), printTree)).toBe(tree);
     expect((await door.engine.http.get("/volumes/tree")).json).toMatchObject({ Labels: { team: "a, b=ü" } });
   });
 
@@ -125,17 +125,17 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
       first,
     ]);
     expect((await volume("backup", "log", "--mode", "stop", "-o", file("log.tar"))).stderr).not.toContain("WARNING");
-    const names = (archive: string) => shell(door, door.folder, `tar -tf ${archive} | sort | xargs`);
+    const names = (archive: string) => shell(door, door.directory, `tar -tf ${archive} | sort | xargs`);
     expect([await names("live.tar"), await names("log.tar")]).toEqual([
       "./ ./a ./b ./mark ./open\n",
       "./ ./a ./b ./mark\n",
     ]);
 
     await containerOf("log");
-    await shell(worker, folderOf(worker, "log"), "echo second > mark");
+    await shell(worker, directoryOf(worker, "log"), "echo second > mark");
     const { stderr } = await volume("restore", "log", "-i", file("log.tar"));
     const aside = /previous data is in volume (\S+)\.\n/.exec(stderr)?.[1] ?? stderr;
-    expect(await shell(worker, folderOf(worker, aside), "cat mark; ls")).toBe("second\na\nb\nmark\n");
+    expect(await shell(worker, directoryOf(worker, aside), "cat mark; ls")).toBe("second\na\nb\nmark\n");
     const restarted = await containerOf("log");
     expect((await worker.docker(["exec", restarted ?? "", "cat", "/data/mark"], { to: "engine" })).stdout).toBe(
       "first\n",
@@ -144,15 +144,15 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
 
   test("a disk that fills up during a restore gets its space back", async () => {
     const leader = hosts.host(3 - door.number);
-    const volumes = join(leader.folder, "docker/volumes");
+    const volumes = join(leader.directory, "docker/volumes");
     // The engine sees the same mounts as the daemon.
     await leader.exec(["mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", volumes]);
-    await shell(door, door.folder, "head -c 60M /dev/zero > zeros; tar -cf big.tar zeros");
+    await shell(door, door.directory, "head -c 60M /dev/zero > zeros; tar -cf big.tar zeros");
     const early = await volume("restore", "big", "--node", leader.name, "-i", file("big.tar"));
     expect(early.stderr).toMatch(/volume big needs \d+ MB on node h\d, which has 50 MB free/);
     const late = await shell(
       door,
-      door.folder,
+      door.directory,
       `$SKEP volume restore big --node ${leader.name} < big.tar 2>&1 || true`,
     );
     // The node watches the free space, and may end the copy just before the disk does.
@@ -164,7 +164,7 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
     await serve("slow", "head -c 100M /dev/zero > large", idle);
     const errors = async () => (await door.skep("service ps --no-trunc --format {{.Error}} slow".split(" "))).stdout;
     const slowReader = "(until [ -e read ]; do sleep 0.1; done; cat > /dev/null)";
-    const backup = shell(door, door.folder, `$SKEP volume backup slow --mode stop | ${slowReader}`);
+    const backup = shell(door, door.directory, `$SKEP volume backup slow --mode stop | ${slowReader}`);
     const isMarked = async () => (await errors()).includes("stopped for the backup of volume slow");
     await eventually(isMarked, { what: "the task is marked", withinMs }).finally(() => writeFileSync(file("read"), ""));
     await backup;
@@ -172,15 +172,15 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
   });
 
   test("a restore says that its staging copy was removed", async () => {
-    await shell(door, door.folder, "head -c 1M /dev/zero > part; tar -cf part.tar part");
+    await shell(door, door.directory, "head -c 1M /dev/zero > part; tar -cf part.tar part");
     const slowly = "(cat part.tar; until [ -e end ]; do sleep 0.1; done)";
     const restore = shell(
       door,
-      door.folder,
+      door.directory,
       `${slowly} | $SKEP volume restore gone --node ${worker.name} 2>&1 || true`,
     );
     const staging = async () => (await volumesOn(worker)).find((name) => name.startsWith("gone.")) ?? "";
-    const hasFile = async () => existsSync(join(folderOf(worker, await staging()), "../tree/part"));
+    const hasFile = async () => existsSync(join(directoryOf(worker, await staging()), "../tree/part"));
     try {
       await eventually(hasFile, { what: "the staging copy has the file", withinMs });
       await worker.engine.http.ok("DELETE", `/volumes/${await staging()}`);
@@ -191,14 +191,14 @@ onRealHosts(...needs(treePrograms, "the files of volumes"), () => {
   });
 
   test("tar ends with a daemon that is killed, and the backup says that it failed", async () => {
-    await shell(worker, folderOf(worker, "log"), "head -c 100M /dev/zero > large");
+    await shell(worker, directoryOf(worker, "log"), "head -c 100M /dev/zero > large");
     const before = await serviceContainers(hosts, "log");
     const tars = async () =>
       (await shell(worker, "/", "cat /proc/[0-9]*/comm 2>/dev/null || true")).match(/^tar$/gm)?.length ?? 0;
     const slowReader = "(until [ -e go ]; do sleep 0.1; done; cat > cut.tar)";
     const backup = shell(
       door,
-      door.folder,
+      door.directory,
       `($SKEP volume backup log --mode live || echo failed >&3) 3>result | ${slowReader}; cat result`,
     );
     await eventually(async () => (await tars()) === 1, { what: "tar waits for the reader", withinMs });

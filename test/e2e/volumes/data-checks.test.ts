@@ -63,7 +63,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     expect(await explain()).toMatch(
       /is missing on h\d.*volume restore pruned.*last written \w.* ago.*volume forget pruned/s,
     );
-    const file = `${s.h(1).folder}/pruned.tar`;
+    const file = `${s.h(1).directory}/pruned.tar`;
     await s.skep(`volume backup pruned --node ${first.name} -o ${file}`);
     await s.skep(`volume restore pruned -i ${file}`);
     expect(await s.hostOf("pruned")).toBe(home);
@@ -75,7 +75,7 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     const { home, other } = await leaveReplicaCopy(s, name);
     if (change === "drain") await drain(home);
     else {
-      const file = `${s.h(1).folder}/${name}.tar`;
+      const file = `${s.h(1).directory}/${name}.tar`;
       await s.skep(`volume backup ${name} --mode live -o ${file}`);
       await scaleToZero(name);
       await s.engine(home, `volume rm ${name}`);
@@ -167,12 +167,12 @@ onRealHosts("the checks before a task gets its data", { timeout: 300_000 }, () =
     await s.skep("service exec made_app mv /d/upload /d/seen");
   });
 
-  const binding = (name: string, folder: string) =>
-    `--mount src=${name},dst=/d,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${folder}`;
+  const binding = (name: string, directory: string) =>
+    `--mount src=${name},dst=/d,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${directory}`;
 
   test(...needs(["bindfs"], "a volume that binds a shared folder has no home, and fails over"), async () => {
-    const store = `${s.h(1).folder}/store`;
-    // One folder of the machine, mounted on both workers under the type of a network file system.
+    const store = `${s.h(1).directory}/store`;
+    // One directory of the machine, mounted on both workers under the type of a network file system.
     const mount = `mkdir -p ${store} /srv/shared && ${programPath("bindfs")} -o subtype=glusterfs ${store} /srv/shared`;
     for (const host of [s.h(2), s.h(3)]) await host.exec(["sh", "-c", `${mount} >/dev/null 2>&1`]);
     const { home, said } = await create("shared", binding("shared", "/srv/shared"));

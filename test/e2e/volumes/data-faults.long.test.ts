@@ -21,11 +21,11 @@ const skep = (line: string, mayFail = false) => hosts.host(1).skep(line.split(" 
 const status = async (door: Host) =>
   (await door.daemon.http.ok("GET", `/skep/v1/volumes/${db.volume}/move`)).json as MoveStatus;
 
-const gatesFolder = "/usr/local/sbin";
+const gatesDirectory = "/usr/local/sbin";
 
 /** The daemons find these programs first. While a gate is closed, a call of its program says so and waits. */
 const gates = {
-  file: (host: Host, name: string) => join(host.folder, "gates", name),
+  file: (host: Host, name: string) => join(host.directory, "gates", name),
   async install(host: Host): Promise<void> {
     mkdirSync(gates.file(host, ""));
     const wait = (name: string) =>
@@ -43,8 +43,8 @@ const gates = {
       writeFileSync(gates.file(host, name), `${["#!/bin/bash", ...lines].join("\n")}\n`);
       chmodSync(gates.file(host, name), 0o755);
     }
-    // The daemon runs only programs below the system's folders.
-    await host.exec(["mount", "--bind", gates.file(host, ""), gatesFolder]);
+    // The daemon runs only programs below the system's directories.
+    await host.exec(["mount", "--bind", gates.file(host, ""), gatesDirectory]);
   },
   set: (host: Host, name: string) => writeFileSync(gates.file(host, name), ""),
   reached: (host: Host) => until(`${host.name} waits at a gate`, () => existsSync(gates.file(host, "reached"))),
@@ -56,7 +56,8 @@ const gates = {
   },
 };
 
-const startDaemon = (host: Host) => host.startDaemon({ before: ["env", `PATH=${gatesFolder}:${process.env["PATH"]}`] });
+const startDaemon = (host: Host) =>
+  host.startDaemon({ before: ["env", `PATH=${gatesDirectory}:${process.env["PATH"]}`] });
 
 interface Cast {
   readonly source: Host;
@@ -145,7 +146,7 @@ onRealHosts(...needs(["postgres", "rsync"], "a move that fails"), () => {
   test("a disk that is too small, or fills up during the last copy, leaves the task on its old data", async () => {
     const before = await db.expectWhole();
     const target = hosts.all.find((host) => host !== before.host) as Host;
-    const disk = join(target.folder, "docker/volumes");
+    const disk = join(target.directory, "docker/volumes");
     await target.exec(["mount", "-t", "tmpfs", "-o", "size=20m", "tmpfs", disk]);
     const refused = await skep(`volume move ${db.volume} ${target.name}`, true);
     expect([refused.code, refused.stderr]).toEqual([1, expect.stringMatching(/needs \d+ MB on node h\d, which has/)]);

@@ -24,7 +24,7 @@ async function start(count: number, options: DatabaseOptions = {}, program?: rea
   return (await db.expectWhole()).host;
 }
 
-const archive = (): string => `${s.h(1).folder}/shop.tar`;
+const archive = (): string => `${s.h(1).directory}/shop.tar`;
 const backUp = () => s.skep(`volume backup ${db.volume} --mode stop -o ${archive()}`);
 const problems = async () => (await s.record(db.volume))?.Problems.map(({ Message }) => Message) ?? [];
 const untilDown = ({ name }: Host) =>
@@ -33,7 +33,7 @@ const untilDown = ({ name }: Host) =>
 /** The host as after a new installation under the same name. */
 async function reinstall(host: Host): Promise<void> {
   await host.killDaemon();
-  rmSync(host.daemon.dataFolder, { recursive: true });
+  rmSync(host.daemon.dataDirectory, { recursive: true });
   const { stdout } = await s.engine(host, "ps -aq");
   await s.engine(host, `rm -f ${stdout.trim().split("\n").join(" ")}`);
   await s.engine(host, `volume rm ${db.volume}`);
@@ -93,10 +93,10 @@ onRealHosts("a database", { timeout: 600_000 }, () => {
       const before = db.writer.committed();
       await backUp();
       await db.expectWhole();
-      await s.skep(`system backup ${host.folder}/swarm.backup`);
+      await s.skep(`system backup ${host.directory}/swarm.backup`);
       await db.writer.stop();
       await reinstall(host);
-      await s.skep(`system restore --advertise-addr ${host.address} ${host.folder}/swarm.backup`);
+      await s.skep(`system restore --advertise-addr ${host.address} ${host.directory}/swarm.backup`);
       expect(await s.outcomeOf(db.service)).toBe("waiting for its data (volume shop_data is missing on h1)");
       expect(await db.copies()).toEqual([]);
       await s.skep(`volume restore ${db.volume} -i ${archive()}`);

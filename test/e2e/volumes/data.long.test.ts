@@ -90,7 +90,7 @@ onRealHosts(...needs(["postgres", "etcd", "etcdctl", "rsync"], "databases"), () 
   });
 
   test("a restore brings back every row of the backup", async () => {
-    const file = join(hosts.host(3).folder, "data.tar");
+    const file = join(hosts.host(3).directory, "data.tar");
     const committed = db.writer.committed();
     await skep(`volume backup --output ${file} shop_data`, hosts.host(3));
     await db.expectWhole();

@@ -9,7 +9,7 @@ import { skepProgram } from "../support/daemon.js";
 import { asRoot, busybox, eventually, type Host, type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
 import { eighthRelease, hasRelease, releasedProgram } from "../support/release.js";
-import { cgroupOf } from "../support/run-folder.js";
+import { cgroupOf } from "../support/run-directory.js";
 import { startSwarm, untilRunning } from "../support/swarm.js";
 
 const withinMs = 180_000;
@@ -19,7 +19,7 @@ let hosts: Hosts;
 let manager: Host;
 let worker: Host;
 
-const file = (name: string): string => join(manager.folder, name);
+const file = (name: string): string => join(manager.directory, name);
 const skep = (line: string, ...rest: string[]) =>
   manager.skep([...line.split(" "), ...rest], { mayFail: true, timeoutMs: withinMs });
 const until = (what: string, holds: () => Promise<boolean> | boolean) =>
@@ -27,25 +27,25 @@ const until = (what: string, holds: () => Promise<boolean> | boolean) =>
 const succeeded = { code: 0, stderr: expect.any(String) };
 
 /** `$SKEP` is the command. */
-async function shell(host: Host, folder: string, script: string): Promise<string> {
+async function shell(host: Host, directory: string, script: string): Promise<string> {
   const env = { SKEP_HOST: `unix://${host.daemon.socketPath}`, SKEP: skepProgram.join(" ") };
-  const command = ["bash", "-eo", "pipefail", "-c", `cd '${folder}'\n${script}`];
+  const command = ["bash", "-eo", "pipefail", "-c", `cd '${directory}'\n${script}`];
   return (await host.exec(command, { env, timeoutMs: withinMs })).stdout;
 }
 
-async function folderOf(host: Host, volume: string): Promise<string> {
+async function directoryOf(host: Host, volume: string): Promise<string> {
   return ((await host.engine.http.ok("GET", `/volumes/${volume}`)).json as { Mountpoint: string }).Mountpoint;
 }
 
-/** The service follows the copy that `host` has. Returns the volume's folder. */
+/** The service follows the copy that `host` has. Returns the volume's directory. */
 async function serve(host: Host, name: string, fill: string, script = idle): Promise<string> {
   await host.engine.http.ok("POST", "/volumes/create", { body: { Name: name } });
-  const folder = await folderOf(host, name);
-  await shell(host, folder, fill);
+  const directory = await directoryOf(host, name);
+  await shell(host, directory, fill);
   const flags = `--name ${name} --no-resolve-image --label skep.data=follow --mount src=${name},dst=/data`;
   await skep(`service create -d ${flags} ${busybox.name} sh -c`, `cd /data; ${script}`);
   expect((await untilRunning(hosts, name, 1, withinMs)).containers[0]?.host).toBe(host.name);
-  return folder;
+  return directory;
 }
 
 function writeScript(path: string, script: string): void {
@@ -70,16 +70,16 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
   afterAll(() => hosts?.end());
 
   test("an archive without a top folder keeps the volume's owner and mode", async () => {
-    const folder = await serve(worker, "owned", "chown 70:70 .; chmod 755 .");
-    await shell(manager, manager.folder, "mkdir -p in/sub; cd in; echo new > sub/f; tar cf ../x.tar sub/f");
+    const directory = await serve(worker, "owned", "chown 70:70 .; chmod 755 .");
+    await shell(manager, manager.directory, "mkdir -p in/sub; cd in; echo new > sub/f; tar cf ../x.tar sub/f");
     expect(await skep(`volume restore owned -i ${file("x.tar")}`)).toMatchObject(succeeded);
-    expect(await shell(worker, folder, "stat -c '%u:%g %a' . sub")).toBe("70:70 755\n0:0 755\n");
+    expect(await shell(worker, directory, "stat -c '%u:%g %a' . sub")).toBe("70:70 755\n0:0 755\n");
   });
 
   test("a container that mounts the staging volume reaches none of its files", async () => {
-    await shell(manager, manager.folder, "echo mine > outside; head -c 1M /dev/zero > f; tar cf slow.tar f");
+    await shell(manager, manager.directory, "echo mine > outside; head -c 1M /dev/zero > f; tar cf slow.tar f");
     const slowly = "(cat slow.tar; until [ -e go ]; do sleep 0.1; done)";
-    const restore = shell(manager, manager.folder, `${slowly} | $SKEP volume restore fresh --node h2`);
+    const restore = shell(manager, manager.directory, `${slowly} | $SKEP volume restore fresh --node h2`);
     const listed = async () => (await skep("volume ls --format {{.Name}}={{.Size}}")).stdout;
     await until("the staging copy shows its size", async () =>
       /fresh\.skep-staging-\w+=[\d.]+[kM]B/.test(await listed()),
@@ -102,23 +102,23 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
 
   test("a folder that becomes a link after the listing brings no file from outside", async () => {
     const writer = "trap 'echo x >> z/file; exit 0' TERM; while :; do echo x >> z/file; sleep 0.1; done";
-    const folder = await serve(worker, "swapped", "mkdir z", writer);
-    await shell(worker, worker.folder, "mkdir private; echo not-for-the-volume > private/file; cp /usr/bin/sort .");
+    const directory = await serve(worker, "swapped", "mkdir z", writer);
+    await shell(worker, worker.directory, "mkdir private; echo not-for-the-volume > private/file; cp /usr/bin/sort .");
     // sort runs after each listing.
     writeScript(
       file("sort"),
-      `cd ${worker.folder}
-      grep -rl not-for-the-volume ${manager.folder}/docker/volumes >> leaked
+      `cd ${worker.directory}
+      grep -rl not-for-the-volume ${manager.directory}/docker/volumes >> leaked
       echo >> sorts
-      if [ $(wc -l < sorts) = 2 ]; then mv ${folder}/z ${folder}/y; ln -s $PWD/private ${folder}/z; fi
+      if [ $(wc -l < sorts) = 2 ]; then mv ${directory}/z ${directory}/y; ln -s $PWD/private ${directory}/z; fi
       exec ./sort "$@"`,
     );
     await worker.exec(["mount", "--bind", file("sort"), "/usr/bin/sort"]);
     const moved = await skep("volume move swapped h1");
     await worker.exec(["umount", "/usr/bin/sort"]);
-    expect(readFileSync(join(worker.folder, "leaked"), "utf8")).toBe("");
+    expect(readFileSync(join(worker.directory, "leaked"), "utf8")).toBe("");
     expect(moved).toMatchObject(succeeded);
-    expect(await shell(manager, await folderOf(manager, "swapped"), "stat -c %F y z")).toBe(
+    expect(await shell(manager, await directoryOf(manager, "swapped"), "stat -c %F y z")).toBe(
       "directory\nsymbolic link\n",
     );
   });
@@ -145,7 +145,7 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
       );
     const backup = shell(
       manager,
-      manager.folder,
+      manager.directory,
       "$SKEP volume backup large --mode live | (until [ -e read ]; do sleep 0.1; done; wc -c) || true",
     );
     await until("tar waits for the reader", async () => (await tars()) !== "");
@@ -175,7 +175,7 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
       const tree = await shell(manager, await serve(manager, "both", makeTree), printTree);
       for (const host of [worker, manager]) {
         expect(await skep(`volume move both ${host.name}`)).toMatchObject(succeeded);
-        expect(await shell(host, await folderOf(host, "both"), printTree)).toBe(tree);
+        expect(await shell(host, await directoryOf(host, "both"), printTree)).toBe(tree);
         expect(await skep(`volume backup both -o ${file("both.tar")}`)).toMatchObject(succeeded);
       }
       worker.daemon.program = skepProgram;
@@ -184,12 +184,12 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
   );
 
   test("a data root with a % takes a volume, and a full disk lets it out again", { timeout: 600_000 }, async () => {
-    const disk = join(worker.folder, "100%disk%");
+    const disk = join(worker.directory, "100%disk%");
     await worker.killDaemon("SIGTERM");
     await worker.engine.stop();
     await shell(
       worker,
-      worker.folder,
+      worker.directory,
       `mkdir ${disk}; mount -t tmpfs -o size=200m tmpfs ${disk}; cp -a skep ${disk}/skep`,
     );
     await worker.startEngine({ extra: ["--data-root", `${disk}/docker`] });
@@ -215,7 +215,7 @@ onRealHosts(...needs(treePrograms, "copies of volumes"), () => {
     }
     expect((await skep(`volume backup cramped -o ${file("snapshot")}`)).stderr).toContain("With --mode stop");
     expect(await skep("volume move cramped h1")).toMatchObject(succeeded);
-    expect(await shell(manager, await folderOf(manager, "cramped"), "cat f")).toBe("precious\n");
+    expect(await shell(manager, await directoryOf(manager, "cramped"), "cat f")).toBe("precious\n");
     await filler.end("SIGKILL");
   });
 });

@@ -100,14 +100,14 @@ onRealHosts("the homes of volumes", () => {
   });
 });
 
-const backup = (): string => `${h(1).folder}/backup`;
+const backup = (): string => `${h(1).directory}/backup`;
 const engine = (host: Host, args: readonly string[]) => host.docker(args, { to: "engine" });
 const deploy = () =>
   h(1).skep(["stack", "deploy", "--detach", "--resolve-image", "never", "-c", "-", "s"], { input: stack });
 
 async function wipe(host: Host): Promise<void> {
   await host.killDaemon();
-  await host.exec(["find", host.daemon.dataFolder, "-mindepth", "1", "-delete"]);
+  await host.exec(["find", host.daemon.dataDirectory, "-mindepth", "1", "-delete"]);
   await host.startDaemon();
 }
 

@@ -25,8 +25,8 @@ onRealHosts(
   ...needs(["restic", "weed", "rsync", "haproxy"], "validation of data changes", { timeout: 600_000 }),
   () => {
     let swarm: BackupSwarm;
-    const checkout = (folder: string, services: readonly string[], files = {}, rest = "") =>
-      new Checkout(swarm.manager, `/srv/${folder}`).write({
+    const checkout = (directory: string, services: readonly string[], files = {}, rest = "") =>
+      new Checkout(swarm.manager, `/srv/${directory}`).write({
         "compose.yaml": `services:\n  ${services.join("\n  ")}\nvolumes: {data: , data17: }\n${rest}`,
         ...files,
       });
@@ -162,7 +162,8 @@ onRealHosts(
 
     // https://github.com/Dokploy/dokploy/issues/254
     test("a fresh clone does not take the place of a tracked folder to which a task has added files", async () => {
-      const clone = (folder: string) => checkout(folder, [service("npm", "./storage:/storage")], { "storage/a": "a" });
+      const clone = (directory: string) =>
+        checkout(directory, [service("npm", "./storage:/storage")], { "storage/a": "a" });
       await (await clone("npm/1")).run(`${deploy} npm; skep service exec npm_npm touch /storage/published`);
       expect(await (await clone("npm/2")).refusal(`${deploy} npm`)).toContain("has its data in /srv/npm/1/storage");
     });

@@ -10,9 +10,9 @@ const deploy = "skep stack deploy -q --prune --resolve-image never";
 
 onRealHosts("files that tasks write or only read", () => {
   let s: DataSwarm;
-  const checkout = (folder: string, key: string, mount: string) =>
-    new Checkout(s.h(1), `/srv/${folder}`).write({
-      "html/index": folder,
+  const checkout = (directory: string, key: string, mount: string) =>
+    new Checkout(s.h(1), `/srv/${directory}`).write({
+      "html/index": directory,
       "compose.yaml": `services:
   ${key}:
     image: ${busybox.name}

@@ -16,12 +16,12 @@ export class FakeEngine {
   readonly answers: Record<string, EngineResponse> = {};
   readonly client: DockerEngine;
   apiVersion = "1.41";
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #server: Server;
   readonly #waiting: { count: number; resolve: () => void }[] = [];
 
   private constructor() {
-    this.#folder = mkdtempSync(join(tmpdir(), "skep-fake-engine-"));
+    this.#directory = mkdtempSync(join(tmpdir(), "skep-fake-engine-"));
     this.#server = createServer((request, response) => this.#serve(request, response));
     this.client = new DockerEngine({ address: { kind: "unix", path: this.socket } }, { clock: this.clock });
     this.answers["GET /_ping"] = (_, response) => response.setHeader("Api-Version", this.apiVersion).end("OK");
@@ -34,7 +34,7 @@ export class FakeEngine {
   }
 
   get socket(): string {
-    return join(this.#folder, "docker.sock");
+    return join(this.#directory, "docker.sock");
   }
 
   /** Resolves once `count` requests have arrived. This takes real time, because only the time limits are virtual. */
@@ -47,7 +47,7 @@ export class FakeEngine {
     this.client.close();
     this.#server.closeAllConnections();
     await new Promise((resolve) => this.#server.close(resolve));
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {

@@ -20,15 +20,15 @@ import { ecKey, opensslCertificate, serverCertificate } from "../../support/root
 import { freshSeed } from "../../support/seeds.js";
 
 if (has("openssl")) {
-  const folder = mkdtempSync(join(tmpdir(), "skep-roots-"));
-  afterAll(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "skep-roots-"));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
   const modules = { clock, pki, random: new SeededRandom(1) };
-  const first = opensslCertificate(folder, "first");
-  const own = opensslCertificate(folder, "own", ecKey("P-384"));
-  const server = serverCertificate(folder, own, "127.0.0.1");
+  const first = opensslCertificate(directory, "first");
+  const own = opensslCertificate(directory, "own", ecKey("P-384"));
+  const server = serverCertificate(directory, own, "127.0.0.1");
   const given = ({ certificate, key }: KeyPair) => ({ signingCaCert: certificate, signingCaKey: key });
-  const madeWith = (...flags: string[]) => given(opensslCertificate(folder, "bad", flags));
+  const madeWith = (...flags: string[]) => given(opensslCertificate(directory, "bad", flags));
   const created = await createCluster({ ca: CaConfig.fromPartial(given(first)) }, modules);
   const start = { rootCa: created.rootCa, config: CaConfig.fromPartial({ forceRotate: 3 }) };
 

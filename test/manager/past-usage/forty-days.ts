@@ -83,7 +83,7 @@ const faults: Readonly<Record<string, (term: Term) => Promise<void>>> = {
   },
   async "a disk is emptied, and then refuses writes"({ swarm, victim }) {
     await victim.disk.remove("usage");
-    await victim.disk.syncFolder("");
+    await victim.disk.syncDirectory("");
     victim.disk.capacityBytes = 0;
     await swarm.clock.advance(6 * minuteMs);
     victim.disk.capacityBytes = Infinity;

@@ -36,7 +36,7 @@ export class HistoryManager {
   /** As the kernel does by itself after a while. */
   async writeBack(): Promise<void> {
     for (const path of this.disk.files()) await (await this.disk.open(path)).sync();
-    await this.disk.syncFolder("usage");
+    await this.disk.syncDirectory("usage");
   }
 
   setFree(freeBytes: number): void {

@@ -9,7 +9,7 @@ const volume = (source: string, target: string, readOnly = false) => ({
   target,
   readOnly,
 });
-const folder = { type: MountType.BIND, source: "/srv", target: "/db" };
+const directory = { type: MountType.BIND, source: "/srv", target: "/db" };
 
 test.for([
   ["a named volume above", [volume("rows", "/db")], ["/db/data in rows"]],
@@ -22,8 +22,8 @@ test.for([
   ["a mount at the image's path", [volume("rows", "/db/data/")], []],
   ["a target that only begins alike", [volume("rows", "/d")], ["/db/data"]],
   ["a read-only volume above", [volume("rows", "/db", true)], ["/db/data"]],
-  ["a bind folder above", [folder], ["/db/data in /srv"]],
-  ["a mount that hides a part of a bind folder", [folder, volume("", "/db/data")], ["/db/data"]],
+  ["a bind folder above", [directory], ["/db/data in /srv"]],
+  ["a mount that hides a part of a bind folder", [directory, volume("", "/db/data")], ["/db/data"]],
 ] as const)("the anonymous volumes of an image with VOLUME /db/data: %s", ([, mounts, expected]) => {
   const spec = aServiceSpec({ spec: { task: { container: { mounts: [...mounts] } } } });
   const described = unnamedPathsOf(spec.task?.container?.mounts ?? [], ["/db/data", "/tmp", "/var/cache/db"]).map(

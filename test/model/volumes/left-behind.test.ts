@@ -16,7 +16,7 @@ const facts: DataFacts = {
   realPathOf: (id) => id,
   isWritten: (id) => id === "/alice/old",
   hasHome: () => false,
-  formerFolderOf: () => undefined,
+  formerDirectoryOf: () => undefined,
 };
 
 /** Deploys the service b with `path`, after a has written /alice/old. `former`: b's directory before its removal. */

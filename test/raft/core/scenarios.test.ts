@@ -6,7 +6,7 @@ import path from "node:path";
 import { expect, test } from "vitest";
 import { Cores, change, message } from "../../support/raft-cores.js";
 
-const folder = path.join(import.meta.dirname, "transcripts");
+const directory = path.join(import.meta.dirname, "transcripts");
 
 interface Script {
   readonly cores: Cores;
@@ -31,7 +31,7 @@ function scenario(name: string, count: number, play: (script: Script) => void): 
       lines.push(`  ${id} ${role} of ${leader} in t${term}: commit ${commit}, last ${lastIndex}, ${others}`);
     }
     const transcript = `${lines.join("\n")}\n`;
-    const file = path.join(folder, `${name.replaceAll(" ", "-")}.txt`);
+    const file = path.join(directory, `${name.replaceAll(" ", "-")}.txt`);
     if (process.env["SKEP_REWRITE"]) fs.writeFileSync(file, transcript);
     expect(transcript).toBe(fs.readFileSync(file, "utf8"));
   });

@@ -14,7 +14,7 @@ afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 async function leading(): Promise<{ member: RaftMember; machine: LineStateMachine; term: number }> {
   const machine = new LineStateMachine();
   const member = new RaftMember(
-    { id: 7, folder: "raft", bootstrap: true, snapshotEntries: 50, trailingEntries: 5, segmentBytes: 4096 },
+    { id: 7, directory: "raft", bootstrap: true, snapshotEntries: 50, trailingEntries: 5, segmentBytes: 4096 },
     {
       disk: openDisk(root),
       sealer: aesSealer(new Uint8Array(32).fill(1)),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runLogWorkload, withoutFolderSync, withoutSync } from "../../support/raft-log-workload.js";
+import { runLogWorkload, withoutDirectorySync, withoutSync } from "../../support/raft-log-workload.js";
 
 const seeds = 150;
 const restarts = 12;
@@ -26,7 +26,7 @@ test.each([
   ["sync of every batch", withoutSync((sync) => sync > 0)],
   ["sync of one batch in three", withoutSync((sync) => sync > 0 && sync % 3 === 0)],
   ["sync of new and of opened segments", withoutSync((sync) => sync === 0)],
-  ["sync of folders", withoutFolderSync],
+  ["sync of folders", withoutDirectorySync],
 ])("the checker fails when this is missing: %s", async (_, wrap) => {
   let caught = 0;
   for (let seed = 1; seed <= 20; seed++) {

@@ -13,7 +13,7 @@ const random = new SeededRandom(freshSeed(3));
 const entry = (index: number, length = 40): Entry => ({ index, term: 1, kind: 0, data: Buffer.alloc(length, index) });
 
 function aLog(disk: SimDisk, sealer: Sealer = noopSealer): RaftLog {
-  return new RaftLog({ folder: "log", segmentBytes: 1024 }, { disk: disk.mount(), sealer, log: silentLog });
+  return new RaftLog({ directory: "log", segmentBytes: 1024 }, { disk: disk.mount(), sealer, log: silentLog });
 }
 
 /** Writes `count` batches of one entry each, over several segments. */
@@ -84,7 +84,7 @@ test("after a clean close, damage in the last batch is not mistaken for a torn w
   const path = disk.files()[0] ?? "";
   const lastBatchAt = Buffer.from(disk.content(path)).indexOf(Buffer.alloc(40, 3));
   const torn = new SimDisk();
-  await torn.makeFolder("log");
+  await torn.makeDirectory("log");
   await torn.replaceFile(path, disk.content(path));
   torn.flipBit(path, lastBatchAt * 8);
   expect(indexes(await reopened(torn))).toEqual([1, 2]);
@@ -220,7 +220,7 @@ describe("a disk that fails", () => {
       sealer: noopSealer,
       log: silentLog,
     };
-    const log = new RaftLog({ folder: "log", segmentBytes: 1024 }, modules);
+    const log = new RaftLog({ directory: "log", segmentBytes: 1024 }, modules);
     await log.open(none);
     await log.append({ entries: [entry(1)] });
     isBroken = true;
@@ -271,7 +271,7 @@ test("a segment that cannot be removed is retried, and later segments wait, so n
   let isBroken = true;
   const remove = (path: string): Promise<void> => (isBroken ? Promise.reject(new Error("EIO")) : inner.remove(path));
   const log = new RaftLog(
-    { folder: "log", segmentBytes: 1024 },
+    { directory: "log", segmentBytes: 1024 },
     {
       disk: { ...inner, remove: (path) => (path.endsWith(".tmp") ? inner.remove(path) : remove(path)) },
       sealer: noopSealer,

@@ -17,7 +17,7 @@ const chunks = (count: number, fill: number): Uint8Array[] =>
 
 async function aDisk(): Promise<SimDisk> {
   const disk = new SimDisk();
-  await disk.makeFolder("raft");
+  await disk.makeDirectory("raft");
   return disk;
 }
 
@@ -62,7 +62,7 @@ test("a snapshot's file is closed whether it was read fully, partly or not at al
         close,
       });
     },
-    list: (folder: string) => mounted.list(folder),
+    list: (directory: string) => mounted.list(directory),
   });
   for (const count of [0, 1, 9]) {
     const opened = await new Snapshots("raft", { disk: counting, sealer: noopSealer }).open();
@@ -81,7 +81,7 @@ test("a snapshot that was renamed only in the page cache is made durable before 
   const disk = await aDisk();
   await on(disk).write(meta(5), chunks(3, 5), never);
   await on(disk).receive(meta(9), arriving(chunks(2, 9)), never);
-  disk.failNext = "syncFolder";
+  disk.failNext = "syncDirectory";
   await expect(on(disk).install()).rejects.toThrow("EIO");
   disk.kill();
   await on(disk).clean();

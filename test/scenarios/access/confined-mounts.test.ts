@@ -7,7 +7,7 @@ import { findService } from "../../../src/manager/control/index.js";
 import { stackLabel } from "../../../src/model/index.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
 
-const hostFolder = { DriverConfig: { Options: { type: "none", o: "bind", device: "/srv/other" } } };
+const hostDirectory = { DriverConfig: { Options: { type: "none", o: "bind", device: "/srv/other" } } };
 
 const mountsOf = (source: string): readonly Mount[] => [
   Mount.fromPartial({ type: MountType.VOLUME, source, target: "/data" }),
@@ -32,9 +32,9 @@ async function start(volume: object, name = "shop_data") {
 }
 
 test.each([
-  ["shop_data", hostFolder, "with a driver or driver options"],
+  ["shop_data", hostDirectory, "with a driver or driver options"],
   ["shop_data", { Labels: { [stackLabel]: "blog" } }, "of the stack blog"],
-  ["shop_data{{.Task.Slot}}", hostFolder, "with a driver or driver options"],
+  ["shop_data{{.Task.Slot}}", hostDirectory, "with a driver or driver options"],
 ])("no container is made for %s, if the node has it as %j", async (source, volume, text) => {
   const name = source.replace(/\{.*/, "1");
   const { cluster, deployer, errors } = await start(volume, name);
@@ -45,7 +45,7 @@ test.each([
 });
 
 test("an admin's change keeps the check, and a deployer with the grant ends it", async () => {
-  const { cluster, deployer, errors, runs } = await start(hostFolder);
+  const { cluster, deployer, errors, runs } = await start(hostDirectory);
   await cluster.do(deployer().services.create("create", specWith("shop_data")));
   await cluster.do(cluster.user.force("shop_db"));
   await cluster.throughout("no task runs", () => !runs(), 20_000);
@@ -59,7 +59,7 @@ test("an admin's change keeps the check, and a deployer with the grant ends it",
 });
 
 test.each([
-  ["an admin", hostFolder],
+  ["an admin", hostDirectory],
   ["a deployer", { Labels: { [stackLabel]: "shop" } }],
 ])("the task of %s starts on a volume that is %j", async (who, volume) => {
   const { cluster, control, deployer, runs } = await start(volume);

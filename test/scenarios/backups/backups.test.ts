@@ -255,8 +255,8 @@ describe("other data under the volume's name", () => {
     await w.init();
     await w.cluster.do(w.cluster.user.scale("db", 0));
     await w.cluster.advance(5_000);
-    const folder = homeHost(w.cluster)?.disk?.folderOf("data") ?? expect.unreachable();
-    folder.content = { ...folder.content, count: 0 };
+    const directory = homeHost(w.cluster)?.disk?.directoryOf("data") ?? expect.unreachable();
+    directory.content = { ...directory.content, count: 0 };
     await w.jump(dayMs);
     expect(w.snapshots().map(({ isUnconfirmed }) => isUnconfirmed)).toEqual([false, true]);
   });
@@ -265,9 +265,9 @@ describe("other data under the volume's name", () => {
     const w = await start({ labels: { "skep.backup.keep": "2d" } });
     await w.cluster.do(w.cluster.user.scale("db", 0));
     await w.cluster.advance(5_000);
-    const folder = homeHost(w.cluster)?.disk?.folderOf("data") ?? expect.unreachable();
+    const directory = homeHost(w.cluster)?.disk?.directoryOf("data") ?? expect.unreachable();
     const nightWith = (count: number) => {
-      folder.content = { ...folder.content, count };
+      directory.content = { ...directory.content, count };
       return w.jump(dayMs);
     };
     await nightWith(1e7);
@@ -293,8 +293,8 @@ describe("other data under the volume's name", () => {
     await w.cluster.do(w.cluster.user.scale("db", 0));
     await w.cluster.advance(5_000);
     const resize = (count: number): void => {
-      const folder = homeHost(w.cluster)?.disk?.folderOf("data") ?? expect.unreachable();
-      folder.content = { ...folder.content, count };
+      const directory = homeHost(w.cluster)?.disk?.directoryOf("data") ?? expect.unreachable();
+      directory.content = { ...directory.content, count };
     };
     resize(1e7);
     await w.init();
@@ -465,8 +465,8 @@ test.each([
 });
 
 test.each([
-  { method: "saveFolder", line: "backup run data" },
-  { method: "restoreFolder", line: "backup restore --yes data" },
+  { method: "saveDirectory", line: "backup run data" },
+  { method: "restoreDirectory", line: "backup restore --yes data" },
 ] as const)("the staging copy of $line goes although no leader returns", async ({ method, line }) => {
   const w = await start({ constraints: ["node.role==worker"] }, { managers: 3 });
   await w.init();
@@ -488,7 +488,7 @@ describe("the proof of a backup", () => {
     const w = await start({ labels: { "skep.backup.keep": "2d" } });
     await w.init();
     const checks = vi.spyOn(MemoryRestic.prototype, "check");
-    const restores = vi.spyOn(MemoryRestic.prototype, "restoreFolder");
+    const restores = vi.spyOn(MemoryRestic.prototype, "restoreDirectory");
     const week = async (): Promise<string> => {
       for (const spy of [checks, restores]) spy.mockClear();
       await w.jump(7 * dayMs);
@@ -628,7 +628,7 @@ describe("a backup meets", () => {
     const w = await start();
     await w.init();
     const other = w.cluster.members.find((host) => host !== homeHost(w.cluster));
-    w.during("saveFolder", () => w.cluster.user.moveVolume("data", other?.name ?? ""));
+    w.during("saveDirectory", () => w.cluster.user.moveVolume("data", other?.name ?? ""));
     await expectSaved(w);
     expect(homeHost(w.cluster)).toBe(other);
     await expectSaved(w);

@@ -138,8 +138,8 @@ test("a restore that fails between two renames can be repeated", async () => {
   expect(await w.skep("backup restore --all -y")).toMatchObject({ exit: 1, out: "" });
   vi.restoreAllMocks();
   // The files of a loaded dump are newer than their snapshot.
-  for (const folder of w.spares.flatMap(({ disk }) => disk?.folderOf(rows) ?? []))
-    folder.content = { ...folder.content, lastWriteMs: w.cluster.clock.now() };
+  for (const directory of w.spares.flatMap(({ disk }) => disk?.directoryOf(rows) ?? []))
+    directory.content = { ...directory.content, lastWriteMs: w.cluster.clock.now() };
   expect(await w.skep("backup restore --all -y")).toMatchObject({ exit: 0 });
   await w.runs();
 });
@@ -239,9 +239,9 @@ test.each([
   ["allow", 0],
 ])("with skep.backup.shrink=%s, the backup of shrunken data exits with %i", async (value, exit) => {
   const w = await startGroup();
-  const folder = w.home.disk?.folderOf(rows) ?? expect.unreachable();
+  const directory = w.home.disk?.directoryOf(rows) ?? expect.unreachable();
   const backUpWith = (count: number) => {
-    folder.content = { ...folder.content, count };
+    directory.content = { ...directory.content, count };
     return w.skep(`backup run ${rows}`);
   };
   await w.skep(`service update -d --label-add skep.backup.shrink=${value} db`);

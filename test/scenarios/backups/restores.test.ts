@@ -179,7 +179,7 @@ describe("backup restore", () => {
     const w = await start();
     const before = w.cluster.running("db");
     expect(await w.skep(`backup restore data --as drill --node ${w.other.name}`)).toMatchObject({ out: "drill\n" });
-    expect(w.other.disk?.folderOf("drill")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
+    expect(w.other.disk?.directoryOf("drill")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
     expect(await w.skep("backup restore data -y --as drill")).toMatchObject(failed("volume drill already exists"));
     expect(w.cluster.running("db")).toEqual(before);
   });
@@ -203,7 +203,7 @@ describe("backup restore", () => {
     w.accept();
     expect(await w.skep("backup restore data")).toMatchObject({ exit: 0 });
     const home = homeHost(w.cluster);
-    expect(home?.disk?.folderOf("data")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
+    expect(home?.disk?.directoryOf("data")?.content).toEqual(contentOf(w.stored()[0]?.content ?? Buffer.alloc(0)));
     await w.cluster.do(w.cluster.user.create(db));
     await w.runs();
     expect(w.copies()).toEqual([`${home?.name}:data`]);
@@ -289,7 +289,7 @@ describe("backup restore --overwrite", () => {
     const w = await start({ dataPolicy });
     w.accept();
     w.storage.before = async (method, _repository, signal) => {
-      if (method !== "restoreFolder") return;
+      if (method !== "restoreDirectory") return;
       await sleep(w.cluster.clock, 600_000, signal);
       expect(w.cluster.running("db")).toEqual([]);
     };
@@ -302,8 +302,8 @@ describe("backup restore --overwrite", () => {
   test.each(["the target", "an election"])("lets no task start empty when %s cuts it short", async (cause) => {
     const w = await start(...onWorker);
     w.accept();
-    if (cause === "the target") w.storage.before = refuse("restoreFolder");
-    else w.during("restoreFolder", () => w.cluster.managers.leader?.manager?.handOver());
+    if (cause === "the target") w.storage.before = refuse("restoreDirectory");
+    else w.during("restoreDirectory", () => w.cluster.managers.leader?.manager?.handOver());
     expect(await w.skep("backup restore data -y --overwrite")).toMatchObject(failed(/run (it|the restore) again/));
     w.storage.before = () => {};
     await w.cluster.throughout("the database waits", () => w.cluster.running("db").length === 0, 150_000);
@@ -316,7 +316,7 @@ test("a restore lists the snapshots once", async () => {
   const w = await start();
   w.storage.before = vi.fn();
   await w.skep("backup restore data --as copy");
-  expect(vi.mocked(w.storage.before).mock.calls.map(([method]) => method)).toEqual(["snapshots", "restoreFolder"]);
+  expect(vi.mocked(w.storage.before).mock.calls.map(([method]) => method)).toEqual(["snapshots", "restoreDirectory"]);
 });
 
 describe("a restore that is cut short leaves the data and no copy", () => {
@@ -325,8 +325,8 @@ describe("a restore that is cut short leaves the data and no copy", () => {
   const onWorker = { constraints: ["node.role==worker"] };
   const refuse = () => Promise.reject(new SwarmError("Unavailable", "the bucket is gone"));
   test.each<readonly [string, (w: Fixture) => unknown]>([
-    ["by the target", (w) => (w.storage.before = (method) => (method === "restoreFolder" ? refuse() : undefined))],
-    ["by an election", (w) => w.during("restoreFolder", () => w.cluster.managers.leader?.manager?.handOver())],
+    ["by the target", (w) => (w.storage.before = (method) => (method === "restoreDirectory" ? refuse() : undefined))],
+    ["by an election", (w) => w.during("restoreDirectory", () => w.cluster.managers.leader?.manager?.handOver())],
   ])("%s", async (_, arrange) => {
     const w = await start(onWorker, managers);
     const before = w.cluster.running("db").map(({ taskId }) => taskId);
@@ -345,7 +345,7 @@ describe("a restore that is cut short leaves the data and no copy", () => {
     const w = await start();
     const client = new AbortController();
     const before = w.cluster.running("db");
-    w.during("restoreFolder", () => client.abort());
+    w.during("restoreDirectory", () => client.abort());
     const events = w.cluster.leading?.recovery.restore({ volume: "data", mayReplace: true }, client.signal) ?? [];
     const read = async () => {
       for await (const _ of events) continue;
@@ -358,7 +358,7 @@ describe("a restore that is cut short leaves the data and no copy", () => {
 
 test("a restore outlives a restart of the node's daemon", async () => {
   const w = await start();
-  w.during("restoreFolder", () => {
+  w.during("restoreDirectory", () => {
     w.home.killDaemon();
     w.home.startDaemon();
   });
@@ -424,7 +424,7 @@ describe("backup restore --all", () => {
   test("leaves the data of a home that returns during the download", async () => {
     const w = await start();
     await w.lose(w.home);
-    w.during("restoreFolder", () => w.home.powerOn());
+    w.during("restoreDirectory", () => w.home.powerOn());
     const { exit, out, err } = await w.skep("backup restore --all -y");
     expect([exit, out, err]).toEqual([0, "", expect.stringContaining("its data is no longer lost")]);
     await w.runs();
@@ -436,13 +436,13 @@ describe("backup restore --all", () => {
     await w.lose(w.home);
     await w.cluster.do(w.other.engine.createVolume("data", {}, never));
     const content = { count: 7, lastWriter: "somebody", lastWriteMs: 0 };
-    Object.assign(w.other.disk?.folderOf("data") ?? {}, { content });
+    Object.assign(w.other.disk?.directoryOf("data") ?? {}, { content });
     expect(await w.skep("backup restore --all -y")).toMatchObject(
       failed(
         new RegExp(`${w.other.name} already has a non-empty volume with that name.*skep backup restore data`, "s"),
       ),
     );
-    expect(w.other.disk?.folderOf("data")?.content).toEqual(content);
+    expect(w.other.disk?.directoryOf("data")?.content).toEqual(content);
   });
 
   test("leaves a stale copy that is newer than the backup", async () => {

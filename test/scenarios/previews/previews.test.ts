@@ -121,16 +121,16 @@ test("a preview reaches no data and no name of others, also for an admin", async
 });
 
 test("a preview gets the project's read-only files, which go with it", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "skep-preview-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  mkdirSync(join(folder, "conf"));
-  writeFileSync(join(folder, "conf/index"), "version 1");
+  const directory = mkdtempSync(join(tmpdir(), "skep-preview-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  mkdirSync(join(directory, "conf"));
+  writeFileSync(join(directory, "conf/index"), "version 1");
   const { cluster, run, skep, mountsOf } = await startServer();
   // Its manager has no worker, and counts as down from now on.
   await cluster.advance(minuteMs);
-  succeeded(await run("deploy --expires 1h", folder, ["web: {image: web, volumes: [./conf:/conf:ro]}"]));
-  expect([mountsOf("shop_web")[0]?.folder, cluster.store.table("image").size]).toEqual(["/sent/1/folder", 1]);
-  expect(await run("deploy --expires 1h", folder, ["web: {image: web, volumes: [./conf:/conf]}"])).toMatchObject(
+  succeeded(await run("deploy --expires 1h", directory, ["web: {image: web, volumes: [./conf:/conf:ro]}"]));
+  expect([mountsOf("shop_web")[0]?.directory, cluster.store.table("image").size]).toEqual(["/sent/1/folder", 1]);
+  expect(await run("deploy --expires 1h", directory, ["web: {image: web, volumes: [./conf:/conf]}"])).toMatchObject(
     refused("cannot write to the bind mount"),
   );
   succeeded(await skep("stack rm shop"));

@@ -83,11 +83,11 @@ test("the removal takes no volume, row or task of others", async () => {
 
 test("anonymous volumes go too, whether they were kept or set aside", async () => {
   const { cluster, deployed, ok, volumes, traces } = await startSwarm();
-  const folders = await addImageVolumes(cluster, { "db:1": { "/data": [] }, "web:1": { "/data": [] } });
+  const directories = await addImageVolumes(cluster, { "db:1": { "/data": [] }, "web:1": { "/data": [] } });
   await deployed(`--expires 1h ${pr}`, "services: {db: {image: db:1}, web: {image: web:1, deploy: {replicas: 2}}}");
   await cluster.advance(minuteMs);
   for (const key of ["db", "web"])
-    for (const folder of folders(`${pr}_${key}`, "/data")) folder.set("rows", cluster.clock.now());
+    for (const directory of directories(`${pr}_${key}`, "/data")) directory.set("rows", cluster.clock.now());
   await cluster.advance(2 * minuteMs);
   await ok(`service update --force ${pr}_web`);
   expect(volumes().length).toBeGreaterThan(3);

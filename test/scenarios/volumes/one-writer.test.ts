@@ -71,7 +71,7 @@ const unknownToLeader: [string, Story][] = [
   ["a daemon that is killed while the old container stops", killDaemonInBetween],
 ];
 
-// R-1021†: A node starts no task while a container of the same slot can write the same volume or folder, unless the
+// R-1021†: A node starts no task while a container of the same slot can write the same volume or directory, unless the
 // order is start-first. An only copy is replaced stop-first. Its task also waits for its service's stopping containers,
 // and for containers of removed services and other swarms.
 test.each<[string, Story]>([

@@ -41,7 +41,7 @@ export async function move(w: World, { nodeId }: SimHost): Promise<void> {
 /** A restore replaces the data that the tasks have on that node, and no other copy. */
 export async function restore(w: World, host: SimHost, archive: Content = noWrites): Promise<void> {
   const isAsked = host === w.home || w.isIdleWithoutHome || (w.isPrefer && !!w.row?.successor);
-  const before = { content: host.disk?.folderOf(w.id)?.content, copies: w.copiesOn(host).map(({ name }) => name) };
+  const before = { content: host.disk?.directoryOf(w.id)?.content, copies: w.copiesOn(host).map(({ name }) => name) };
   const stdin = Buffer.from(encodeContent(archive)).toString().padEnd(2_048);
   await w.skep(`volume restore -q --yes --node ${host.nodeId} ${w.id}`, { stdin });
   await w.cluster.advance(1_000);
@@ -56,7 +56,7 @@ export async function forget(w: World): Promise<void> {
   const tasks = [...w.cluster.store.table("task").by("node", home?.nodeId ?? "")];
   const { exit } = await w.skep(`volume forget -y --force ${w.id}`);
   if (exit !== 0 || !home || !isReady) return;
-  w.ledger.release(w.ledger.writesIn(home.disk?.folderOf(w.id)?.content));
+  w.ledger.release(w.ledger.writesIn(home.disk?.directoryOf(w.id)?.content));
   for (const { id } of tasks) w.releasedTasks.add(id);
 }
 
@@ -67,7 +67,7 @@ export async function dismiss(w: World): Promise<void> {
     host === w.home ? !w.row?.successor : w.isReachable(host) && w.replicas > 1 && w.writersOn(host).length > 0;
   const keeping = w.hosts.filter(keeps);
   if ((await w.skep(`volume dismiss ${w.id}`)).exit !== 0) return;
-  const seen = new Set(keeping.flatMap(({ disk }) => [...w.ledger.writesIn(disk?.folderOf(w.id)?.content)]));
+  const seen = new Set(keeping.flatMap(({ disk }) => [...w.ledger.writesIn(disk?.directoryOf(w.id)?.content)]));
   w.ledger.release(w.ledger.owed.filter((write) => !seen.has(write)));
   for (const host of w.hosts) if (!keeping.includes(host)) for (const id of w.writersOn(host)) w.releasedTasks.add(id);
 }
@@ -183,5 +183,5 @@ async function deleting(w: World, command: () => Promise<unknown>): Promise<void
   const before = w.copies;
   await command();
   for (const { host, name, content } of before)
-    if (!host.disk?.folderOf(name)) w.ledger.release(w.ledger.writesIn(content));
+    if (!host.disk?.directoryOf(name)) w.ledger.release(w.ledger.writesIn(content));
 }

@@ -2,12 +2,12 @@
 
 import { wallTime } from "../../../src/base/index.js";
 import { taskOfContainer } from "../../../src/sim/cluster/container-task.js";
-import { type Folder, noWrites } from "../../../src/sim/cluster/data/disk.js";
+import { type Directory, noWrites } from "../../../src/sim/cluster/data/disk.js";
 import type { SimHost } from "../../../src/sim/cluster/host.js";
 
 export class Directories {
   readonly #host: SimHost;
-  readonly #byPath = new Map<string, Folder>();
+  readonly #byPath = new Map<string, Directory>();
   #createdCount = 0;
 
   /** Restarts the host's daemon. */
@@ -15,8 +15,8 @@ export class Directories {
     this.#host = host;
     const { disk } = host;
     if (disk === undefined) throw new Error(`${host.name} has no disk`);
-    const volumeOf = disk.folderOf.bind(disk);
-    disk.folderOf = (name) => (name.startsWith("/") ? this.#find(name) : volumeOf(name));
+    const volumeOf = disk.directoryOf.bind(disk);
+    disk.directoryOf = (name) => (name.startsWith("/") ? this.#find(name) : volumeOf(name));
     host.files = {
       look: async (path) => {
         const found = this.#find(path);
@@ -30,7 +30,7 @@ export class Directories {
       submounts: async () => [],
     };
     host.volumeFiles = {
-      folders: {
+      directories: {
         resolve: async (path) => path,
         exists: async (path) => this.#find(path) !== undefined,
         requireReplaceable: async () => {},
@@ -62,17 +62,20 @@ export class Directories {
     });
   }
 
-  make(path: string): Folder {
-    const folder = this.#byPath.get(path) ?? { content: noWrites, mark: `${this.#host.name}-${++this.#createdCount}` };
-    this.#byPath.set(path, folder);
-    return folder;
+  make(path: string): Directory {
+    const directory = this.#byPath.get(path) ?? {
+      content: noWrites,
+      mark: `${this.#host.name}-${++this.#createdCount}`,
+    };
+    this.#byPath.set(path, directory);
+    return directory;
   }
 
   remove(path: string): void {
     this.#byPath.delete(path);
   }
 
-  #find(path: string): Folder | undefined {
+  #find(path: string): Directory | undefined {
     this.writers();
     return this.#byPath.get(path);
   }

@@ -63,7 +63,7 @@ export async function runSeed(seed: number): Promise<void> {
   await deploy({ w, random, isSpread });
   for (let step = 0; step < stepsPerSeed; step++) {
     await w.cluster.advance(random.pick([300, 2_000, 3_000]) ?? 0);
-    const content = w.home?.disk?.folderOf(w.id)?.content;
+    const content = w.home?.disk?.directoryOf(w.id)?.content;
     if (content) archives.push(content);
     await runOne(actions, { w, random, archives, isSpread, ...drawHosts(w, random) });
     await w.check();

@@ -1,6 +1,6 @@
 // Every write that a task has acknowledged. A copy's content names its last write, and has all the writes before it.
 
-import type { Content, Folder } from "../../../src/sim/cluster/data/disk.js";
+import type { Content, Directory } from "../../../src/sim/cluster/data/disk.js";
 
 export interface Write {
   readonly id: number;
@@ -20,10 +20,10 @@ export class Ledger {
     return this.#writes.filter(({ isReleased }) => !isReleased);
   }
 
-  write(folder: Folder, facts: Omit<Write, "id" | "previous">, nowMs: number): void {
+  write(directory: Directory, facts: Omit<Write, "id" | "previous">, nowMs: number): void {
     const id = this.#writes.length;
-    this.#writes.push({ id, previous: this.#lastOf(folder.content), ...facts });
-    folder.content = { count: folder.content.count + 1, lastWriter: String(id), lastWriteMs: nowMs };
+    this.#writes.push({ id, previous: this.#lastOf(directory.content), ...facts });
+    directory.content = { count: directory.content.count + 1, lastWriter: String(id), lastWriteMs: nowMs };
   }
 
   writesIn(content: Content | undefined): ReadonlySet<Write> {

@@ -99,13 +99,13 @@ export class World {
   }
 
   get homeWrites(): ReadonlySet<Write> {
-    return this.ledger.writesIn(this.home?.disk?.folderOf(this.id)?.content);
+    return this.ledger.writesIn(this.home?.disk?.directoryOf(this.id)?.content);
   }
 
   copiesOn(host: SimHost): readonly DiskCopy[] {
     const names = this.directories.get(host)?.paths ?? host.engine.namedVolumes.describe([]).map(({ name }) => name);
     return names.flatMap((name) => {
-      const content = name.includes("staging") ? undefined : host.disk?.folderOf(name)?.content;
+      const content = name.includes("staging") ? undefined : host.disk?.directoryOf(name)?.content;
       return content ? { host, name, content } : [];
     });
   }
@@ -149,7 +149,10 @@ export class World {
     for (const { name, content } of copies) {
       if (directories) directories.make(name);
       else host.engine.namedVolumes.add(name, 0, { Labels: original.engine.namedVolumes.get(name)?.labels ?? {} });
-      Object.assign(host.disk?.folderOf(name) ?? {}, { content, mark: original.disk?.folderOf(name)?.mark ?? "" });
+      Object.assign(host.disk?.directoryOf(name) ?? {}, {
+        content,
+        mark: original.disk?.directoryOf(name)?.mark ?? "",
+      });
     }
     this.history.push(`# ${host.name} joins as ${hostname}`);
   }
@@ -215,7 +218,7 @@ export class World {
     const { ledger, cluster } = this;
     for (const host of this.hosts) {
       for (const taskId of this.writersOn(host)) {
-        const folder = host.disk?.folderOf(this.id);
+        const directory = host.disk?.directoryOf(this.id);
         const slot = cluster.managers.store?.table("task").get(taskId)?.slot;
         const isOtherSlot = this.replicas > 1 || slot !== this.row?.slot || this.#replicaTasks.has(taskId);
         const isOfReplica = !this.row || (host !== this.home && isOtherSlot);
@@ -224,7 +227,7 @@ export class World {
         // `prefer` declares the copies of replicas to be a cache.
         if (isOfReplica && this.isPrefer) this.releasedTasks.add(taskId);
         const facts = { host: host.name, isOfReplica, isReleased: this.releasedTasks.has(taskId) };
-        if (folder) ledger.write(folder, facts, cluster.clock.now());
+        if (directory) ledger.write(directory, facts, cluster.clock.now());
       }
     }
     cluster.clock.after(writeMs, () => this.#write());

@@ -7,7 +7,7 @@ import { engineCrashedTwiceError } from "../../../src/model/index.js";
 import { WritersCheck } from "../../../src/sim/cluster/checks/writers.js";
 import { WritesCheck } from "../../../src/sim/cluster/checks/writes.js";
 import { SimData } from "../../../src/sim/cluster/data/data.js";
-import { type Folder, type Mounted, VolumeDisk } from "../../../src/sim/cluster/data/disk.js";
+import { type Directory, type Mounted, VolumeDisk } from "../../../src/sim/cluster/data/disk.js";
 import { checkReturn, restartDatabase } from "../../../src/sim/cluster/data/settle.js";
 import type { SimCluster } from "../../../src/sim/cluster/index.js";
 import { Model } from "../../../src/sim/cluster/model.js";
@@ -60,20 +60,20 @@ edges("an only copy has one writer", {
   ],
 });
 
-const copy = (count: number): Folder => ({ content: { count, lastWriter: "", lastWriteMs: 0 }, mark: "" });
+const copy = (count: number): Directory => ({ content: { count, lastWriter: "", lastWriteMs: 0 }, mark: "" });
 
 /** The task db1 has started on the empty home. With `hasServed`, it has confirmed five writes. */
 async function database(w: Fixture, options = {}, hasServed = true) {
   const check = new WritesCheck();
   const home = copy(0);
-  const mounted = (taskId: string, folder: Folder, isWriter = true): Mounted => {
+  const mounted = (taskId: string, directory: Directory, isWriter = true): Mounted => {
     const host = w.store.table("task").get(taskId)?.nodeId ?? "";
-    return { host, taskId, volume: "data", folder, isWriter, isPaused: false };
+    return { host, taskId, volume: "data", directory, isWriter, isPaused: false };
   };
   const starts = (...args: Parameters<typeof mounted>) => check.started(mounted(...args), [], w.store);
-  const writes = (taskId: string, folder: Folder, count: number): void => {
-    folder.content = copy(count).content;
-    check.wrote(mounted(taskId, folder), w.store);
+  const writes = (taskId: string, directory: Directory, count: number): void => {
+    directory.content = copy(count).content;
+    check.wrote(mounted(taskId, directory), w.store);
   };
   await w.service("db", { ...db, ...options });
   await w.volume();
@@ -247,7 +247,7 @@ async function copying(w: Fixture) {
   await w.service("db", db);
   await w.task("db1");
   mounted.mockReturnValue([
-    { host: "n1", taskId: "db1", volume: "data", folder: copy(1), isWriter: true, isPaused: false },
+    { host: "n1", taskId: "db1", volume: "data", directory: copy(1), isWriter: true, isPaused: false },
   ]);
   data.check();
   const stop = async (phase: MovePhase = MovePhase.SWITCHING): Promise<void> => {

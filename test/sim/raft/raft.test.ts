@@ -61,11 +61,11 @@ function withoutSync(disk: Disk): Disk {
     open: async (name, options) => ignoringSync(await disk.open(name, options)),
     readFile: (name) => disk.readFile(name),
     replaceFile: (name, data) => disk.replaceFile(name, data),
-    list: (folder) => disk.list(folder),
-    makeFolder: (folder) => disk.makeFolder(folder),
+    list: (directory) => disk.list(directory),
+    makeDirectory: (directory) => disk.makeDirectory(directory),
     rename: (from, to) => disk.rename(from, to),
     remove: (name) => disk.remove(name),
-    syncFolder: (folder) => disk.syncFolder(folder),
+    syncDirectory: (directory) => disk.syncDirectory(directory),
   };
 }
 

@@ -13,10 +13,10 @@ import { namingIssuer, SiteAuthority } from "../../support/site-certificates.js"
 
 describe(...needs(["openssl"], "own certificates"), () => {
   if (!has("openssl")) return;
-  const folder = mkdtempSync(join(tmpdir(), "skep-bundle-"));
-  afterAll(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "skep-bundle-"));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
-  const authority = new SiteAuthority(folder);
+  const authority = new SiteAuthority(directory);
   const { certificate, key } = authority.issue(["Shop.example.com", "*.apps.example.com"]);
   const root = authority.root.certificate;
   const intermediate = authority.intermediate.certificate;

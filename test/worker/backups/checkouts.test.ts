@@ -7,7 +7,7 @@ import { readAll, singleChunk } from "../../../src/base/index.js";
 import { type ProjectPaths, TransferOrder } from "../../../src/gen/skep/v1/transfer.js";
 import { pathBytesMax, restorePaths, savePaths } from "../../../src/worker/backups/checkouts.js";
 import { hostCheckouts } from "../../../src/worker/volumes/transfer/host/checkouts.js";
-import { newFolder, writeTree } from "../../support/project-files.js";
+import { newDirectory, writeTree } from "../../support/project-files.js";
 
 const asRoot = test.runIf(process.geteuid?.() === 0);
 const canMount = process.geteuid?.() === 0 && spawnSync("unshare", ["--mount", "true"]).status === 0;
@@ -36,7 +36,7 @@ function mountDisk(path: string): void {
 }
 
 asRoot("a directory or a file of more than 2 GiB is left out", async () => {
-  const root = newFolder();
+  const root = newDirectory();
   const sizes = { "at/a": pathBytesMax - 1, "at/b": 1, "over/a": pathBytesMax, "over/b": 1, file: pathBytesMax + 1 };
   for (const [name, size] of Object.entries(sizes)) {
     writeTree(root, { [name]: "" });
@@ -51,7 +51,7 @@ asRoot("a directory or a file of more than 2 GiB is left out", async () => {
 });
 
 test.runIf(canMount)("a restore finds the snapshot's paths without the leader, whatever their names", async () => {
-  const root = newFolder();
+  const root = newDirectory();
   const names = ["conf.d", "conf", "a\\303 é&[*]", "x".repeat(200), "file"];
   for (const name of names) writeTree(root, { [name === "file" ? name : `${name}/new\nline`]: name });
   const paths = names.map((name) => `${root}/${name}`);
@@ -65,7 +65,7 @@ test.runIf(canMount)("a restore finds the snapshot's paths without the leader, w
 
 // github.com/infiniflow/ragflow/pull/18433
 test.runIf(canMount)("old files do not join a directory that has got a home since the snapshot", async () => {
-  const www = `${newFolder()}/www`;
+  const www = `${newDirectory()}/www`;
   writeTree(www, { index: "1", "db/old-log": "1", "uploads/old": "1" });
   const { restore } = await backUp([www]);
   rmSync(www, { recursive: true });
@@ -81,7 +81,7 @@ test.runIf(canMount)("old files do not join a directory that has got a home sinc
 
 // github.com/rear/rear/issues/2621, github.com/restic/restic/issues/909
 test.runIf(canMount)("a nested file system with files is named, and its mount point is saved", async () => {
-  const www = `${newFolder()}/www`;
+  const www = `${newDirectory()}/www`;
   mountDisk(`${www}/media`);
   mountDisk(`${www}/unused`);
   writeTree(www, { index: "1", "media/film": "1" });
@@ -101,7 +101,7 @@ test.runIf(canMount)("a nested file system with files is named, and its mount po
 test.runIf(canMount)(
   "a nested file system with its own bind mount is saved, and returns onto an empty disk",
   async () => {
-    const www = `${newFolder()}/www`;
+    const www = `${newDirectory()}/www`;
     mountDisk(`${www}/media`);
     writeTree(www, { index: "1", "media/films/a": "film" });
     const names = [www, `${www}/media`];

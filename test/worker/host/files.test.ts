@@ -12,10 +12,10 @@ import { writeTree } from "../../support/project-files.js";
 const files = new RealFiles();
 const never = new AbortController().signal;
 
-function aFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "skep-files-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+function aDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "skep-files-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
 }
 
 function write(path: string | Buffer, bytes: number, seconds: number): void {
@@ -24,7 +24,7 @@ function write(path: string | Buffer, bytes: number, seconds: number): void {
 }
 
 test("adds up the files, and takes the newest time of a file, not of a folder", async () => {
-  const root = aFolder();
+  const root = aDirectory();
   mkdirSync(join(root, "ä/b"), { recursive: true });
   write(join(root, "ä/b/new"), 100, 2_000);
   write(Buffer.concat([Buffer.from(`${root}/`), Buffer.from([0xff, 0xfe])]), 20, 1_000);
@@ -42,7 +42,7 @@ test("adds up the files, and takes the newest time of a file, not of a folder", 
 });
 
 test.each(["gone", "a/gone"])("dates the deletion of %s, but not the creation of an empty root", async (name) => {
-  const root = aFolder();
+  const root = aDirectory();
   const changedMs = async () => millis((await files.measure(root, never))?.lastDirectoryChange);
   expect(await changedMs()).toBe(0);
   mkdirSync(join(root, "a"));
@@ -56,7 +56,7 @@ test.each(["gone", "a/gone"])("dates the deletion of %s, but not the creation of
 });
 
 test("a disk stamp survives a restart, and grows although the clock was set back", async () => {
-  const path = join(aFolder(), "stamp");
+  const path = join(aDirectory(), "stamp");
   const stampAt = async (nowMs: number) => {
     await new HostDiskStamp(path, { ...systemClock, monotonic: () => 0, now: () => nowMs }).advance();
     return new HostDiskStamp(path, systemClock).read();
@@ -65,15 +65,15 @@ test("a disk stamp survives a restart, and grows although the clock was set back
 });
 
 test("does not follow a link out of the folder", async () => {
-  const root = aFolder();
-  const other = aFolder();
+  const root = aDirectory();
+  const other = aDirectory();
   write(join(other, "large"), 10_000, 1_000);
   symlinkSync(other, join(root, "out"));
   expect(await files.measure(root, never)).toMatchObject({ bytes: other.length, files: 1 });
 });
 
 test("gives an empty folder no last write, and a missing folder no usage", async () => {
-  const root = aFolder();
+  const root = aDirectory();
   expect(await files.measure(root, never)).toEqual({ bytes: 0, diskBytes: 0, files: 0, isPartial: false });
   expect(await files.measure(join(root, "missing"), never)).toBeUndefined();
   expect([await files.look(root), await files.look(join(root, "missing"))]).toEqual([
@@ -83,7 +83,7 @@ test("gives an empty folder no last write, and a missing folder no usage", async
 });
 
 test("marks the result as partial when the time runs out", async () => {
-  const root = aFolder();
+  const root = aDirectory();
   write(join(root, "file"), 1, 1_000);
   const limit = new AbortController();
   const measuring = files.measure(root, limit.signal);
@@ -92,7 +92,7 @@ test("marks the result as partial when the time runs out", async () => {
 });
 
 test("resolves links alone, and a brief look leaves out only the walk of a synced directory", async () => {
-  const root = aFolder();
+  const root = aDirectory();
   const link = join(root, "link");
   const laid = { isUnchanged: true };
   const synced = new RealFiles({ describe: async () => laid });
@@ -108,7 +108,7 @@ test.each([false, true])(
   "a look at many paths equals their single looks, and leaves errors to them (brief: %s)",
   async (isBrief) => {
     const names = ["full/.keep", "full/.gitkeep", "full/.gitignore", "full/a", "blank/.keep", "file"];
-    const root = writeTree(aFolder(), Object.fromEntries(names.map((name) => [name, ""])));
+    const root = writeTree(aDirectory(), Object.fromEntries(names.map((name) => [name, ""])));
     mkdirSync(join(root, "empty"));
     for (const [name, target] of Object.entries({ self: ".", dangling: "missing", loop: "loop" }))
       symlinkSync(target, join(root, name));

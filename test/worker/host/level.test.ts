@@ -8,16 +8,16 @@ import { TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.js";
 import { LevelState } from "../../../src/worker/host/index.js";
 import { anAssignment } from "../support.js";
 
-let folder: string;
+let directory: string;
 
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "skep-level-"));
+  directory = await mkdtemp(join(tmpdir(), "skep-level-"));
 });
 
-afterEach(() => rm(folder, { recursive: true }));
+afterEach(() => rm(directory, { recursive: true }));
 
 test("returns the written state after a restart, without the deleted entries", async () => {
-  const state = await LevelState.open(folder);
+  const state = await LevelState.open(directory);
   expect(await state.load()).toEqual({ bootId: undefined, tasks: [], networks: [] });
   const status = TaskStatus.fromPartial({ state: TaskState.RUNNING, message: "started" });
   const kept = anAssignment();
@@ -52,7 +52,7 @@ test("returns the written state after a restart, without the deleted entries", a
     { kind: "network", id: "n2", head: undefined, put: [], removed: ["10.0.1.2", "10.0.1.3"] },
   ]);
   await state.close();
-  const again = await LevelState.open(folder);
+  const again = await LevelState.open(directory);
   expect(await again.load()).toEqual({
     bootId: "boot1",
     tasks: [{ assignment: kept, status }],
@@ -62,7 +62,7 @@ test("returns the written state after a restart, without the deleted entries", a
 });
 
 test("remembers an interruption until the task is resumed or forgotten", async () => {
-  const state = await LevelState.open(folder);
+  const state = await LevelState.open(directory);
   const ids = ["t1", "t2", "t3"];
   await state.write([
     ...ids.map((taskId) => ({ kind: "interrupted", taskId }) as const),
@@ -79,12 +79,12 @@ const withLogin = (id: string, registryAuth = login) =>
   TaskAssignment.fromPartial({ id, spec: { container: { image: "r.example/a", registryAuth } } });
 
 async function isLoginOnDisk(): Promise<boolean> {
-  const files = await Promise.all((await readdir(folder)).map((name) => readFile(join(folder, name))));
+  const files = await Promise.all((await readdir(directory)).map((name) => readFile(join(directory, name))));
   return files.some((bytes) => bytes.includes(login));
 }
 
 test("stores no registry login, and leaves a task that may still pull to the leader", async () => {
-  const state = await LevelState.open(folder);
+  const state = await LevelState.open(directory);
   const status = TaskStatus.fromPartial({ state: TaskState.READY });
   await state.write([
     ...["new", "pulling", "ready"].map((id) => ({ kind: "assignment", assignment: withLogin(id) }) as const),
@@ -99,7 +99,7 @@ test("stores no registry login, and leaves a task that may still pull to the lea
 test.each([false, true])(
   "loads the logins of an older release, and erases them (compacted: %s)",
   async (isCompacted) => {
-    const db = new Level<string, Uint8Array>(folder, { valueEncoding: "view" });
+    const db = new Level<string, Uint8Array>(directory, { valueEncoding: "view" });
     const status = TaskStatus.fromPartial({ state: TaskState.RUNNING });
     for (const id of ["gone", "kept"]) await db.put(`assignment/${id}`, TaskAssignment.encode(withLogin(id)).finish());
     await db.put("status/kept", TaskStatus.encode(status).finish());
@@ -108,7 +108,7 @@ test.each([false, true])(
       await (db as unknown as { compactRange(a: string, b: string): Promise<void> }).compactRange("a", "z");
     await db.close();
     expect(await isLoginOnDisk()).toBe(true);
-    const state = await LevelState.open(folder);
+    const state = await LevelState.open(directory);
     expect((await state.load()).tasks).toEqual([{ assignment: withLogin("kept"), status }]);
     expect(await isLoginOnDisk()).toBe(false);
     expect((await state.load()).tasks).toEqual([{ assignment: withLogin("kept", ""), status }]);
@@ -117,20 +117,20 @@ test.each([false, true])(
 );
 
 test("refuses data that a newer version wrote", async () => {
-  const db = new Level(folder);
+  const db = new Level(directory);
   await db.put("format", "99");
   await db.close();
-  await expect(LevelState.open(folder)).rejects.toThrow(
+  await expect(LevelState.open(directory)).rejects.toThrow(
     "has format 99; this version supports formats up to 1: upgrade Skep",
   );
 });
 
 test("the mark of an outdated state outlives the daemon, until it is cleared", async () => {
   for (const isOutdated of [true, true, false]) {
-    const state = await LevelState.open(folder);
+    const state = await LevelState.open(directory);
     await state.setOutdated(isOutdated);
     await state.close();
-    const next = await LevelState.open(folder);
+    const next = await LevelState.open(directory);
     expect((await next.load()).isOutdated ?? false).toBe(isOutdated);
     await next.close();
   }
@@ -139,14 +139,16 @@ test("the mark of an outdated state outlives the daemon, until it is cleared", a
 test.each([/^MANIFEST-/, /^CURRENT$/, /\.ldb$/])(
   "a state whose file %s is full of zeros starts empty",
   async (pattern) => {
-    const state = await LevelState.open(folder);
+    const state = await LevelState.open(directory);
     await state.write([{ kind: "boot", bootId: "first" }]);
     await state.load();
     await state.close();
-    for (const path of (await readdir(folder)).filter((name) => pattern.test(name)).map((name) => join(folder, name)))
+    for (const path of (await readdir(directory))
+      .filter((name) => pattern.test(name))
+      .map((name) => join(directory, name)))
       await writeFile(path, (await readFile(path)).fill(0));
 
-    const next = await LevelState.open(folder);
+    const next = await LevelState.open(directory);
     expect((await next.load()).bootId).toBeUndefined();
     await next.write([{ kind: "boot", bootId: "second" }]);
     expect((await next.load()).bootId).toBe("second");
@@ -155,7 +157,7 @@ test.each([/^MANIFEST-/, /^CURRENT$/, /\.ldb$/])(
 );
 
 test("a state that is only in use stays as it is", async () => {
-  const state = await LevelState.open(folder);
-  await expect(LevelState.open(folder)).rejects.toMatchObject({ cause: { code: "LEVEL_LOCKED" } });
+  const state = await LevelState.open(directory);
+  await expect(LevelState.open(directory)).rejects.toMatchObject({ cause: { code: "LEVEL_LOCKED" } });
   await state.close();
 });

@@ -18,22 +18,22 @@ import { deferred, singleChunk } from "../../../src/base/index.js";
 import { readEntries } from "../../../src/cli/project-files/entries.js";
 import { sentBytesMax } from "../../../src/model/index.js";
 import { HostSentCopies } from "../../../src/worker/host/index.js";
-import { archiveOf, newFolder, owner, packAll, treeOf, writeTree } from "../../support/project-files.js";
+import { archiveOf, newDirectory, owner, packAll, treeOf, writeTree } from "../../support/project-files.js";
 
 const { signal } = new AbortController();
 
-const copiesIn = (folder: string, read: (id: string) => AsyncIterable<Uint8Array>) =>
-  new HostSentCopies(folder, { open: async (id) => ({ archive: read(id) }), otherVersions: async () => [] });
+const copiesIn = (directory: string, read: (id: string) => AsyncIterable<Uint8Array>) =>
+  new HostSentCopies(directory, { open: async (id) => ({ archive: read(id) }), otherVersions: async () => [] });
 
 function nodeWith(archives: Readonly<Record<string, Uint8Array>>) {
-  const outer = newFolder();
+  const outer = newDirectory();
   const fetched: string[] = [];
-  const folder = join(outer, "sent");
-  const copies = copiesIn(folder, (id) => {
+  const directory = join(outer, "sent");
+  const copies = copiesIn(directory, (id) => {
     fetched.push(id);
     return singleChunk(archives[id] ?? new Uint8Array());
   });
-  return { outer, folder, fetched, copies, provide: (id: string) => copies.provide(id, owner, signal) };
+  return { outer, directory, fetched, copies, provide: (id: string) => copies.provide(id, owner, signal) };
 }
 
 async function tarOf(entries: readonly tar.Headers[]): Promise<Buffer> {
@@ -47,7 +47,13 @@ async function tarOf(entries: readonly tar.Headers[]): Promise<Buffer> {
 
 test("names, contents, modes, links and empty folders arrive, and Git's own folder does not", async () => {
   const long = `${"ü ".repeat(60)}/${"n".repeat(200)}`;
-  const project = writeTree(newFolder(), { "a.yml": "a\r\n", "bin/run": "#!", key: "k", [long]: "", ".git/HEAD": "" });
+  const project = writeTree(newDirectory(), {
+    "a.yml": "a\r\n",
+    "bin/run": "#!",
+    key: "k",
+    [long]: "",
+    ".git/HEAD": "",
+  });
   chmodSync(join(project, "bin/run"), 0o4755);
   chmodSync(join(project, "key"), 0o400);
   mkdirSync(join(project, "empty"), 0o750);
@@ -59,15 +65,15 @@ test("names, contents, modes, links and empty folders arrive, and Git's own fold
 });
 
 test("a single file arrives as a file, also through a link in its place", async () => {
-  const project = writeTree(newFolder(), { "real.conf": "text" });
+  const project = writeTree(newDirectory(), { "real.conf": "text" });
   symlinkSync("real.conf", join(project, "a.conf"));
   const path = await nodeWith({ a: await archiveOf(join(project, "a.conf")) }).provide("a");
   expect(treeOf(dirname(path))).toEqual({ files: "644 text" });
 });
 
 test("the place and the times of a checkout do not change its image, and a mode does", () => {
-  const one = writeTree(newFolder(), { a: "1", b: "2" });
-  const other = writeTree(newFolder(), { b: "2", a: "1" });
+  const one = writeTree(newDirectory(), { a: "1", b: "2" });
+  const other = writeTree(newDirectory(), { b: "2", a: "1" });
   utimesSync(join(other, "a"), 5, 5);
   const tagOf = (path: string) => packAll(path).tag;
   expect(tagOf(other)).toBe(tagOf(one));
@@ -76,13 +82,13 @@ test("the place and the times of a checkout do not change its image, and a mode 
 });
 
 test("the CLI refuses a path above the limit before it reads a file", () => {
-  const project = writeTree(newFolder(), { big: "" });
+  const project = writeTree(newDirectory(), { big: "" });
   truncateSync(join(project, "big"), sentBytesMax + 1);
   expect(() => readEntries(project)).toThrow("it has more than 2 GiB");
 });
 
 test("a node fetches files once, and keeps only those that its tasks name", async () => {
-  const archive = await archiveOf(writeTree(newFolder(), { a: "1" }));
+  const archive = await archiveOf(writeTree(newDirectory(), { a: "1" }));
   const node = nodeWith({ "x:a": archive, "x:b": archive });
   const [a, b] = await Promise.all([node.provide("x:a"), node.provide("x:b"), node.provide("x:a")]);
   expect(node.fetched.sort()).toEqual(["x:a", "x:b"]);
@@ -91,7 +97,7 @@ test("a node fetches files once, and keeps only those that its tasks name", asyn
 });
 
 test("the modes that 0.6 made private are restored in place, once", async () => {
-  const project = writeTree(newFolder(), { page: "1", "keys/a": "k" });
+  const project = writeTree(newDirectory(), { page: "1", "keys/a": "k" });
   chmodSync(join(project, "keys/a"), 0o600);
   const node = nodeWith({ a: await archiveOf(project) });
   const path = await node.provide("a");
@@ -102,9 +108,9 @@ test("the modes that 0.6 made private are restored in place, once", async () => 
 });
 
 test("downloads that hang delay neither a cached copy, nor another download, nor a removal", async () => {
-  const archive = await archiveOf(writeTree(newFolder(), { a: "1" }));
+  const archive = await archiveOf(writeTree(newDirectory(), { a: "1" }));
   const resumed = deferred();
-  const copies = copiesIn(newFolder(), async function* (id) {
+  const copies = copiesIn(newDirectory(), async function* (id) {
     if (id.startsWith("slow")) await resumed.promise;
     yield archive;
   });
@@ -141,22 +147,22 @@ test.each<[string, readonly tar.Headers[], string]>([
 ])("an archive with %s is refused, and leaves nothing", async (_, entries, text) => {
   const node = nodeWith({ a: await tarOf(entries) });
   await expect(node.provide("a")).rejects.toThrow(text);
-  expect([readdirSync(node.outer), readdirSync(node.folder)]).toEqual([["sent"], []]);
+  expect([readdirSync(node.outer), readdirSync(node.directory)]).toEqual([["sent"], []]);
 });
 
 test("a transfer that breaks off inside a file leaves nothing", async () => {
-  const archive = await archiveOf(writeTree(newFolder(), { a: "1".repeat(5_000) }));
-  const folder = newFolder();
-  const copies = copiesIn(folder, async function* () {
+  const archive = await archiveOf(writeTree(newDirectory(), { a: "1".repeat(5_000) }));
+  const directory = newDirectory();
+  const copies = copiesIn(directory, async function* () {
     yield archive.subarray(0, 3_000);
     throw new Error("the manager is gone");
   });
   await expect(copies.provide("a", owner, signal)).rejects.toThrow("files failed: the manager is gone");
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("a damaged archive is unpacked or refused, and writes nowhere else", async () => {
-  const whole = await archiveOf(writeTree(newFolder(), { a: "1", [`b/${"c".repeat(120)}`]: "2".repeat(600) }));
+  const whole = await archiveOf(writeTree(newDirectory(), { a: "1", [`b/${"c".repeat(120)}`]: "2".repeat(600) }));
   const damage = fc.tuple(
     fc.nat(whole.length),
     fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 3 }),
@@ -166,7 +172,7 @@ test("a damaged archive is unpacked or refused, and writes nowhere else", async 
     for (const [at, byte] of changes) bytes[at] = byte;
     const node = nodeWith({ a: isCut ? bytes.subarray(0, length) : bytes });
     const path = await node.provide("a").catch(() => undefined);
-    expect([readdirSync(node.outer), readdirSync(node.folder).length]).toEqual([["sent"], path ? 1 : 0]);
+    expect([readdirSync(node.outer), readdirSync(node.directory).length]).toEqual([["sent"], path ? 1 : 0]);
   });
   await fc.assert(property, { numRuns: 60 });
 });

@@ -34,7 +34,7 @@ import {
 import { HostSentCopies, HostSyncedDirectories } from "../../../src/worker/host/index.js";
 import { readSource } from "../../../src/worker/project-files/host/source.js";
 import { onThread } from "../../../src/worker/project-files/host/thread.js";
-import { newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
+import { newDirectory, owner, treeOf, writeTree } from "../../support/project-files.js";
 
 const { signal } = new AbortController();
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
@@ -58,7 +58,7 @@ function newSwarm(use: "mounted" | "synced" = "mounted") {
     const step = Math.max(301, bytes.length >> 4);
     for (let at = 0; at < bytes.length; at += step) yield bytes.subarray(at, at + step);
   }
-  const directory = newFolder();
+  const directory = newDirectory();
   const copies = new HostSentCopies(directory, {
     open: async (id) => ({ ...(images[Number(id)] ?? expect.unreachable()), layer, pack: layer }),
     otherVersions: async () => [],
@@ -97,8 +97,8 @@ function newSwarm(use: "mounted" | "synced" = "mounted") {
 function newSync() {
   const user = { ...owner, service: "web", role: "writer" } as const;
   return {
-    directories: new HostSyncedDirectories(join(newFolder(), "records"), silentLog),
-    request: { path: join(newFolder(), "app"), user, hasOlderTasks: false, async *otherVersions() {} },
+    directories: new HostSyncedDirectories(join(newDirectory(), "records"), silentLog),
+    request: { path: join(newDirectory(), "app"), user, hasOlderTasks: false, async *otherVersions() {} },
   };
 }
 
@@ -168,7 +168,7 @@ test("a damaged archive yields no more bytes than it has, or fails with the read
 
 test("files of any size pass through the reused buffers, and one that changes meanwhile stops the upload", async () => {
   const texts = [0, 1, 2 ** 20, 2 ** 22 + 7, 9].map((size) => randomBytes(size).toString("hex").slice(0, size));
-  const root = writeTree(newFolder(), Object.fromEntries(texts.entries()));
+  const root = writeTree(newDirectory(), Object.fromEntries(texts.entries()));
   const files = texts.map((text, at) => ({ ...file(""), content: new LocalFile(`${root}/${at}`, text.length) }));
   const contents = { entries: project(Object.fromEntries(files.entries())), senders: undefined };
   const image = await packIndexed(contents, layoutOf(contents) ?? expect.unreachable(), async () => {});

@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
 import type { User } from "../../../src/worker/project-files/ownership.js";
-import { newFolder, owner, writeTree } from "../../support/project-files.js";
+import { newDirectory, owner, writeTree } from "../../support/project-files.js";
 
 /** Without root, only the modes can differ. */
 const isRoot = process.getuid?.() === 0;
@@ -16,7 +16,7 @@ const web: User = { ...(isRoot ? { uid: 33, gid: 33 } : owner), service: "web", 
 const db: User = { ...(isRoot ? { uid: 0, gid: 0 } : owner), service: "db", role: "root reader" };
 
 function newNode() {
-  const top = newFolder();
+  const top = newDirectory();
   const directories = new HostSyncedDirectories(join(top, "records"), silentLog);
   const at = (name: string) => join(top, "srv/shop", name);
   writeTree(top, { "app/files/index": "1", "app/files/sql/init": "2", "init/files": "2" });

@@ -13,7 +13,7 @@ import { isNote, ownerNote } from "../../../src/worker/project-files/host/notes.
 import { PathRecords, type SyncRecord } from "../../../src/worker/project-files/host/records.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
 import type { SyncRequest } from "../../../src/worker/project-files/storage.js";
-import { newFolder, owner, treeOf, writeTree } from "../../support/project-files.js";
+import { newDirectory, owner, treeOf, writeTree } from "../../support/project-files.js";
 
 const user = { ...owner, service: "web", role: "writer" } as const;
 
@@ -25,7 +25,7 @@ type Files = Readonly<Record<string, string>>;
 const deletedIn = (list = "[]") => decodeNames(list).filter((each) => !isNote(each));
 
 function newNode() {
-  const top = newFolder();
+  const top = newDirectory();
   const path = join(top, "srv/shop/conf");
   const outside = join(top, "outside");
   const records = join(top, "records");
@@ -58,8 +58,8 @@ function newNode() {
   };
 }
 
-function textsOf(folder: string): Files {
-  const files = Object.entries(treeOf(folder)).filter(([, text]) => /^\d+ /.test(text));
+function textsOf(directory: string): Files {
+  const files = Object.entries(treeOf(directory)).filter(([, text]) => /^\d+ /.test(text));
   return Object.fromEntries(files.map(([name, text]) => [name, text.slice(4)]));
 }
 
@@ -369,8 +369,8 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
 
   const name = fc.constantFrom("a", "d", "d/a", "d/e/a");
   const release = fc.dictionary(name, fc.constantFrom("1", "2", "3"), { minKeys: 2, maxKeys: 3 }).map((files) => {
-    const isFolder = (each: string) => Object.keys(files).some((other) => other.startsWith(`${each}/`));
-    return Object.fromEntries(Object.entries(files).filter(([each]) => !isFolder(each)));
+    const isDirectory = (each: string) => Object.keys(files).some((other) => other.startsWith(`${each}/`));
+    return Object.fromEntries(Object.entries(files).filter(([each]) => !isDirectory(each)));
   });
   const step = fc.oneof(
     { weight: 3, arbitrary: release.map((files) => ({ kind: "deploy", files }) as const) },

@@ -92,7 +92,7 @@ function aNode() {
         labels: containerLabels(anAssignment(), theNode),
         state: { kind: "exited", exitCode: 0, oomKilled: false, error: "" },
         anonymous: {
-          mounts: [{ name: text, path: "/data", folder: text, isNested: false, isKept: false, isDeclared: true }],
+          mounts: [{ name: text, path: "/data", directory: text, isNested: false, isKept: false, isDeclared: true }],
           createdMs,
           startedMs: createdMs + 500,
         },

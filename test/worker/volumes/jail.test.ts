@@ -10,7 +10,7 @@ import { pack } from "../../../src/worker/volumes/transfer/host/tar.js";
 const volume = "--no-such-folder";
 const { signal } = new AbortController();
 
-// A jail uses only the system's folders of PATH.
+// A jail uses only the system's directories of PATH.
 beforeAll(() => void vi.stubEnv("PATH", "/usr/bin:/bin"));
 afterAll(() => void vi.unstubAllEnvs());
 
@@ -26,6 +26,6 @@ test("a live backup whose jail fails is an error, and sends no checksum", async 
 });
 
 test("a listing whose jail fails is an error, and not an empty volume", async () => {
-  const listing = run(["find", "."], { folders: { volume }, signal, tolerated: 1 });
+  const listing = run(["find", "."], { directories: { volume }, signal, tolerated: 1 });
   await expect(listing).rejects.toThrow("find could not be started in its sandbox: ");
 });

@@ -59,7 +59,7 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(JSON.stringify(answer));
 }
 
-/** Splits a list of backups at its commas. The path of a folder may have commas of its own. */
+/** Splits a list of backups at its commas. The path of a directory may have commas of its own. */
 function splitNames({ control }: LeaderCall, text: string): readonly string[] {
   const ids = [...control.view.table("backup").all()].map(({ id }) => id);
   return [...text.split(","), ...ids.filter((id) => id.includes(",") && `,${text},`.includes(`,${id},`))];

@@ -5,7 +5,7 @@ import { tryParseJson } from "../../../base/index.js";
 import { findNode } from "../../../manager/control/index.js";
 import {
   isCheckoutId,
-  isFolderPath,
+  isDirectoryPath,
   isVolumeName,
   parseCopyName,
   type SnapshotRestoreRequest,
@@ -135,7 +135,7 @@ const checkedId = (id: string): string => (isCheckoutId(id) ? id : checkedName(i
 
 function checkedName(name: string): string {
   if (parseCopyName(name)) throw invalid(`${printable(name)} is reserved for Skep's internal volume copies`);
-  if (isVolumeName(name) || isFolderPath(name)) return name;
+  if (isVolumeName(name) || isDirectoryPath(name)) return name;
   const rule = "at most 200 of the characters [a-zA-Z0-9][a-zA-Z0-9_.-], or the absolute path of a directory";
   throw invalid(`invalid volume name ${JSON.stringify(printable(name))}: use ${rule}`);
 }

@@ -58,7 +58,7 @@ function describeProject(call: ConfigCall): Promise<string> {
       validate(await convertStack(whole, whole.name ?? "", false, "compose"));
     if (flags.quiet) return "";
     // A build's relative paths are printed as they are wherever they are valid, because scripts compare them.
-    const paths = flags.output || !isPrintedIn(whole.reading.folder) ? "absolute" : undefined;
+    const paths = flags.output || !isPrintedIn(whole.reading.directory) ? "absolute" : undefined;
     const plain = plainProject(project, flags["no-path-resolution"] ? "typed" : paths) as Printed;
     const services = Object.entries(plain.services ?? {});
     if (flags.hash) return linesOf(services.map(([key, each]) => `${key} ${configHash(each)}`).sort());

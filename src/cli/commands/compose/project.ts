@@ -31,7 +31,7 @@ export function loadWith<T>({ flags, io }: Source, options: MoreOptions, use: (p
     ...options,
     findsProject: true,
     allResources: flags["all-resources"],
-    projectFolder: flags["project-directory"],
+    projectDirectory: flags["project-directory"],
   };
   return withProject({ loadProject, Warnings, ComposeError }, flags["project-name"] || undefined, files, io, use, all);
 }
@@ -45,12 +45,12 @@ export async function readProject(source: Source, { defaults, ...options }: Read
   return loadWith(source, options, async (project) => {
     const outline = describe(project);
     const stack = await convertProject(project, false, defaults ?? "compose");
-    if (stack.folders.size === 0) return { ...outline, stack };
+    if (stack.directories.size === 0) return { ...outline, stack };
     const { reading, isNamedAfterDirectory } = project;
     const { readSource } = await import("../../deploy/read/source.js");
     return {
       ...outline,
-      stack: { ...stack, source: await readSource(reading.folder, source.io), isNamedAfterDirectory },
+      stack: { ...stack, source: await readSource(reading.directory, source.io), isNamedAfterDirectory },
     };
   });
 }

@@ -1,5 +1,5 @@
 // `skep volume convert`
-import type { FolderConversion } from "../../../docker/index.js";
+import type { DirectoryConversion } from "../../../docker/index.js";
 import { segment } from "../../client.js";
 import { verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -17,11 +17,11 @@ export const convert = verb({
   flags: { quiet: quietProgress },
   async run({ flags: { quiet = false }, args: [given = "", name], client, io }) {
     if (given === "" || name === "") throw new CliError("the directory and the volume name must not be empty");
-    const folder = dataIdOf(given.startsWith("/") ? given : `./${given}`);
+    const directory = dataIdOf(given.startsWith("/") ? given : `./${given}`);
     const { body } = await client
-      .stream(`/skep/v1/volumes/${segment(folder)}/convert`, { query: { name } }, "POST")
+      .stream(`/skep/v1/volumes/${segment(directory)}/convert`, { query: { name } }, "POST")
       .catch(needsNewerManagers("volume convert"));
-    const last = await followArchive<FolderConversion>(body, { io, quiet })
+    const last = await followArchive<DirectoryConversion>(body, { io, quiet })
       .next()
       .catch((error: unknown) => {
         if (!(error instanceof ConnectionLost)) throw error;
@@ -30,7 +30,7 @@ export const convert = verb({
     if (!last.done) throw new CliError("unexpected response from the daemon to the conversion request");
     const { Volume, Hostname, Services, Compose } = last.value;
     const lines = [
-      `The directory ${folder} is now the volume ${Volume} on ${Hostname}. ` +
+      `The directory ${directory} is now the volume ${Volume} on ${Hostname}. ` +
         "The original directory is kept until you delete it.",
       ...(Compose.length > 0 ? ["Replace its mount in the Compose file:", "", ...Compose] : []),
     ];

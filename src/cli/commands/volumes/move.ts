@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../../../base/index.js";
 import type { MoveStarted, MoveStatus } from "../../../docker/index.js";
-import { isFolderPath, isWithin } from "../../../model/index.js";
+import { isDirectoryPath, isWithin } from "../../../model/index.js";
 import { type Client, segment } from "../../client.js";
 import { type Invocation, verb } from "../../command.js";
 import { CliError, needsNewerManagers } from "../../errors.js";
@@ -61,7 +61,7 @@ const movePath = (id: string): string => `/skep/v1/volumes/${segment(id)}/move`;
 
 /** A directory without a home stands for the directories with one inside it. */
 async function homesAt(id: string, client: Client): Promise<readonly string[]> {
-  const records = isFolderPath(id) ? await fetchVolumeRecords(client) : [];
+  const records = isDirectoryPath(id) ? await fetchVolumeRecords(client) : [];
   const homes = records.flatMap(({ Name, Home, Services }) =>
     Home && Services.length > 0 && isWithin(Name, id) ? Name : [],
   );

@@ -1,6 +1,6 @@
 // The words that the `volume` commands share.
 import type { SwarmVolumeCopy } from "../../../docker/index.js";
-import { dataName, isBindFolder } from "../../../model/index.js";
+import { dataName, isBindDirectory } from "../../../model/index.js";
 import { humanDuration, parseTimeMs } from "../../words.js";
 
 /** Decimal units with three digits, as in `docker system df`. */
@@ -21,6 +21,6 @@ export function lastWriteText({ Usage }: SwarmVolumeCopy, nowMs: number): string
 
 /** Says where a restore has left the data that it replaced. */
 export function previousDataText(id: string, hostname: string): string {
-  const removal = isBindFolder(id) ? `delete it on ${hostname}` : "run 'skep volume prune'";
+  const removal = isBindDirectory(id) ? `delete it on ${hostname}` : "run 'skep volume prune'";
   return `The previous data is in ${dataName(id)}.\nWhen you no longer need it, ${removal}.\n`;
 }

@@ -90,7 +90,7 @@ export function withoutPayloadIds(spec: ServiceSpec, ids: ReadonlyMap<string, st
 
 /**
  * Keeps two values whose change would replace tasks needlessly. The first is the count of forced updates. The second is
- * a bind mount from the stock CLI, which never asks to create the folder.
+ * a bind mount from the stock CLI, which never asks to create the directory.
  */
 export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, isRunning: boolean): ServiceSpec {
   const pathsOf = ({ Source, Target }: Mount): string => `${Source}:${Target}`;

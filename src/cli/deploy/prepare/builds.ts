@@ -39,8 +39,8 @@ export interface PlannedBuild {
 }
 
 /**
- * Leaves out each build whose folder is missing, because the user may have loaded its image on the nodes. A service
- * that runs a stored image needs its folder, or the deploy would succeed with old code.
+ * Leaves out each build whose directory is missing, because the user may have loaded its image on the nodes. A service
+ * that runs a stored image needs its directory, or the deploy would succeed with old code.
  */
 export async function withoutMissingSources(
   stack: ReadStack,

@@ -17,11 +17,11 @@ import { completeKept, type KeptDirectory, unselectedSharers, withKeptDirectorie
 type DataPlanFinding = DataPlan["Findings"][number];
 
 export interface ValidatedStack<S> {
-  /** Its services keep the folders that hold their data. */
+  /** Its services keep the directories that hold their data. */
   readonly stack: S;
   readonly warnings: readonly string[];
-  /** By the text of each warning that is about a new folder: its path. */
-  readonly newFolders?: ReadonlyMap<string, string | undefined>;
+  /** By the text of each warning that is about a new directory: its path. */
+  readonly newDirectories?: ReadonlyMap<string, string | undefined>;
   /** The directories of an earlier checkout that its services mount in place of their own. */
   readonly inherited?: readonly KeptDirectory[];
   /** By the name of a new service: the node that it needs for its mounts. */
@@ -74,8 +74,8 @@ export async function validateData<S extends Stack>(
   const refusals = findings
     .filter(({ Refuses }) => Refuses)
     .map((each) => `${originOf(each.Service)}: ${each.Message}`);
-  const newFolders = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
-  if (refusals.length === 0) return { stack: validated, warnings, newFolders, dataNodes, inherited: kept };
+  const newDirectories = new Map(findings.map((each: DataPlanFinding) => [each.Message, each.NewFolder]));
+  if (refusals.length === 0) return { stack: validated, warnings, newDirectories, dataNodes, inherited: kept };
   warn(warnings, io);
   throw new CliError([...new Set(refusals), "Nothing was changed."].join("\n"));
 }
@@ -84,12 +84,12 @@ export async function validateData<S extends Stack>(
  * Puts the new directories of a stack on one line, so that they do not bury other warnings. A Compose project is
  * expected to stay on one node, so it gets a note instead.
  */
-export function withFoldersJoined(
+export function withDirectoriesJoined(
   warnings: readonly string[],
-  { stack, newFolders }: ValidatedStack<Stack>,
+  { stack, newDirectories }: ValidatedStack<Stack>,
 ): { readonly warnings: readonly string[]; readonly note?: string } {
-  const paths = warnings.flatMap((text) => newFolders?.get(text) ?? []);
-  const others = warnings.filter((text) => newFolders?.get(text) === undefined);
+  const paths = warnings.flatMap((text) => newDirectories?.get(text) ?? []);
+  const others = warnings.filter((text) => newDirectories?.get(text) === undefined);
   if (paths.length > 0 && stack.defaults === "compose")
     return { warnings: others, note: `Bind-mounted data is stored on the server, in ${listSome(paths, 3)}` };
   if (paths.length < 2) return { warnings };
@@ -116,7 +116,7 @@ function requestValidation(stack: Stack, scope: ReturnType<typeof scopeOf>, clie
   const body = {
     Services: stack.services.map(({ spec }) => spec),
     ...scope,
-    Folders: Object.fromEntries(stack.folders),
+    Folders: Object.fromEntries(stack.directories),
   };
   return client
     .post<DataPlan>(stackPath(stack.name, "data-plan"), { body })

@@ -33,7 +33,7 @@ import type { ReadStack } from "../read/files.js";
 import { type DeployRequest, isCompose } from "../request.js";
 import { type PlannedBuild, planBuilds, withBuiltImages, withoutMissingSources, withPresentImages } from "./builds.js";
 import { withCurrentBuilds } from "./current-builds.js";
-import { validateData, withFoldersJoined } from "./data.js";
+import { validateData, withDirectoriesJoined } from "./data.js";
 import { withFallbackBuilds } from "./fallback-builds.js";
 import { withUsableAddresses } from "./fixed-addresses.js";
 import { Images } from "./image-choice.js";
@@ -187,8 +187,8 @@ async function resolveMounts(
     ...synced,
     services: withDataNodes(synced.services, selection, request, snapshot, validated.dataNodes),
   };
-  const { warnings, note } = withFoldersJoined(
-    validated.warnings.filter((text) => !files.isSynced(validated.newFolders?.get(text))),
+  const { warnings, note } = withDirectoriesJoined(
+    validated.warnings.filter((text) => !files.isSynced(validated.newDirectories?.get(text))),
     validated,
   );
   if (note !== undefined && !flags.quiet) io.stderr.write(`${escapeControls(note)}\n`);

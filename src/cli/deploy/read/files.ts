@@ -105,7 +105,7 @@ export async function withProject<T>(
     envFiles: flags["env-file"],
     profiles: flags.profile,
     skipsInterpolation: flags["skip-interpolation"],
-    workingFolder: resolve(),
+    workingDirectory: resolve(),
     env: io.env,
     ...more,
   };
@@ -123,7 +123,7 @@ async function read(path: string, io: Io): Promise<Uint8Array | undefined> {
     return await readBytes(path === "-" ? io.stdin.bytes() : await io.openFile(path));
   } catch (error) {
     const code = error instanceof Error && "code" in error ? error.code : "";
-    // A virtual environment of Python is often a folder named .env.
+    // A virtual environment of Python is often a directory named .env.
     if (code === "ENOENT" || (code === "EISDIR" && path.endsWith("/.env"))) return undefined;
     throw new Error(fileErrorText(path, error));
   }

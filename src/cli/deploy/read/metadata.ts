@@ -20,7 +20,7 @@ export function metadataOf({ paths, reading }: Project, plain: unknown): Readonl
       .map(([key, { condition = "service_started", restart = false }]) => `${key}:${condition}:${restart}`)
       .join(),
     [metadataLabels.files]: paths.join(),
-    [metadataLabels.directory]: reading.folder,
+    [metadataLabels.directory]: reading.directory,
     [metadataLabels.version]: composeVersion,
     ...(service.expose?.length && { [metadataLabels.expose]: service.expose.join() }),
   });

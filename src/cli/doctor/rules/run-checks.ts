@@ -1,4 +1,4 @@
-// Applies all rules to all hosts. Pure, as is everything in this folder.
+// Applies all rules to all hosts. Pure, as is everything in this directory.
 
 import { type CheckResult, type Diagnostic, failure, warning } from "../diagnostic.js";
 import { type Context, type Host, type SkepFacts, skepOf } from "../facts.js";

@@ -15,7 +15,7 @@ export class SshPool {
   readonly #signal: AbortSignal;
   readonly #connections = new Map<string, Promise<Connection>>();
   readonly #tunnels = new WeakMap<Connection, Map<string, Tunnel>>();
-  #folder: string | undefined;
+  #directory: string | undefined;
   #paths = 0;
   #lastLogin: Promise<unknown> = Promise.resolve();
 
@@ -73,22 +73,22 @@ export class SshPool {
 
   #freePath(): string {
     this.#signal.throwIfAborted();
-    this.#folder ??= privateFolder(this.#signal);
-    return join(this.#folder, String(this.#paths++));
+    this.#directory ??= privateDirectory(this.#signal);
+    return join(this.#directory, String(this.#paths++));
   }
 }
 
-/** Only this user may enter the folder. It is removed at the signal, or by a shell when this process is killed. */
-function privateFolder(signal: AbortSignal): string {
+/** Only this user may enter the directory. It is removed at the signal, or by a shell when this process is killed. */
+function privateDirectory(signal: AbortSignal): string {
   // The path of a socket has at most 104 bytes, and ssh gives some characters a meaning.
-  const folder = mkdtempSync(join(/^\/[\w./-]{1,60}$/.test(tmpdir()) ? tmpdir() : "/tmp", "skep-"));
-  const remover = spawn("/bin/sh", ["-c", 'read -r _; rm -rf "$1"', "skep-ssh", folder], {
+  const directory = mkdtempSync(join(/^\/[\w./-]{1,60}$/.test(tmpdir()) ? tmpdir() : "/tmp", "skep-"));
+  const remover = spawn("/bin/sh", ["-c", 'read -r _; rm -rf "$1"', "skep-ssh", directory], {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });
   signal.addEventListener("abort", () => {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
     remover.stdin.destroy();
   });
-  return folder;
+  return directory;
 }

@@ -103,7 +103,7 @@ export interface LastSnapshot {
   readonly id: string;
   readonly at: Timestamp | undefined;
   readonly bytes: number;
-  /** The volume had no file and no folder. */
+  /** The volume had no file and no directory. */
   readonly isEmpty: boolean;
   /** How long the volume's containers were paused. */
   readonly pauseMs: number;

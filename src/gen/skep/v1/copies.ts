@@ -13,7 +13,7 @@ export const protobufPackage = "skep.v1";
 
 export interface CopiesRequest {
   readonly number: number;
-  /** Names of volumes, and absolute paths of bind folders. Empty: all named volumes. */
+  /** Names of volumes, and absolute paths of bind directories. Empty: all named volumes. */
   readonly names: readonly string[];
   /** Also read the size and the last write of each copy. */
   readonly measure: boolean;
@@ -60,40 +60,40 @@ export interface CopiesAnswer {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** A volume or a bind folder on one node. */
+/** A volume or a bind directory on one node. */
 export interface VolumeCopy {
-  /** The volume's name, or the absolute path of the bind folder. */
+  /** The volume's name, or the absolute path of the bind directory. */
   readonly name: string;
-  /** Empty for a bind folder. */
+  /** Empty for a bind directory. */
   readonly driver: string;
   readonly options: { [key: string]: string };
   readonly labels: { [key: string]: string };
   readonly mountpoint: string;
-  /** As the engine writes it. Empty for a bind folder. */
+  /** As the engine writes it. Empty for a bind directory. */
   readonly createdAt: string;
-  /** The containers that mount the volume. Empty for a bind folder. */
+  /** The containers that mount the volume. Empty for a bind directory. */
   readonly containers: readonly CopyUser[];
   /** Absent: it was not asked for, or the node cannot read the files. */
   readonly usage:
     | CopyUsage
     | undefined;
-  /** Absent: it was not asked for, or the node cannot see the volume's folder. Empty: the volume has no mark. */
+  /** Absent: it was not asked for, or the node cannot see the volume's directory. Empty: the volume has no mark. */
   readonly mark?:
     | string
     | undefined;
-  /** The bind folder, or the folder that the volume binds, is on a network file system. */
+  /** The bind directory, or the directory that the volume binds, is on a network file system. */
   readonly isShared: boolean;
-  /** A bind folder without entries. */
+  /** A bind directory without entries. */
   readonly isEmpty: boolean;
-  /** A bind folder whose only entries keep it in a Git repository, such as `.gitkeep`. */
+  /** A bind directory whose only entries keep it in a Git repository, such as `.gitkeep`. */
   readonly hasOnlyPlaceholders?:
     | boolean
     | undefined;
-  /** The bound path is no folder. */
+  /** The bound path is no directory. */
   readonly isFile?:
     | boolean
     | undefined;
-  /** The bind folder's path without links. Absent: it has no links. */
+  /** The bind directory's path without links. Absent: it has no links. */
   readonly realPath?:
     | string
     | undefined;
@@ -155,13 +155,13 @@ export interface CopyUser {
 export interface CopyUsage {
   /** The sum of the files' lengths. A file with several links counts once. */
   readonly bytes: number;
-  /** Everything that is not a folder. */
+  /** Everything that is not a directory. */
   readonly files: number;
   /** The newest time of a file, by the node's clock. Absent: there are no files. */
   readonly lastWrite:
     | Timestamp
     | undefined;
-  /** The time ran out, or a folder was unreadable. The true values may be higher. */
+  /** The time ran out, or a directory was unreadable. The true values may be higher. */
   readonly isPartial: boolean;
   /** The time since the last write. Unlike `last_write`, it is right on a node whose clock is wrong. */
   readonly idleMs?:

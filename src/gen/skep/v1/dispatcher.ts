@@ -162,12 +162,12 @@ export interface AgentOpen {
 /** Sent when it has changed. Only `fault` and a disk's pressure are stored, in the node's status. Older leaders skip it. */
 export interface DiskReport {
   readonly disks: readonly DiskSpace[];
-  /** Names each folder that the node cannot write to, and why. Empty: there is none. */
+  /** Names each directory that the node cannot write to, and why. Empty: there is none. */
   readonly fault: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** The file system of one folder. */
+/** The file system of one directory. */
 export interface DiskSpace {
   /** "skep", "engine", or "data" for a further disk to which tasks write. */
   readonly use: string;
@@ -514,7 +514,7 @@ export interface SessionState {
   readonly moveIn?:
     | MigrationState
     | undefined;
-  /** The volumes and folders whose home this node is. */
+  /** The volumes and directories whose home this node is. */
   readonly onlyCopies: readonly string[];
   /** As in the cluster's spec. */
   readonly diskLimit?:
@@ -732,11 +732,11 @@ export interface DeployerStacks {
 export interface TaskData {
   /** The service has the order start-first, so its tasks may overlap. */
   readonly startsFirst: boolean;
-  /** The volumes and folders that only this slot of the service writes. */
+  /** The volumes and directories that only this slot of the service writes. */
   readonly onlyCopies: readonly string[];
   /** The ids of the node's tasks that use those and were told to stop. */
   readonly stoppingTasks: readonly string[];
-  /** The volumes and folders that must exist before the container does, each with its mark if that is known. */
+  /** The volumes and directories that must exist before the container does, each with its mark if that is known. */
   readonly required: { [key: string]: string };
   /** Set for a `service run` that never writes beside another task. */
   readonly writesAlone?: boolean | undefined;
@@ -758,7 +758,7 @@ export interface TaskData_TakeoversEntry {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** A folder of the same service in another stack. No link may lead the task's own folder there. */
+/** A directory of the same service in another stack. No link may lead the task's own directory there. */
 export interface RivalFolder {
   readonly own: string;
   readonly other: string;

@@ -420,7 +420,7 @@ export interface DiskFault {
 }
 
 export interface DiskPressure {
-  /** Names the folder and what it lacks. It has no figure that changes. */
+  /** Names the directory and what it lacks. It has no figure that changes. */
   readonly message: string;
   readonly since: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -505,7 +505,10 @@ export interface Service {
   readonly oneOffOwner?:
     | string
     | undefined;
-  /** Equals `spec_version` if the tasks only read their folders when that spec was stored. Its update may start first. */
+  /**
+   * Equals `spec_version` if the tasks only read their directories when that spec was stored. Its update may start
+   * first.
+   */
   readonly onlyReadVersion?:
     | number
     | undefined;
@@ -736,9 +739,9 @@ export interface Task {
   readonly targetNodeId?:
     | string
     | undefined;
-  /** The bind folders in which this task or an earlier task of its slot had content. Skep never creates them again. */
+  /** The bind directories in which this task or an earlier task of its slot had content. Skep never creates them again. */
   readonly filledFolders: readonly string[];
-  /** The bind folders without a home that the task writes on its node's own disk. */
+  /** The bind directories without a home that the task writes on its node's own disk. */
   readonly localFolders: readonly string[];
   /** Absent in a slot's first task, in rows of the formats 1 to 3, and after a restart by release 0.4. */
   readonly replacement?:
@@ -855,7 +858,7 @@ export interface ContainerStatus {
   readonly prePulled?:
     | string
     | undefined;
-  /** Absent: all sent files have reached their folders. */
+  /** Absent: all sent files have reached their directories. */
   readonly keptFiles?:
     | KeptFiles
     | undefined;
@@ -1205,7 +1208,7 @@ export interface Cluster {
 
 /** Only `backup init` writes these. No answer of the API shows more than the target. */
 export interface BackupSettings {
-  /** As restic names a repository. Each repository is a folder below it. */
+  /** As restic names a repository. Each repository is a directory below it. */
   readonly target: string;
   /** The variables with which restic reaches the target. Secret. */
   readonly env: { [key: string]: string };

@@ -176,7 +176,7 @@ export interface ServiceSpec {
   readonly sites?:
     | CheckedSites
     | undefined;
-  /** The label skep.data=pin also binds replicas and existing folders, unlike in format 4. No client can set it. */
+  /** The label skep.data=pin also binds replicas and existing directories, unlike in format 4. No client can set it. */
   readonly isPinned?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }

@@ -111,7 +111,7 @@ export const SendScope = {
   TREE: 0,
   /** FILES - Compares the content of the changed files. */
   FILES: 1,
-  /** FOLDERS - Compares the entries of the changed folders. */
+  /** FOLDERS - Compares the entries of the changed directories. */
   FOLDERS: 2,
 } as const;
 
@@ -251,7 +251,7 @@ export interface Repository {
   /** The backup target. */
   readonly url: string;
   readonly env: { [key: string]: string };
-  /** The repository's folder in the target. */
+  /** The repository's directory in the target. */
   readonly name: string;
   readonly password: string;
   /** The key that the password opens. Without it, restic tries each key for half a second. */

@@ -44,9 +44,9 @@ export namespace MovePhase {
   export type SWITCHING = typeof MovePhase.SWITCHING;
 }
 
-/** A local volume, or a bind folder, that is a slot's only copy. The row outlives the services that name it. */
+/** A local volume, or a bind directory, that is a slot's only copy. The row outlives the services that name it. */
 export interface Volume {
-  /** The volume's name, or the absolute path of the bind folder. */
+  /** The volume's name, or the absolute path of the bind directory. */
   readonly id: string;
   readonly meta:
     | Meta
@@ -100,7 +100,7 @@ export interface Volume {
   readonly anonymous: readonly AnonymousPath[];
   /** The ids of the nodes on which a replica has written a copy of its own. The home lacks those files. */
   readonly split: readonly string[];
-  /** The named volume that has taken this folder's place. No task starts on the folder. */
+  /** The named volume that has taken this directory's place. No task starts on the directory. */
   readonly convertedTo?:
     | string
     | undefined;
@@ -180,7 +180,7 @@ export interface KeptAt {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** The bind folders that a removed service of a stack wrote. The next service of that name must not start empty. */
+/** The bind directories that a removed service of a stack wrote. The next service of that name must not start empty. */
 export interface LeftFolders {
   /** The service's name. */
   readonly id: string;
@@ -200,9 +200,9 @@ export interface LeftFolders_TargetsEntry {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** A bind folder that a service could write. The row outlives the service. */
+/** A bind directory that a service could write. The row outlives the service. */
 export interface MountedFolder {
-  /** The folder's path. */
+  /** The directory's path. */
   readonly id: string;
   readonly meta:
     | Meta

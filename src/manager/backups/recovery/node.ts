@@ -8,7 +8,7 @@ import {
   type BackupSnapshot,
   copyReserveBytes,
   crowdsTasks,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   megabytes,
   type NodeCopies,
@@ -59,7 +59,7 @@ export function chooseNode(view: View, query: NodeQuery): Node {
 
 /** Sums up a group as one volume. Directories count only without named volumes, because they may be on another disk. */
 export function combinedSize(members: readonly Sized[]): Sized {
-  const named = members.filter(({ volume }) => !isBindFolder(volume));
+  const named = members.filter(({ volume }) => !isBindDirectory(volume));
   return (named.length > 0 ? named : members).reduce(({ volume, snapshot: sum }, { snapshot }) => ({
     volume,
     snapshot: {
@@ -78,8 +78,8 @@ export function blockerForDownload(node: Node, query: NodeQuery): string | undef
   if (answer?.copies === undefined) return "it is not responding";
   const { copyObstacle, freeBytes = Number.POSITIVE_INFINITY } = answer;
   const needed = spaceOf(snapshot) + copyReserveBytes;
-  // A folder may be on another disk than the volumes. The first step of its restore measures that disk.
-  if (freeBytes < needed && !isBindFolder(volume)) {
+  // A directory may be on another disk than the volumes. The first step of its restore measures that disk.
+  if (freeBytes < needed && !isBindDirectory(volume)) {
     const text = `the data needs ${megabytes(needed)}, but the node has only ${megabytes(freeBytes)} free`;
     if (!holdersOf(query).some(({ id }) => id === node.id)) return text;
     if (!overwrites) return `${text} while keeping the existing files. ${overwriteHint}`;
@@ -115,7 +115,7 @@ function crowding(node: Node, { volume, snapshot, answers }: NodeQuery): string 
   const answer = answers.find((each) => each.node.id === node.id);
   const bytes = spaceOf(snapshot);
   const freeBytes = answer?.copies && answer.freeBytes;
-  if (freeBytes === undefined || isBindFolder(volume) || nodeName(node) === snapshot.hostname) return undefined;
+  if (freeBytes === undefined || isBindDirectory(volume) || nodeName(node) === snapshot.hostname) return undefined;
   if (!crowdsTasks(bytes, freeBytes)) return undefined;
   return `its tasks would have only ${megabytes(freeBytes - bytes)} of free space left; select it with --node to restore there anyway`;
 }

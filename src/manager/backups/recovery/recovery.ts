@@ -17,7 +17,7 @@ import {
   type BackupSnapshot,
   chooseSnapshot,
   dataName,
-  isBindFolder,
+  isBindDirectory,
   isCheckoutId,
   isCopyLost,
   managerRepository,
@@ -33,7 +33,7 @@ import {
 } from "../../../model/index.js";
 import { rejoinedNodes } from "../../../scheduler/index.js";
 import { type View } from "../../../store/index.js";
-import { formerFolderOf } from "../../control/index.js";
+import { formerDirectoryOf } from "../../control/index.js";
 import {
   type Archives,
   type Order,
@@ -226,11 +226,11 @@ export class Recovery {
         return loss ? [[row, loss] as const] : [];
       });
     const all = [...store.table("volume").all()].map(({ id }) => id).sort();
-    const folders = all.filter(isBindFolder);
-    const named = all.filter((id) => !isBindFolder(id));
+    const directories = all.filter(isBindDirectory);
+    const named = all.filter((id) => !isBindDirectory(id));
     const doubtful = [
       ...lossesIn(named, await volumes.list({})),
-      ...(folders.length > 0 ? lossesIn(folders, await volumes.list({ names: folders })) : []),
+      ...(directories.length > 0 ? lossesIn(directories, await volumes.list({ names: directories })) : []),
     ].map(([{ id }]) => id);
     const losses: (readonly [Volume, Loss])[] = [];
     for (let at = 0; at < doubtful.length; at += namesMax) {
@@ -312,14 +312,14 @@ export class Recovery {
     return { snapshot, node, json };
   }
 
-  /** Chooses a snapshot. If none fits, the error names the folder that has the volume's earlier backups. */
+  /** Chooses a snapshot. If none fits, the error names the directory that has the volume's earlier backups. */
   #choose(id: string, snapshots: readonly BackupSnapshot[], choice: SnapshotChoice): BackupSnapshot {
     try {
       return chooseSnapshot(isDefault(choice) ? withoutIncidental(snapshots) : snapshots, choice, wordsFor(id));
     } catch (error) {
-      const folder = formerFolderOf(this.#modules.store, id);
-      if (folder === undefined || !isKind(error, "NotFound")) throw error;
-      const hint = `'skep backup restore ${shellQuote(folder)} --into ${id}' restores a backup from before it was converted to a volume`;
+      const directory = formerDirectoryOf(this.#modules.store, id);
+      if (directory === undefined || !isKind(error, "NotFound")) throw error;
+      const hint = `'skep backup restore ${shellQuote(directory)} --into ${id}' restores a backup from before it was converted to a volume`;
       throw new SwarmError("NotFound", `${error.message}: ${hint}`);
     }
   }

@@ -6,8 +6,8 @@ import { MountType, NodeAvailability, type ServiceSpec } from "../../../gen/skep
 import {
   type Constraint,
   holdsSentFiles,
-  isBlankFolder,
-  isFolderPath,
+  isBlankDirectory,
+  isDirectoryPath,
   isOrBecomesManager,
   isWithin,
   mountsSentFiles,
@@ -25,7 +25,7 @@ export function checkSentFiles(view: View, spec: ServiceSpec, current: ServiceSp
   for (const mount of spec.task?.container?.mounts.filter((each) => each.files || mountsSentFiles(each)) ?? []) {
     const refusal = (kind: "InvalidArgument" | "NotFound" | "FailedPrecondition", fault: string) =>
       rpcError(kind, `mount ${truncate(mount.target, 300)}: ${fault}`);
-    if (mount.files && (mount.type !== MountType.BIND || !isFolderPath(mount.source) || mount.source.includes("{{")))
+    if (mount.files && (mount.type !== MountType.BIND || !isDirectoryPath(mount.source) || mount.source.includes("{{")))
       throw refusal("InvalidArgument", "Files needs a bind mount of a plain path");
     if (mount.replaceChanged)
       requireWritable(view, "revision.spec.task.container.mounts.replaceChanged", "--replace-changed");
@@ -73,7 +73,7 @@ export function countPath(
   const stateOf = (node: Node): "having" | "lacking" | "unknown" => {
     const copies = copiesOn(node);
     if (copies === undefined) return "unknown";
-    return copies.some((copy) => !isBlankFolder(copy) && !copy.laid?.isUnchanged) ? "having" : "lacking";
+    return copies.some((copy) => !isBlankDirectory(copy) && !copy.laid?.isUnchanged) ? "having" : "lacking";
   };
   const count = (nodes: readonly Node[], state: ReturnType<typeof stateOf>): number =>
     nodes.filter((node) => stateOf(node) === state).length;

@@ -5,13 +5,13 @@ import { oneOffLifetimeOf, stackOf } from "../../../model/index.js";
 import { keptVolumesOf, specOf, type Transaction } from "../../../store/index.js";
 import { recordRemoval } from "../projects/services.js";
 import { noteRemoval } from "../releases/manual.js";
-import { recordFolders, recordLeftFolders } from "../volumes/mounted-folders.js";
+import { recordDirectories, recordLeftDirectories } from "../volumes/mounted-directories.js";
 import { recordStackVolumes } from "../volumes/stack-volumes.js";
 
 /** `isDown`: `compose down` or `compose rm` asks. */
 export function removeService(tx: Transaction, service: Service, isDown = false): void {
   const spec = specOf(tx, service);
-  recordFolders(tx, { before: spec }, 0);
+  recordDirectories(tx, { before: spec }, 0);
   recordStackVolumes(tx, service, spec);
   recordRemoval(tx, service, isDown);
   tx.delete("service", service.id);
@@ -22,5 +22,5 @@ export function removeService(tx: Transaction, service: Service, isDown = false)
   // Outside a stack, the next service of this name has nothing to do with this service.
   if (stackOf(spec) === undefined)
     for (const row of keptVolumesOf(tx, spec)) tx.put("volume", { ...row, keptAt: undefined });
-  recordLeftFolders(tx, service.name, spec);
+  recordLeftDirectories(tx, service.name, spec);
 }

@@ -33,7 +33,7 @@ import { withCheckedEndpoint } from "../sites/sites.js";
 import { restartService } from "../updates/restart.js";
 import { putRevision } from "../updates/revisions.js";
 import { type UpdateOptions, updateService } from "../updates/update.js";
-import { recordFolders } from "../volumes/mounted-folders.js";
+import { recordDirectories } from "../volumes/mounted-directories.js";
 import { requireNoSuccessorAfterUpdate } from "../volumes/stopped-writers.js";
 import { keepUnnamedVolumes, releaseUnnamedVolumes, renewUnnamedVolumes } from "../volumes/unnamed.js";
 import { type DataValidation, validateMountedData } from "../volumes/validation.js";
@@ -264,7 +264,7 @@ export function createService(
   if (!isRollback) checkFixedAddresses(tx, id, spec);
   if (!isRollback) recordRoutes(tx, { serviceId: id, after: spec, deploySince });
   // Docker's tasks may have written at any time.
-  recordFolders(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
+  recordDirectories(tx, { after: spec, searched: data?.searched }, running ? 0 : millis(now));
   putRevision(tx, id, 1, spec);
   keepUnnamedVolumes(tx, id, spec);
   if (tx.table("leftFolders").get(name)) tx.delete("leftFolders", name);

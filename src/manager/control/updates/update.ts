@@ -46,7 +46,7 @@ import { type StopOptions } from "../services/stop-options.js";
 import { withPairing } from "../services/unpairing.js";
 import { recordRoutes } from "../sites/protection.js";
 import { checkEndpoint, withCheckedEndpoint } from "../sites/sites.js";
-import { recordFolders } from "../volumes/mounted-folders.js";
+import { recordDirectories } from "../volumes/mounted-directories.js";
 import { keepUnnamedVolumes } from "../volumes/unnamed.js";
 import { type DataValidation, validateMountedData } from "../volumes/validation.js";
 import { withRollout } from "./canaries.js";
@@ -109,7 +109,7 @@ export function updateService(
   // A service is sent once in a deploy.
   const deploySince = service.specVersion > (options.deploySince ?? 0) ? undefined : options.deploySince;
   recordRoutes(tx, { serviceId: id, before: current, after: spec, deploySince });
-  recordFolders(tx, { before: current, after: spec, searched: options.data?.searched }, options.nowMs);
+  recordDirectories(tx, { before: current, after: spec, searched: options.data?.searched }, options.nowMs);
   // Docker's `stack deploy` consists of updates, and a deploy starts a stopped stack.
   const started = withoutStop(
     withOverlap(tx, service, replacesAllTasks(current, spec) ? options.data : undefined),
@@ -211,7 +211,7 @@ export function returnToRevision(tx: Transaction, service: Service, revision: nu
   checkNetworksExist(tx, spec);
   acceptFindings(validateMountedData(tx, spec, specOf(tx, service)));
   checkEndpoint(tx, service.id, spec);
-  recordFolders(tx, { before: specOf(tx, service), after: spec }, millis(now));
+  recordDirectories(tx, { before: specOf(tx, service), after: spec }, millis(now));
   keepUnnamedVolumes(tx, service.id, spec);
   const returned = withLastGood(tx, service, {
     ...service,

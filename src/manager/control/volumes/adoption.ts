@@ -6,7 +6,7 @@ import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   firstRowOf,
   hasOneSlot,
-  isBlankFolder,
+  isBlankDirectory,
   isLive,
   isOnNode,
   type NodeCopies,
@@ -56,7 +56,7 @@ export async function findUnhomedDirectories(
 /** The nodes that have files at the path. */
 export function holdersOf(id: string, responses: readonly NodeCopies[]) {
   return responses.flatMap(({ node, copies = [] }) =>
-    copies.flatMap((copy) => (copy.name === id && !isBlankFolder(copy) ? { node, copy } : [])),
+    copies.flatMap((copy) => (copy.name === id && !isBlankDirectory(copy) ? { node, copy } : [])),
   );
 }
 

@@ -20,7 +20,7 @@ import {
 import type { MountedPath, PathUse, Transaction, View } from "../../../store/index.js";
 import { holdersOf, isUserHome } from "./adoption.js";
 import { lastChangeMs, searchTimeoutMs } from "./facts.js";
-import { mountedSinceMs } from "./mounted-folders.js";
+import { mountedSinceMs } from "./mounted-directories.js";
 
 /** Whether the directory is written, by the id of each node that was to search it. Undefined: it did not respond. */
 export type Writes = ReadonlyMap<string, boolean | undefined>;

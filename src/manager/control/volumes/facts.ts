@@ -1,14 +1,14 @@
-// Gives the validator what the nodes say about volumes and folders. The validator is pure, so it runs again until it
-// has asked nothing new. Until then, each answer is the one that protects data.
+// Gives the validator what the nodes say about volumes and directories. The validator is pure, so it runs again until
+// it has asked nothing new. Until then, each answer is the one that protects data.
 
 import { type Clock, millis } from "../../../base/index.js";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
 import { NodeState, type Service, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
   type DataFacts,
-  isBindFolder,
-  isBlankFolder,
-  isFolderPath,
+  isBindDirectory,
+  isBlankDirectory,
+  isDirectoryPath,
   isVolumeName,
   type NodeCopies,
   type NodeVolumes,
@@ -17,8 +17,8 @@ import {
   writtenDataOf,
 } from "../../../model/index.js";
 import { hasFirmHome, type RealPathOf, specOf, type View } from "../../../store/index.js";
-import { mountedSinceMs, servicesWriting } from "./mounted-folders.js";
-import { formerFolderOf } from "./mounts.js";
+import { mountedSinceMs, servicesWriting } from "./mounted-directories.js";
+import { formerDirectoryOf } from "./mounts.js";
 
 /** Timeout for a node to inspect the directories and volumes of a change. */
 const lookTimeoutMs = 8_000;
@@ -26,7 +26,7 @@ const lookTimeoutMs = 8_000;
 export const searchTimeoutMs = 14_000;
 
 export class NodeFacts implements DataFacts {
-  /** The services whose first task decides whether the change is refused, each with the folder in question. */
+  /** The services whose first task decides whether the change is refused, each with the directory in question. */
   readonly undecided = new Map<Service, string>();
   readonly #view: View;
   readonly #answers = new Map<string, readonly NodeCopies[]>();
@@ -64,7 +64,7 @@ export class NodeFacts implements DataFacts {
     const answers = this.#answersOn(id);
     if (answers === undefined) return "unknown";
     const copies = copiesIn(answers, id);
-    if (copies.some((copy) => !isBlankFolder(copy))) return "files";
+    if (copies.some((copy) => !isBlankDirectory(copy))) return "files";
     const home = this.#view.table("volume").get(id)?.home;
     const isUnknown = home
       ? !answers.some(({ node, unanswered }) => node.id === home && !unanswered)
@@ -75,12 +75,12 @@ export class NodeFacts implements DataFacts {
   }
 
   realPathOf(id: string): string {
-    return copiesIn(this.#answersOn(id), id).find((copy) => !isBlankFolder(copy))?.realPath ?? id;
+    return copiesIn(this.#answersOn(id), id).find((copy) => !isBlankDirectory(copy))?.realPath ?? id;
   }
 
   /** How each node with a link on the way sees these paths. */
   linksOn(paths: readonly string[]): readonly RealPathOf[] {
-    const all = [...new Set(paths.flatMap(withParents))].filter(isFolderPath);
+    const all = [...new Set(paths.flatMap(withParents))].filter(isDirectoryPath);
     for (const path of all) if (!this.#linkAnswers.has(path)) this.#open.links.add(path);
     const answers = [...new Set(all.flatMap((path) => this.#linkAnswers.get(path) ?? []))];
     return answers.flatMap(({ copies = [] }) => (copies.some(({ realPath }) => realPath) ? realPathsIn(copies) : []));
@@ -96,7 +96,7 @@ export class NodeFacts implements DataFacts {
     return copiesIn(this.#answersOn(id), id).some(({ isFile }) => isFile);
   }
 
-  /** Whether a node has the folder on a network file system. */
+  /** Whether a node has the directory on a network file system. */
   isShared(id: string): boolean {
     return copiesIn(this.#answersOn(id), id).some(({ isShared }) => isShared);
   }
@@ -123,11 +123,11 @@ export class NodeFacts implements DataFacts {
   }
 
   /**
-   * Whether the tasks only read the folder. An empty folder is there to be written, and a task needs to have run: one of
-   * the service named `by`, or else one of each service.
+   * Whether the tasks only read the directory. An empty directory is there to be written, and a task needs to have run:
+   * one of the service named `by`, or else one of each service.
    */
   isOnlyRead(id: string, by?: string): boolean {
-    if (!isBindFolder(id) || this.hasHome(id) || this.contentOf(id) !== "files") return false;
+    if (!isBindDirectory(id) || this.hasHome(id) || this.contentOf(id) !== "files") return false;
     const hasRun = (serviceId: string): boolean =>
       [...this.#view.table("task").by("service", serviceId)].some(
         (task) => stateOf(task) >= TaskState.RUNNING && task.status?.container?.containerId,
@@ -136,10 +136,12 @@ export class NodeFacts implements DataFacts {
     return services.every((service) => hasRun(service.id)) && !this.isWritten(id);
   }
 
-  /** The service named `by`, if the folder has files or will get them from that service, and no task has changed any. */
+  /**
+   * The service named `by`, if the directory has files or will get them from that service, and no task has changed any.
+   */
   possibleReaderOf(id: string, by: string): Service | undefined {
     const service = servicesWriting(this.#view, id).find(({ name }) => name === by);
-    if (service === undefined || !isBindFolder(id)) return undefined;
+    if (service === undefined || !isBindDirectory(id)) return undefined;
     const isSynced = writtenDataOf(specOf(this.#view, service)).some((use) => use.id === id && use.mount.files);
     return (isSynced || this.contentOf(id) === "files") && !this.isWritten(id) ? service : undefined;
   }
@@ -148,15 +150,15 @@ export class NodeFacts implements DataFacts {
     return hasFirmHome(this.#view, id);
   }
 
-  formerFolderOf(id: string): string | undefined {
-    return formerFolderOf(this.#view, id);
+  formerDirectoryOf(id: string): string | undefined {
+    return formerDirectoryOf(this.#view, id);
   }
 
-  /** The result of each search so far: true if the tasks only read the folder, false if it is data. */
-  get searchedFolders(): ReadonlyMap<string, boolean> {
+  /** The result of each search so far: true if the tasks only read the directory, false if it is data. */
+  get searchedDirectories(): ReadonlyMap<string, boolean> {
     return new Map(
       [...this.#written].flatMap(([id, found]) =>
-        isBindFolder(id) && found !== undefined && (found || this.hasHome(id) || this.isOnlyRead(id))
+        isBindDirectory(id) && found !== undefined && (found || this.hasHome(id) || this.isOnlyRead(id))
           ? [[id, this.isOnlyRead(id)]]
           : [],
       ),
@@ -169,7 +171,7 @@ export class NodeFacts implements DataFacts {
   }
 
   #answersOn(id: string): readonly NodeCopies[] | undefined {
-    if (!this.#answers.has(id) && (isFolderPath(id) || isVolumeName(id))) this.#open.looks.add(id);
+    if (!this.#answers.has(id) && (isDirectoryPath(id) || isVolumeName(id))) this.#open.looks.add(id);
     return this.#answers.get(id);
   }
 
@@ -180,8 +182,9 @@ export class NodeFacts implements DataFacts {
     for (const id of names) {
       const own = this.#nodesThatMayHave(id);
       const isSilent = answers.some(({ node, unanswered }) => unanswered && own.includes(node.id));
-      // A folder with a home was blank when a task got it, or is pinned. So its files are data, whatever their times.
-      const sinceMs = isBindFolder(id) && !this.hasHome(id) ? mountedSinceMs(this.#view, id) : undefined;
+      // A directory with a home was blank when a task got it, or is pinned. So its files are data, whatever their
+      // times.
+      const sinceMs = isBindDirectory(id) && !this.hasHome(id) ? mountedSinceMs(this.#view, id) : undefined;
       const times = copiesIn(answers, id).flatMap((copy) =>
         copy.laid?.isUnchanged ? [] : lastChangeMs(copy, askedMs, clock.now()),
       );
@@ -217,7 +220,7 @@ export function lastChangeMs({ usage }: VolumeCopy, askedMs: number, answeredMs:
 function realPathsIn(copies: readonly VolumeCopy[]): RealPathOf {
   const real = new Map(copies.map(({ name, realPath }) => [name, realPath ?? name]));
   return (id) => {
-    const known = isBindFolder(id) ? withParents(id).find((path) => real.has(path)) : undefined;
+    const known = isBindDirectory(id) ? withParents(id).find((path) => real.has(path)) : undefined;
     return known === undefined ? id : real.get(known) + id.slice(known.length);
   };
 }

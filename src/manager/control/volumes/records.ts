@@ -51,7 +51,7 @@ export class VolumeRecords {
    * Accepts that a task started without the data, a copy that replaced the home's, and the failure of a move that a
    * user asked for. Another failure stays, because it lets the tasks run on a home that they must leave.
    * It also forgets the anonymous volumes of removed services, and the diverged copies that no replica writes any more.
-   * A converted folder gets its home back.
+   * A converted directory gets its home back.
    */
   async dismiss(requestId: string, name: string): Promise<void> {
     await this.#writes.once(requestId, (tx) => {

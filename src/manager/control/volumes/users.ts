@@ -1,4 +1,4 @@
-// Finds the services that name each volume and bind folder.
+// Finds the services that name each volume and bind directory.
 
 import { append } from "../../../base/index.js";
 import { type Service, type Task } from "../../../gen/skep/v1/objects.js";
@@ -11,7 +11,7 @@ export interface VolumeUser {
   readonly isOnlyCopy: boolean;
 }
 
-/** By the volume's name, or the bind folder's path. */
+/** By the volume's name, or the bind directory's path. */
 export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser[]> {
   const users = new Map<string, VolumeUser[]>();
   for (const service of view.table("service").all()) {
@@ -20,7 +20,7 @@ export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser
   return users;
 }
 
-/** The ids of the nodes on which the service's wanted tasks write a volume or a folder. */
+/** The ids of the nodes on which the service's wanted tasks write a volume or a directory. */
 export function nodesWriting(view: View, serviceId: string, id: string): readonly string[] {
   const writes = (task: Task): boolean => dataUserOf(view, task).data.some((data) => data.id === id && data.isWritten);
   const nodeIds = new Set<string>();

@@ -5,7 +5,7 @@
 // - Data that a service would lose sight of: `validateLeftData`, `readOnlyLeft`, `unnamedLeft` and `hiddenFiles`.
 // - Data that would get a second writer, or be split across nodes: `validateMountedData`, `secondWriters` and
 //   `splitTrees`.
-// - Data that may not be what the user expects: `firstUses`, `takeoverConflicts`, `olderImages` and `newFolders`.
+// - Data that may not be what the user expects: `firstUses`, `takeoverConflicts`, `olderImages` and `newDirectories`.
 //
 // No check does I/O. `facts` notes each question that it cannot answer yet, and the caller asks the nodes and validates
 // again. A check should therefore ask all its questions in one pass, instead of stopping at the first answer.
@@ -22,7 +22,7 @@ import {
   dataName,
   dataUsesOf,
   deepEqual,
-  isBindFolder,
+  isBindDirectory,
   isKeptMount,
   localDataOf,
   type OneOffCommand,
@@ -36,7 +36,7 @@ import {
 } from "../../../model/index.js";
 import {
   conflictRemedies,
-  foldersToResolve,
+  directoriesToResolve,
   newWriteConflictsOf,
   specOf,
   type View,
@@ -44,7 +44,7 @@ import {
 } from "../../../store/index.js";
 import type { NodeFacts } from "./facts.js";
 import { hiddenFiles, takeoverConflicts } from "./hidden-files.js";
-import { leftFoldersOf, mountedSinceMs } from "./mounted-folders.js";
+import { leftDirectoriesOf, mountedSinceMs } from "./mounted-directories.js";
 import { composeLinesFor } from "./mounts.js";
 import { secondWriters } from "./second-writers.js";
 import { splitTrees } from "./trees.js";
@@ -63,7 +63,7 @@ export function validateDataChange(view: View, change: DataChange, facts: NodeFa
   const earlierOf = (spec: ServiceSpec) => before.find((old) => nameOf(old) === nameOf(spec));
   const added = after.filter((spec) => !earlierOf(spec) && dataUsesOf(spec).length > 0);
   const stack = cause === "deploy" ? stackOf(added[0]) : undefined;
-  const removed = added.length > 0 && cause !== "rollback" ? leftFoldersOf(view, stack, added.map(nameOf)) : [];
+  const removed = added.length > 0 && cause !== "rollback" ? leftDirectoriesOf(view, stack, added.map(nameOf)) : [];
   const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);
   const kept = { ...change, before: before.map(withKept), after: after.map(withKept) };
   const earlierKeptOf = (spec: ServiceSpec) => kept.before.find((old) => nameOf(old) === nameOf(spec));
@@ -80,7 +80,7 @@ export function validateDataChange(view: View, change: DataChange, facts: NodeFa
     ...secondWriters(view, change, facts),
     ...splitTrees(view, change, facts),
     ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
-    ...(cause === "deploy" ? newFolders(view, change, facts) : []),
+    ...(cause === "deploy" ? newDirectories(view, change, facts) : []),
   ];
 }
 
@@ -105,7 +105,7 @@ export function validateMountedData(
   facts?: NodeFacts,
 ): readonly ChangeFinding[] {
   const service = nameOf(spec);
-  const links = facts?.linksOn(foldersToResolve(view, spec, before)) ?? [];
+  const links = facts?.linksOn(directoriesToResolve(view, spec, before)) ?? [];
   // Paths are compared as they are written, and then as each node resolves its symlinks.
   const conflicts = [undefined, ...links].flatMap((realPathOf) => newWriteConflictsOf(view, spec, before, realPathOf));
   const shared = conflicts.flatMap((conflict): ChangeFinding | readonly [] => {
@@ -173,11 +173,11 @@ export function validateDataRemoval(view: View, stack: string, volumes: readonly
 /** Whether the new tasks may start beside the old tasks, because those only read all that they could write. */
 export function onlyReads(view: View, before: ServiceSpec, after: ServiceSpec, facts: NodeFacts): boolean {
   const [old = [], next = []] = [before, after].map((spec) => writtenDataOf(spec));
-  const isFolder = [...old, ...next].every(
-    ({ id, mount }) => isBindFolder(id) && id === mount.source && !facts.hasHome(id),
+  const isDirectory = [...old, ...next].every(
+    ({ id, mount }) => isBindDirectory(id) && id === mount.source && !facts.hasHome(id),
   );
-  if (old.length === 0 || !isFolder || !replacesAllTasks(before, after)) return false;
-  // Each folder is asked for at once, so that the nodes search them together.
+  if (old.length === 0 || !isDirectory || !replacesAllTasks(before, after)) return false;
+  // Each directory is asked for at once, so that the nodes search them together.
   return !next
     .concat(old)
     .map(({ id }) => mountedSinceMs(view, id) === undefined || facts.isOnlyRead(id))
@@ -198,14 +198,14 @@ function readOnlyLeft(view: View, { before, after, staying }: DataChange, facts:
   );
 }
 
-/** Warns of data that is new to a service, if only a backup has it, or if its volume binds a local folder. */
+/** Warns of data that is new to a service, if only a backup has it, or if its volume binds a local directory. */
 function firstUses(view: View, spec: ServiceSpec, before: ServiceSpec | undefined, facts: NodeFacts) {
   const service = nameOf(spec);
   const known = before ? dataUsesOf(before, "").map(({ id }) => id) : [];
-  return localDataOf(spec, "", 1).flatMap(({ id, folder = id, isOnlyCopy }): ChangeFinding | readonly [] => {
+  return localDataOf(spec, "", 1).flatMap(({ id, directory = id, isOnlyCopy }): ChangeFinding | readonly [] => {
     if (!isOnlyCopy || known.includes(id)) return [];
-    if (folder !== id && !facts.isShared(folder)) {
-      const text = `The volume ${id} binds ${folder}, which is not on a network file system. It stays on the node of its first task: Skep cannot move it, and the task waits while that node is down`;
+    if (directory !== id && !facts.isShared(directory)) {
+      const text = `The volume ${id} binds ${directory}, which is not on a network file system. It stays on the node of its first task: Skep cannot move it, and the task waits while that node is down`;
       return { service, text };
     }
     const text = `The ${dataName(id)} was removed, so ${service} may start empty. 'skep backup restore ${shellQuote(id)}' restores its data`;
@@ -247,8 +247,8 @@ export function singleWriterData(spec: ServiceSpec, facts: DataFacts): readonly 
   return singleWriterUsesOf(spec).flatMap(({ id, mount }) => (id !== mount.source || facts.isWritten(id) ? id : []));
 }
 
-/** Names each folder of the project that the stack begins to write. */
-function newFolders(view: View, { before, after, ends }: DataChange, facts: NodeFacts): readonly DataFinding[] {
+/** Names each directory of the project that the stack begins to write. */
+function newDirectories(view: View, { before, after, ends }: DataChange, facts: NodeFacts): readonly DataFinding[] {
   const old = before.flatMap((spec) => writtenDataOf(spec)).map(({ id }) => id);
   return after.flatMap((spec) =>
     writtenDataOf(spec).flatMap(({ id, mount }) => {
@@ -262,7 +262,7 @@ function newFolders(view: View, { before, after, ends }: DataChange, facts: Node
       )
         return [];
       const text = `the directory ${id} stays on the node that first mounts it, and a drain moves it only with --move-directories. ${convertCommand(id)} turns it into a named volume`;
-      return { service: nameOf(spec), text, newFolder: id };
+      return { service: nameOf(spec), text, newDirectory: id };
     }),
   );
 }

@@ -1,11 +1,18 @@
-// Watches the folders that two stacks share because their tasks only read them. A task may begin to write at any time,
-// and the problem `data-shared` must then say so. The same holds for settings outside the backups, and `data-unsaved`.
+// Watches the directories that two stacks share because their tasks only read them. A task may begin to write at any
+// time, and the problem `data-shared` must then say so. The same holds for settings outside the backups, and
+// `data-unsaved`.
 
 import type { MountedFolder } from "../../../gen/skep/v1/volume.js";
-import { bringsSettings, isFolderPath, mayBeSettings, type NodeVolumes, writtenDataOf } from "../../../model/index.js";
+import {
+  bringsSettings,
+  isDirectoryPath,
+  mayBeSettings,
+  type NodeVolumes,
+  writtenDataOf,
+} from "../../../model/index.js";
 import { LeaderLoop, type LoopModules, specOf, type View, writeConflictsOf } from "../../../store/index.js";
 import { NodeFacts } from "./facts.js";
-import { recordFolders, recordLastChange } from "./mounted-folders.js";
+import { recordDirectories, recordLastChange } from "./mounted-directories.js";
 
 /**
  * Interval between scans of a directory that two stacks share, or of settings that are not backed up.
@@ -14,10 +21,10 @@ const periodMs = 60_000;
 
 type Modules = LoopModules & { readonly volumes: Pick<NodeVolumes, "list"> };
 
-export class SharedFolderWatcher extends LeaderLoop<Modules> {
+export class SharedDirectoryWatcher extends LeaderLoop<Modules> {
   readonly tables = ["mountedFolder", "cluster"] as const;
   readonly #jobs = this.newJobs(1);
-  /** The rows of the folders that this leader has found written. Another search would only cost the node time. */
+  /** The rows of the directories that this leader has found written. Another search would only cost the node time. */
   readonly #written = new WeakSet<MountedFolder>();
 
   async work(): Promise<number | void> {
@@ -54,7 +61,7 @@ function unsavedSettingsOf(view: View, isOpen: (row: MountedFolder) => boolean):
     .flatMap(({ id, mount: { target } }) => {
       const row = view.table("mountedFolder").get(id);
       // A directory that an earlier release mounted gets its row from the search.
-      const isWatched = bringsSettings(target) ? isFolderPath(id) : mayBeSettings(target) && row && isOpen(row);
+      const isWatched = bringsSettings(target) ? isDirectoryPath(id) : mayBeSettings(target) && row && isOpen(row);
       return isWatched && !view.table("volume").get(id)?.home ? id : [];
     });
 }
@@ -68,9 +75,9 @@ async function searchDirectories(
   const facts = new NodeFacts(store);
   await facts.settle(volumes, clock, () => names.map((id) => facts.isOnlyRead(id)));
   if (signal?.aborted) return new Map();
-  const searched = facts.searchedFolders;
+  const searched = facts.searchedDirectories;
   await writer.update((tx) => {
-    recordFolders(tx, { searched }, 0);
+    recordDirectories(tx, { searched }, 0);
     for (const id of searched.keys()) recordLastChange(tx, id, facts.lastSeenChangeMs(id));
   });
   return searched;

@@ -1,2 +1,2 @@
 export { asArchive } from "./as-archive.js";
-export { BlobFolder } from "./blob-folder.js";
+export { BlobDirectory } from "./blob-directory.js";

@@ -11,7 +11,7 @@ import {
   backupSchedule,
   bringsSettings,
   type DataUse,
-  isBindFolder,
+  isBindDirectory,
   isGlobal,
   isOnNode,
   isWanted,
@@ -29,7 +29,7 @@ import {
   declinesBackup,
   keptVolumesOf,
   mountsOneFile,
-  savesFolder,
+  savesDirectory,
   specOf,
   type View,
 } from "../../../store/index.js";
@@ -102,7 +102,7 @@ export function isAccepted(view: View, spec: ServiceSpec, { name, target }: Unsa
 
 /** A user's own edit of such a file looks like a task's write. So a change gives a warning, and fails no `backup run`. */
 export function seemsSettings({ name, target }: Pick<Unsaved, "name" | "target">): boolean {
-  return isBindFolder(name) && bringsSettings(target);
+  return isBindDirectory(name) && bringsSettings(target);
 }
 
 function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse): Unsaved | undefined {
@@ -119,7 +119,7 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
   const home = view.table("volume").get(id)?.home;
   const placed = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && isOnNode(task));
   const pin = isGlobal(spec) || asksForOneHome(spec) ? [] : [oneHomeRemedy(spec)];
-  if (isBindFolder(id) && !home) {
+  if (isBindDirectory(id) && !home) {
     const isAbove = (row: Volume | undefined) => row?.home && placed.every(({ nodeId }) => nodeId === row.home);
     if (withParents(id).some((parent) => isAbove(view.table("volume").get(parent)))) return undefined;
     const remedies = mountsOneFile(view, spec, id)
@@ -127,7 +127,7 @@ function unsavedUse(view: View, service: Service, { id, mount, place }: DataUse)
       : [`'skep volume convert ${shellQuote(id)}'`, ...(mount.bind?.createMountpoint ? pin : [])];
     return because("it is a bind mount without a home node", ...remedies, `mount ${id} read-only if it holds no data`);
   }
-  if (isBindFolder(id) && !savesFolder(id)) return because("its path is too long, or is not normalized");
+  if (isBindDirectory(id) && !savesDirectory(id)) return because("its path is too long, or is not normalized");
   const data = localDataOf(spec, service.id, 1).find((each) => each.id === id);
   // The placement of the first task gives a local volume its home.
   if (!home && data?.isOnlyCopy) return placed.length > 0 ? because("it has no home node") : undefined;

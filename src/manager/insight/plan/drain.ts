@@ -6,7 +6,7 @@ import { NodeAvailability, type NodeSpec } from "../../../gen/skep/v1/specs.js";
 import { type Volume } from "../../../gen/skep/v1/volume.js";
 import { isOnlyAttempt, isOnNode, isWanted } from "../../../model/index.js";
 import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../../scheduler/index.js";
-import { heldFolderOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
+import { heldDirectoryOf, specOf, taskSpecOf, type View } from "../../../store/index.js";
 import { adoptDirectories, type Control, findUnhomedDirectories } from "../../control/index.js";
 import { rejections } from "../../orchestrator/index.js";
 import { type MoveFacts } from "../../volumes/mover/index.js";
@@ -35,7 +35,7 @@ export async function planNode(
   const { id, spec } = control.nodes.dryRun(request.node, request.spec).node;
   const drained = spec?.availability === NodeAvailability.DRAIN ? [...view.table("task").by("node", id)] : [];
   // Without the flag, a task stays with a directory that it holds, as it would with a home.
-  const tasks = drained.filter((task) => spec?.movesDirectories ?? heldFolderOf(view, task));
+  const tasks = drained.filter((task) => spec?.movesDirectories ?? heldDirectoryOf(view, task));
   const adopted = await findUnhomedDirectories(view, volumes, tasks);
   const { draft } = control.nodes.dryRun(request.node, request.spec);
   adoptDirectories(draft, adopted);

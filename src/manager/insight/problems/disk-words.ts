@@ -3,13 +3,13 @@
 import { shellQuote } from "../../../base/index.js";
 import type { DiskSpace } from "../../../gen/skep/v1/dispatcher.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
-import { diskFolderText, diskUse, nodeName } from "../../../model/index.js";
+import { diskDirectoryText, diskUse, nodeName } from "../../../model/index.js";
 import { sizeText } from "../names.js";
 import type { ProblemReport, SwarmFacts } from "./kind.js";
 
 /** ` The disk is 94% full, with 191 MiB left.` `cause` names its directory. Empty: the leader has no report. */
 export function fillText(node: Node, { diskContentsOf }: SwarmFacts, cause: string): string {
-  const named = diskContentsOf?.(node.id)?.disks.filter((disk) => cause.includes(`${diskFolderText(disk)} `)) ?? [];
+  const named = diskContentsOf?.(node.id)?.disks.filter((disk) => cause.includes(`${diskDirectoryText(disk)} `)) ?? [];
   const [disk] = named.sort((a, b) => diskUse(b).percent - diskUse(a).percent);
   return disk ? ` ${figuresOf(disk)}.` : "";
 }

@@ -16,7 +16,7 @@ import {
   dataLabel,
   dataPolicyOf,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isGlobal,
   isJob,
   isWanted,
@@ -116,7 +116,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
 function servicesAtRisk(view: View): readonly Service[] {
   const hasOnlyCopy = (spec: ServiceSpec, { id }: Service): boolean =>
     localDataOf(withKeptMounts(spec, []), id, 1).some(
-      (data) => data.isOnlyCopy && (!isBindFolder(data.id) || view.table("volume").get(data.id) !== undefined),
+      (data) => data.isOnlyCopy && (!isBindDirectory(data.id) || view.table("volume").get(data.id) !== undefined),
     );
   return [...view.table("service").all()]
     .filter((service) => {

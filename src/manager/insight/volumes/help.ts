@@ -32,7 +32,7 @@ export function dataHelp(view: View, { cause, volume }: DataWait, nowMs: number)
     case "removed":
     case "missing":
       return (row && encodeVolumeRecord(row, ["its service"], view, nowMs).Problems[0]?.WouldHelp) ?? [];
-    case "folder":
+    case "directory":
       return [`copy or mount ${volume} on a suitable node`, `the label ${dataLabel}=prefer to start without it`];
     case "drained":
     case "paused":

@@ -8,7 +8,7 @@ import {
   copyTransitions,
   hasLocalMounts,
   hasOneSlot,
-  isBindFolder,
+  isBindDirectory,
   isGlobal,
   localDataOf,
 } from "../../../model/index.js";
@@ -137,7 +137,7 @@ export class DataPlanner {
     for (const data of user.data) {
       const row = view.table("volume").get(data.id);
       if (!row?.home || row.copy?.isAbsent) {
-        if (data.isOnlyCopy && !isBindFolder(data.id))
+        if (data.isOnlyCopy && !isBindDirectory(data.id))
           this.#steps.push({ Volume: data.id, Task: task.name, Effect: "new" });
         if (nodeId !== undefined && data.isWritten && hasOneSlot(task.spec))
           this.#noteUnhomed(data.id, task.name, nodeId);
@@ -151,7 +151,7 @@ export class DataPlanner {
   /** A written directory of a checkout may have no home, and its task then starts on any clone. */
   #noteUnhomed(id: string, Task: string, nodeId: string): void {
     const view = this.#draft;
-    const { inUse = [] } = (isBindFolder(id) && view.table("replicaCopies").get(id)) || {};
+    const { inUse = [] } = (isBindDirectory(id) && view.table("replicaCopies").get(id)) || {};
     for (const from of inUse.filter((each) => each !== nodeId && view.table("node").get(each)))
       this.#steps.push({
         Volume: id,

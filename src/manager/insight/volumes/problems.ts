@@ -13,7 +13,7 @@ import {
   dataWriters,
   hasChosenPrefer,
   hasOneSlot,
-  isBindFolder,
+  isBindDirectory,
   isJob,
   isLive,
   isOnNode,
@@ -49,7 +49,7 @@ import { type ProblemKinds, type ProblemReport, type SwarmFacts } from "../probl
 import type { ServiceFacts } from "../problems/service-facts.js";
 
 const namesMax = 5;
-/** By then the leader knows whether the first tasks of a service only read a folder. */
+/** By then the leader knows whether the first tasks of a service only read a directory. */
 const firstSearchMs = 90_000;
 
 type Subject = Pick<ServiceFacts, "service" | "spec">;
@@ -137,11 +137,11 @@ export const splitVolumeKinds = {
       const hostnames = listSome([...new Set(left.map(({ hostname }) => hostname))], namesMax);
       // `volume backup` reads only the directories that have a row.
       const remedyFor = (copy: CopyPlace): string =>
-        isBindFolder(Name) && !view.table("volume").get(Name)
+        isBindDirectory(Name) && !view.table("volume").get(Name)
           ? `look for the files in ${Name} on ${copy.hostname}`
           : copyRemedy(Name, copy, "to get the files of a copy");
       const [only] = services.filter(
-        (service) => isBindFolder(Name) && nodesWriting(view, service.id, Name).length > 0,
+        (service) => isBindDirectory(Name) && nodesWriting(view, service.id, Name).length > 0,
       );
       // The row also lists a copy that somebody else has made, and one replica cannot have written a second copy.
       const hasReplicas = services.some((service) => !hasOneSlot(specOf(view, service)));
@@ -205,17 +205,17 @@ function splitTreeReports(view: View, { service, spec }: Subject): readonly Prob
 
 /** The nodes that have a copy of the data. */
 function nodesWithCopies(view: View, service: Service, data: LocalData): readonly string[] {
-  // A folder without a home may be on a network file system, and so is pinned data without a home.
-  const { id, folder, isOnlyCopy } = data;
+  // A directory without a home may be on a network file system, and so is pinned data without a home.
+  const { id, directory, isOnlyCopy } = data;
   const home = view.table("volume").get(id)?.home;
   if (home) return [...new Set([home, ...nodesWriting(view, service.id, id)])];
-  if (!isBindFolder(id)) return isOnlyCopy || folder !== undefined ? [] : nodesWriting(view, service.id, id);
+  if (!isBindDirectory(id)) return isOnlyCopy || directory !== undefined ? [] : nodesWriting(view, service.id, id);
   const tasks = [...view.table("task").by("service", service.id)];
   return [...new Set(tasks.flatMap((task) => (isWanted(task) && task.localFolders.includes(id) ? task.nodeId : [])))];
 }
 
-function splitRemedies(spec: ServiceSpec, { id, folder }: LocalData): ProblemReport["remedies"] {
-  const canHaveHome = !isBindFolder(id) || folder !== undefined;
+function splitRemedies(spec: ServiceSpec, { id, directory }: LocalData): ProblemReport["remedies"] {
+  const canHaveHome = !isBindDirectory(id) || directory !== undefined;
   if (canHaveHome && keepsReplicasTogether(spec))
     return [`'skep service update --force ${spec.annotations?.name}' to bring all replicas to the home`];
   return [

@@ -2,7 +2,13 @@
 
 import { copiesToPrune, type SwarmVolumeCopy } from "../../../docker/index.js";
 import { Volume } from "../../../gen/skep/v1/volume.js";
-import { isBindFolder, type NodeVolumes, parseCopyName, type VolumeSizes, withSuspects } from "../../../model/index.js";
+import {
+  isBindDirectory,
+  type NodeVolumes,
+  parseCopyName,
+  type VolumeSizes,
+  withSuspects,
+} from "../../../model/index.js";
 import type { View } from "../../../store/index.js";
 import { buildSurvey } from "./survey.js";
 
@@ -27,7 +33,7 @@ export async function measureVolumes(nodeId: string, sources: SizeSources): Prom
   ];
   // A prune removes an older copy only after it has compared it with the home's.
   const elsewhere = rows.filter(({ home }) => home !== "" && home !== nodeId);
-  const directories = [...view.table("volume").by("home", nodeId)].map(({ id }) => id).filter(isBindFolder);
+  const directories = [...view.table("volume").by("home", nodeId)].map(({ id }) => id).filter(isBindDirectory);
   const [homes, bound] = await Promise.all([
     ask(
       elsewhere.map(({ id }) => id),

@@ -22,7 +22,7 @@ import {
   type GroupMember,
   groupMembersOf,
   groupNodeOf,
-  heldFolderOf,
+  heldDirectoryOf,
   isGrouped,
   isSingleWriterSlot,
   memberTasksOf,
@@ -94,8 +94,8 @@ export class GroupFacts {
   }
 
   /** Whether a member writes a directory on the task's node. */
-  holdsFolder({ slot, nodeId }: Task): boolean {
-    return this.#tasksOn(nodeId, slot).some((task) => heldFolderOf(this.#view, task) !== undefined);
+  holdsDirectory({ slot, nodeId }: Task): boolean {
+    return this.#tasksOn(nodeId, slot).some((task) => heldDirectoryOf(this.#view, task) !== undefined);
   }
 
   /** Whether two pods of the slot would write to the only copy of a sidecar's data, or need its host port. */
@@ -117,7 +117,7 @@ export class GroupFacts {
     const node = view.table("node").get(target?.nodeId ?? "");
     if (node === undefined || node.id === task.nodeId || !isResponsive(node)) return false;
     // A task with data is where the rules for its data have put it.
-    if (boundVolumesOf(view, task).length > 0 || heldFolderOf(view, task)) return false;
+    if (boundVolumesOf(view, task).length > 0 || heldDirectoryOf(view, task)) return false;
     if (this.#mayTakeRoomOfOthers(task)) return false;
     const there = this.#tasksOn(node.id, task.slot);
     if (!target?.data && !there.some((each) => stateOf(each) >= TaskState.READY)) return false;

@@ -1,12 +1,12 @@
 // Decides what happens to one task on a drained node (R-206, R-209), or away from its group.
 // A running task gets its candidate first. It
 // stops when that one runs or, under stop-first, is prepared (prepare.ts). The node's drain timeout ends the wait, except
-// for a task that alone writes a bind folder: it needs a node with that folder. Every other task stops at once.
+// for a task that alone writes a bind directory: it needs a node with that directory. Every other task stops at once.
 
 import { millis } from "../../../base/index.js";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { createdAtMs, hasFailed, isLive, isWanted, replicasOf, stateOf } from "../../../model/index.js";
-import { isDraining, isLost, isYounger, needsFolder, remainingMs, type ServiceContext } from "../service-context.js";
+import { isDraining, isLost, isYounger, needsDirectory, remainingMs, type ServiceContext } from "../service-context.js";
 import { isGivenUp } from "./fallback.js";
 import { startsFirst } from "./order.js";
 import type { RuleDecision } from "./rule-decision.js";
@@ -19,7 +19,7 @@ const drainTimeoutDefaultMs = 10 * 60_000;
 
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */
 export function decideDrain(context: ServiceContext, task: Task, slot: readonly Task[]): RuleDecision {
-  if (needsFolder(context, task)) {
+  if (needsDirectory(context, task)) {
     const isPrepared = slot.some((other) => other.id !== task.id && isLive(other) && stateOf(other) >= TaskState.READY);
     return isPrepared ? { kind: "replace" } : { kind: "begin", candidate: { desiredState: TaskState.READY } };
   }

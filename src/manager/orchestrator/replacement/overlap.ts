@@ -19,7 +19,7 @@ import {
   isUpdating,
   isYounger,
   mayStay,
-  needsFolder,
+  needsDirectory,
   type ServiceContext,
 } from "../service-context.js";
 import { isGivenUp, isHalted } from "./fallback.js";
@@ -30,11 +30,11 @@ import { type RuleDecision, stop, wait } from "./rule-decision.js";
 /** Room that another slot frees sends this slot no event, so a candidate without a node looks again after this time. */
 const roomRecheckMs = 1_000;
 
-/** Whether another task claims the slot. One that waits to leave a drained node with its folder does not. */
+/** Whether another task claims the slot. One that waits to leave a drained node with its directory does not. */
 export function hasCompetitor(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   return (
     slot.length > 1 &&
-    competitorsIn(context, slot).some((other) => other.id !== task.id && !needsFolder(context, other))
+    competitorsIn(context, slot).some((other) => other.id !== task.id && !needsDirectory(context, other))
   );
 }
 

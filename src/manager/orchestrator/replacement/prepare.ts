@@ -12,7 +12,7 @@ import {
   isUnreachable,
   isUpdating,
   mayStay,
-  needsFolder,
+  needsDirectory,
   type ServiceContext,
 } from "../service-context.js";
 import { isSlotStartFirst } from "./order.js";
@@ -75,7 +75,7 @@ function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecisi
   if (isUnreachable(context, candidate) || (lacksNode(candidate) && context.awaitsCopy(old))) return wait;
   // No update goes on without addresses. A drain does, and frees an address.
   const isUnaddressed = candidate.wait?.stage === WaitStage.ALLOCATOR && !mayStay(context, old);
-  if ((lacksNode(candidate) || isUnaddressed) && !needsFolder(context, old)) return awaitPull(context, handover);
+  if ((lacksNode(candidate) || isUnaddressed) && !needsDirectory(context, old)) return awaitPull(context, handover);
   return stateOf(candidate) === TaskState.READY ? undefined : wait;
 }
 

@@ -60,7 +60,7 @@ import {
   isTaskDirty,
   isUnreachable,
   isUpdating,
-  needsFolder,
+  needsDirectory,
   type ServiceContext,
   targetState,
   youngestFirst,
@@ -195,7 +195,7 @@ function handleExit(context: ServiceContext, task: Task, slot: readonly Task[]):
 
 /** Starts a delayed task once its delay is over and no other task of its slot still stops. */
 function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[]): Decision {
-  if (slot.some((other) => needsFolder(context, other))) return { step: [] };
+  if (slot.some((other) => needsDirectory(context, other))) return { step: [] };
   if (targetState(context) === TaskState.READY) return { step: [] };
   const handover = handoverIn(context, slot);
   if (handover) return isPrepared(context, handover) ? { step: [] } : monitorTask(context, task, true);

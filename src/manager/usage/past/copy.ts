@@ -12,7 +12,7 @@ import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from
 import { figuresOf, type Kind, kindOf } from "./series.js";
 
 /** In the data directory. */
-const usageFolder = "usage";
+const usageDirectory = "usage";
 
 /** @limit History: series of usage; a node has about four, a service one, and a site one more */
 const seriesMax = 6_000;
@@ -130,7 +130,7 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async #list(): Promise<Map<string, number>> {
-    const names = await this.#modules.disk.list(usageFolder);
+    const names = await this.#modules.disk.list(usageDirectory);
     return new Map(names.filter(kindOf).map((name) => [name, -Infinity]));
   }
 
@@ -205,17 +205,17 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async #remove(name: string, files: Map<string, number>): Promise<void> {
-    await this.#modules.disk.remove(`${usageFolder}/${name}`);
+    await this.#modules.disk.remove(`${usageDirectory}/${name}`);
     files.delete(name);
   }
 
   async #withFile<T>(name: string, create: boolean, use: (file: DiskFile) => Promise<T>): Promise<T> {
     const { disk } = this.#modules;
-    const path = `${usageFolder}/${name}`;
+    const path = `${usageDirectory}/${name}`;
     // A user may delete the directory at any time.
     const file = await disk.open(path, { create }).catch(async (error: unknown) => {
       if (!create) throw error;
-      await disk.makeFolder(usageFolder);
+      await disk.makeDirectory(usageDirectory);
       return disk.open(path, { create });
     });
     try {

@@ -4,12 +4,18 @@
 import { shellQuote } from "../../../base/index.js";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
-import { isBindFolder, isBlankFolder, isFolderPath, isWithin, withPlainSlashes } from "../../../model/index.js";
+import {
+  isBindDirectory,
+  isBlankDirectory,
+  isDirectoryPath,
+  isWithin,
+  withPlainSlashes,
+} from "../../../model/index.js";
 import { nodeNameById, type View } from "../../../store/index.js";
 import type { Group } from "./group.js";
 
 export function directoriesOf({ volumes }: Pick<Group, "volumes">): readonly Volume[] {
-  return volumes.filter(({ id }) => isBindFolder(id));
+  return volumes.filter(({ id }) => isBindDirectory(id));
 }
 
 /** Leaves out the directories that are copied as a part of another one. */
@@ -29,7 +35,7 @@ export function consentBlocker(view: View, group: Pick<Group, "home" | "volumes"
 
 /** Why no node can send or receive the group's directories. */
 export function oddPathBlocker(group: Pick<Group, "volumes">): string | undefined {
-  const odd = directoriesOf(group).find(({ id }) => !isFolderPath(id));
+  const odd = directoriesOf(group).find(({ id }) => !isDirectoryPath(id));
   return odd && `the path ${odd.id} is too long, or is not normalized`;
 }
 
@@ -50,7 +56,7 @@ export function targetDirectoryBlocker(row: Volume, nodeId: string, found: Volum
   if (found === undefined) return undefined;
   if (found.submount) return mountPointText(found);
   const isOldCopy = row.oldCopies.some((each) => each.nodeId === nodeId && !each.isSetAside);
-  if (!found.isFile && (isBlankFolder(found) || found.laid?.isUnchanged || isOldCopy)) return undefined;
+  if (!found.isFile && (isBlankDirectory(found) || found.laid?.isUnchanged || isOldCopy)) return undefined;
   return `it already has files at ${row.id}: rename them there first`;
 }
 

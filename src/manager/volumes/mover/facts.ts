@@ -5,7 +5,7 @@ import { HomeCopyState } from "../../../gen/skep/v1/volume.js";
 import {
   copyReserveBytes,
   dataName,
-  isBindFolder,
+  isBindDirectory,
   isDataSource,
   isWithin,
   type LocalData,
@@ -37,9 +37,11 @@ export async function askForMoves(
   groups: readonly Group[],
   nodeIds?: readonly string[],
 ): Promise<MoveFacts> {
-  const names = [...new Set(groups.flatMap((group) => [...group.volumes, ...foldersOf(group)].map(({ id }) => id)))];
+  const names = [
+    ...new Set(groups.flatMap((group) => [...group.volumes, ...mountedDirectoriesOf(group)].map(({ id }) => id))),
+  ];
   // A directory may be on another disk than the volumes, so its first pass checks the free space.
-  const moved = names.filter((id) => !isBindFolder(id));
+  const moved = names.filter((id) => !isBindDirectory(id));
   const homes = groups.map(({ home }) => home);
   const [all, measured] = await Promise.all([
     volumes.list({ names, nodeIds: nodeIds && [...homes, ...nodeIds], asksRoom: true, withinMs: answerMs }),
@@ -49,7 +51,10 @@ export async function askForMoves(
   for (const { node, copies } of measured) {
     const known = facts.get(node.id);
     if (copies && known?.copies)
-      facts.set(node.id, { ...known, copies: [...copies, ...known.copies.filter(({ name }) => isBindFolder(name))] });
+      facts.set(node.id, {
+        ...known,
+        copies: [...copies, ...known.copies.filter(({ name }) => isBindDirectory(name))],
+      });
   }
   return facts;
 }
@@ -61,11 +66,13 @@ export function sourceBlocker(view: View, group: Group, facts: MoveFacts): strin
   if (answer?.copies === undefined) return undefined;
   const name = nodeNameById(view, home);
   if (answer.copyObstacle) return `node ${name}: ${answer.copyObstacle}`;
-  const mounted = [...directoriesOf(group), ...foldersOf(group)].flatMap(({ id }) => copyOn(answer, id) ?? []);
+  const mounted = [...directoriesOf(group), ...mountedDirectoriesOf(group)].flatMap(
+    ({ id }) => copyOn(answer, id) ?? [],
+  );
   for (const { id, copy: known } of outermost(volumes)) {
     const copy = copyOn(answer, id);
     if (copy === undefined && answer.keepsData) return `node ${name} has no ${dataName(id)}`;
-    const reason = copy && isBindFolder(id) && sourceDirectoryBlocker(copy, mounted);
+    const reason = copy && isBindDirectory(id) && sourceDirectoryBlocker(copy, mounted);
     if (reason) return reason;
     if (copy && Object.keys(copy.options).length > 0)
       return `volume ${id} has driver options, and Skep copies only plain local volumes`;
@@ -88,7 +95,7 @@ export function targetBlocker(view: View, group: Group, nodeId: string, facts: M
     const reason = targetDirectoryBlocker(row, nodeId, copyOn(target, row.id));
     if (reason) return reason;
   }
-  for (const { id, isOwn, isWritten } of foldersOf(group)) {
+  for (const { id, isOwn, isWritten } of mountedDirectoriesOf(group)) {
     const own = copyOn(source, id);
     const theirs = copyOn(target, id);
     if (own === undefined || directories.some((row) => isWithin(id, row.id))) continue;
@@ -100,7 +107,7 @@ export function targetBlocker(view: View, group: Group, nodeId: string, facts: M
     if (own.laid?.isUnchanged && group.users.some(({ spec }) => syncsTreeOf(spec, id))) continue;
     // The node has created this parent only to hold the mounts, and the target will do the same.
     if (own.laid && !isSynced && !isWritten && directories.some((row) => isWithin(row.id, id))) continue;
-    const isCreated = foldersOf(group).every((each) => each.id !== id || each.folder !== undefined);
+    const isCreated = mountedDirectoriesOf(group).every((each) => each.id !== id || each.directory !== undefined);
     if (theirs === undefined && !(isCreated && own.isEmpty))
       return `it does not have the bind mount source ${id}${remedyFor(view, id)}`;
     if (theirs?.isEmpty && !own.isEmpty && isOwn && isWritten) return `its bind mount source ${id} is empty`;
@@ -124,10 +131,10 @@ function remedyFor(view: View, id: string): string {
     : ", a project file: copy it there, or deploy with --send-untracked to send it";
 }
 
-function foldersOf({ users }: Group): readonly LocalData[] {
+function mountedDirectoriesOf({ users }: Group): readonly LocalData[] {
   return users
     .flatMap(({ service, spec, slot }) => (slot === 0 ? [] : localDataOf(spec, service.id, slot)))
-    .filter(({ id }) => isBindFolder(id) && isDataSource(id));
+    .filter(({ id }) => isBindDirectory(id) && isDataSource(id));
 }
 
 function copyOn(answer: NodeCopies | undefined, name: string): VolumeCopy | undefined {

@@ -6,7 +6,7 @@ import { type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import type { Volume } from "../../../gen/skep/v1/volume.js";
 import {
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isGlobal,
   isOnNode,
@@ -72,7 +72,7 @@ export function groupToMove(view: View, first: Volume): Group {
   const volumes = new Map([[first.id, first]]);
   const users = new Set<VolumeConsumer>();
   for (const id of volumes.keys()) {
-    for (const row of isBindFolder(id) ? homesInTree(view, id) : [])
+    for (const row of isBindDirectory(id) ? homesInTree(view, id) : [])
       if (row.home === first.home) volumes.set(row.id, row);
     for (const user of usersById.get(id) ?? []) {
       users.add(user);
@@ -87,7 +87,7 @@ export function groupToMove(view: View, first: Volume): Group {
 function tiedVolumesOf(view: View, { ids, readParents }: VolumeConsumer, first: Volume): readonly Volume[] {
   const home = view.table("node").get(first.home);
   const isLost = home === undefined || home.status?.state === NodeState.DOWN || isCopyLost(first);
-  const takesAll = isLost || isBindFolder(first.id) || home.spec?.movesDirectories;
+  const takesAll = isLost || isBindDirectory(first.id) || home.spec?.movesDirectories;
   const isTied = ({ id, move }: Volume) =>
     takesAll || !readParents?.includes(id) || (move && move.id === first.move?.id);
   return [...ids]

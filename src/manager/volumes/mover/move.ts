@@ -5,7 +5,7 @@ import { NodeState } from "../../../gen/skep/v1/objects.js";
 import { MovePhase, type VolumeMove } from "../../../gen/skep/v1/volume.js";
 import {
   type CopyProgress,
-  isBindFolder,
+  isBindDirectory,
   loginAuthFor,
   mayStartEmpty,
   type NodeVolumes,
@@ -119,7 +119,7 @@ export class Move {
    * the row does not list would later count as one with writes of its own. A silent target may have them all.
    */
   async #findInstalled(): Promise<void> {
-    const names = this.#copied.filter((name) => !isBindFolder(name));
+    const names = this.#copied.filter((name) => !isBindDirectory(name));
     if (names.length === 0) return;
     const [answer] = await this.#modules.volumes.list({ names, nodeIds: [this.#move.to] });
     // No container has used a copy of this move.
@@ -167,7 +167,8 @@ export class Move {
         if (clock.monotonic() - startMs < shortPassMs) break;
       }
       // A prune may have taken the image during a long copy, and a user may have put files at a directory's path.
-      if (clock.monotonic() - preparedMs >= shortPassMs || this.#names.some(isBindFolder)) await this.#prepareTarget();
+      if (clock.monotonic() - preparedMs >= shortPassMs || this.#names.some(isBindDirectory))
+        await this.#prepareTarget();
       await this.#nodesUp();
       await writer.update((tx) => this.#switch(tx));
     }
@@ -187,7 +188,8 @@ export class Move {
     const facts = await this.#retrying(async () => {
       const responses = new Map(await askForMoves(volumes, [group], [target.id]));
       // No later step checks what a directory would replace.
-      const silent = this.#names.some(isBindFolder) && [this.from, target.id].find((id) => !responses.get(id)?.copies);
+      const silent =
+        this.#names.some(isBindDirectory) && [this.from, target.id].find((id) => !responses.get(id)?.copies);
       if (silent)
         throw new SwarmError("Unavailable", `node ${nodeNameById(store, silent)} did not list its directories`);
       return responses;
@@ -197,7 +199,7 @@ export class Move {
     if (answer?.copies) facts.set(target.id, { ...answer, freeBytes: undefined });
     // A target that has not listed its volumes may have any of them. It lists its set-aside copies after the move.
     const present = answer?.copies?.map(({ name }) => name) ?? this.#names;
-    this.#present = new Set(present.filter((name) => !isBindFolder(name)));
+    this.#present = new Set(present.filter((name) => !isBindDirectory(name)));
     await this.#nodesUp();
     const blocker = blockerTo(store, group, target, facts);
     if (blocker !== undefined) throw aborted(blocker);

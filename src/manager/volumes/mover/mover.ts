@@ -7,7 +7,7 @@ import {
   type CopyProgress,
   copyName,
   hasLocalMounts,
-  isBindFolder,
+  isBindDirectory,
   isJob,
   type VolumeMoves,
 } from "../../../model/index.js";
@@ -71,7 +71,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   readonly #quiesces = new Quiesces(this.modules, () => this.wakeup.notify());
   // @metric On the leader: `moved`, `failed` or `dropped`.
   readonly #ended = this.modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
-  /** The services that name a local volume or a bind folder. */
+  /** The services that name a local volume or a bind directory. */
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();
@@ -91,7 +91,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   async begin(requestId: string, volume: string, node: string, mayMoveDirectories = true): Promise<string> {
     const { random, clock } = this.modules;
     await updateProvisionalHomes(this.modules);
-    const adopted = isBindFolder(volume) ? await this.#unhomedInGroupOf(volume) : [];
+    const adopted = isBindDirectory(volume) ? await this.#unhomedInGroupOf(volume) : [];
     const request = { id: newId(random), volume, node, now: wallTime(clock.now()), adopted, mayMoveDirectories };
     return this.#writes.once(requestId, (tx) => requestMove(tx, request));
   }

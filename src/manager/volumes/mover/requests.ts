@@ -4,7 +4,7 @@ import { listSome, SwarmError, type WallTime } from "../../../base/index.js";
 import { MovePhase, type Volume } from "../../../gen/skep/v1/volume.js";
 import {
   dataName,
-  isBindFolder,
+  isBindDirectory,
   isWithin,
   lastNameOf,
   nodeName,
@@ -72,7 +72,7 @@ export function cancelMove(tx: Transaction, name: string): void {
 export function homedVolume(view: View, name: string): Volume {
   const volume = view.table("volume").get(name);
   if (volume?.home) return volume;
-  if (isBindFolder(name))
+  if (isBindDirectory(name))
     throw new SwarmError("NotFound", `directory ${name} has no home: ${directoryHint(view, name)}`);
   throw new SwarmError("NotFound", `volume ${name} has no home: only a volume that is a task's only copy has one`);
 }
@@ -89,7 +89,7 @@ export function requireUnusedDirectory(view: View, path: string): Volume {
 /** A project keeps the path of the checkout that first deployed it. */
 function directoryHint(view: View, path: string): string {
   const alike = [...view.table("volume").all()].flatMap(({ id, home }) =>
-    home && isBindFolder(id) && (lastNameOf(id) === lastNameOf(path) || pathsOverlap(id, path)) ? id : [],
+    home && isBindDirectory(id) && (lastNameOf(id) === lastNameOf(path) || pathsOverlap(id, path)) ? id : [],
   );
   return alike.length > 0
     ? `use a path from 'skep volume ls', such as ${listSome(alike, 3)}`

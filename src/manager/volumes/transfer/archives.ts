@@ -11,7 +11,7 @@ import {
   type ArchiveResult,
   type BackupMode,
   type Conversion,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   type NodeVolumes,
   nodeName,
@@ -20,9 +20,9 @@ import {
 } from "../../../model/index.js";
 import { archiveSource } from "./archive-source.js";
 import { Backup } from "./backup.js";
-import { convertFolder } from "./convert.js";
+import { convertDirectory } from "./convert.js";
+import { requireUnconverted } from "./directory-restore.js";
 import { type ProgressReporter, streamEvents } from "./events.js";
-import { requireUnconverted } from "./folder-restore.js";
 import { GroupRestore } from "./group-restore.js";
 import { VolumeLocks } from "./locks.js";
 import { Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
@@ -120,9 +120,9 @@ export class Archives implements VolumeArchives {
   }
 
   convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>> {
-    const ids = [conversion.folder, conversion.volume];
+    const ids = [conversion.directory, conversion.volume];
     return this.follow(
-      (reporter) => this.locks.during(ids, () => convertFolder(conversion, commit, reporter, this.#modules)),
+      (reporter) => this.locks.during(ids, () => convertDirectory(conversion, commit, reporter, this.#modules)),
       signal,
     );
   }
@@ -165,7 +165,7 @@ export class Archives implements VolumeArchives {
   /** Undefined: the request names no node, and the volume has no home in the swarm. */
   #nodeOf({ volume, nodeId }: ArchiveRequest): string | undefined {
     const { store } = this.#modules;
-    if (isBindFolder(volume) && !store.table("volume").get(volume))
+    if (isBindDirectory(volume) && !store.table("volume").get(volume))
       throw new SwarmError("InvalidArgument", `${volume} is a bind mount without a home`);
     const node = store.table("node").get(nodeId ?? store.table("volume").get(volume)?.home ?? "");
     if (node?.status?.state !== NodeState.DOWN) return node?.id;

@@ -1,5 +1,5 @@
-// Copies a bind folder into a new volume on the same node. The folder stays as it is, so its tasks return to it after
-// any failure.
+// Copies a bind directory into a new volume on the same node. The directory stays as it is, so its tasks return to it
+// after any failure.
 
 import { newId, SwarmError } from "../../../base/index.js";
 import { type Conversion, firstRowOf } from "../../../model/index.js";
@@ -8,15 +8,15 @@ import type { RestoreModules } from "./restore.js";
 import { requireWholeBackup } from "./whole-volume.js";
 
 /** `commit` gives the services the volume. */
-export async function convertFolder<T>(
+export async function convertDirectory<T>(
   conversion: Conversion,
   commit: () => Promise<T>,
   { signal, progress }: ProgressReporter,
   modules: RestoreModules,
 ): Promise<T> {
   const { store, copier, moves, random, log, signal: leadership } = modules;
-  const { folder, volume, nodeId, labels } = conversion;
-  const order = { volume, folder, moveId: newId(random), from: nodeId, to: nodeId, isSnapshot: true };
+  const { directory, volume, nodeId, labels } = conversion;
+  const order = { volume, directory, moveId: newId(random), from: nodeId, to: nodeId, isSnapshot: true };
   const copy = (step: "copying" | "stopping"): Promise<void> =>
     copier.copy(
       { ...order, isFinal: step === "stopping" },
@@ -24,40 +24,41 @@ export async function convertFolder<T>(
       signal,
     );
   const finish = async (home: string): Promise<T> => {
-    if (home !== nodeId) throw new SwarmError("Aborted", `directory ${folder} changed its home node during the copy`);
+    if (home !== nodeId)
+      throw new SwarmError("Aborted", `directory ${directory} changed its home node during the copy`);
     await copy("stopping");
     await copier.install(nodeId, { volume, moveId: order.moveId, labels }, leadership);
     return commit();
   };
-  requireWholeBackup(store, folder);
+  requireWholeBackup(store, directory);
   try {
     await copy("copying");
     // The second pass brings what the tasks wrote during the first, so they stop for a shorter time.
     await copy("copying");
     progress("stopping");
-    const result = await withHome(conversion, () => moves.quiesce(folder, finish, signal), modules);
-    log.info("folder converted to a volume", { folder, volume });
+    const result = await withHome(conversion, () => moves.quiesce(directory, finish, signal), modules);
+    log.info("folder converted to a volume", { folder: directory, volume });
     return result;
   } finally {
-    for (const each of [volume, folder]) await copier.discard({ ...order, volume: each }, leadership);
+    for (const each of [volume, directory]) await copier.discard({ ...order, volume: each }, leadership);
   }
 }
 
-/** Lends a home to a folder that has none, because only a row can keep tasks stopped. */
+/** Lends a home to a directory that has none, because only a row can keep tasks stopped. */
 async function withHome<T>(
-  { folder, nodeId }: Conversion,
+  { directory, nodeId }: Conversion,
   work: () => Promise<T>,
   { writer }: RestoreModules,
 ): Promise<T> {
   const isLent = await writer.update((tx) => {
-    if (tx.table("volume").get(folder)) return false;
-    tx.put("volume", firstRowOf(tx.table("node"), nodeId, { id: folder }));
+    if (tx.table("volume").get(directory)) return false;
+    tx.put("volume", firstRowOf(tx.table("node"), nodeId, { id: directory }));
     return true;
   });
   return work().catch(async (error: unknown) => {
     if (isLent)
       await writer.update((tx) => {
-        if (tx.table("volume").get(folder)?.home) tx.delete("volume", folder);
+        if (tx.table("volume").get(directory)?.home) tx.delete("volume", directory);
       });
     throw error;
   });

@@ -30,8 +30,10 @@ export interface CopierModules extends Omit<Environment, "metrics"> {
   readonly readIndex: () => Promise<unknown>;
 }
 
-/** `isSnapshot`: the staging copy stays a staging copy, for a backup. `folder`: the source, in place of the volume. */
-export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean; readonly folder?: string };
+/**
+ * `isSnapshot`: the staging copy stays a staging copy, for a backup. `directory`: the source, in place of the volume.
+ */
+export type PassOrder = CopyOrder & { readonly isSnapshot?: boolean; readonly directory?: string };
 type OnProgress = (progress: CopyProgress) => void;
 
 type PassResult =
@@ -136,7 +138,7 @@ export class Copier implements VolumeCopier {
     const { volume, moveId, from, to, isFinal, isSnapshot = false } = order;
     const pass = newId(random);
     const common = { volume, moveId, isFinal, isSnapshot, pass };
-    const atSource = { ...common, volume: order.folder ?? volume };
+    const atSource = { ...common, volume: order.directory ?? volume };
     const source = await jobs.run(from, { ...atSource, step: TransferStep.CHECK }, signal);
     const target = await jobs.run(to, { ...common, step: TransferStep.PREPARE, isFresh }, signal);
     if (from !== to) this.#checkIdMapping(order, source.idMapping, target.idMapping);
@@ -172,7 +174,7 @@ export class Copier implements VolumeCopier {
 
   /** Connects the rsync of the source with the rsync of the target. */
   async #send(
-    { from, to, volume, folder }: PassOrder,
+    { from, to, volume, directory }: PassOrder,
     order: TransferKey & FieldsOf<TransferStep.SEND>,
     onBytes: (count: number) => void,
     signal: AbortSignal,
@@ -188,7 +190,7 @@ export class Copier implements VolumeCopier {
     };
     const [sent] = await Promise.all([
       jobs
-        .run(from, { ...order, volume: folder ?? volume, step: TransferStep.SEND }, pipes.signal, sender)
+        .run(from, { ...order, volume: directory ?? volume, step: TransferStep.SEND }, pipes.signal, sender)
         .catch(failed),
       jobs.run(to, { ...order, step: TransferStep.RECEIVE }, pipes.signal, receiver).catch(failed),
     ]);

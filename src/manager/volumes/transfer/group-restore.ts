@@ -2,7 +2,7 @@
 // part of the data.
 
 import { asError, childController, groupBy, mapAtMost } from "../../../base/index.js";
-import { type ArchiveResult, copyTransitions, isBindFolder, isWithin } from "../../../model/index.js";
+import { type ArchiveResult, copyTransitions, isBindDirectory, isWithin } from "../../../model/index.js";
 import type { Transaction } from "../../../store/index.js";
 import type { ProgressReporter } from "./events.js";
 import { type Installed, Restore, type RestoreModules, type RestoreOrder } from "./restore.js";
@@ -118,7 +118,7 @@ export class GroupRestore {
  * mounts its service's directories, so both must wait until those are in place.
  */
 function roundsOf(members: readonly Member[]): readonly (readonly Member[])[] {
-  const hasDirectory = members.some(({ order }) => isBindFolder(order.volume));
+  const hasDirectory = members.some(({ order }) => isBindDirectory(order.volume));
   const rounds = groupBy(
     members,
     ({ order, depth }) => 2 * depth + Number(hasDirectory && order.source.snapshot?.kind === "dump"),

@@ -15,8 +15,8 @@
 
 export { Archives } from "./archives.js";
 export { Copier } from "./copier.js";
+export { requireUnconverted } from "./directory-restore.js";
 export type { ProgressReporter } from "./events.js";
-export { requireUnconverted } from "./folder-restore.js";
 export { TransferJobs } from "./jobs.js";
 export type { VolumeLocks } from "./locks.js";
 export type { Order, StepOrder } from "./orders.js";

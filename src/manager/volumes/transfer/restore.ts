@@ -9,7 +9,7 @@ import {
   type ArchiveResult,
   type BackupSnapshot,
   copyTransitions,
-  isBindFolder,
+  isBindDirectory,
   isCopyLost,
   isGlobal,
   isOnNode,
@@ -29,8 +29,8 @@ import {
 } from "../../../store/index.js";
 import { volumeUsers } from "../../control/index.js";
 import type { BackupModules } from "./backup.js";
+import { requireNoInnerWriter } from "./directory-restore.js";
 import type { ProgressReporter } from "./events.js";
-import { requireNoInnerWriter } from "./folder-restore.js";
 import type { TransferKey } from "./orders.js";
 import { restoreRoom } from "./restore-room.js";
 
@@ -227,7 +227,7 @@ export class Restore {
   #recordForeignCopy(tx: Transaction): void {
     const { volume, nodeId } = this.#order;
     const row = tx.table("volume").get(volume);
-    if (row === undefined || isBindFolder(volume) || namedCopyOn(row, nodeId)) return;
+    if (row === undefined || isBindDirectory(volume) || namedCopyOn(row, nodeId)) return;
     tx.put("volume", copyTransitions.copyFound(row, tx.table("node"), [nodeId], { state: "foreign" }));
   }
 
@@ -248,7 +248,7 @@ export class Restore {
     const keptAt = row.keptAt && { ...row.keptAt, releasedAt: undefined };
     const homed = this.#withHome(tx, row, true);
     // No node lists its set-aside directories, so the row learns the name only now.
-    const mayStore = isBindFolder(id) && aside !== "" && mayWrite(tx, "volume.diverged");
+    const mayStore = isBindDirectory(id) && aside !== "" && mayWrite(tx, "volume.diverged");
     const listing = { of: "names", nodeId: home, names: [aside], mayStore } as const;
     const next = mayStore ? copyTransitions.copyExamined(homed, tx.table("node"), listing) : homed;
     tx.put("volume", { ...next, copy, keptAt });
@@ -263,7 +263,7 @@ export class Restore {
       .get(id)
       ?.every(({ service }) => !isGlobal(specOf(view, service)));
     const others = [...nodes.all()].flatMap((node) => (node.id !== nodeId && node.description?.engine ? node.id : []));
-    const suspects = isReplicated && !isBindFolder(id) ? others : [];
+    const suspects = isReplicated && !isBindDirectory(id) ? others : [];
     return copyTransitions.copyFound(copiesRowOf(view, id), nodes, suspects, { state: "unexamined" });
   }
 

@@ -1,4 +1,4 @@
-// The copy of Docker's swarm folder on a node. A manager's copy also has the journal of the migration.
+// The copy of Docker's swarm directory on a node. A manager's copy also has the journal of the migration.
 
 import type { Client } from "../../../cli/client.js";
 import { CliError } from "../../../cli/errors.js";
@@ -30,16 +30,16 @@ done
 cat > "$1.new/move.json"
 sync -f "$1.new"; rm -rf "$1"; mv "$1.new" "$1"; sync -f "$1"`;
 
-export async function copyFolderOf(engine: Client): Promise<string> {
+export async function copyDirectoryOf(engine: Client): Promise<string> {
   const { DockerRootDir = "" } = await engine.get<{ readonly DockerRootDir?: string }>("/info");
   if (!DockerRootDir.startsWith("/")) throw new CliError("the Docker Engine did not report its data directory");
   return `${DockerRootDir}/${suffix}`;
 }
 
 /** An engine that has left has nothing to copy. The journal has the services' environments, so workers do not get it. */
-export async function copySwarmFolder({ machine, engine, swarm }: NodeHost, saved: SavedMigration): Promise<void> {
+export async function copySwarmDirectory({ machine, engine, swarm }: NodeHost, saved: SavedMigration): Promise<void> {
   if (swarm.LocalNodeState === "inactive") return;
-  await machine.run(["sh", "-c", copyScript, "sh", await copyFolderOf(engine)], {
+  await machine.run(["sh", "-c", copyScript, "sh", await copyDirectoryOf(engine)], {
     name: "backing up Docker's swarm directory",
     asRoot: true,
     input: swarm.ControlAvailable ? toJson(saved) : "{}",
@@ -47,7 +47,7 @@ export async function copySwarmFolder({ machine, engine, swarm }: NodeHost, save
 }
 
 export async function readSavedMigration({ machine, engine }: MigrationHost): Promise<SavedMigration> {
-  const path = `${await copyFolderOf(engine)}/move.json`;
+  const path = `${await copyDirectoryOf(engine)}/move.json`;
   const { stdout } = await machine.run(["cat", path], {
     name: "reading the backup of the Docker Swarm state",
     asRoot: true,

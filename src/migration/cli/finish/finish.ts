@@ -13,7 +13,7 @@ import { isParked, type JournalEntry, type MigrationStatus } from "../../docker/
 import { connect, hostFlags, swarmInfo } from "../connect.js";
 import { type Journal, JournalWriter, readJournal } from "../journal.js";
 import { pollUntil } from "../poll.js";
-import { copiedKey, copyFolderOf, copySwarmFolder, type SavedMigration } from "./copies.js";
+import { copiedKey, copyDirectoryOf, copySwarmDirectory, type SavedMigration } from "./copies.js";
 import { type NodeHost, reachNodes } from "./nodes.js";
 import { reconnectPlainContainers } from "./plain-containers.js";
 import { createStandIns } from "./stand-ins.js";
@@ -71,7 +71,7 @@ export const finish = verb({
         const saved: SavedMigration = { move: current, entries: entries.filter(({ Key }) => Key !== "command") };
         await withRepeatedNotice(
           "backing up the Docker Swarm state",
-          mapAtMost(hosts, hostsAtOnce, (host) => copySwarmFolder(host, saved)),
+          mapAtMost(hosts, hostsAtOnce, (host) => copySwarmDirectory(host, saved)),
           io,
         );
         await writer.check();
@@ -83,8 +83,10 @@ export const finish = verb({
         untilNoticed(skep, io),
         io,
       );
-      const folders = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyFolderOf(engine)));
-      say(`Each node has a copy of its Docker Swarm state in ${[...folders].join(" or ")}, for 'skep move reopen'.`);
+      const directories = new Set(await mapAtMost(hosts, hostsAtOnce, ({ engine }) => copyDirectoryOf(engine)));
+      say(
+        `Each node has a copy of its Docker Swarm state in ${[...directories].join(" or ")}, for 'skep move reopen'.`,
+      );
       say(
         "The copies contain keys, secrets and registry credentials. " +
           "Delete them once you are sure that you will not roll back.",

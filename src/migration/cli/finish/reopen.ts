@@ -7,7 +7,7 @@ import type { Service } from "../../../docker/index.js";
 import { type MigrationStatus, type MigrationSwitch } from "../../docker/index.js";
 import { connect, hostFlags } from "../connect.js";
 import { readJournal } from "../journal.js";
-import { copiedKey, copyFolderOf, readSavedMigration } from "./copies.js";
+import { copiedKey, copyDirectoryOf, readSavedMigration } from "./copies.js";
 import { reachNodes } from "./nodes.js";
 import { removeStandIns } from "./stand-ins.js";
 
@@ -40,7 +40,7 @@ export const reopen = verb({
     const journal = await readJournal(skep);
     const hosts = journal ? await reachNodes(journal.swarm, first, invocation.flags, invocation.io) : [];
     await mapAtMost(hosts, writesAtOnce, ({ engine }) => removeStandIns(engine));
-    invocation.io.stdout.write(instructions(await copyFolderOf(first.engine)));
+    invocation.io.stdout.write(instructions(await copyDirectoryOf(first.engine)));
   },
 });
 

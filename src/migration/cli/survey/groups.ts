@@ -17,7 +17,7 @@ export function planGroups(
     for (const id of networkTargets(service.spec)) if (sharedIds.has(id)) sets.join(service.id, id);
     for (const key of dataKeys(service)) sets.join(service.id, key);
   }
-  joinNestedFolders(services, sets);
+  joinNestedDirectories(services, sets);
   for (const { id, networkId } of containers) sets.join(id, networkId);
   const servicesIn = groupBy(services, ({ id }) => sets.find(id));
   const networksIn = groupBy(shared, ({ id }) => sets.find(id));
@@ -45,7 +45,7 @@ export function planGroups(
     .map(({ group, name }) => ({ ...group, name }));
 }
 
-/** The keys of a service's data. Volumes with different names can still be one folder or one export. */
+/** The keys of a service's data. Volumes with different names can still be one directory or one export. */
 function dataKeys(service: PlannedService): readonly string[] {
   return mountsOf(service.spec)
     .filter(({ Type }) => Type === "volume")
@@ -57,16 +57,16 @@ function dataKeys(service: PlannedService): readonly string[] {
 }
 
 /** Only writers count, because monitoring tools read `/` on every node. */
-function joinNestedFolders(services: readonly PlannedService[], sets: DisjointSets): void {
+function joinNestedDirectories(services: readonly PlannedService[], sets: DisjointSets): void {
   const isWritten = (mount: Mount) => isBind(mount) && !mount.ReadOnly && !isDockerSocket(mount);
-  const folders = services.flatMap((service) =>
+  const directories = services.flatMap((service) =>
     mountsOf(service.spec)
       .filter(isWritten)
       .flatMap((mount) => sourcesOf(mount, service))
       .map((path) => ({ id: service.id, parts: path.split("/").filter(Boolean) })),
   );
-  const writers = new Map(folders.map(({ id, parts }) => [parts.join("/"), id]));
-  for (const { id, parts } of folders) {
+  const writers = new Map(directories.map(({ id, parts }) => [parts.join("/"), id]));
+  for (const { id, parts } of directories) {
     for (let depth = 0; depth <= parts.length; depth++)
       sets.join(id, writers.get(parts.slice(0, depth).join("/")) ?? id);
   }

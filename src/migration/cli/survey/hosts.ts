@@ -36,7 +36,7 @@ interface ContainerEndpoint {
 const serviceIdLabel = "com.docker.swarm.service.id";
 const hostsAtOnce = 16;
 
-/** A user's PATH often lacks the folders of `ip` and `modinfo`. `ip` may be missing before Skep is installed. */
+/** A user's PATH often lacks the directories of `ip` and `modinfo`. `ip` may be missing before Skep is installed. */
 const script = `PATH=$PATH:/usr/sbin:/sbin
 ip -4 route show table all || { echo "the program ip is missing: install iproute2" >&2; exit 1; }
 { command -v wg && { [ -d /sys/module/wireguard ] || modinfo wireguard || ip link show skw0; }; } >/dev/null 2>&1 &&

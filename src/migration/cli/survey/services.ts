@@ -47,7 +47,7 @@ export function writtenMounts(spec: ServiceSpec): readonly Mount[] {
   );
 }
 
-/** The volumes and folders that the service writes. */
+/** The volumes and directories that the service writes. */
 export function dataOf(spec: ServiceSpec): readonly string[] {
   return writtenMounts(spec).flatMap((mount) => (isDockerSocket(mount) ? [] : (mount.Source ?? [])));
 }

@@ -43,7 +43,7 @@ export function secondWriters(
 
 /** The keys of the data that a service writes. */
 function keysOf(service: PlannedService): readonly string[] {
-  // A folder counts only within one service, because unrelated services mount folders such as /etc/localtime.
+  // A directory counts only within one service, because unrelated services mount directories such as /etc/localtime.
   const volumes = writtenMounts(service.spec).filter(({ Type }) => Type === "volume");
   const names = volumes.flatMap((mount) => sourcesOf(mount, service));
   return [`service ${service.name}`, ...names.map((name) => `volume ${name}`)];

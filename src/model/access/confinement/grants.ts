@@ -25,7 +25,7 @@ const isName = matching(/^[a-zA-Z0-9][\w.-]*$/);
 const socketRoles = ["viewer", "deployer", "admin"];
 /** They act only on the container's own processes and namespaces. */
 const containedCapabilities = ["IPC_LOCK", "NET_ADMIN", "SYS_NICE"];
-/** A host's programs, keys and sockets are in these folders. */
+/** A host's programs, keys and sockets are in these directories. */
 const systemPath =
   /^\/(?:$|(?:bin|boot|dev|etc|home|lib\w*|proc|root|run|sbin|sys|usr)(?:\/|$)|var(?:$|\/(?:lib|run|spool)(?:\/|$)))/;
 

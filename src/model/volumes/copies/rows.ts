@@ -6,7 +6,7 @@
 
 import { millis } from "../../../base/index.js";
 import { HomeCopyState, type OldCopy, Volume } from "../../../gen/skep/v1/volume.js";
-import { isBindFolder } from "../data.js";
+import { isBindDirectory } from "../data.js";
 import { hasAnyLostWrites } from "./states.js";
 import { copyListOf, withCopyList } from "./stored.js";
 import { type KnownNodes, suspectsOf, withFutureSuspects, withSearchAdvanced } from "./suspects.js";
@@ -112,7 +112,7 @@ export function withoutRenames(row: Volume, isVoid: (copy: OldCopy) => boolean):
 function contextOf(row: Volume, nodes: KnownNodes): CopyContext {
   return {
     nodes,
-    isDirectory: isBindFolder(row.id),
+    isDirectory: isBindDirectory(row.id),
     warning: row.warning,
     isHomeCopyMissing: row.copy?.state === HomeCopyState.MISSING,
     suspects: suspectsOf(row, nodes),

@@ -35,11 +35,11 @@ export class RecoveryCheck {
     this.#disks = disks;
   }
 
-  wrote({ host, volume, folder }: Mounted): void {
-    this.#dependencies.set(keyOf(folder.content), this.#countOf(host, otherThan(volume)));
+  wrote({ host, volume, directory }: Mounted): void {
+    this.#dependencies.set(keyOf(directory.content), this.#countOf(host, otherThan(volume)));
   }
 
-  started({ host, volume, folder: { content }, taskId }: Mounted): void {
+  started({ host, volume, directory: { content }, taskId }: Mounted): void {
     if (this.replacedHosts.has(host)) this.#checks.add("a replaced manager starts no task with data", taskId);
     const needed = this.#dependencies.get(keyOf(content)) ?? 0;
     const found = this.#countOf(host, otherThan(volume));
@@ -88,7 +88,7 @@ export class RecoveryCheck {
   }
 
   #countOf(host: string, volume: string): number {
-    return this.#disks.get(host)?.folderOf(volume)?.content.count ?? 0;
+    return this.#disks.get(host)?.directoryOf(volume)?.content.count ?? 0;
   }
 }
 

@@ -4,21 +4,21 @@
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { type ServiceSpec, UpdateOrder } from "../../../gen/skep/v1/specs.js";
 import { specOf, taskSpecOf, type View } from "../../../store/index.js";
-import { type Content, type Folder, isSameContent, type Mounted, noWrites } from "../data/disk.js";
+import { type Content, type Directory, isSameContent, type Mounted, noWrites } from "../data/disk.js";
 
 /** A user's consent to a start on other data. */
 export interface Consent {
   /** Undefined: any copy. */
   readonly content: Content | undefined;
   /** The copies that had the content when a further replica began to write to them. */
-  readonly changedCopies: Set<Folder>;
+  readonly changedCopies: Set<Directory>;
   /** The tasks that had a node when the request ended; undefined until then. The start of a later task ends the consent. */
   earlierTasks?: ReadonlySet<string>;
 }
 
 export class WritesCheck {
   #confirmed = noWrites;
-  #current: Folder | undefined;
+  #current: Directory | undefined;
   /** No client reaches a database that started empty until the leader knows that its task runs. */
   #hasServed = false;
   /** A user who chooses `prefer` accepts a start on any copy, for as long as Skep warns of it. */
@@ -36,7 +36,7 @@ export class WritesCheck {
 
   /** Notes a consent. A user begins a request after which a task may start on `content`. */
   asks(content: Content | undefined): Consent {
-    const consent = { content, changedCopies: new Set<Folder>() };
+    const consent = { content, changedCopies: new Set<Directory>() };
     this.#consents.add(consent);
     return consent;
   }
@@ -59,57 +59,59 @@ export class WritesCheck {
   }
 
   /** Notes a task's write. */
-  wrote({ folder, taskId, volume }: Mounted, view: View | undefined): void {
+  wrote({ directory, taskId, volume }: Mounted, view: View | undefined): void {
     // A further replica may share the home's copy. On another node it has a copy of its own, also on a former home.
-    if (folder !== this.#current) return;
+    if (directory !== this.#current) return;
     const task = view?.table("task").get(taskId);
     if (!this.#owners.has(taskId) && task?.nodeId !== view?.table("volume").get(volume)?.home) return;
-    this.#confirmed = folder.content;
+    this.#confirmed = directory.content;
     this.#hasServed ||= task?.status?.state === TaskState.RUNNING;
   }
 
   /** The other task that writes the data on the container's copy. */
-  secondWriter({ folder, taskId }: Mounted, all: readonly Mounted[], view: View): string | undefined {
+  secondWriter({ directory, taskId }: Mounted, all: readonly Mounted[], view: View): string | undefined {
     if (!this.#owners.has(taskId)) return undefined;
-    const others = all.filter((each) => each.folder === folder && each.taskId !== taskId).map((each) => each.taskId);
+    const others = all
+      .filter((each) => each.directory === directory && each.taskId !== taskId)
+      .map((each) => each.taskId);
     return others.find((id) => this.#owners.has(id) && !mayOverlap(taskId, id, view));
   }
 
   /** `others`: the containers that run on any copy of the volume. */
   started(container: Mounted, others: readonly Mounted[], view: View): string | undefined {
-    const { taskId, folder, host, isWriter } = container;
+    const { taskId, directory, host, isWriter } = container;
     const task = view.table("task").get(taskId);
     if (task === undefined || this.#abandoned.has(taskId)) return undefined;
-    const consent = [...this.#consents].find((each) => covers(each, folder));
+    const consent = [...this.#consents].find((each) => covers(each, directory));
     if (!ownsData(task, container, view)) {
-      consent?.changedCopies.add(folder);
+      consent?.changedCopies.add(directory);
       const isAtHome = task.nodeId === view.table("volume").get(container.volume)?.home;
-      if (isWriter && isAtHome && isSameContent(folder.content, this.#confirmed)) this.#current = folder;
+      if (isWriter && isAtHome && isSameContent(directory.content, this.#confirmed)) this.#current = directory;
       return undefined;
     }
     const competitor = others.find(
-      (each) => this.#owners.has(each.taskId) && each.folder === this.#current && each.folder !== folder,
+      (each) => this.#owners.has(each.taskId) && each.directory === this.#current && each.directory !== directory,
     );
-    const isRight = !this.#hasServed || (isSameContent(folder.content, this.#confirmed) && !competitor);
+    const isRight = !this.#hasServed || (isSameContent(directory.content, this.#confirmed) && !competitor);
     const isWarned = view.table("volume").get(container.volume)?.warning !== undefined;
     this.#hasFailedOver = isWarned && (this.#hasFailedOver || hasChosenPrefer(task, container.volume, view));
     if (!isRight && !consent && !this.#hasFailedOver) {
       const truth = competitor ? `${competitor.host} still writes` : `${this.#confirmed.count} were confirmed`;
-      return `task ${taskId} starts on ${host} with ${folder.content.count} writes, and ${truth}`;
+      return `task ${taskId} starts on ${host} with ${directory.content.count} writes, and ${truth}`;
     }
     if (!isWriter) return undefined;
     if (!isRight) for (const { id, nodeId } of placedTasks(view)) if (nodeId !== task.nodeId) this.#abandoned.add(id);
     for (const each of this.#consents) if (each.earlierTasks?.has(taskId) === false) this.#consents.delete(each);
-    if (folder.content.count === 0) this.#hasServed = false;
+    if (directory.content.count === 0) this.#hasServed = false;
     this.#owners.add(taskId);
-    this.#current = folder;
-    this.#confirmed = folder.content;
+    this.#current = directory;
+    this.#confirmed = directory.content;
     return undefined;
   }
 }
 
-function covers({ content, changedCopies }: Consent, folder: Folder): boolean {
-  return content === undefined || isSameContent(content, folder.content) || changedCopies.has(folder);
+function covers({ content, changedCopies }: Consent, directory: Directory): boolean {
+  return content === undefined || isSameContent(content, directory.content) || changedCopies.has(directory);
 }
 
 /** Whether a task must have the data. Further replicas need not. A reader must, once the data has a home. */

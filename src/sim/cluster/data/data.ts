@@ -113,7 +113,10 @@ export class SimData {
     const view = this.#currentView();
     if (view === undefined) return;
     this.counts.starts += 1;
-    trace.say(`${container.host} disk`, `task ${container.taskId} starts on ${container.folder.content.count} writes`);
+    trace.say(
+      `${container.host} disk`,
+      `task ${container.taskId} starts on ${container.directory.content.count} writes`,
+    );
     const wrong = this.writes.started(container, this.#mounted(), view);
     if (wrong !== undefined) checks.add("no task starts on fewer writes than were confirmed", wrong);
     const second = this.writes.secondWriter(container, this.#mounted(), view);

@@ -20,8 +20,8 @@ export function isSameContent(a: Content, b: Content): boolean {
   return a.count === b.count && a.lastWriter === b.lastWriter;
 }
 
-/** All that a volume has on the disk. A volume that is removed and created again has a new folder. */
-export interface Folder {
+/** All that a volume has on the disk. A volume that is removed and created again has a new directory. */
+export interface Directory {
   content: Content;
   mark: string;
   /** A staging copy's last complete pass. */
@@ -35,7 +35,7 @@ export interface Mounted {
   readonly host: string;
   readonly taskId: string;
   readonly volume: string;
-  readonly folder: Folder;
+  readonly directory: Directory;
   readonly isWriter: boolean;
   readonly isPaused: boolean;
 }
@@ -53,7 +53,7 @@ export class VolumeDisk {
   readonly #engine: EmbeddedEngine;
   readonly #clock: Clock;
   readonly #events: DiskEvents;
-  readonly #folders = new WeakMap<object, Folder>();
+  readonly #directories = new WeakMap<object, Directory>();
   readonly #removedMarks = new Set<string>();
   #markCount = 0;
   /** By the container's id. */
@@ -73,13 +73,13 @@ export class VolumeDisk {
   }
 
   /** Undefined: the engine has no such volume. */
-  folderOf(name: string): Folder | undefined {
+  directoryOf(name: string): Directory | undefined {
     this.catchUp();
     return this.#find(name);
   }
 
   /** The volume and its set-aside copies. */
-  copiesOf(volume: string): readonly Folder[] {
+  copiesOf(volume: string): readonly Directory[] {
     const names = this.#engine.namedVolumes.describe([]).map(({ name }) => name);
     return names.flatMap(
       (name) => ((name === volume || name.startsWith(`${volume}.skep-aside`)) && this.#find(name)) || [],
@@ -93,9 +93,9 @@ export class VolumeDisk {
     if (nowMs === this.#writtenAtMs) return;
     this.#writtenAtMs = nowMs;
     for (const container of this.#mounted.values()) {
-      const { folder, taskId, isWriter, isPaused } = container;
+      const { directory, taskId, isWriter, isPaused } = container;
       if (!isWriter || isPaused || this.isIdle) continue;
-      folder.content = { count: folder.content.count + 1, lastWriter: taskId, lastWriteMs: this.#clock.now() };
+      directory.content = { count: directory.content.count + 1, lastWriter: taskId, lastWriteMs: this.#clock.now() };
       this.#events.wrote(container);
     }
   }
@@ -103,9 +103,9 @@ export class VolumeDisk {
   readonly marks: VolumeMarks = {
     read: async ({ name }) => this.#find(name)?.mark,
     ensure: async ({ name }) => {
-      const folder = this.#find(name);
-      if (folder?.mark === "") folder.mark = `${this.#host}mark${++this.#markCount}`;
-      return folder?.mark;
+      const directory = this.#find(name);
+      if (directory?.mark === "") directory.mark = `${this.#host}mark${++this.#markCount}`;
+      return directory?.mark;
     },
     setRemoved: async (mark, isRemoved) =>
       void (isRemoved ? this.#removedMarks.add(mark) : this.#removedMarks.delete(mark)),
@@ -118,23 +118,23 @@ export class VolumeDisk {
     },
   };
 
-  /** Simulated services bind no folders. */
+  /** Simulated services bind no directories. */
   readonly files: HostFiles = {
     look: async () => undefined,
     measure: async (path) => {
-      const content = this.folderOf(path.split("/").at(-2) ?? "")?.content;
+      const content = this.directoryOf(path.split("/").at(-2) ?? "")?.content;
       if (content === undefined) return undefined;
       const lastWrite = content.count > 0 ? wallTime(content.lastWriteMs) : undefined;
       return { bytes: content.count, files: Math.min(1, content.count), lastWrite, isPartial: false };
     },
   };
 
-  #find(name: string): Folder | undefined {
+  #find(name: string): Directory | undefined {
     const volume = this.#engine.namedVolumes.get(name);
     if (volume === undefined) return undefined;
-    const folder = this.#folders.get(volume) ?? { content: noWrites, mark: "" };
-    this.#folders.set(volume, folder);
-    return folder;
+    const directory = this.#directories.get(volume) ?? { content: noWrites, mark: "" };
+    this.#directories.set(volume, directory);
+    return directory;
   }
 
   #findContainers(): void {
@@ -144,12 +144,12 @@ export class VolumeDisk {
     this.#mounted = new Map();
     for (const { name: volume, containers: users } of namedVolumes.describe(containers)) {
       for (const { id, name, state, labels } of users) {
-        const folder = this.#find(volume);
-        if (folder === undefined || (state !== "running" && state !== "paused")) continue;
+        const directory = this.#find(volume);
+        if (directory === undefined || (state !== "running" && state !== "paused")) continue;
         const mounts = containers.find((each) => each.id === id)?.config.HostConfig.Mounts ?? [];
         const isWriter = mounts.some(({ Source, ReadOnly }) => Source === volume && !ReadOnly);
         const taskId = taskOfContainer(name, labels) ?? "";
-        this.#mounted.set(id, { host: this.#host, taskId, volume, folder, isWriter, isPaused: state === "paused" });
+        this.#mounted.set(id, { host: this.#host, taskId, volume, directory, isWriter, isPaused: state === "paused" });
       }
     }
     for (const [id, container] of this.#mounted) if (!before.has(id)) this.#events.started(container);

@@ -5,7 +5,7 @@ import type { EngineVolume } from "../../../engine/index.js";
 import { SendScope } from "../../../gen/skep/v1/transfer.js";
 import type { VolumeFiles } from "../../../worker/index.js";
 import type { SimProgram } from "../../program.js";
-import { type Content, type Folder, isSameContent, noWrites, type VolumeDisk } from "./disk.js";
+import { type Content, type Directory, isSameContent, noWrites, type VolumeDisk } from "./disk.js";
 
 /** Long enough for writes and faults to fall into a step. */
 const stepMs = 100;
@@ -15,32 +15,32 @@ type Step = Parameters<VolumeFiles["scan"]>[1];
 export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFiles {
   /** The content of each volume at its scans, by pass. A restarted daemon compares with nothing. */
   const listings = new Map<string, string>();
-  const folderOf = ({ name }: EngineVolume): Folder => {
-    const folder = disk.folderOf(name);
-    if (folder === undefined) throw new SwarmError("Aborted", `ENOENT: the folder of volume ${name} is gone`);
-    return folder;
+  const directoryOf = ({ name }: EngineVolume): Directory => {
+    const directory = disk.directoryOf(name);
+    if (directory === undefined) throw new SwarmError("Aborted", `ENOENT: the directory of volume ${name} is gone`);
+    return directory;
   };
-  // The volume's own folder is an entry too.
-  const sizeOf = ({ content: { count } }: Folder) => ({ bytes: count, files: 1 + Math.min(1, count) });
-  const slowly = (volume: EngineVolume, { signal }: Step): Promise<Folder> =>
-    sleep(program.clock, stepMs, signal).then(() => folderOf(volume));
+  // The volume's own directory is an entry too.
+  const sizeOf = ({ content: { count } }: Directory) => ({ bytes: count, files: 1 + Math.min(1, count) });
+  const slowly = (volume: EngineVolume, { signal }: Step): Promise<Directory> =>
+    sleep(program.clock, stepMs, signal).then(() => directoryOf(volume));
   const send = async (volume: EngineVolume, step: Step) => {
     await readAll(step.pipe(bytesOf((await slowly(volume, step)).content)));
     return {};
   };
   const receive = async (staging: EngineVolume, step: Step): Promise<void> => {
     const content = contentOf(await readAll(step.pipe(bytesOf(undefined))));
-    folderOf(staging).content = content;
+    directoryOf(staging).content = content;
   };
   return {
-    check: async (volume) => void (volume && folderOf(volume)),
+    check: async (volume) => void (volume && directoryOf(volume)),
     freeBytes: async () => undefined,
     prepare: async (staging, { order }) => {
-      const folder = folderOf(staging);
-      if (order.isFresh) Object.assign(folder, { content: noWrites, pass: undefined });
-      const target = disk.folderOf(order.volume);
+      const directory = directoryOf(staging);
+      if (order.isFresh) Object.assign(directory, { content: noWrites, pass: undefined });
+      const target = disk.directoryOf(order.volume);
       if (target?.installed?.moveId === order.moveId) target.installed = undefined;
-      return { pass: folder.pass ?? "", size: sizeOf(folder) };
+      return { pass: directory.pass ?? "", size: sizeOf(directory) };
     },
     scan: async (volume, step) => {
       const digest = digestOf((await slowly(volume, step)).content);
@@ -50,7 +50,7 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
     },
     snapshot: (volume, staging, step, whileStill) =>
       whileStill(async (signal) => {
-        const { content } = folderOf(volume);
+        const { content } = directoryOf(volume);
         const { base, pass, expectsIdle } = step.order;
         const copy = await slowly(staging, { ...step, signal });
         const isUnchanged = base !== "" && isSameContent(copy.content, content);
@@ -61,49 +61,49 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
     digest: async (volume, step) => ({ digest: digestOf((await slowly(volume, step)).content) }),
     receive: (staging, step) => receive(staging, step).then(() => ({})),
     commit: async (staging, step) => {
-      const folder = await slowly(staging, step);
-      folder.pass = step.order.pass;
-      return { digest: digestOf(folder.content), ...(step.order.isRestore && { size: sizeOf(folder) }) };
+      const directory = await slowly(staging, step);
+      directory.pass = step.order.pass;
+      return { digest: digestOf(directory.content), ...(step.order.isRestore && { size: sizeOf(directory) }) };
     },
     pack: (volume, _facts, step) => send(volume, step),
     unpack: (staging, step) => receive(staging, step).then(() => ({ isVerified: true })),
     snapshotPath: async (staging) => {
-      if (folderOf(staging).pass !== undefined) return staging.name;
+      if (directoryOf(staging).pass !== undefined) return staging.name;
       throw new SwarmError("Aborted", `the staging copy ${staging.name} was removed`);
     },
     fill: (staging, write, step) => slowly(staging, step).then(() => write(staging.name, step.signal)),
     room: async () => undefined,
     canClone: async () => false,
     describe: async (name) => {
-      const content = disk.folderOf(name)?.content ?? noWrites;
+      const content = disk.directoryOf(name)?.content ?? noWrites;
       return { diskBytes: content.count, files: 1 + Math.min(1, content.count), digest: digestOf(content) };
     },
     touchChanged: async () => {},
-    isEmpty: async (volume) => folderOf(volume).content.count === 0,
-    erase: async (volume) => void Object.assign(folderOf(volume), { content: noWrites }),
-    setAside: async (volume, aside) => rename(folderOf(volume), folderOf(aside)),
+    isEmpty: async (volume) => directoryOf(volume).content.count === 0,
+    erase: async (volume) => void Object.assign(directoryOf(volume), { content: noWrites }),
+    setAside: async (volume, aside) => rename(directoryOf(volume), directoryOf(aside)),
     install: async ({ staging, target, aside }, step) => {
       const from = await slowly(staging, step);
-      const to = folderOf(target);
+      const to = directoryOf(target);
       const { pass } = from;
       if (pass === undefined)
         throw new SwarmError(
           "Aborted",
           `the data was not fully transferred to the temporary volume ${staging.name}: try again`,
         );
-      if (aside) rename(to, folderOf(aside));
+      if (aside) rename(to, directoryOf(aside));
       if (to.content.count > 0) throw new SwarmError("Aborted", `ENOTEMPTY: volume ${target.name} has files`);
       rename(from, to);
       to.installed = { moveId: step.order.moveId, pass, aside: aside?.name ?? "" };
     },
     installed: async (volume, { moveId }) => {
-      const { installed } = folderOf(volume);
+      const { installed } = directoryOf(volume);
       return installed?.moveId === moveId ? installed : undefined;
     },
     discard: async ({ volume, moveId }, staging) => {
-      const target = disk.folderOf(volume);
+      const target = disk.directoryOf(volume);
       if (target?.installed?.moveId === moveId) target.installed = undefined;
-      if (staging) Object.assign(folderOf(staging), { content: noWrites, pass: undefined });
+      if (staging) Object.assign(directoryOf(staging), { content: noWrites, pass: undefined });
     },
     forgetAllBut: async () => {},
   };
@@ -133,7 +133,7 @@ function digestOf({ count, lastWriter }: Content): string {
   return `${count} ${lastWriter}`;
 }
 
-function rename(from: Folder, to: Folder): void {
+function rename(from: Directory, to: Directory): void {
   to.content = from.content;
   Object.assign(from, { content: noWrites, pass: undefined, installed: undefined });
 }

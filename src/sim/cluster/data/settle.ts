@@ -59,7 +59,7 @@ export async function restartDatabase(cluster: SimCluster, model: Model): Promis
   // Forgotten data starts empty, so its task needs a node without an older copy.
   await wait("no container is left on the old copies", () => isRestarted() || cluster.running(database).length === 0);
   const [first] = cluster.members;
-  if (first && !isRestarted() && cluster.members.every(({ disk }) => disk?.folderOf(dataVolume))) {
+  if (first && !isRestarted() && cluster.members.every(({ disk }) => disk?.directoryOf(dataVolume))) {
     // An engine that has been idle since a fault still has answers to lose.
     first.engine.loseAnswers(0);
     await cluster.do(removeThroughSkep(cluster, first));

@@ -235,7 +235,7 @@ async function removeContainers(
 /** False: the volume is in use, or does not exist. */
 async function removeVolume(cluster: SimCluster, host: SimHost, name: string, isReset: boolean): Promise<boolean> {
   const data = dataOf(cluster);
-  const content = host.disk?.folderOf(name)?.content;
+  const content = host.disk?.directoryOf(name)?.content;
   const isRemoved = await host.engine.removeVolume(name, never).then(
     () => content !== undefined,
     () => false,

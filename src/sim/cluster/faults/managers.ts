@@ -66,7 +66,7 @@ function fullDisk({ manager, cluster }: ManagerTarget): ReturnType<Fault> {
 }
 
 function failedDisk({ manager, cluster, random }: ManagerTarget): ReturnType<Fault> {
-  const kind = random.pick(["sync", "write", "syncFolder", "rename"] as const) ?? "sync";
+  const kind = random.pick(["sync", "write", "syncDirectory", "rename"] as const) ?? "sync";
   cluster.disturb();
   manager.disk.failNext = kind;
   return { what: `the next ${kind} of manager ${manager.name} fails`, end: () => repair(cluster, manager) };

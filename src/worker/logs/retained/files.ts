@@ -8,7 +8,7 @@
 import { Ages, type Clock } from "../../../base/index.js";
 import type { LogLine } from "../../../gen/skep/v1/logs.js";
 import type { HostDisks } from "../../disks.js";
-import type { LogFolder } from "../failed-logs.js";
+import type { LogDirectory } from "../failed-logs.js";
 import { costOf, gapsMax, requestBytesMax, spaceFor, sum, withinBounds } from "./bounds.js";
 import { decodeBlocks, encodeBlock, type Loss, nameOf, type Origin, parseName, type Segment } from "./segment.js";
 
@@ -24,7 +24,7 @@ export interface Setting {
 }
 
 export class RetainedFiles {
-  readonly #folder: LogFolder;
+  readonly #directory: LogDirectory;
   readonly #clock: Clock;
   readonly #disks: HostDisks | undefined;
   readonly #ages: Ages;
@@ -40,8 +40,8 @@ export class RetainedFiles {
   #space = 0;
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(folder: LogFolder, { clock, disks }: { clock: Clock; disks?: HostDisks | undefined }) {
-    this.#folder = folder;
+  constructor(directory: LogDirectory, { clock, disks }: { clock: Clock; disks?: HostDisks | undefined }) {
+    this.#directory = directory;
     this.#clock = clock;
     this.#disks = disks;
     this.#ages = new Ages(clock);
@@ -117,7 +117,7 @@ export class RetainedFiles {
     let loss: Loss = "corrupt";
     const content = await this.#inTurn(async () => {
       const now = this.#segments.find(({ number }) => number === segment.number);
-      if (now && !now.loss) return this.#folder.disk.readFile(this.#pathOf(nameOf(now)));
+      if (now && !now.loss) return this.#directory.disk.readFile(this.#pathOf(nameOf(now)));
       loss = now?.loss ?? "space";
       return undefined;
     }).catch(() => undefined);
@@ -148,7 +148,7 @@ export class RetainedFiles {
   }
 
   async #write(before: Segment, after: Segment, block: Uint8Array): Promise<void> {
-    const { disk } = this.#folder;
+    const { disk } = this.#directory;
     const oldName = nameOf(before);
     const newName = nameOf(after);
     // If a step fails, the next sweep removes whichever name is not in the list.
@@ -193,11 +193,11 @@ export class RetainedFiles {
   /** Creates the empty files first, so that a crash loses no gap. A failure of that must not keep space from being freed. */
   async #matchDirectory(wantedNames: readonly string[]): Promise<void> {
     const wanted = new Set(wantedNames);
-    const { disk, path } = this.#folder;
+    const { disk, path } = this.#directory;
     const names = this.#names ?? new Set();
     try {
       for (const name of [...wanted].filter((each) => !names.has(each))) {
-        await disk.makeFolder(path);
+        await disk.makeDirectory(path);
         await (await disk.open(this.#pathOf(name), { create: true })).close();
         names.add(name);
       }
@@ -210,7 +210,7 @@ export class RetainedFiles {
   }
 
   async #load(): Promise<void> {
-    const names = await this.#folder.disk.list(this.#folder.path);
+    const names = await this.#directory.disk.list(this.#directory.path);
     for (const name of names) {
       const [, beganMs, retentionMs, fillPercent] = /^setting\.(\d{1,15})\.(\d{1,10})\.(\d\d)$/.exec(name) ?? [];
       if (beganMs === undefined) continue;
@@ -234,7 +234,7 @@ export class RetainedFiles {
   }
 
   #pathOf(name: string): string {
-    return `${this.#folder.path}/${name}`;
+    return `${this.#directory.path}/${name}`;
   }
 }
 

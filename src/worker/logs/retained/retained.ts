@@ -5,7 +5,7 @@ import type { Engine } from "../../../engine/index.js";
 import type { SessionState } from "../../../gen/skep/v1/dispatcher.js";
 import type { HostDisks } from "../../disks.js";
 import type { Proxy } from "../../sites/proxy.js";
-import type { LogFolder } from "../failed-logs.js";
+import type { LogDirectory } from "../failed-logs.js";
 import { fillPercentOf } from "./bounds.js";
 import { LogCopier } from "./copier.js";
 import { RetainedFiles } from "./files.js";
@@ -34,9 +34,9 @@ export class RetainedLogs {
   readonly #modules: RetainedLogsModules;
   #isRemoved = false;
 
-  constructor(folder: LogFolder, modules: RetainedLogsModules) {
+  constructor(directory: LogDirectory, modules: RetainedLogsModules) {
     this.#modules = modules;
-    this.files = new RetainedFiles(folder, modules);
+    this.files = new RetainedFiles(directory, modules);
     this.copier = new LogCopier(this.files, modules);
     this.requests = new RetainedRequests(this.files, modules.clock);
   }

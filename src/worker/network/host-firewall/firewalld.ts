@@ -12,7 +12,7 @@ import { uplinkName } from "../uplink.js";
  */
 const devices = [uplinkName, "skn+", tunnelName];
 
-/** firewall-cmd starts slowly, so it runs only where firewalld has made its folder. */
+/** firewall-cmd starts slowly, so it runs only where firewalld has made its directory. */
 function firewallCmd(...words: readonly string[]): Batch {
   return { command: ["firewall-cmd", ...words], needsFile: "/run/firewalld", mayFail: true };
 }

@@ -2,16 +2,16 @@
 
 import { chmod, readdir, rm, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { makeFolders } from "../../../base/host/index.js";
+import { makeDirectories } from "../../../base/host/index.js";
 import type { WriteResolvConf } from "../dns/shadowing.js";
 
-export function resolvFilesIn(folder: string): WriteResolvConf {
+export function resolvFilesIn(directory: string): WriteResolvConf {
   return async (taskId, text, assigned) => {
-    await makeFolders(folder);
-    const names = await readdir(folder);
+    await makeDirectories(directory);
+    const names = await readdir(directory);
     const kept = assigned();
-    for (const name of names) if (!kept.has(name)) await rm(resolve(folder, name), { force: true });
-    const path = resolve(folder, taskId);
+    for (const name of names) if (!kept.has(name)) await rm(resolve(directory, name), { force: true });
+    const path = resolve(directory, taskId);
     await writeFile(path, text);
     await chmod(path, 0o644);
     return path;

@@ -14,16 +14,16 @@ const writeTexts = {
 
 /** Two files, so that the key is written only once. */
 export class TunnelFiles implements PairFile {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #log: Log;
   readonly #writeLogs = new Map<string, ProblemLog>();
   readonly #saved = new Map<string, string>();
   #key: string | undefined;
   #last: Promise<void> = Promise.resolve();
 
-  constructor(folder: string, log: Log) {
+  constructor(directory: string, log: Log) {
     this.#log = log;
-    this.#folder = folder;
+    this.#directory = directory;
   }
 
   /** "": there is none. */
@@ -51,7 +51,7 @@ export class TunnelFiles implements PairFile {
   }
 
   async #read<T>(name: string, parse: (text: string) => T, empty: T): Promise<T> {
-    const path = `${this.#folder}/${name}`;
+    const path = `${this.#directory}/${name}`;
     try {
       return parse(await readFile(path, "utf8"));
     } catch (error) {
@@ -66,7 +66,7 @@ export class TunnelFiles implements PairFile {
   #write(name: string, text: string): Promise<void> {
     if (text === this.#saved.get(name)) return this.#last;
     this.#saved.set(name, text);
-    const path = `${this.#folder}/${name}`;
+    const path = `${this.#directory}/${name}`;
     const writeLog = getOrInsert(this.#writeLogs, name, () => new ProblemLog(writeTexts, this.#log));
     this.#last = this.#last
       .then(async () => {

@@ -2,7 +2,7 @@
 
 import { chmod, lstat, readdir, rename } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { makeFolders } from "../../../base/host/index.js";
+import { makeDirectories } from "../../../base/host/index.js";
 import { getOrInsert, messageOf, SwarmError } from "../../../base/index.js";
 import { sentRootName } from "../../../model/index.js";
 import { Semaphore } from "../../tasks/semaphore.js";
@@ -132,7 +132,7 @@ export class HostSentCopies implements SentCopies {
     };
     try {
       await remove(work);
-      await makeFolders(work, 0o700);
+      await makeDirectories(work, 0o700);
       await chmod(work, intactMode);
       const { suffix, written } = await turns.run(0, () => this.#downloads.run(0, download, signal), signal);
       // The task's other downloads go first, so that one flush covers them.

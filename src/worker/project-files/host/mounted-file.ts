@@ -4,7 +4,7 @@
 
 import { link, readdir, rename, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { folderKey } from "../../../model/index.js";
+import { directoryKey } from "../../../model/index.js";
 import { type Entry, ignoring, isFileContent } from "./entries.js";
 import { onThread } from "./thread.js";
 
@@ -35,5 +35,5 @@ export async function releaseInodes(path: string): Promise<readonly string[]> {
 }
 
 const describe = (path: string) => onThread("describe", path);
-const prefixOf = (path: string): string => `.skep-previous-${folderKey(path)}-`;
+const prefixOf = (path: string): string => `.skep-previous-${directoryKey(path)}-`;
 const heldPath = (path: string, content: string): string => join(dirname(path), prefixOf(path) + content.slice(-16));

@@ -118,7 +118,7 @@ export function fileOperations(fs: typeof Fs, { createHash, hash: hashOnce }: ty
     };
   }
 
-  /** Whether each entry has its stamp in `stamps`, where a directory has `folder`. */
+  /** Whether each entry has its stamp in `stamps`, where a directory has `directory`. */
   function hasStamps(path: string, name: string, stamps: ReadonlyMap<string, string | undefined>): boolean {
     if (stamps.get(name) === "any") return true;
     const stats = fs.lstatSync(path, { bigint: true });

@@ -2,9 +2,9 @@
 
 import { lstat, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolders } from "../../../base/host/index.js";
+import { makeDirectories } from "../../../base/host/index.js";
 import { tryParseJson } from "../../../base/index.js";
-import { folderKey } from "../../../model/index.js";
+import { directoryKey } from "../../../model/index.js";
 import type { User } from "../ownership.js";
 import { type Entry, ignoring } from "./entries.js";
 import { flush, flushDirectory } from "./flush.js";
@@ -43,7 +43,7 @@ export class PathRecords<T> {
   async write(path: string, record: T): Promise<void> {
     const unfinished = `${this.#fileOf(path)}.tmp`;
     const write = () => onThread("writeText", unfinished, JSON.stringify({ ...record, path }));
-    await write().catch(() => makeFolders(this.#directory, 0o700).then(write));
+    await write().catch(() => makeDirectories(this.#directory, 0o700).then(write));
     await flush(unfinished);
     await onThread("rename", unfinished, this.#fileOf(path));
     await flushDirectory(this.#directory);
@@ -75,7 +75,7 @@ export class PathRecords<T> {
   }
 
   #fileOf(path: string): string {
-    return join(this.#directory, `${folderKey(path)}.json`);
+    return join(this.#directory, `${directoryKey(path)}.json`);
   }
 }
 

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { get } from "node:http";
 import { join } from "node:path";
 import { timeoutSignal } from "../../../base/host/index.js";
-import { checkerFile, guardsFile, jailFolder } from "../config.js";
+import { checkerFile, guardsFile, jailDirectory } from "../config.js";
 import type { SiteSet } from "../proxy.js";
 import { guardLines } from "../rules/checks.js";
 import { trialLogin } from "../rules/passwords.js";
@@ -14,7 +14,7 @@ const trialMs = 5_000;
 
 /** Whether the process refuses a right password. Without an answer that is unknown, and wrong passwords fail anyway. */
 export function lacksBcrypt(root: string): Promise<boolean> {
-  const socketPath = join(root, jailFolder, checkerFile);
+  const socketPath = join(root, jailDirectory, checkerFile);
   return new Promise((resolve) => {
     get({ socketPath, auth: trialLogin, agent: false, signal: timeoutSignal(trialMs) })
       .on("response", (answer) => resolve(answer.resume().statusCode !== 204))
@@ -22,9 +22,9 @@ export function lacksBcrypt(root: string): Promise<boolean> {
   });
 }
 
-/** The commands that close each site whose newest guards the process in this folder lacks. Its challenges go on. */
-export async function closingCommands(folder: string, set: SiteSet): Promise<readonly string[]> {
-  const linesOf = async (file: string) => (await readFile(join(folder, file), "utf8").catch(() => "")).split("\n");
+/** The commands that close each site whose newest guards the process in this directory lacks. Its challenges go on. */
+export async function closingCommands(directory: string, set: SiteSet): Promise<readonly string[]> {
+  const linesOf = async (file: string) => (await readFile(join(directory, file), "utf8").catch(() => "")).split("\n");
   const enforced = new Set(await linesOf(guardsFile));
   const lacking = guardLines({ ...set, sites: checkedSites(set.sites).sites }).filter((line) => !enforced.has(line));
   const names = new Set(lacking.map((line) => line.split(" ")[0]));

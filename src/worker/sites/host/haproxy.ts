@@ -1,12 +1,12 @@
-// Serves the sites with the host's HAProxy. All files are in one folder in memory, which only the daemon's user can
-// enter. It has the newest sites, and a numbered folder for each process.
+// Serves the sites with the host's HAProxy. All files are in one directory in memory, which only the daemon's user can
+// enter. It has the newest sites, and a numbered directory for each process.
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { chmod, readdir, readFile, rm } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { makeFolders } from "../../../base/host/index.js";
+import { makeDirectories } from "../../../base/host/index.js";
 import { type Log, messageOf, onAbort } from "../../../base/index.js";
 import { type ProxyCertificate, type ReachedLimit, type SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { balancerAddress, uplinkAddress } from "../../network/uplink.js";
@@ -14,7 +14,7 @@ import { AccessLog } from "../access-log.js";
 import { type Capacity, capacityOf } from "../capacity.js";
 import {
   controlFile,
-  jailFolder,
+  jailDirectory,
   type ProxyAddresses,
   type ProxyFacts,
   placeholderFile,
@@ -28,7 +28,7 @@ import { checkedSites } from "../site-checks.js";
 import { closingCommands, lacksBcrypt } from "./guards.js";
 import { placeholderIn } from "./placeholder.js";
 import { numberOf, Processes } from "./processes.js";
-import { check, findProgram, isReplaced, type Program, programFolders, start, writeFiles } from "./program.js";
+import { check, findProgram, isReplaced, type Program, programDirectories, start, writeFiles } from "./program.js";
 import { savedSites, saveLog, saveSites, sitesFile, takeSavedLog } from "./saved.js";
 import { SignInChecks } from "./sign-in-checks.js";
 import { tryProgram } from "./trial.js";
@@ -39,9 +39,9 @@ const digestFile = "digest";
 const connectMs = 2_000;
 
 export interface HaproxyOptions {
-  /** The folder's path, which may not exist. */
+  /** The directory's path, which may not exist. */
   readonly locate: () => Promise<string>;
-  /** Creates the folder, or checks that it is private. */
+  /** Creates the directory, or checks that it is private. */
   readonly open: () => Promise<string>;
   readonly log: Log;
   /** Absent: the ports 80 and 443 of all addresses, and the host's balancer. */
@@ -49,7 +49,7 @@ export interface HaproxyOptions {
   readonly reuseRate?: number;
   /** Absent: it follows from the host and the swarm's settings. */
   readonly capacity?: Capacity;
-  readonly programFolders?: readonly string[];
+  readonly programDirectories?: readonly string[];
   /** Replaces the trial of a new program. */
   readonly tryProgram?: typeof tryProgram;
 }
@@ -180,7 +180,7 @@ export class Haproxy implements Proxy {
 
   async #findProgram(root: string, signal: AbortSignal): Promise<Program> {
     const { log } = this.#options;
-    const program = await findProgram(this.#options.programFolders ?? programFolders(), signal);
+    const program = await findProgram(this.#options.programDirectories ?? programDirectories(), signal);
     if (this.#tried && this.#tried.stamp === program.stamp) return { ...program, failed: this.#tried.failed ?? [] };
     const faults = await (this.#options.tryProgram ?? tryProgram)(program, root, signal);
     // @log Sites use a slower or more limited configuration with this program. `skep doctor` says what that means.
@@ -204,10 +204,10 @@ export class Haproxy implements Proxy {
     this.accessLog.add(await takeSavedLog(root), this.accessLog.newestMs);
     const processes = new Processes(root, this.#options.log, this.accessLog, () => this.#onEnd?.());
     await processes.adopt();
-    const folders = (await readdir(root)).filter((name) => numberOf(name) > 0);
-    this.#number = Math.max(this.#number, ...folders.map(numberOf));
+    const directories = (await readdir(root)).filter((name) => numberOf(name) > 0);
+    this.#number = Math.max(this.#number, ...directories.map(numberOf));
     const current = await processes.current();
-    for (const name of folders) if (join(root, name) !== current) await rm(join(root, name), everything);
+    for (const name of directories) if (join(root, name) !== current) await rm(join(root, name), everything);
     return processes;
   }
 
@@ -243,10 +243,10 @@ export class Haproxy implements Proxy {
 
   /** After a failed reload the old process serves on. It must not let in whom the new rules keep out. */
   async #closeUnguarded(set: SiteSet): Promise<void> {
-    const folder = await this.#processes?.current();
-    if (folder === undefined) return;
-    const commands = await closingCommands(folder, set);
-    if (commands.length > 0) await rm(join(folder, digestFile), { force: true });
+    const directory = await this.#processes?.current();
+    if (directory === undefined) return;
+    const commands = await closingCommands(directory, set);
+    if (commands.length > 0) await rm(join(directory, digestFile), { force: true });
     await this.#processes?.close(commands);
   }
 
@@ -282,15 +282,15 @@ export class Haproxy implements Proxy {
     const current = await processes.current();
     const running = current && (await readFile(join(current, digestFile), "utf8").catch(() => ""));
     if (running === digest && !(await processes.isOutdated())) return undefined;
-    const folder = join(root, String((this.#number += 1)));
+    const directory = join(root, String((this.#number += 1)));
     try {
       await writeFiles(
-        folder,
+        directory,
         new Map([...files, [digestFile, digest], [liveFile, `${this.#live?.join("\n") ?? ""}\n`]]),
       );
-      const { isOk, output } = await start(program, folder, current && join(current, controlFile), signal);
-      if (isOk) await processes.replace(folder);
-      else await rm(folder, everything);
+      const { isOk, output } = await start(program, directory, current && join(current, controlFile), signal);
+      if (isOk) await processes.replace(directory);
+      else await rm(directory, everything);
       if (isOk) this.#options.log.debug("the proxy has a new configuration", { number: this.#number });
       // The port may be in use by a process whose daemon died while it started.
       else if (current === undefined) await processes.adopt();
@@ -298,27 +298,27 @@ export class Haproxy implements Proxy {
     } catch (error) {
       // The new process may run without answering.
       if (!signal.aborted) await processes.adopt();
-      if ((await processes.current()) !== folder && !signal.aborted) await rm(folder, everything);
+      if ((await processes.current()) !== directory && !signal.aborted) await rm(directory, everything);
       throw error;
     } finally {
-      for (const name of files.keys()) if (name.endsWith(".pem")) await rm(join(folder, name), { force: true });
+      for (const name of files.keys()) if (name.endsWith(".pem")) await rm(join(directory, name), { force: true });
     }
   }
 
   /** True: HAProxy refuses some of the certificates, and nothing else. */
   async #findRefused(set: SiteSet, facts: ProxyFacts, { program, root, signal }: Reload): Promise<boolean> {
-    const folder = join(root, "check");
+    const directory = join(root, "check");
     const alerts = new Map<ProxyCertificate | undefined, string>();
     const accepts = async (certificates: readonly ProxyCertificate[]): Promise<boolean> => {
       const ids = new Set(certificates.map(({ id }) => id));
       const sites = set.sites.filter(({ certificateId }) => ids.has(certificateId));
       try {
-        await writeFiles(folder, proxyFiles({ ...set, sites, certificates }, facts));
-        const { isOk, output } = await check(program, folder, signal);
+        await writeFiles(directory, proxyFiles({ ...set, sites, certificates }, facts));
+        const { isOk, output } = await check(program, directory, signal);
         alerts.set(certificates[0], alertOf(output).replace(/^parsing .*? : /, ""));
         return isOk;
       } finally {
-        await rm(folder, everything);
+        await rm(directory, everything);
       }
     };
     const refused = (await accepts([])) ? await refusedOf(set.certificates, accepts) : [];
@@ -327,10 +327,10 @@ export class Haproxy implements Proxy {
   }
 
   async #facts({ settings }: SiteSet, program: Program, root: string): Promise<ProxyFacts> {
-    const chroot = process.geteuid?.() === 0 ? join(root, jailFolder) : undefined;
-    await makeFolders(join(root, jailFolder));
+    const chroot = process.geteuid?.() === 0 ? join(root, jailDirectory) : undefined;
+    await makeDirectories(join(root, jailDirectory));
     // The process must reach its socket whatever the daemon's umask is.
-    await chmod(join(root, jailFolder), 0o755);
+    await chmod(join(root, jailDirectory), 0o755);
     const addresses = this.#options.addresses ?? {
       listen: existsSync("/proc/net/if_inet6") ? ["0.0.0.0", "::"] : ["0.0.0.0"],
       httpPort: 80,

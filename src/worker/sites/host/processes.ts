@@ -11,11 +11,11 @@ import type { Log } from "../../../base/index.js";
 import type { ReachedLimit, SiteRequests } from "../../../gen/skep/v1/sites.js";
 import { type AccessLog } from "../access-log.js";
 import { type Capacity, LimitWatch } from "../capacity.js";
-import { controlFile, hopFile, jailFolder } from "../config.js";
+import { controlFile, hopFile, jailDirectory } from "../config.js";
 import { liveFile } from "../live.js";
 import { RequestCounter } from "../requests.js";
 import { Control } from "./control.js";
-import { folderOf, hasOldLibrary, memoryOf, processesOf, signalProcess } from "./program.js";
+import { directoryOf, hasOldLibrary, memoryOf, processesOf, signalProcess } from "./program.js";
 import { followRing } from "./ring.js";
 
 /** @limit Sites: earlier configurations that keep their open connections on one node */
@@ -32,7 +32,7 @@ const quietMs = 500;
 
 interface Process {
   readonly pid: number;
-  readonly folder: string;
+  readonly directory: string;
   readonly counter: RequestCounter;
   readonly limits: LimitWatch;
   /** Absent: it was old already when this daemon began. */
@@ -62,8 +62,8 @@ export class Processes {
   /** Takes over the processes that run. Their requests so far are left out, because they may have been reported. */
   async adopt(): Promise<void> {
     this.release();
-    const found = [...(await processesOf(this.#root))].map(([pid, folder]) => newProcess(pid, folder));
-    this.#old = found.sort((a, b) => numberOf(a.folder) - numberOf(b.folder));
+    const found = [...(await processesOf(this.#root))].map(([pid, directory]) => newProcess(pid, directory));
+    this.#old = found.sort((a, b) => numberOf(a.directory) - numberOf(b.directory));
     for (const each of this.#old.toReversed()) {
       if (this.#current || !(await this.#connect(each))) await signalProcess(each.pid, this.#root, "SIGUSR1");
       else this.#current = each;
@@ -74,12 +74,12 @@ export class Processes {
     this.#requests = [];
   }
 
-  /** The folder of the process that takes connections. Undefined: there is none. */
+  /** The directory of the process that takes connections. Undefined: there is none. */
   async current(): Promise<string | undefined> {
     const current = this.#current;
-    if (!current || current.control?.isOpen) return current?.folder;
+    if (!current || current.control?.isOpen) return current?.directory;
     // HAProxy closes the connection of a daemon that was frozen.
-    if (!current.control?.isFrozen && (await this.#connect(current))) return current.folder;
+    if (!current.control?.isFrozen && (await this.#connect(current))) return current.directory;
     // @log The process was killed, crashed or hung. Its open connections are lost, and Skep starts a new process.
     this.#log.warn("the proxy has ended", { pid: current.pid, wasFrozen: current.control?.isFrozen === true });
     await this.#kill(current);
@@ -92,17 +92,17 @@ export class Processes {
     return this.#current !== undefined && (await hasOldLibrary(this.#current.pid));
   }
 
-  /** Makes the process that has started in this folder the current one, once it answers. */
-  async replace(folder: string): Promise<void> {
-    const control = await Control.open(join(folder, controlFile), this.#onEnd);
+  /** Makes the process that has started in this directory the current one, once it answers. */
+  async replace(directory: string): Promise<void> {
+    const control = await Control.open(join(directory, controlFile), this.#onEnd);
     if (!control) throw new Error("haproxy exited immediately after starting");
     await control.ask("prompt");
     const pid = infoOf(await control.ask("show info"), "Pid");
     const before = this.#current;
     this.#current = {
-      ...newProcess(pid, folder),
+      ...newProcess(pid, directory),
       control,
-      ring: followRing(join(folder, controlFile), this.#accessLog, 0),
+      ring: followRing(join(directory, controlFile), this.#accessLog, 0),
     };
     if (!before) return;
     // With the configuration of Skep 0.7, HAProxy 2.4 hides the counters of a process that stops.
@@ -170,7 +170,7 @@ export class Processes {
 
   async stop(): Promise<void> {
     this.release();
-    const all = [...(await processesOf(this.#root))].map(([pid, folder]) => newProcess(pid, folder));
+    const all = [...(await processesOf(this.#root))].map(([pid, directory]) => newProcess(pid, directory));
     for (const { pid } of all) await signalProcess(pid, this.#root, "SIGUSR1");
     await Promise.all(all.map((each) => this.#ended(each, stopMs).then(() => this.#kill(each))));
   }
@@ -189,7 +189,9 @@ export class Processes {
   /** Closes the idle connections too, whose clients would otherwise send to a host that is off. */
   async killAll(): Promise<void> {
     this.release();
-    await Promise.all([...(await processesOf(this.#root))].map(([pid, folder]) => this.#kill(newProcess(pid, folder))));
+    await Promise.all(
+      [...(await processesOf(this.#root))].map(([pid, directory]) => this.#kill(newProcess(pid, directory))),
+    );
   }
 
   /** The processes keep running. */
@@ -204,14 +206,14 @@ export class Processes {
 
   /** Connects to a process. A process that hangs would keep the ports, so it is killed. */
   async #connect(each: Process): Promise<boolean> {
-    each.control = await Control.open(join(each.folder, controlFile), this.#onEnd);
+    each.control = await Control.open(join(each.directory, controlFile), this.#onEnd);
     await each.control?.ask("prompt").catch(() => undefined);
     if (each.control?.isFrozen) await this.#kill(each);
     return each.control?.isOpen === true;
   }
 
   #follow(each: Process): void {
-    each.ring = followRing(join(each.folder, controlFile), this.#accessLog, this.#accessLog.newestMs);
+    each.ring = followRing(join(each.directory, controlFile), this.#accessLog, this.#accessLog.newestMs);
   }
 
   async #count({ control, counter }: Process): Promise<void> {
@@ -221,7 +223,7 @@ export class Processes {
   }
 
   async #hasLostHop(): Promise<boolean> {
-    const socket = connect(join(this.#root, jailFolder, hopFile));
+    const socket = connect(join(this.#root, jailDirectory, hopFile));
     const isLost = await once(socket, "connect").then(
       () => false,
       ({ code }: NodeJS.ErrnoException) => code === "ECONNREFUSED" || code === "ENOENT",
@@ -238,7 +240,7 @@ export class Processes {
       // The reader also keeps the process alive.
       setTimeout(() => old.ring?.destroy(), lastLinesMs).unref();
     }
-    if (old.control?.isFrozen || (await folderOf(old.pid, this.#root)) === undefined) await this.#kill(old);
+    if (old.control?.isFrozen || (await directoryOf(old.pid, this.#root)) === undefined) await this.#kill(old);
   }
 
   async #bound(): Promise<void> {
@@ -257,7 +259,7 @@ export class Processes {
     each.control?.close();
     await signalProcess(each.pid, this.#root, "SIGKILL");
     await this.#ended(each, stopMs);
-    await rm(each.folder, { recursive: true, force: true }).catch(() => undefined);
+    await rm(each.directory, { recursive: true, force: true }).catch(() => undefined);
     this.#old = this.#old.filter((other) => other !== each);
   }
 
@@ -271,17 +273,18 @@ export class Processes {
   }
 
   async #ended({ pid }: Process, limitMs: number): Promise<void> {
-    for (let ms = 0; ms < limitMs && (await folderOf(pid, this.#root)) !== undefined; ms += pollMs) await sleep(pollMs);
+    for (let ms = 0; ms < limitMs && (await directoryOf(pid, this.#root)) !== undefined; ms += pollMs)
+      await sleep(pollMs);
   }
 }
 
-/** The number of a configuration. Each configuration has a folder with its number. */
-export function numberOf(folder: string): number {
-  return Number(basename(folder)) || 0;
+/** The number of a configuration. Each configuration has a directory with its number. */
+export function numberOf(directory: string): number {
+  return Number(basename(directory)) || 0;
 }
 
-function newProcess(pid: number, folder: string): Process {
-  return { pid, folder, counter: new RequestCounter(), limits: new LimitWatch(Date.now()) };
+function newProcess(pid: number, directory: string): Process {
+  return { pid, directory, counter: new RequestCounter(), limits: new LimitWatch(Date.now()) };
 }
 
 /** The fifth column of a backend's row counts its open requests. */

@@ -7,15 +7,15 @@ import { basename, join } from "node:path";
 import {
   deletedCodeOf,
   findPrograms,
-  makeFolders,
-  pathFolders,
+  makeDirectories,
+  pathDirectories,
   runProgram,
   startSupervised,
   withUsualPriority,
 } from "../../../base/host/index.js";
 import { type Build, parseBuild } from "../build.js";
 import type { HostSize } from "../capacity.js";
-import { configFile, folderVariable, type ProxyFacts } from "../config.js";
+import { configFile, directoryVariable, type ProxyFacts } from "../config.js";
 
 /** The longest start. A thousand certificates take seconds. */
 const startMs = 120_000;
@@ -36,14 +36,14 @@ export interface Outcome {
   readonly output: string;
 }
 
-/** The places in which `haproxy` is looked for. A service's PATH may lack the folders for administrators. */
-export function programFolders(): readonly string[] {
-  return [...pathFolders(), "/usr/local/sbin", "/usr/sbin"];
+/** The places in which `haproxy` is looked for. A service's PATH may lack the directories for administrators. */
+export function programDirectories(): readonly string[] {
+  return [...pathDirectories(), "/usr/local/sbin", "/usr/sbin"];
 }
 
 /** Rejects with the remedy. */
-export async function findProgram(folders: readonly string[], signal: AbortSignal): Promise<Program> {
-  const [path] = await findPrograms("haproxy", folders);
+export async function findProgram(directories: readonly string[], signal: AbortSignal): Promise<Program> {
+  const [path] = await findPrograms("haproxy", directories);
   if (path === undefined) throw new Error(`haproxy is not installed: ${installText}`);
   const stamp = await stampOf(path);
   const { output } = await run([path, "-vv"], "/", signal);
@@ -80,9 +80,9 @@ async function stampOf(path: string): Promise<string | undefined> {
 }
 
 /** Resolves when the process listens, in a session of its own. It does not inherit the daemon's priority. */
-export function start({ path }: Program, folder: string, sockets: string | undefined, signal: AbortSignal) {
-  const words = ["-D", "-f", join(folder, configFile), ...(sockets === undefined ? [] : ["-x", sockets])];
-  return run(withUsualPriority([path, ...words]), folder, signal);
+export function start({ path }: Program, directory: string, sockets: string | undefined, signal: AbortSignal) {
+  const words = ["-D", "-f", join(directory, configFile), ...(sockets === undefined ? [] : ["-x", sockets])];
+  return run(withUsualPriority([path, ...words]), directory, signal);
 }
 
 /** The process ends with the daemon at the latest. */
@@ -91,8 +91,8 @@ export function startInForeground({ path }: Program, cwd: string): ChildProcess 
   return startSupervised([path, "-db", "-f", configFile], { cwd, env: environmentOf(cwd), stdio: [...stdio] });
 }
 
-export function check({ path }: Program, folder: string, signal: AbortSignal): Promise<Outcome> {
-  return run([path, "-c", "-f", configFile], folder, signal);
+export function check({ path }: Program, directory: string, signal: AbortSignal): Promise<Outcome> {
+  return run([path, "-c", "-f", configFile], directory, signal);
 }
 
 async function run(command: readonly string[], cwd: string, signal: AbortSignal): Promise<Outcome> {
@@ -102,16 +102,16 @@ async function run(command: readonly string[], cwd: string, signal: AbortSignal)
 }
 
 function environmentOf(cwd: string): NodeJS.ProcessEnv {
-  return { PATH: process.env["PATH"], LC_ALL: "C", ...keepsBuffers, [folderVariable]: basename(cwd) };
+  return { PATH: process.env["PATH"], LC_ALL: "C", ...keepsBuffers, [directoryVariable]: basename(cwd) };
 }
 
-export async function writeFiles(folder: string, files: ReadonlyMap<string, string>): Promise<void> {
-  await makeFolders(folder, 0o700);
-  for (const [name, text] of files) await writeFile(join(folder, name), text, { mode: 0o600 });
+export async function writeFiles(directory: string, files: ReadonlyMap<string, string>): Promise<void> {
+  await makeDirectories(directory, 0o700);
+  for (const [name, text] of files) await writeFile(join(directory, name), text, { mode: 0o600 });
 }
 
-/** The folder below `root` with which this process was started. Undefined: it has ended, or is another program. */
-export async function folderOf(pid: number, root: string): Promise<string | undefined> {
+/** The directory below `root` with which this process was started. Undefined: it has ended, or is another program. */
+export async function directoryOf(pid: number, root: string): Promise<string | undefined> {
   const words = (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")).split("\0");
   const config = words[1] === "-D" && words[2] === "-f" ? words[3] : undefined;
   return config?.startsWith(`${root}/`) ? config.slice(0, config.lastIndexOf("/")) : undefined;
@@ -122,9 +122,9 @@ export async function processesOf(root: string): Promise<ReadonlyMap<number, str
   const found = new Map<number, string>();
   const mounts = (pid: number | "self") => readlink(`/proc/${pid}/ns/mnt`).catch(() => undefined);
   for (const pid of (await readdir("/proc")).map(Number).filter(Boolean)) {
-    const folder = await folderOf(pid, root);
-    // A daemon in a container may have a folder with the same path.
-    if (folder !== undefined && (await mounts(pid)) === (await mounts("self"))) found.set(pid, folder);
+    const directory = await directoryOf(pid, root);
+    // A daemon in a container may have a directory with the same path.
+    if (directory !== undefined && (await mounts(pid)) === (await mounts("self"))) found.set(pid, directory);
   }
   return found;
 }
@@ -132,7 +132,7 @@ export async function processesOf(root: string): Promise<ReadonlyMap<number, str
 /** Checks the process first, because its id may have been given again. */
 export async function signalProcess(pid: number, root: string, name: "SIGUSR1" | "SIGKILL"): Promise<void> {
   try {
-    if ((await folderOf(pid, root)) !== undefined) process.kill(pid, name);
+    if ((await directoryOf(pid, root)) !== undefined) process.kill(pid, name);
   } catch {
     // The process has ended already.
   }

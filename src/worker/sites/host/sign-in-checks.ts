@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { timeoutSignal } from "../../../base/host/index.js";
 import { isWildcard, parseSignIn, type SignInAddress } from "../../../model/index.js";
-import { hopFile, jailFolder } from "../config.js";
+import { hopFile, jailDirectory } from "../config.js";
 import type { SiteFaults, SiteSet } from "../proxy.js";
 import { questionHost, stranger } from "../rules/sign-in-script.js";
 import { admits, type SignInAnswer, signInFault } from "../rules/sign-in-verdict.js";
@@ -36,7 +36,7 @@ export class SignInChecks {
         const check = checks.get(key) ?? before.get(key) ?? { dueAtMs: 0 };
         checks.set(key, check);
         if (check.dueAtMs > performance.now()) continue;
-        const running = run(check, join(root, jailFolder, hopFile), name, address);
+        const running = run(check, join(root, jailDirectory, hopFile), name, address);
         if (!before.has(key)) first.push(running);
       }
     if (first.length > 0) await Promise.race([Promise.all(first), delay(firstResultMs, undefined, { ref: false })]);

@@ -7,10 +7,10 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { killGroup, makeFolders, timeoutSignal } from "../../../base/host/index.js";
+import { killGroup, makeDirectories, timeoutSignal } from "../../../base/host/index.js";
 import { messageOf, orAborted } from "../../../base/index.js";
 import { type Build, type Feature, hasFilter, stallsDuplexStreams } from "../build.js";
-import { jailFolder, proxyFiles } from "../config.js";
+import { jailDirectory, proxyFiles } from "../config.js";
 import { type Program, startInForeground, writeFiles } from "./program.js";
 import { type Trial, trials } from "./trial-cases.js";
 
@@ -43,12 +43,12 @@ export async function tryProgram(program: Program, root: string, signal: AbortSi
   return faults;
 }
 
-async function runTrial(trial: Trial, program: Program, directory: string, signal: AbortSignal): Promise<void> {
+async function runTrial(trial: Trial, program: Program, root: string, signal: AbortSignal): Promise<void> {
   const { task, check } = trial;
-  const folder = join(directory, "1");
+  const directory = join(root, "1");
   const sockets: Socket[] = [];
   const open = (): Socket => {
-    const socket = connect(join(folder, socketFile)).on("error", () => undefined);
+    const socket = connect(join(directory, socketFile)).on("error", () => undefined);
     sockets.push(socket);
     return socket;
   };
@@ -56,12 +56,12 @@ async function runTrial(trial: Trial, program: Program, directory: string, signa
   let child: ChildProcess | undefined;
   try {
     await once(task.listen(0, loopback), "listening");
-    await rm(directory, everything);
-    await makeFolders(join(directory, jailFolder), 0o700);
-    await writeFiles(folder, filesOf(trial, program));
+    await rm(root, everything);
+    await makeDirectories(join(root, jailDirectory), 0o700);
+    await writeFiles(directory, filesOf(trial, program));
     const exit = new AbortController();
     const onExit = (): void => exit.abort(new Error("haproxy has exited"));
-    child = startInForeground(program, folder).on("error", onExit).on("exit", onExit);
+    child = startInForeground(program, directory).on("error", onExit).on("exit", onExit);
     const ended = AbortSignal.any([exit.signal, signal, timeoutSignal(trialMs)]);
     while (!(await listens(open()))) await orAborted(sleep(startPollMs), ended);
     await orAborted(check(open), ended);
@@ -69,7 +69,7 @@ async function runTrial(trial: Trial, program: Program, directory: string, signa
     if (child) killGroup(child);
     for (const socket of sockets) socket.destroy();
     task.close();
-    await rm(directory, everything);
+    await rm(root, everything);
   }
 }
 

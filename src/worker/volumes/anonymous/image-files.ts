@@ -20,8 +20,8 @@ export async function pathsWithImageFiles(
     const id = await engine.create(name, config, signal);
     const container = await engine.inspect(id, signal);
     const found: string[] = [];
-    for (const { path, folder } of container?.anonymous?.mounts ?? [])
-      if (paths.includes(path) && (await anonymous.hasFiles(folder, signal))) found.push(path);
+    for (const { path, directory } of container?.anonymous?.mounts ?? [])
+      if (paths.includes(path) && (await anonymous.hasFiles(directory, signal))) found.push(path);
     // `docker rm -v` takes the files with the container.
     if ((await engine.inspect(id, signal))?.state.kind !== "created")
       throw new SwarmError("NotFound", `No such container: ${name}`);

@@ -40,7 +40,7 @@ const measureMs = 20_000;
 const glanceMs = 500;
 /** The times of files come from a coarse clock. */
 const tickMs = 20;
-/** A volume's name is the name of a folder, and a backup appends to it. */
+/** A volume's name is the name of a directory, and a backup appends to it. */
 const groupLengthMax = 120;
 /** @limit Volumes: writes of a `service run` to an anonymous volume that are set aside even if the disk is nearly full */
 const runBytesMax = 1024 * 1024 * 1024;
@@ -108,8 +108,8 @@ export class AnonymousKeeper {
     signal: AbortSignal,
     withinMs = measureMs,
   ): Promise<boolean> {
-    if (mount.isKept) return this.hasFiles(mount.folder, signal);
-    const usage = await this.#measure(mount.folder, signal, withinMs);
+    if (mount.isKept) return this.hasFiles(mount.directory, signal);
+    const usage = await this.#measure(mount.directory, signal, withinMs);
     return usage !== undefined && wasWritten(usage, times);
   }
 
@@ -121,11 +121,11 @@ export class AnonymousKeeper {
   readonly searchWrites: WriteSearch = async (names) =>
     (await Promise.all([...this.#searches].map((search) => search(names).catch(() => [])))).flat();
 
-  /** Empty folders and a `.gitkeep` do not count. */
-  async hasFiles(folder: string, signal: AbortSignal): Promise<boolean> {
-    const facts = await this.#modules.files.look(folder);
+  /** Empty directories and a `.gitkeep` do not count. */
+  async hasFiles(directory: string, signal: AbortSignal): Promise<boolean> {
+    const facts = await this.#modules.files.look(directory);
     if (facts === undefined || facts.isEmpty || facts.hasOnlyPlaceholders) return false;
-    const usage = await this.#measure(folder, signal, glanceMs);
+    const usage = await this.#measure(directory, signal, glanceMs);
     return usage !== undefined && (usage.files > 0 || usage.isPartial);
   }
 
@@ -212,10 +212,10 @@ export class AnonymousKeeper {
     return free === undefined || free.bytes >= spareRuns * bytes;
   }
 
-  async #measure(folder: string, signal: AbortSignal, withinMs = measureMs): Promise<CopyUsage | undefined> {
+  async #measure(directory: string, signal: AbortSignal, withinMs = measureMs): Promise<CopyUsage | undefined> {
     const limit = new AbortController();
     const timer = this.#modules.clock.after(withinMs, () => limit.abort());
-    const usage = await this.#modules.files.measure(folder, limit.signal).finally(() => timer.cancel());
+    const usage = await this.#modules.files.measure(directory, limit.signal).finally(() => timer.cancel());
     signal.throwIfAborted();
     return usage;
   }

@@ -8,7 +8,7 @@ import type {
   TransferResult,
   TreeSize,
 } from "../../../gen/skep/v1/transfer.js";
-import { type HostFolders } from "./folders.js";
+import { type HostDirectories } from "./directories.js";
 
 export type Bytes = AsyncIterable<Uint8Array>;
 /** Sends `outgoing` to the leader and yields the leader's bytes. Throws when the connection breaks. */
@@ -71,17 +71,17 @@ export interface Increments {
 
 /** The methods from `prepare` to `unpack` carry out the steps of proto/skep/v1/transfer.proto. */
 export interface VolumeFiles {
-  /** Absent: the host has no bind folders. */
-  readonly folders?: HostFolders;
+  /** Absent: the host has no bind directories. */
+  readonly directories?: HostDirectories;
   /** Absent: each backup reads all files. */
   readonly increments?: Increments;
-  /** Absent: the host has no bind folders. */
+  /** Absent: the host has no bind directories. */
   readonly checkouts?: CheckoutFiles;
-  /** Throws if this host lacks a program, a right, or the volume's folder. */
+  /** Throws if this host lacks a program, a right, or the volume's directory. */
   check(volume: EngineVolume | undefined): Promise<void>;
   /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */
   freeBytes(dataRoot: string): Promise<number | undefined>;
-  /** The top folder of a new copy gets the owner and the mode of `like`. */
+  /** The top directory of a new copy gets the owner and the mode of `like`. */
   prepare(staging: EngineVolume, step: Step, like?: EngineVolume): Promise<StepResult>;
   scan(volume: EngineVolume, step: Step): Promise<StepResult>;
   snapshot(volume: EngineVolume, staging: EngineVolume, step: Step, whileStill: WhileStill): Promise<StepResult>;
@@ -91,15 +91,15 @@ export interface VolumeFiles {
   commit(staging: EngineVolume, step: Step): Promise<StepResult>;
   pack(volumeOrStaging: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult>;
   unpack(staging: EngineVolume, step: Step): Promise<StepResult>;
-  /** The folder of a staging copy. Throws unless a snapshot has filled it. */
+  /** The directory of a staging copy. Throws unless a snapshot has filled it. */
   snapshotPath(staging: EngineVolume): Promise<string>;
-  /** Lets `write` replace the empty folder of a staging copy, and ends it before the disk is full. */
+  /** Lets `write` replace the empty directory of a staging copy, and ends it before the disk is full. */
   fill(staging: EngineVolume, write: (path: string, signal: AbortSignal) => Promise<void>, step: Step): Promise<void>;
   /** What is free on the volume's disk. Undefined: the host cannot tell. */
   room(volume: EngineVolume): Promise<TreeSize | undefined>;
   /** Whether a copy of the volume would share its blocks. */
   canClone(volume: EngineVolume, staging: EngineVolume): Promise<boolean>;
-  /** Measures the files in a volume's folder, or in a path that `snapshotPath` or `fill` gave. */
+  /** Measures the files in a volume's directory, or in a path that `snapshotPath` or `fill` gave. */
   describe(path: string, step: Step): Promise<SavedTree>;
   /** Gives a new ctime to the files that the `scan` of this step found changed. Their content and mtime stay. */
   touchChanged(volume: EngineVolume, step: Step): Promise<void>;
@@ -108,7 +108,7 @@ export interface VolumeFiles {
   /** Counts the files, and those that were last written before a wall time. Absent: files have no times. */
   ages?(volume: EngineVolume, atMs: number, signal: AbortSignal): Promise<TransferResult["ages"]>;
   isEmpty(volume: EngineVolume): Promise<boolean>;
-  /** Deletes all files. A bind folder goes as a whole, because its tasks would start on a part of it. */
+  /** Deletes all files. A bind directory goes as a whole, because its tasks would start on a part of it. */
   erase(volume: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<void>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;
@@ -127,7 +127,7 @@ export interface VolumeFiles {
   forgetAllBut(isKept: (moveId: string) => boolean): Promise<void>;
 }
 
-/** The files of a staging copy lie beside its volume's folder, where no mount reaches them. */
+/** The files of a staging copy lie beside its volume's directory, where no mount reaches them. */
 export function stagingTreePath(mountpoint: string): string {
   return mountpoint.replace(/[^/]*$/, "tree");
 }

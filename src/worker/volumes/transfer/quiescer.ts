@@ -245,7 +245,7 @@ export class Quiescer {
     return volumes.flatMap(({ name }) => this.#modules.quiesced.writersOf(name));
   }
 
-  /** Includes the containers that bind the volume's folder, or a folder in it. */
+  /** Includes the containers that bind the volume's directory, or a directory in it. */
   async #writers(volumes: Volumes, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
     const isVolume = (source: string): boolean =>
       volumes.some(

@@ -4,7 +4,7 @@
 // can still name the volume. The engine cannot change labels, so the volume then keeps its older labels.
 
 import type { EngineVolume } from "../../../engine/index.js";
-import { copyName, deepEqual, isFolderPath } from "../../../model/index.js";
+import { copyName, deepEqual, isDirectoryPath } from "../../../model/index.js";
 import type { Step, StepResult } from "./files.js";
 import { refuseRunning, refuseUnmovable, type StepVolumes, type StepVolumesModules } from "./step-volumes.js";
 import { keepSyncState, type SyncStateModules, syncStateLabel } from "./sync-state.js";
@@ -64,12 +64,12 @@ export class ReplacementSteps {
   }
 
   async setAside({ order, signal }: Step): Promise<StepResult> {
-    const directory = isFolderPath(order.volume) ? await this.#volumes.find(order.volume, signal) : undefined;
+    const directory = isDirectoryPath(order.volume) ? await this.#volumes.find(order.volume, signal) : undefined;
     if (directory === undefined) return {};
     refuseRunning(directory);
     signal.throwIfAborted();
     const aside = copyName(directory.mountpoint, "aside", order.moveId);
-    await this.#modules.files.folders?.rename(directory.mountpoint, aside);
+    await this.#modules.files.directories?.rename(directory.mountpoint, aside);
     this.#modules.log.info("directory set aside", { path: order.volume, aside });
     return { aside };
   }

@@ -6,8 +6,8 @@ import { copyName, dataName, parseCopyName } from "../../../model/index.js";
 import type { DumpLoader } from "../../backups/dump-loader.js";
 import type { EngineModules } from "../../engine-modules.js";
 import { toCopyUser } from "../copies.js";
+import { stagingBaseOf, VolumesAndDirectories } from "./directories.js";
 import type { Step, TransferKey, VolumeFiles } from "./files.js";
-import { stagingBaseOf, VolumesAndFolders } from "./folders.js";
 import type { SyncStateModules } from "./sync-state.js";
 import { withTrueStates } from "./true-states.js";
 
@@ -18,11 +18,11 @@ export interface StepVolumesModules extends EngineModules, Pick<SyncStateModules
 
 export class StepVolumes {
   readonly #modules: StepVolumesModules;
-  readonly #volumes: VolumesAndFolders;
+  readonly #volumes: VolumesAndDirectories;
 
   constructor(modules: StepVolumesModules) {
     this.#modules = modules;
-    this.#volumes = new VolumesAndFolders(modules.engine, modules.files.folders, modules.syncedDirectories);
+    this.#volumes = new VolumesAndDirectories(modules.engine, modules.files.directories, modules.syncedDirectories);
   }
 
   async source({ order, signal }: Step): Promise<EngineVolume> {
@@ -94,7 +94,7 @@ export function stagingRemovedError(key: TransferKey): SwarmError {
   return new SwarmError("Aborted", `the staging copy ${stagingName(key)} was removed, perhaps by a prune: try again`);
 }
 
-/** With a driver or an option, the files are not simply a folder of the engine. */
+/** With a driver or an option, the files are not simply a directory of the engine. */
 function isPlain({ driver, options }: EngineVolume): boolean {
   return driver === "local" && Object.keys(options).length === 0;
 }

@@ -8,13 +8,13 @@
 import { isKind, messageOf, SwarmError } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";
 import { TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.js";
-import { isFolderPath, parseCopyName, type Restic } from "../../../model/index.js";
+import { isDirectoryPath, parseCopyName, type Restic } from "../../../model/index.js";
 import type { DumpLoader } from "../../backups/dump-loader.js";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.js";
 import { BackupSteps, type BackupStepsModules } from "../../backups/steps.js";
 import type { EngineModules } from "../../engine-modules.js";
+import { replacingLabels, stagingBaseOf } from "./directories.js";
 import type { ArchiveFacts, Step, StepResult, TransferKey, VolumeFiles } from "./files.js";
-import { replacingLabels, stagingBaseOf } from "./folders.js";
 import type { Quiescer } from "./quiescer.js";
 import { ReplacementSteps } from "./replacement.js";
 import { snapshotStep } from "./snapshot.js";
@@ -75,7 +75,7 @@ export class TransferSteps {
     const { order } = step;
     // These texts become parts of paths.
     const odd = [order.volume, ...order.companions].find(
-      (name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name) && !isFolderPath(name),
+      (name) => !/^[a-zA-Z0-9][\w.-]*$/.test(name) && !isDirectoryPath(name),
     );
     if (odd !== undefined) {
       throw new SwarmError("InvalidArgument", `${JSON.stringify(odd)} is not a valid volume name`);
@@ -317,7 +317,7 @@ function factsOf(volume: EngineVolume): ArchiveFacts {
   return { labels: volume.labels, idMapping: idMappingOf(volume) };
 }
 
-/** With userns-remap, the engine keeps its data in a folder that is named after the ids of the mapped root. */
+/** With userns-remap, the engine keeps its data in a directory that is named after the ids of the mapped root. */
 function idMappingOf({ mountpoint }: EngineVolume): string {
   return /\/(\d+\.\d+)\/volumes\/[^/]+\/_data$/.exec(mountpoint)?.[1] ?? "";
 }

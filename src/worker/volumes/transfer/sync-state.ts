@@ -3,7 +3,7 @@
 
 import { type Log, messageOf } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";
-import { isBindFolder, isFolderPath, isWithin } from "../../../model/index.js";
+import { isBindDirectory, isDirectoryPath, isWithin } from "../../../model/index.js";
 import type { SyncedDirectories } from "../../project-files/storage.js";
 import { stagingTreePath } from "./files.js";
 
@@ -23,7 +23,7 @@ export async function withSyncState(
   volume: EngineVolume,
   { syncedDirectories, log }: SyncStateModules,
 ): Promise<EngineVolume> {
-  if (!isBindFolder(volume.name)) return volume;
+  if (!isBindDirectory(volume.name)) return volume;
   const list = await syncedDirectories?.exportState?.(volume.mountpoint).catch(warnAbout(volume.name, log));
   return list ? { ...volume, labels: { [syncStateLabel]: list } } : volume;
 }
@@ -34,7 +34,7 @@ export async function keepSyncState(
   target: EngineVolume,
   { syncedDirectories, log }: SyncStateModules,
 ): Promise<void> {
-  if (isBindFolder(target.name))
+  if (isBindDirectory(target.name))
     await syncedDirectories
       ?.importState?.(target.mountpoint, stagingTreePath(staging.mountpoint), list)
       .catch(warnAbout(target.name, log));
@@ -64,7 +64,7 @@ export async function keepSyncStates(
   { syncedDirectories, log }: SyncStateModules,
 ): Promise<void> {
   for (const [path, list] of Object.entries(labels))
-    if (isFolderPath(path) && paths.some((each) => isWithin(path, each)))
+    if (isDirectoryPath(path) && paths.some((each) => isWithin(path, each)))
       await syncedDirectories?.importState?.(path, path, list).catch(warnAbout(path, log));
 }
 

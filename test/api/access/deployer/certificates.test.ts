@@ -12,9 +12,9 @@ const grant = "certificate=tls_site";
 
 /** The secret of the stack `tls` has two versions, and is the certificate of a site in `stack`. */
 async function withSiteIn(stack: string) {
-  const folder = mkdtempSync(join(tmpdir(), "skep-certificates-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const authority = new SiteAuthority(folder);
+  const directory = mkdtempSync(join(tmpdir(), "skep-certificates-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const authority = new SiteAuthority(directory);
   const secret = (name = "shop.test") => ({
     Name: "tls_site",
     Labels: inStack("tls"),

@@ -5,7 +5,7 @@ import { cpSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { programPath } from "../../../support/programs.js";
 import { layProgram } from "../images.js";
-import { layFile, layFolders, layScript, laySystem, type StandIn } from "./files.js";
+import { layDirectories, layFile, layScript, laySystem, type StandIn } from "./files.js";
 
 export const mariadbImage: StandIn = {
   name: "mariadb:11.4",
@@ -18,7 +18,7 @@ export const mariadbImage: StandIn = {
     for (const name of ["mariadb", "mariadb-dump", "mariadb-install-db", "my_print_defaults", "resolveip"])
       await layProgram(root, `/usr/bin/${name}`, `usr/bin/${name}`);
     cpSync("/usr/share/mysql", join(root, "usr/share/mysql"), { recursive: true, dereference: true });
-    layFolders(root, 999, ["var/lib/mysql", "run/mysqld"]);
+    layDirectories(root, 999, ["var/lib/mysql", "run/mysqld"]);
     layFile(root, "etc/my.cnf", "[mysqld]\ndatadir=/var/lib/mysql\ninnodb_log_file_size=8M\nskip_name_resolve\n");
     layScript(root, "bin/start", startMariadb);
     layScript(root, "bin/healthcheck.sh", 'mariadb --defaults-file=/var/lib/mysql/.my-healthcheck.cnf -e "select 1"');
@@ -63,7 +63,7 @@ export const postgresImage: StandIn = {
     for (const name of ["psql", "pg_dump", "pg_isready"]) await layProgram(root, join(bin, name), `bin/${name}`);
     for (const path of [`/usr/share/postgresql/${basename(dirname(bin))}`, "/usr/share/zoneinfo/UTC"])
       cpSync(path, join(root, path), { recursive: true, dereference: true });
-    layFolders(root, 999, ["var/lib/postgresql/data", "var/run/postgresql"]);
+    layDirectories(root, 999, ["var/lib/postgresql/data", "var/run/postgresql"]);
     layScript(root, "bin/start", `PATH=$PATH:${bin}${startPostgres}`);
   },
 };

@@ -26,10 +26,10 @@ export async function laySystem(root: string, user: string, id: number, home = "
   symlinkSync("/bin/busybox", join(root, "usr/bin/env"));
 }
 
-export function layFolders(root: string, owner: number, folders: readonly string[]): void {
-  for (const folder of folders) {
-    mkdirSync(join(root, folder), { recursive: true });
-    chownSync(join(root, folder), owner, owner);
+export function layDirectories(root: string, owner: number, directories: readonly string[]): void {
+  for (const directory of directories) {
+    mkdirSync(join(root, directory), { recursive: true });
+    chownSync(join(root, directory), owner, owner);
   }
 }
 

@@ -16,8 +16,8 @@ export const giteaImage: Image = {
       await layProgram(root, programPath(name), `usr/bin/${name}`);
     await layProgram(root, "/usr/bin/ssh-keygen", "usr/bin/ssh-keygen");
     for (const name of ["upload-pack", "receive-pack"]) symlinkSync("git", join(root, `usr/bin/git-${name}`));
-    for (const folder of ["run/sshd", "usr/share/git-core/templates"])
-      mkdirSync(join(root, folder), { recursive: true });
+    for (const directory of ["run/sshd", "usr/share/git-core/templates"])
+      mkdirSync(join(root, directory), { recursive: true });
     layFile(root, "etc/ssh/sshd_config", "HostKey /data/ssh/key\nPasswordAuthentication no\nAllowUsers git\n");
     layFile(root, "etc/app.ini", firstSettings);
     layScript(root, "bin/start", start);

@@ -44,7 +44,7 @@ export class Installation {
     this.home = join(hosts.run.path, "visitor");
     this.#transcript = resolve(".cache/apps", `${stack}.log`);
     this.#pebble = pebble;
-    for (const folder of [this.home, resolve(".cache/apps")]) mkdirSync(folder, { recursive: true });
+    for (const directory of [this.home, resolve(".cache/apps")]) mkdirSync(directory, { recursive: true });
     writeFileSync(this.#transcript, "");
   }
 
@@ -53,7 +53,7 @@ export class Installation {
     try {
       for (const { name, stopSignal } of images)
         if (stopSignal) await derive(hosts, name, name, { flags: [`--stop-signal=${stopSignal}`] });
-      // A node keeps a writable folder at the path of the first checkout.
+      // A node keeps a writable directory at the path of the first checkout.
       for (const host of hosts.all) await host.exec(["mount", "-t", "tmpfs", "tmpfs", "/srv"]);
       const pebble = await Pebble.start(hosts);
       await pebble.point(domain, [hosts.host(1)]);
@@ -72,15 +72,15 @@ export class Installation {
   /** Copies an example, and types the lines of its README that come before the deploy. */
   async copyExample(name: string): Promise<void> {
     this.#isExample = true;
-    cpSync(`examples/${name}`, this.project.folder, { recursive: true });
+    cpSync(`examples/${name}`, this.project.directory, { recursive: true });
     const [, steps = "false"] = /```sh\n([^`]+?)^skep compose up/m.exec(this.read("README.md")) ?? [];
     const script = steps.replace(/DOMAIN=\S+/, `DOMAIN=${domain}`).replace("htpasswd -cB", "htpasswd -icB");
-    await this.manager.exec(["sh", "-ec", `cd "$0"\n${script}`, this.project.folder], { input: password });
+    await this.manager.exec(["sh", "-ec", `cd "$0"\n${script}`, this.project.directory], { input: password });
     await this.project.add({});
   }
 
   read(name: string): string {
-    return readFileSync(join(this.project.folder, name), "utf8");
+    return readFileSync(join(this.project.directory, name), "utf8");
   }
 
   async edit(name: string, from: string, to: string): Promise<void> {
@@ -95,7 +95,7 @@ export class Installation {
 
   /** Deploys from a new checkout. The hosts reach no registry, so it looks no tag up. */
   async attempt(): Promise<Result> {
-    const errors = join(this.manager.folder, "errors");
+    const errors = join(this.manager.directory, "errors");
     const options = { checkout: String(++this.#checkouts), script: `exec 2>${errors}` };
     const words = this.#isExample
       ? "compose up --wait --pull never"

@@ -4,7 +4,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Image, layProgram } from "../images.js";
 import { run } from "../process.js";
-import { layFile, layFolders, laySystem } from "./files.js";
+import { layDirectories, layFile, laySystem } from "./files.js";
 
 /** The package is only unpacked, because installing it would replace the machine's mail server. */
 export const postfixImage: Image = {
@@ -19,7 +19,7 @@ export const postfixImage: Image = {
     for (const name of ["sbin/smtpd", "libpostfix-util.so", "libpostfix-tls.so", "libpostfix-dns.so"])
       await layProgram(root, join(root, "usr/lib/postfix", name), "tmp/linked");
     const queues = ["pid", "public", "private", "incoming"].map((name) => `var/spool/postfix/${name}`);
-    layFolders(root, 101, ["var/lib/postfix", ...queues]);
+    layDirectories(root, 101, ["var/lib/postfix", ...queues]);
     layFile(root, "etc/postfix/main.cf", settings);
     layFile(root, "etc/postfix/master.cf", daemons);
   },

@@ -2,7 +2,7 @@
 
 import { programPath } from "../../../support/programs.js";
 import { type Image, layBusybox, layProgram } from "../images.js";
-import { layFile, layFolders } from "./files.js";
+import { layDirectories, layFile } from "./files.js";
 
 export const prometheusImage: Image = {
   name: "prom/prometheus:v3",
@@ -17,6 +17,6 @@ export const prometheusImage: Image = {
     await layBusybox(root);
     await layProgram(root, programPath("prometheus"), "bin/prometheus");
     layFile(root, "etc/prometheus/prometheus.yml", "scrape_configs: []\n");
-    layFolders(root, 65_534, ["prometheus"]);
+    layDirectories(root, 65_534, ["prometheus"]);
   },
 };

@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Image, layProgram } from "../images.js";
 import { run } from "../process.js";
-import { layFolders, laySystem } from "./files.js";
+import { layDirectories, laySystem } from "./files.js";
 
 const erlang =
   "base asn1 crypto public-key mnesia runtime-tools ssl eldap inets os-mon parsetools syntax-tools tools xmerl";
@@ -28,6 +28,6 @@ export const rabbitmqImage: Image = {
     const directory = join(root, "usr/lib/erlang");
     for (const path of readdirSync(directory, { recursive: true, encoding: "utf8" }))
       if (/(beam\.smp|epmd|crypto\.so)$/.test(path)) await layProgram(root, join(directory, path), "tmp/linked");
-    layFolders(root, 999, ["var/lib/rabbitmq", "var/lib/rabbitmq/mnesia", "var/log/rabbitmq", "etc/rabbitmq"]);
+    layDirectories(root, 999, ["var/lib/rabbitmq", "var/lib/rabbitmq/mnesia", "var/log/rabbitmq", "etc/rabbitmq"]);
   },
 };

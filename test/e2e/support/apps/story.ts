@@ -17,7 +17,7 @@ export interface Story {
   readonly hasUnnamedVolume?: boolean;
   /** A part of the one warning that the file deserves. */
   readonly warning?: string;
-  /** Writes the project's folder. */
+  /** Writes the project's directory. */
   prepare(app: Installation): Promise<void>;
   /** Does what a new user does after the first deploy, and logs in. */
   install(app: Installation): Promise<void>;

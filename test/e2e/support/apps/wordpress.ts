@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { programPath } from "../../../support/programs.js";
 import { layProgram } from "../images.js";
 import { run } from "../process.js";
-import { layFile, layFolders, layScript, laySystem, type StandIn } from "./files.js";
+import { layDirectories, layFile, layScript, laySystem, type StandIn } from "./files.js";
 
 const modules = ["mpm_prefork", "authz_core", "dir", "mime"];
 const extensions = ["mysqlnd", "mysqli", "ctype", "opcache"];
@@ -41,9 +41,9 @@ export const wordpressImage: StandIn = {
     layFile(root, "etc/apache2/apache2.conf", apacheSettings(php));
     const loads = extensions.map((name) => `${name === "opcache" ? "zend_" : ""}extension=${name}\n`);
     layFile(root, `etc/php/${php}/apache2/php.ini`, `${loads.join("")}display_errors=off\nlog_errors=on\n`);
-    // The official image has these empty folders in its volume.
+    // The official image has these empty directories in its volume.
     const inVolume = ["", "/wp-content", "/wp-content/cache", "/wp-content/plugins", "/wp-content/themes"];
-    layFolders(
+    layDirectories(
       root,
       33,
       inVolume.map((path) => `var/www/html${path}`),

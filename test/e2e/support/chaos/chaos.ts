@@ -47,7 +47,7 @@ const SLOW_DISK = new URL("slow-disk.mjs", `file://${resolve("test/e2e/support/c
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   await using managers = await startManagers("skep", MANAGERS, {
     diskBytes: DISK_BYTES,
-    nodeArgs: (folder) => ["--import", `${SLOW_DISK}?control=${encodeURIComponent(delayFile(folder))}`],
+    nodeArgs: (directory) => ["--import", `${SLOW_DISK}?control=${encodeURIComponent(delayFile(directory))}`],
   });
   const run = new Chaos(managers, options);
   try {
@@ -178,13 +178,13 @@ function check(history: readonly RegisterOperation[]): void {
   if (found.ok !== true) throw new Error(`the history is not linearizable: ${found.explain}`);
 }
 
-/** Returns the folder. */
+/** Returns the directory. */
 function keep(seed: number, { all }: Managers, history: readonly RegisterOperation[]): string {
-  const folder = resolve(".cache/chaos", String(seed));
-  mkdirSync(folder, { recursive: true });
+  const directory = resolve(".cache/chaos", String(seed));
+  mkdirSync(directory, { recursive: true });
   for (const { name, skep } of all) {
-    if (existsSync(skep.logPath)) copyFileSync(skep.logPath, join(folder, `${name}.log`));
+    if (existsSync(skep.logPath)) copyFileSync(skep.logPath, join(directory, `${name}.log`));
   }
-  writeFileSync(join(folder, "history.jsonl"), history.map((each) => `${JSON.stringify(each)}\n`).join(""));
-  return folder;
+  writeFileSync(join(directory, "history.jsonl"), history.map((each) => `${JSON.stringify(each)}\n`).join(""));
+  return directory;
 }

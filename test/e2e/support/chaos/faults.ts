@@ -36,8 +36,8 @@ export const faults: Readonly<Record<string, { readonly weight: number; readonly
 };
 
 /** The file whose presence slows a host's disk; see slow-disk.mjs. */
-export function delayFile(folder: string): string {
-  return join(folder, "sync-delay");
+export function delayFile(directory: string): string {
+  return join(directory, "sync-delay");
 }
 
 async function killed(hosts: readonly ManagerHost[], _random: SeededRandom): Promise<Fault> {
@@ -107,13 +107,13 @@ async function broken(hosts: readonly ManagerHost[]): Promise<Fault> {
  */
 async function fullDisk(hosts: readonly ManagerHost[], _random: SeededRandom, { all }: Managers): Promise<Fault> {
   await each(hosts, (host) => {
-    const fill = `f=${host.skep.dataFolder}/fill; dd if=/dev/zero of=$f bs=64k; dd if=/dev/zero bs=1k >> $f; true`;
+    const fill = `f=${host.skep.dataDirectory}/fill; dd if=/dev/zero of=$f bs=64k; dd if=/dev/zero bs=1k >> $f; true`;
     return host.exec(["sh", "-c", `{ ${fill}; } 2>/dev/null`]);
   });
   await each(all, ({ name, http }) => writeMuch(http, `filler-${name}`));
   return {
     what: `disk full ${names(hosts)}`,
-    heal: () => each(hosts, (host) => host.exec(["rm", "-f", `${host.skep.dataFolder}/fill`])),
+    heal: () => each(hosts, (host) => host.exec(["rm", "-f", `${host.skep.dataDirectory}/fill`])),
   };
 }
 
@@ -121,11 +121,11 @@ const DELAYS_MS = [20, 100, 500, 3_000] as const;
 
 async function slowDisk(hosts: readonly ManagerHost[], random: SeededRandom): Promise<Fault> {
   const delayMs = random.pick(DELAYS_MS) ?? DELAYS_MS[0];
-  for (const { folder } of hosts) writeFileSync(delayFile(folder), String(delayMs));
+  for (const { directory } of hosts) writeFileSync(delayFile(directory), String(delayMs));
   return {
     what: `syncs ${delayMs} ms slower ${names(hosts)}`,
     heal: async () => {
-      for (const { folder } of hosts) rmSync(delayFile(folder), { force: true });
+      for (const { directory } of hosts) rmSync(delayFile(directory), { force: true });
     },
   };
 }

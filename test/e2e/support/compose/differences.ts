@@ -132,13 +132,14 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
   {
     row: "`./file:/path`",
     allows({ kind, subject, compose, skep, service, project, history, all }) {
-      const [folder, { source = "" } = {}] =
+      const [directory, { source = "" } = {}] =
         Object.entries(service.mounts).find(([path, { type }]) => type === "bind" && isIn(subject, path)) ?? [];
       const isNew = !Object.keys(project.files).some((path) => isIn(`./${path}`, source.replace(/\/$/, "")));
-      if (!(project.isFromLaptop || isNew) || folder === undefined) return false;
-      // With another owner of the folder, other users can write there.
-      if (isWritten(subject)) return all.some((each) => each.service === service.id && each.fact === `file ${folder}`);
-      if (!project.isFromLaptop && subject !== folder) return false;
+      if (!(project.isFromLaptop || isNew) || directory === undefined) return false;
+      // With another owner of the directory, other users can write there.
+      if (isWritten(subject))
+        return all.some((each) => each.service === service.id && each.fact === `file ${directory}`);
+      if (!project.isFromLaptop && subject !== directory) return false;
       const owners = history.flatMap(({ services }) => services.map(ownerOf));
       return kind === "file" && owners.some((owner) => skep === compose?.replace("0:0", owner));
     },
@@ -231,7 +232,7 @@ const modes: Readonly<Record<string, string>> = {
   "0555": "-r-xr-xr-x",
 };
 
-const isIn = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+const isIn = (path: string, directory: string): boolean => `${path}/`.startsWith(`${directory}/`);
 
 /** Whether a container has written this file. */
 const isWritten = (path: string): boolean => /\/step\d+-by\d+$/.test(path);

@@ -40,9 +40,9 @@ async function fill(root: string): Promise<void> {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text, { mode: path.startsWith("bin/") ? 0o755 : 0o644 });
   }
-  for (const folder of ["seed", "srv", "var/www", "var/lib/store"]) {
-    mkdirSync(join(root, folder), { recursive: true });
-    chmodSync(join(root, folder), 0o777);
+  for (const directory of ["seed", "srv", "var/www", "var/lib/store"]) {
+    mkdirSync(join(root, directory), { recursive: true });
+    chmodSync(join(root, directory), 0o777);
   }
 }
 
@@ -53,12 +53,12 @@ export const images: readonly Image[] = Object.entries(habits).map(([name, chang
   fill,
 }));
 
-const folderOf = (hosts: Hosts): string => join(hosts.run.path, "registry");
+const directoryOf = (hosts: Hosts): string => join(hosts.run.path, "registry");
 
 /** Afterwards the registry and the first two engines have all images. */
 export async function startRegistry(hosts: Hosts): Promise<void> {
-  const server = [process.execPath, resolve("test/e2e/support/registry-server.mjs"), "5000", folderOf(hosts), ""];
-  for (const host of hosts.all) await host.start(server, join(host.folder, "registry.log"));
+  const server = [process.execPath, resolve("test/e2e/support/registry-server.mjs"), "5000", directoryOf(hosts), ""];
+  for (const host of hosts.all) await host.start(server, join(host.directory, "registry.log"));
   for (const host of hosts.all)
     await eventually(() => host.exec(["busybox", "wget", "-qO-", `http://${registry}/v2/`]), {
       what: "the registry answers",
@@ -77,5 +77,5 @@ export async function startRegistry(hosts: Hosts): Promise<void> {
 
 /** Lets the tag lead to a build of `app`, as a push would. */
 export function publish(hosts: Hosts, tag: string, build: number): void {
-  copyFileSync(join(folderOf(hosts), `app@${build}`), join(folderOf(hosts), tag.replace(":", "@")));
+  copyFileSync(join(directoryOf(hosts), `app@${build}`), join(directoryOf(hosts), tag.replace(":", "@")));
 }

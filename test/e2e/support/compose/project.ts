@@ -150,10 +150,10 @@ export interface Payload {
 
 /** The secrets and configs that the service uses. */
 export function payloadsOf({ keys }: Service): readonly Payload[] {
-  return Object.entries({ secrets: "/run/secrets", configs: "/" }).flatMap(([kind, folder]) =>
+  return Object.entries({ secrets: "/run/secrets", configs: "/" }).flatMap(([kind, directory]) =>
     ((keys[kind] ?? []) as readonly (string | { source: string; target?: string; mode?: string })[]).map((each) => {
       const use = typeof each === "string" ? { source: each } : each;
-      const path = resolve(folder, use.target ?? use.source);
+      const path = resolve(directory, use.target ?? use.source);
       const isFromFile = ["token", "settings"].includes(use.source);
       return { ...use, ...(use.mode && { mode: unmarked(use.mode) }), path, isFromFile };
     }),

@@ -22,7 +22,7 @@ export interface Side {
   /** The hosts of the containers. */
   readonly hosts: readonly Host[];
   /** Where this process finds the project's files. */
-  readonly folder: string;
+  readonly directory: string;
   /** Runs the step's lines in a shell that has `compose` and `docker`. */
   run(project: Project): Promise<readonly LineResult[]>;
   down(project: Project): Promise<unknown>;
@@ -34,16 +34,16 @@ const nameServer = `const socket = require("node:dgram").createSocket("udp4").on
   socket.send(query, port, address);
 }).bind(53, "127.0.0.1")`;
 
-/** Each host has its own files in this folder. The first host is the laptop. */
-const laptopFolder = (hosts: Hosts): string => join(hosts.run.path, "laptop");
+/** Each host has its own files in this directory. The first host is the laptop. */
+const laptopDirectory = (hosts: Hosts): string => join(hosts.run.path, "laptop");
 const removal = "compose --profile '*' down --volumes --remove-orphans";
 
 export async function prepareSides(hosts: Hosts): Promise<void> {
-  mkdirSync(laptopFolder(hosts));
+  mkdirSync(laptopDirectory(hosts));
   for (const host of hosts.all) {
-    await host.start([process.execPath, "-e", nameServer], join(host.folder, "names.log"));
-    mkdirSync(join(host.folder, "laptop"));
-    await host.exec(["mount", "--bind", join(host.folder, "laptop"), laptopFolder(hosts)]);
+    await host.start([process.execPath, "-e", nameServer], join(host.directory, "names.log"));
+    mkdirSync(join(host.directory, "laptop"));
+    await host.exec(["mount", "--bind", join(host.directory, "laptop"), laptopDirectory(hosts)]);
   }
   // In a session of its own, a daemon does not share its processor time with the commands of all seeds.
   await Promise.all([
@@ -56,13 +56,13 @@ export async function prepareSides(hosts: Hosts): Promise<void> {
 
 function shellOn(
   machine: Host,
-  folder: string,
+  directory: string,
   program: readonly string[],
   env: Record<string, string>,
   hosts = [machine],
 ) {
   const seen = new Set<string>();
-  const prelude = `cd ${shellQuote(folder)}; compose() { ${program.map(shellQuote).join(" ")} "$@"; }`;
+  const prelude = `cd ${shellQuote(directory)}; compose() { ${program.map(shellQuote).join(" ")} "$@"; }`;
   return async (project: Project, lines: readonly string[]): Promise<readonly LineResult[]> => {
     const options = { env: { ...project.shell, ...env, CLIENT: machine.address }, mayFail: true, timeoutMs: 300_000 };
     const results: LineResult[] = [];
@@ -82,12 +82,12 @@ function shellOn(
 
 export function composeSide(hosts: Hosts, { name }: Project): Side {
   const host = hosts.host(1);
-  const folder = join(host.folder, "projects", name);
+  const directory = join(host.directory, "projects", name);
   const env = { DOCKER_HOST: `unix://${host.engine.socketPath}`, SERVER: host.address };
-  const shell = shellOn(host, folder, [programPath("docker-compose-2"), "--progress", "plain"], env);
+  const shell = shellOn(host, directory, [programPath("docker-compose-2"), "--progress", "plain"], env);
   return {
     hosts: [host],
-    folder,
+    directory,
     run: (project) => shell(project, project.commands),
     async down(project) {
       await shell(project, [removal]);
@@ -100,8 +100,10 @@ export function composeSide(hosts: Hosts, { name }: Project): Side {
 export function skepSide(hosts: Hosts, { name, isFromLaptop }: Project): Side {
   const nodes = isFromLaptop && hosts.all.length > 2 ? hosts.all.slice(2) : [hosts.host(2)];
   const host = nodes[0] as Host;
-  const folder = isFromLaptop ? join(hosts.host(1).folder, "laptop", name) : join(host.folder, "projects", name);
-  const [machine, seenAs] = isFromLaptop ? [hosts.host(1), join(laptopFolder(hosts), name)] : [host, folder];
+  const directory = isFromLaptop
+    ? join(hosts.host(1).directory, "laptop", name)
+    : join(host.directory, "projects", name);
+  const [machine, seenAs] = isFromLaptop ? [hosts.host(1), join(laptopDirectory(hosts), name)] : [host, directory];
   const socket = `unix://${host.daemon.socketPath}`;
   const shell = shellOn(
     machine,
@@ -116,9 +118,9 @@ export function skepSide(hosts: Hosts, { name, isFromLaptop }: Project): Side {
   );
   return {
     hosts: nodes,
-    folder,
+    directory,
     async run(project) {
-      if (isFromLaptop) await run(["sh", "-ec", 'cd "$0"; git init -q --template=; git add -A', folder]);
+      if (isFromLaptop) await run(["sh", "-ec", 'cd "$0"; git init -q --template=; git add -A', directory]);
       return await shell(project, project.commands);
     },
     down: (project) => shell(project, [removal]),
@@ -140,10 +142,10 @@ export async function containersOf({ hosts }: Pick<Side, "hosts">, { name }: Pro
 type Files = Readonly<Record<string, string>>;
 
 /** Writes the files that have changed, in place, as an editor does. */
-export function editFiles({ folder }: Side, before: Files, after: Files): void {
-  for (const path of Object.keys(before)) if (!(path in after)) rmSync(join(folder, path));
+export function editFiles({ directory }: Side, before: Files, after: Files): void {
+  for (const path of Object.keys(before)) if (!(path in after)) rmSync(join(directory, path));
   for (const [name, text] of Object.entries(after)) {
-    const path = join(folder, name);
+    const path = join(directory, name);
     if (existsSync(path) && readFileSync(path, "utf8") === text) continue;
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text, { mode: name.endsWith(".sh") ? 0o755 : 0o644 });

@@ -15,7 +15,7 @@ export interface View {
   readonly answer: string;
 }
 
-/** The container writes the file `$MARK` into each folder of `$KEEP`, and leaves the marks of this step out. */
+/** The container writes the file `$MARK` into each directory of `$KEEP`, and leaves the marks of this step out. */
 const script = String.raw`
 exec 2>/dev/null
 for folder in $KEEP; do echo written > $folder/$MARK; done

@@ -70,7 +70,7 @@ export class Shop {
   /** Deploys a new version of all files from a fresh checkout that no node has, and returns the output. */
   async push({ flags = "--prune", keys = {}, portable, fails = false, isPreview = false }: Push = {}): Promise<string> {
     const version = ++this.pushed;
-    for (const { name } of rows) rmSync(join(this.laptop.folder, name), { recursive: true, force: true });
+    for (const { name } of rows) rmSync(join(this.laptop.directory, name), { recursive: true, force: true });
     const files = rows.flatMap((row) =>
       Object.entries(row.files?.(version) ?? {}).map(([name, text]) => [join(row.name, name), text]),
     );
@@ -179,6 +179,6 @@ export const linesOf = (text: string): readonly string[] => text.trim().split("\
 
 /** Gives the host its own /srv, whose files survive a reboot. */
 export async function mountDisk(host: Host): Promise<void> {
-  mkdirSync(join(host.folder, "srv"), { recursive: true });
-  await host.exec(["mount", "--bind", join(host.folder, "srv"), "/srv"]);
+  mkdirSync(join(host.directory, "srv"), { recursive: true });
+  await host.exec(["mount", "--bind", join(host.directory, "srv"), "/srv"]);
 }

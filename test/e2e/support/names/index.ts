@@ -44,7 +44,7 @@ export function linesOf(stdout: string): string[][] {
 
 /** Starts upstream.mjs. Returns a function that lists the names that its servers were asked for. */
 export async function startUpstreams(host: Host, numberByAddress: Readonly<Record<string, number>>) {
-  const log = join(host.folder, "upstream.log");
+  const log = join(host.directory, "upstream.log");
   const words = Object.entries(numberByAddress).map((entry) => entry.join("="));
   await host.start([process.execPath, join(here, "upstream.mjs"), ...words], log);
   const asked = () => [...new Set(readFileSync(log, "utf8").split("\n"))];
@@ -53,7 +53,7 @@ export async function startUpstreams(host: Host, numberByAddress: Readonly<Recor
 }
 
 export function setResolvConf(host: Host, text: string): void {
-  writeFileSync(join(host.folder, "resolv.conf"), text);
+  writeFileSync(join(host.directory, "resolv.conf"), text);
 }
 
 /** The id of the name server's process on this host. */

@@ -108,8 +108,8 @@ export class PatchDay {
     await first.type(`skep swarm init ${flags.join(" ")}`);
     const token = (await first.type("skep swarm join-token -q manager")).trim();
     for (const host of others) await host.type(`skep swarm join --token ${token} ${first.host.address}:2377`);
-    writeFileSync(join(first.host.folder, "tls.pem"), this.#visitor.authority.bundle(["*.shop.test"]));
-    writeFileSync(join(first.host.folder, "shop.yaml"), JSON.stringify(stack));
+    writeFileSync(join(first.host.directory, "tls.pem"), this.#visitor.authority.bundle(["*.shop.test"]));
+    writeFileSync(join(first.host.directory, "shop.yaml"), JSON.stringify(stack));
     await first.type("skep secret create tls tls.pem; skep stack deploy -c shop.yaml shop");
     for (const { host } of this.all) await this.#visitor.untilServed(host, "https://web.shop.test/");
     const create = () => this.query("create table if not exists counted (n bigint primary key)");
@@ -117,13 +117,13 @@ export class PatchDay {
   }
 
   async #startClients(): Promise<void> {
-    const { machine, authority, folder } = this.#visitor;
+    const { machine, authority, directory } = this.#visitor;
     const client = resolve("test/e2e/support/patch-day/client.mjs");
     const words = [authority.root.certificateFile, this.#addresses, "web.shop.test,single.shop.test"];
-    await machine.start([process.execPath, client, ...words], join(folder, "visits.log"));
+    await machine.start([process.execPath, client, ...words], join(directory, "visits.log"));
     const insert = 'timeout 8 "$@" "insert into counted values ($(date +%s%3N)) returning n" 2>/dev/null';
     const loop = `while :; do ${insert}; sleep 0.3; done`;
-    await machine.start(["sh", "-c", loop, "sh", ...this.#psql], join(folder, "committed.log"));
+    await machine.start(["sh", "-c", loop, "sh", ...this.#psql], join(directory, "committed.log"));
   }
 
   get #addresses(): string {
@@ -137,21 +137,21 @@ export class PatchDay {
 
   /** The complete lines of a client's log. */
   #lines(name: string): readonly string[] {
-    return readFileSync(join(this.#visitor.folder, name), "utf8").split("\n").slice(0, -1);
+    return readFileSync(join(this.#visitor.directory, name), "utf8").split("\n").slice(0, -1);
   }
 }
 
 /** Runs the file's commands. ufw gets settings of the host's own, and starts at each boot as its real unit does. */
 async function startUfw(bare: BareHost): Promise<void> {
   const { runcmd } = parse(readFileSync("packaging/cloud-init.yaml", "utf8")) as { runcmd: readonly string[] };
-  const { name, folder } = bare.host;
+  const { name, directory } = bare.host;
   const unit = [
     ...["[Unit]", "DefaultDependencies=no", "Before=docker.service skep.service"],
     ...["[Service]", "Type=oneshot", "RemainAfterExit=yes"],
-    ...["ufw", "default"].map((each) => `ExecStart=mount --bind ${folder}/${each} /etc/${each}`),
+    ...["ufw", "default"].map((each) => `ExecStart=mount --bind ${directory}/${each} /etc/${each}`),
     ...["ExecStart=/lib/ufw/ufw-init start quiet", "[Install]", "WantedBy=multi-user.target"],
   ];
-  writeFileSync(join(folder, "ufw.service"), `${unit.join("\n")}\n`);
+  writeFileSync(join(directory, "ufw.service"), `${unit.join("\n")}\n`);
   await bare.type(`
     [ "$(hostname)" = ${name} ]
     cp -a /etc/ufw /etc/default .

@@ -40,7 +40,7 @@ export class Database {
   }
 
   async prepare(): Promise<void> {
-    cpSync("examples/postgres", this.project.folder, { recursive: true });
+    cpSync("examples/postgres", this.project.directory, { recursive: true });
     await this.spare.importImage(debianWithPackages);
     // The priority of skep.service. Without it, the starting databases delay the managers' heartbeats by seconds.
     for (const { daemon } of [...this.nodes, this.spare]) daemon.program = [...withNice(-15), ...skepProgram];
@@ -49,7 +49,7 @@ export class Database {
     for (const host of this.nodes.slice(1)) await joinSwarm(host, this.manager, "manager");
   }
 
-  /** Runs shell lines in the example's folder, and returns both outputs. */
+  /** Runs shell lines in the example's directory, and returns both outputs. */
   async type(script: string): Promise<string> {
     const skep = `skep() { SKEP_HOST=unix://${this.manager.daemon.socketPath} ${skepProgram.join(" ")} "$@"; }`;
     const { stdout } = await this.project.exec(["bash", "-ec", `${skep}\nexec 2>&1\n${script}`]);
@@ -143,13 +143,13 @@ export class Database {
   }
 
   /** Saves the logs of the daemons and of all containers. */
-  async saveLogs(folder: string): Promise<void> {
-    mkdirSync(folder, { recursive: true });
+  async saveLogs(directory: string): Promise<void> {
+    mkdirSync(directory, { recursive: true });
     const script =
       "for name in $(docker ps -a --format '{{.Names}}'); do docker logs -t $name >$0-$name.log 2>&1; done";
     for (const host of this.nodes) {
-      writeFileSync(join(folder, `${host.name}.log`), host.daemon.log(5_000));
-      await host.exec(["timeout", "30", "sh", "-c", script, join(folder, host.name)], { mayFail: true });
+      writeFileSync(join(directory, `${host.name}.log`), host.daemon.log(5_000));
+      await host.exec(["timeout", "30", "sh", "-c", script, join(directory, host.name)], { mayFail: true });
     }
   }
 }

@@ -32,7 +32,7 @@ export const faults = {
     async begin(_, database) {
       const containers = () => Promise.all(database.nodes.map((host) => host.containers([stackLabel])));
       const before = new Set((await containers()).flat().map(({ id }) => id));
-      appendFileSync(join(database.project.folder, "cluster"), "# A new release.\n");
+      appendFileSync(join(database.project.directory, "cluster"), "# A new release.\n");
       await database.type("skep compose up --build --wait");
       await until("all tasks are new", async () => !(await containers()).flat().some(({ id }) => before.has(id)));
     },

@@ -33,8 +33,8 @@ export class Rental {
     this.laptop = laptop;
     this.pebble = pebble;
     this.mirror = mirror;
-    this.cli = new Installation(join(laptop.folder, "npm"));
-    this.project = join(laptop.folder, "home/shop");
+    this.cli = new Installation(join(laptop.directory, "npm"));
+    this.project = join(laptop.directory, "home/shop");
   }
 
   /** `installed`: a CLI to copy to the laptop, instead of packing one. */
@@ -45,7 +45,7 @@ export class Rental {
       const chosen = process.env["SKEP_ENGINE"] ?? "";
       const engine = chosen.endsWith("/dockerd") ? [resolve(chosen), resolve(chosen, "..")] : [programPath("dockerd")];
       await run(["sh", "-ec", makeAptSource, aptSource, ...engine]);
-      for (const host of hosts.all) await host.exec(["sh", "-ec", ownEtc, host.folder]);
+      for (const host of hosts.all) await host.exec(["sh", "-ec", ownEtc, host.directory]);
     }
     const [laptop, mirror] = await Promise.all([
       startSsh(hosts, { ...ssh, systemd: true }),
@@ -58,7 +58,7 @@ export class Rental {
 
   /** The command that runs a line in the laptop's shell. */
   shell(line: string): readonly string[] {
-    const env = [`PATH=${this.cli.prefix}/bin`, `HOME=${this.laptop.folder}/home`];
+    const env = [`PATH=${this.cli.prefix}/bin`, `HOME=${this.laptop.directory}/home`];
     return ["env", "-i", "-C", this.project, ...env, `SKEP_DOWNLOAD_MIRROR=${this.mirror.url}`, "sh", "-ec", line];
   }
 
@@ -73,7 +73,7 @@ export class Rental {
 
   /** Runs a script as root on a host, with the host's directory as $0. A failure throws. */
   async on(host: Host, script: string): Promise<string> {
-    const command = ["env", "-i", `PATH=${hostPath}`, "sh", "-ec", script, host.folder];
+    const command = ["env", "-i", `PATH=${hostPath}`, "sh", "-ec", script, host.directory];
     const { code, stdout, stderr } = await this.laptop.systemd(host).run(command, commandMs);
     if (code !== 0) throw new Error(`${script}: exit code ${code} on ${host.name}\n${stdout}${stderr}`);
     return stdout.trim();
@@ -82,10 +82,10 @@ export class Rental {
   async #setUpHost(host: Host, aptSource: string): Promise<void> {
     const { directory, serverRootFile, address } = this.pebble;
     const authority = `[Service]\nEnvironment=SKEP_ACME_DIRECTORY=${directory} NODE_EXTRA_CA_CERTS=${serverRootFile}\n`;
-    writeFileSync(join(host.folder, "units/skep.service.d/authority.conf"), authority);
+    writeFileSync(join(host.directory, "units/skep.service.d/authority.conf"), authority);
     await this.on(host, host.system === undefined ? stripMachine(aptSource) : stripDebian(host.system));
     // The host must not see the laptop's files.
-    await this.on(host, `mkdir $0/laptop; mount --bind $0/laptop ${this.laptop.folder}`);
+    await this.on(host, `mkdir $0/laptop; mount --bind $0/laptop ${this.laptop.directory}`);
     const engine = JSON.stringify({
       "exec-opts": ["native.cgroupdriver=cgroupfs"],
       "registry-mirrors": [this.mirror.url],
@@ -96,24 +96,24 @@ export class Rental {
 
   /** npm packs a copy without scripts, because `prepare` would rebuild dist/ while other tests use it. */
   async #installPacked(): Promise<void> {
-    const { folder } = this.laptop;
-    const copy = join(folder, "package");
+    const { directory } = this.laptop;
+    const copy = join(directory, "package");
     const manifest = JSON.parse(readFileSync("package.json", "utf8"));
     for (const path of manifest.files) if (existsSync(path)) cpSync(path, join(copy, path), { recursive: true });
     writeFileSync(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: {} }));
-    await run(["npm", "pack", "--offline", "--pack-destination", folder, copy], { timeoutMs: installMs });
-    await this.cli.install("--offline", join(folder, `skep-${manifest.version}.tgz`));
+    await run(["npm", "pack", "--offline", "--pack-destination", directory, copy], { timeoutMs: installMs });
+    await this.cli.install("--offline", join(directory, `skep-${manifest.version}.tgz`));
   }
 
   async #setUpLaptop(installed: Installation | undefined): Promise<void> {
-    const { folder } = this.laptop;
+    const { directory } = this.laptop;
     await (installed ? run(["cp", "-a", installed.prefix, this.cli.prefix]) : this.#installPacked());
     writeFileSync(this.cli.file("packaging/contents.json"), JSON.stringify(this.mirror.contents));
     symlinkSync(process.execPath, join(this.cli.prefix, "bin/node"));
     for (const name of laptopPrograms) symlinkSync(which(name) ?? name, join(this.cli.prefix, "bin", name));
     mkdirSync(this.project);
-    writeFileSync(join(folder, "resolv.conf"), `nameserver ${this.pebble.address}\n`);
-    writeFileSync(join(folder, "home/.curlrc"), `cacert = ${this.pebble.rootFile}\n`);
+    writeFileSync(join(directory, "resolv.conf"), `nameserver ${this.pebble.address}\n`);
+    writeFileSync(join(directory, "home/.curlrc"), `cacert = ${this.pebble.rootFile}\n`);
     // This machine may have a daemon of its own.
     await this.laptop.exec(["mount", "-t", "tmpfs", "tmpfs", "/var/lib"]);
   }

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSy
 import { basename, join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { programPath } from "../../../support/programs.js";
-import { useBuildFolder } from "../build-folders.js";
+import { useBuildDirectory } from "../build-directories.js";
 import { eventually } from "../eventually.js";
 import { type Image, tarOf } from "../images.js";
 import type { Pebble } from "../pebble.js";
@@ -70,7 +70,7 @@ export class Mirror {
 
 async function compressedRestic(): Promise<string> {
   const restic = programPath("restic");
-  const path = join(useBuildFolder(resolve(".cache/restic-download"), `${statSync(restic).size}`), "restic.bz2");
+  const path = join(useBuildDirectory(resolve(".cache/restic-download"), `${statSync(restic).size}`), "restic.bz2");
   const compress = 'bzip2 -1 < "$0" > "$1.$$"; mv "$1.$$" "$1"';
   if (!existsSync(path)) await run(["sh", "-ec", compress, restic, path], { timeoutMs: 300_000 });
   return path;

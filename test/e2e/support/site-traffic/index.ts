@@ -11,8 +11,8 @@ import { type Image, layBusybox, layProgram } from "../images.js";
 import { Namespaces } from "../namespaces.js";
 import { SUBNET } from "../network.js";
 
-const folder = resolve("test/e2e/support/site-traffic");
-const server = readFileSync(join(folder, "server.mjs"), "utf8");
+const directory = resolve("test/e2e/support/site-traffic");
+const server = readFileSync(join(directory, "server.mjs"), "utf8");
 
 export const siteImage: Image = {
   name: "site:latest",
@@ -51,12 +51,12 @@ export class Visitor {
   readonly address = `${SUBNET}.${number}`;
   readonly machine: Namespaces;
   readonly authority: SiteAuthority;
-  readonly folder: string;
+  readonly directory: string;
   #runs = 0;
 
   private constructor(machine: Namespaces, own: string) {
     this.machine = machine;
-    this.folder = own;
+    this.directory = own;
     this.authority = new SiteAuthority(own);
   }
 
@@ -84,9 +84,12 @@ export class Visitor {
   }
 
   async startPosts({ address }: Host, name: string, { port = 443, rate, seconds, minimum = 0, protocols }: Posts) {
-    const log = join(this.folder, `posts-${++this.#runs}.json`);
+    const log = join(this.directory, `posts-${++this.#runs}.json`);
     const words = [`${address}:${port}`, name, this.authority.root.certificateFile, rate, seconds, minimum, protocols];
-    const client = await this.machine.start([process.execPath, join(folder, "client.mjs"), ...words.map(String)], log);
+    const client = await this.machine.start(
+      [process.execPath, join(directory, "client.mjs"), ...words.map(String)],
+      log,
+    );
     const report = client.exited.then((code) => {
       const text = readFileSync(log, "utf8");
       if (code !== 0) throw new Error(`the client ended with ${code}: ${text}`);

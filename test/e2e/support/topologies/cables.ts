@@ -2,7 +2,7 @@
 
 import { Namespaces } from "../namespaces.js";
 import { run } from "../process.js";
-import type { RunFolder } from "../run-folder.js";
+import type { RunDirectory } from "../run-directory.js";
 
 export interface Cable {
   readonly router: Namespaces;
@@ -24,8 +24,8 @@ const settings = [
   "net.ipv6.conf.default.accept_dad=0",
 ];
 
-export function startRouter(folder: RunFolder, name: string): Promise<Namespaces> {
-  return Namespaces.start(folder, name, `sysctl -qw ${settings.join(" ")}`);
+export function startRouter(directory: RunDirectory, name: string): Promise<Namespaces> {
+  return Namespaces.start(directory, name, `sysctl -qw ${settings.join(" ")}`);
 }
 
 export function addBridge(router: Namespaces, name: string, addresses: readonly string[]): Promise<void> {

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../eventually.js";
 import type { Namespaces, Resident } from "../namespaces.js";
-import type { RunFolder } from "../run-folder.js";
+import type { RunDirectory } from "../run-directory.js";
 
 const packetsMax = 200_000;
 const waitMs = 20_000;
@@ -21,7 +21,7 @@ export class Capture {
     this.#tcpdump = tcpdump;
   }
 
-  static async start(router: Namespaces, run: RunFolder, filter: string): Promise<Capture> {
+  static async start(router: Namespaces, run: RunDirectory, filter: string): Promise<Capture> {
     const path = join(run.path, `capture-${randomUUID()}`);
     const flags = `-i any -Q in -n -U -Z root -B 32768 -c ${packetsMax}`.split(" ");
     const tcpdump = await router.start(["tcpdump", ...flags, "-w", path, filter], `${path}.log`);

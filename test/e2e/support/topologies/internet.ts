@@ -5,7 +5,7 @@ import type { Host } from "../host.js";
 import type { Namespaces } from "../namespaces.js";
 import { SUBNET, Switch } from "../network.js";
 import type { Result, RunOptions } from "../process.js";
-import type { RunFolder } from "../run-folder.js";
+import type { RunDirectory } from "../run-directory.js";
 import { addBridge, ip, nft, plug, startRouter } from "./cables.js";
 import { Capture } from "./capture.js";
 import { type Access, type Place, Places, visitorAddresses } from "./places.js";
@@ -21,19 +21,19 @@ export class Internet extends Switch {
   readonly tunnel: Tunnel;
   /** Whether it loses packets. */
   isSlow = false;
-  readonly #run: RunFolder;
+  readonly #run: RunDirectory;
   readonly #accesses: readonly Access[];
   /** The firewall's rules, by host and port. */
   readonly #closed = new Map<string, readonly string[]>();
 
-  private constructor(run: RunFolder, namespaces: Namespaces, accesses: readonly Access[]) {
+  private constructor(run: RunDirectory, namespaces: Namespaces, accesses: readonly Access[]) {
     super(namespaces);
     this.#run = run;
     this.#accesses = accesses;
     this.tunnel = new Tunnel(run, accesses);
   }
 
-  static async build(run: RunFolder, wanted: readonly Place[]): Promise<Internet> {
+  static async build(run: RunDirectory, wanted: readonly Place[]): Promise<Internet> {
     const router = await startRouter(run, "internet");
     await addBridge(router, "sw0", [`${switchGateway}/24`]);
     await ip(

@@ -2,7 +2,7 @@
 
 import { addDelay } from "../delay.js";
 import type { Namespaces } from "../namespaces.js";
-import type { RunFolder } from "../run-folder.js";
+import type { RunDirectory } from "../run-directory.js";
 import { addBridge, type Cable, ip, nft, plug, startRouter } from "./cables.js";
 
 export type Place =
@@ -52,12 +52,12 @@ const viaGateway = [`route add ${gateway} dev eth0`, `route add default via ${ga
 
 /** Builds each host's routers. Call it for one host after the other. */
 export class Places {
-  readonly #run: RunFolder;
+  readonly #run: RunDirectory;
   readonly #internet: Namespaces;
   /** By the router's name, with the numbers of its hosts. */
   readonly #routers = new Map<string, { readonly router: Namespaces; readonly numbers: number[] }>();
 
-  constructor(run: RunFolder, internet: Namespaces) {
+  constructor(run: RunDirectory, internet: Namespaces) {
     this.#run = run;
     this.#internet = internet;
   }
@@ -160,7 +160,7 @@ export class Places {
     const ipv4 = [`addr add ${publicOf(number)}/32 dev eth0`, ...viaGateway];
     const ipv6 = [`addr add ${ipv6Of(number)}/64 dev eth0 nodad`, "route add ::/0 via fe80::1 dev eth0"];
     const setUp = [...(hasIpv4 ? ipv4 : []), ...(hasIpv6 ? ipv6 : [])];
-    const delay = { bridge, ms: delayMs, folder: this.#run.path };
+    const delay = { bridge, ms: delayMs, directory: this.#run.path };
     const end = delayMs > 0 ? await addDelay(this.#internet, delay, number) : bridge;
     return { router: this.#internet, bridge: end, number, device: "eth0", mtu: 1500, setUp };
   }

@@ -89,7 +89,7 @@ export async function deployShop(
     web: { ...service("web", { "skep.http": "http://shop.test:80" }), ports: ["8080:80"] },
     db: { ...service("db"), volumes: ["data:/data"] },
   };
-  const file = join(topology.host(1).folder, "shop.json");
+  const file = join(topology.host(1).directory, "shop.json");
   writeFileSync(file, JSON.stringify({ services, volumes: { data: {} } }));
   await skep(topology.host(1), `stack deploy -d --resolve-image never -c ${file} shop`);
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { eventually } from "../eventually.js";
 import type { Host } from "../host.js";
 import type { Namespaces } from "../namespaces.js";
-import type { RunFolder } from "../run-folder.js";
+import type { RunDirectory } from "../run-directory.js";
 import { ip } from "./cables.js";
 import type { Access } from "./places.js";
 
@@ -16,12 +16,12 @@ const table = 52;
 const addressOf = (number: number): string => `100.64.0.${number}`;
 
 export class Tunnel {
-  readonly #run: RunFolder;
+  readonly #run: RunDirectory;
   readonly #peers: readonly ({ readonly number: number; readonly endpoint: string } & Keys)[];
   readonly #machines = new Map<number, Namespaces>();
   readonly #enabled = new Set<number>();
 
-  constructor(run: RunFolder, accesses: readonly Access[]) {
+  constructor(run: RunDirectory, accesses: readonly Access[]) {
     this.#run = run;
     this.#peers = accesses.map(({ publicAddresses: [address = ""] }, index) => ({
       number: index + 1,

@@ -9,7 +9,7 @@ import { rebootAll, unnoticed } from "./events.js";
 import type { Week } from "./week.js";
 
 export function upgrade(week: Week, host: BareHost, deb: string): Promise<void> {
-  copyFileSync(deb, join(host.host.folder, "next.deb"));
+  copyFileSync(deb, join(host.host.directory, "next.deb"));
   return unnoticed(week, () => host.type("dpkg --install next.deb"));
 }
 
@@ -70,6 +70,6 @@ export async function cutOffDatabase(week: Week): Promise<void> {
 export async function cutPowerDuringWrite({ first }: Week, damage: string): Promise<void> {
   await first.shutDown("power cut");
   await first.host.powerOn();
-  await first.host.exec(["sh", "-ec", `cd ${first.host.folder}/own/var/lib/skep; ${damage}`]);
+  await first.host.exec(["sh", "-ec", `cd ${first.host.directory}/own/var/lib/skep; ${damage}`]);
   await first.powerOn();
 }

@@ -64,7 +64,7 @@ export class Week {
     ]);
     const week = new Week(outside, all);
     await week.first.host.importImage(psqlImage);
-    cpSync("test/e2e/support/week/shop", join(week.first.host.folder, "shop"), { recursive: true });
+    cpSync("test/e2e/support/week/shop", join(week.first.host.directory, "shop"), { recursive: true });
     week.write("password.txt", password);
     return week;
   }
@@ -83,29 +83,33 @@ export class Week {
     return (JSON.parse(answer) as ProblemList).Problems;
   }
 
-  /** Changes a file in the shop's folder. */
+  /** Changes a file in the shop's directory. */
   write(name: string, text: string): void {
-    writeFileSync(join(this.first.host.folder, "shop", name), text);
+    writeFileSync(join(this.first.host.directory, "shop", name), text);
   }
 
-  /** Deploys the folder as the next release. buildx belongs to the user's Docker CLI, so only this command sees it. */
+  /**
+   * Deploys the directory as the next release. buildx belongs to the user's Docker CLI, so only this command sees it.
+   */
   deploy(): Promise<Result> {
     this.migrations.push(this.migrations.length + 1);
     this.write("release", String(this.migrations.length));
     return this.first.attempt(`cd shop; PATH=$PATH:${dirname(programPath("docker-buildx"))} skep stack deploy shop`);
   }
 
-  /** Saves the logs and Skep's own view, because the hosts end with the test. Returns their folder. */
+  /** Saves the logs and Skep's own view, because the hosts end with the test. Returns their directory. */
   async saveEvidence(): Promise<string> {
-    const folder = resolve(".cache/week", String(Date.now()));
-    mkdirSync(folder, { recursive: true });
+    const directory = resolve(".cache/week", String(Date.now()));
+    mkdirSync(directory, { recursive: true });
     const views = ["system status", "node ls", "stack ps --no-trunc shop", "volume ls", "site ls", "backup ls"];
     const { stdout } = await this.first.attempt(views.map((view) => `timeout 20 skep ${view} 2>&1 || :`).join("\n"));
-    writeFileSync(join(folder, "views.txt"), stdout);
+    writeFileSync(join(directory, "views.txt"), stdout);
     for (const { host } of this.all) {
-      for (const log of ["skep.log", "docker.log", "systemd.log"].filter((name) => existsSync(join(host.folder, name))))
-        writeFileSync(join(folder, `${host.name}-${log}`), readFileSync(join(host.folder, log)));
+      for (const log of ["skep.log", "docker.log", "systemd.log"].filter((name) =>
+        existsSync(join(host.directory, name)),
+      ))
+        writeFileSync(join(directory, `${host.name}-${log}`), readFileSync(join(host.directory, log)));
     }
-    return folder;
+    return directory;
   }
 }

@@ -71,13 +71,13 @@ export class Server implements Side {
   async run(script: string, step: Step): Promise<Outcome> {
     const { kind, setUp, line, stack, reads } = step;
     if (kind === "daemon restart") await this.#restartDaemon();
-    const root = join(this.#host.folder, "scripts", script);
+    const root = join(this.#host.directory, "scripts", script);
     if (mkdirSync(join(root, "remote"), { recursive: true })) {
       mkdirSync(join(root, "certs"));
       writeFileSync(join(root, "certs/ca.pem"), "a certificate\n");
     }
     const socket = `unix://${this.#host.daemon.socketPath}`;
-    const PATH = `${this.#host.folder}/bin:${hostEnv["PATH"] ?? process.env["PATH"]}`;
+    const PATH = `${this.#host.directory}/bin:${hostEnv["PATH"] ?? process.env["PATH"]}`;
     const nodes = { MANAGER: this.#host.name, WORKER: this.#hosts.all[1]?.name ?? "" };
     const env = { ...nodes, PATH, ROOT: root, STACK: stack, SKEP_HOST: socket, DOCKER_HOST: socket };
     // A deploy reads these variables of a CI job, which a recording did not have.
@@ -101,13 +101,13 @@ export class Server implements Side {
 
   async #install({ program, oldProgram }: ServerOptions): Promise<void> {
     const host = this.#host;
-    const scripts = join(host.folder, "scripts");
-    for (const directory of [scripts, join(host.folder, "bin")]) mkdirSync(directory);
+    const scripts = join(host.directory, "scripts");
+    for (const directory of [scripts, join(host.directory, "bin")]) mkdirSync(directory);
     for (const [name, line] of Object.entries(commands)) this.#addCommand(name, line);
     this.#addCommand("docker", `exec ${programPath("docker-29")} "$@"`);
     this.#addCommand("old-skep", `exec ${oldProgram.join(" ")} "$@"`);
     this.installCli(program);
-    writeFileSync(join(host.folder, "home/.gitconfig"), gitConfig);
+    writeFileSync(join(host.directory, "home/.gitconfig"), gitConfig);
     const workers = this.#hosts.all.slice(1);
     // A worker has the same registry as the manager, but none of the projects.
     for (const worker of workers) await worker.exec(["mount", "-t", "tmpfs", "-o", "mode=755", "none", scripts]);
@@ -169,7 +169,7 @@ export class Server implements Side {
   }
 
   #addCommand(name: string, line: string): void {
-    writeFileSync(join(this.#host.folder, "bin", name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
+    writeFileSync(join(this.#host.directory, "bin", name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
   }
 
   async #settle(stack: string): Promise<void> {
@@ -251,8 +251,8 @@ async function viewIn({ engine: { http } }: Host, container: string): Promise<re
 
 async function startRegistry(host: Host, storage: Host): Promise<void> {
   const server = resolve("test/e2e/support/registry-server.mjs");
-  const command = [process.execPath, server, "5000", join(storage.folder, "registry"), ""];
-  await host.start(command, join(host.folder, "registry.log"));
+  const command = [process.execPath, server, "5000", join(storage.directory, "registry"), ""];
+  await host.start(command, join(host.directory, "registry.log"));
   await eventually(() => host.exec(["curl", "-f", `http://${registry}/v2/`]), {
     what: "the registry answers",
     withinMs: 60_000,

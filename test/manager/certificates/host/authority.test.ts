@@ -25,13 +25,13 @@ import { listen, never } from "../../../worker/sites/host/support.js";
 
 const hmacKey = randomBytes(32).toString("base64url");
 const shop = "shop.test";
-let folder: string;
+let directory: string;
 let pebble: Promise<StrictOptions> | undefined;
 let stopPebble: (() => void) | undefined;
 
 async function startPebble(): Promise<StrictOptions> {
-  const root = opensslCertificate(folder, "root");
-  const server = serverCertificate(folder, root, "127.0.0.1,DNS:localhost");
+  const root = opensslCertificate(directory, "root");
+  const server = serverCertificate(directory, root, "127.0.0.1,DNS:localhost");
   const [pebblePort = 0, closed] = await freePorts(2);
   const config = {
     listenAddress: `127.0.0.1:${pebblePort}`,
@@ -40,7 +40,7 @@ async function startPebble(): Promise<StrictOptions> {
     externalAccountBindingRequired: true,
     externalAccountMACKeys: { "kid-1": hmacKey },
   };
-  writeFileSync(join(folder, "config.json"), JSON.stringify({ pebble: config }));
+  writeFileSync(join(directory, "config.json"), JSON.stringify({ pebble: config }));
   const env = {
     PEBBLE_VA_ALWAYS_VALID: "1",
     PEBBLE_VA_NOSLEEP: "1",
@@ -48,7 +48,7 @@ async function startPebble(): Promise<StrictOptions> {
     PEBBLE_WFE_NONCEREJECT: "0",
   };
   const flags = ["-config", "config.json", "-dnsserver", `127.0.0.1:${closed}`];
-  const child = spawn(programPath("pebble"), flags, { cwd: folder, env, stdio: "ignore" });
+  const child = spawn(programPath("pebble"), flags, { cwd: directory, env, stdio: "ignore" });
   stopPebble = () => child.kill("SIGKILL");
   await expect.poll(() => once(connect(pebblePort, "127.0.0.1").end(), "connect")).toBeDefined();
   return { address: "127.0.0.1", pebblePort, tls: { cert: server.certificate, key: server.key, ca: root.certificate } };
@@ -98,10 +98,10 @@ async function start(names: readonly string[], binding = `kid-1:${hmacKey}\n`) {
 }
 
 describe(...needs(["pebble", "openssl"], "against a strict authority"), () => {
-  beforeAll(() => void (folder = mkdtempSync(join(tmpdir(), "skep-acme-"))));
+  beforeAll(() => void (directory = mkdtempSync(join(tmpdir(), "skep-acme-"))));
   afterAll(() => {
     stopPebble?.();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   test("16 names get their certificates with one order and one answer each", async () => {

@@ -52,22 +52,22 @@ async function startNameServer(valuesOf: (name: string) => readonly string[]): P
 }
 
 async function startPebble(nameServer: string) {
-  const folder = mkdtempSync(join(tmpdir(), "skep-acme-"));
-  const root = opensslCertificate(folder, "root");
-  const server = serverCertificate(folder, root, "127.0.0.1");
+  const directory = mkdtempSync(join(tmpdir(), "skep-acme-"));
+  const root = opensslCertificate(directory, "root");
+  const server = serverCertificate(directory, root, "127.0.0.1");
   const [port = 0] = await freePorts(1);
   const pebble = {
     listenAddress: `127.0.0.1:${port}`,
     certificate: server.certificateFile,
     privateKey: server.keyFile,
   };
-  writeFileSync(join(folder, "config.json"), JSON.stringify({ pebble }));
+  writeFileSync(join(directory, "config.json"), JSON.stringify({ pebble }));
   const env = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_WFE_NONCEREJECT: "0" };
   const flags = ["-config", "config.json", "-dnsserver", nameServer];
-  const child = spawn(programPath("pebble"), flags, { cwd: folder, env, stdio: "ignore" });
+  const child = spawn(programPath("pebble"), flags, { cwd: directory, env, stdio: "ignore" });
   onTestFinished(() => {
     child.kill("SIGKILL");
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   await expect.poll(() => once(connect(port, "127.0.0.1").end(), "connect")).toBeDefined();
   return { directory: `https://127.0.0.1:${port}/dir`, caCert: root.certificate };

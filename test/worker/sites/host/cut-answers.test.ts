@@ -63,11 +63,11 @@ describe(...needs(["haproxy", "openssl"], "a response"), () => {
 
   test("of HAProxy 2.x without the filter uses HTTP/1.1 if possible, and is otherwise buffered", async () => {
     const { path, version } = await installedBuild();
-    const folder = mkdtempSync(join(tmpdir(), "skep-haproxy-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const directory = mkdtempSync(join(tmpdir(), "skep-haproxy-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
     const script = `#!/bin/sh\n[ "$1" = -vv ] && echo "HAProxy version 2.${version === 204 ? 4 : 6}.0 -LUA" || exec ${path} "$@"\n`;
-    writeFileSync(join(folder, "haproxy"), script, { mode: 0o755 });
-    const { serve, get, authority, httpsPort } = await startProxy({ programFolders: [folder] });
+    writeFileSync(join(directory, "haproxy"), script, { mode: 0o755 });
+    const { serve, get, authority, httpsPort } = await startProxy({ programDirectories: [directory] });
     const { port } = await startTask("", ({ url = "" }, response) => {
       const body = Buffer.alloc(url === "/large" ? 200_000 : 1);
       response.write(body, () => (url === "/cut" ? response.destroy() : response.end()));

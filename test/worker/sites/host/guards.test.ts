@@ -213,28 +213,28 @@ describe(...needs(["haproxy"], "a site is closed"), () => {
   });
 
   test("where HAProxy does not know bcrypt", async () => {
-    const programFolders: string[] = [];
-    const { serve, sites, status, root } = await start({ programFolders });
+    const programDirectories: string[] = [];
+    const { serve, sites, status, root } = await start({ programDirectories });
     const script = `#!/bin/sh\n[ "$1" = -D ] && sed -i 's/[$]2y/$9z/' "$3"\nexec ${programPath("haproxy")} "$@"\n`;
     writeFileSync(join(dirname(root), "haproxy"), script, { mode: 0o755 });
-    programFolders.push(dirname(root));
+    programDirectories.push(dirname(root));
     expect(await serve(sites, withPassword)).toEqual({ "a.test": expect.stringContaining("cannot verify bcrypt") });
     expect([await status("a.test"), await status("b.test")]).toEqual([404, 200]);
   });
 
   /** Starts a HAProxy whose control socket refuses each command for a map, while the file `refusing` exists. */
   async function startRefusing() {
-    const programFolders: string[] = [];
-    const started = await start({ programFolders });
-    const folder = dirname(started.root);
-    const mark = join(folder, "refusing");
+    const programDirectories: string[] = [];
+    const started = await start({ programDirectories });
+    const directory = dirname(started.root);
+    const mark = join(directory, "refusing");
     const script = `#!/bin/sh\n[ "$1" = -D -a -e ${mark} ] && sed -i 's/live[.]map/other.map/g; s/map_beg(routes.map/map_beg(.\\/routes.map/' "$3" && cp live.map other.map\nexec ${programPath("haproxy")} "$@"\n`;
     const install = (refuses: boolean): void => {
       if (refuses) writeFileSync(mark, "");
       else rmSync(mark, { force: true });
-      writeFileSync(join(folder, "haproxy"), `${script}# ${refuses}\n`, { mode: 0o755 });
+      writeFileSync(join(directory, "haproxy"), `${script}# ${refuses}\n`, { mode: 0o755 });
     };
-    programFolders.push(folder);
+    programDirectories.push(directory);
     install(true);
     return { ...started, install };
   }

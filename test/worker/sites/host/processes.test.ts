@@ -124,13 +124,13 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   });
 
   test("an upgraded program takes over without a lost request, and a broken program does not", async () => {
-    const folder = mkdtempSync(`${tmpdir()}/skep-program-`);
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const directory = mkdtempSync(`${tmpdir()}/skep-program-`);
+    onTestFinished(() => rmSync(directory, { recursive: true }));
     const install = (from: string) => {
-      copyFileSync(from, `${folder}/new`);
-      renameSync(`${folder}/new`, `${folder}/haproxy`);
+      copyFileSync(from, `${directory}/new`);
+      renameSync(`${directory}/new`, `${directory}/haproxy`);
     };
-    const { proxy, newDaemon, get, pids } = await startProxy({ programFolders: [folder] });
+    const { proxy, newDaemon, get, pids } = await startProxy({ programDirectories: [directory] });
     const set = { sites: [site("a.test", [route((await startTask("a")).port)])], certificates: [] };
     const upgrade = async (daemon: typeof proxy) => {
       install(programPath("haproxy"));
@@ -139,7 +139,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
         await daemon.takeRequests();
         return (await pids()).map((pid) => statSync(`/proc/${pid}/exe`).ino);
       };
-      await expect.poll(programs).toEqual([statSync(`${folder}/haproxy`).ino]);
+      await expect.poll(programs).toEqual([statSync(`${directory}/haproxy`).ino]);
     };
     await upgrade(proxy);
     let isOver = false;
@@ -156,7 +156,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
   });
 
   test("a missing program is a fault with its remedy", async () => {
-    const { serve } = await startProxy({ programFolders: [] });
+    const { serve } = await startProxy({ programDirectories: [] });
     await expect(serve([site("a.test", [])])).rejects.toThrow("haproxy is not installed: install it with");
   });
 });

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../../scripts/free-ports.js";
 import { reusesConnections } from "../../../../src/worker/sites/build.js";
-import { findProgram, programFolders } from "../../../../src/worker/sites/host/program.js";
+import { findProgram, programDirectories } from "../../../../src/worker/sites/host/program.js";
 import { tryProgram } from "../../../../src/worker/sites/host/trial.js";
 import { summed } from "../../../../src/worker/sites/requests.js";
 import { needs } from "../../../support/programs.js";
@@ -32,7 +32,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy"), () => {
       site("tls.test", [route(web.port, { isPlain: false })]),
     ]);
     // HAProxy 3 refuses a malformed name before any rule sees it.
-    const malformed = (await findProgram(programFolders(), never)).version >= 300 ? 400 : 404;
+    const malformed = (await findProgram(programDirectories(), never)).version >= 300 ? 400 : 404;
     const expected = {
       "shop.test /": "web",
       "SHOP.Test.:8080 /api": "api",

@@ -256,12 +256,12 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
   });
 
   test("stays closed without Lua, after an error in the script, and under a release that does not know it", async () => {
-    const programFolders: string[] = [];
-    const { serve, sites, status, root, reached, newDaemon } = await start({ programFolders });
+    const programDirectories: string[] = [];
+    const { serve, sites, status, root, reached, newDaemon } = await start({ programDirectories });
     const haproxy = programPath("haproxy");
     const install = (line: string) =>
       writeFileSync(join(dirname(root), "haproxy"), `#!/bin/sh\n${line}\nexec ${haproxy} "$@"\n`, { mode: 0o755 });
-    programFolders.push(dirname(root));
+    programDirectories.push(dirname(root));
     install(`[ "$1" = -vv ] && { ${haproxy} -vv | sed s/+LUA/-LUA/; exit; }`);
     expect(await serve(sites, { rules })).toEqual({ "a.test": expect.stringContaining("has no Lua") });
     expect([await status("a.test", "/", ann), await status("login.test")]).toEqual([404, 302]);

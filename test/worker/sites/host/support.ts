@@ -14,7 +14,7 @@ import { silentLog } from "../../../../src/base/index.js";
 import type { ProxySite } from "../../../../src/gen/skep/v1/sites.js";
 import { lacksNeededFilter, relaysUploads } from "../../../../src/worker/sites/build.js";
 import { Haproxy, type HaproxyOptions } from "../../../../src/worker/sites/host/haproxy.js";
-import { findProgram, processesOf, programFolders } from "../../../../src/worker/sites/host/program.js";
+import { findProgram, processesOf, programDirectories } from "../../../../src/worker/sites/host/program.js";
 import type { SiteSet } from "../../../../src/worker/sites/proxy.js";
 import { SiteAuthority } from "../../../support/site-certificates.js";
 
@@ -35,8 +35,8 @@ interface Question {
 }
 
 export async function startProxy(options: Partial<HaproxyOptions> = {}) {
-  const folder = mkdtempSync(join(tmpdir(), "skep-proxy-"));
-  const root = join(folder, "proxy");
+  const directory = mkdtempSync(join(tmpdir(), "skep-proxy-"));
+  const root = join(directory, "proxy");
   const [httpPort = 0, httpsPort = 0] = await freePorts(2);
   const open = async (): Promise<string> => {
     mkdirSync(root, { recursive: true });
@@ -52,10 +52,10 @@ export async function startProxy(options: Partial<HaproxyOptions> = {}) {
   onTestFinished(async () => {
     for (const pid of await pids()) process.kill(pid, "SIGKILL");
     await proxy.stop();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   let made: SiteAuthority | undefined;
-  const authority = () => (made ??= new SiteAuthority(folder));
+  const authority = () => (made ??= new SiteAuthority(directory));
   const get = (
     host: string,
     path = "/",
@@ -87,7 +87,7 @@ export async function startProxy(options: Partial<HaproxyOptions> = {}) {
 
 export const never = new AbortController().signal;
 
-export const installedBuild = () => findProgram(programFolders(), never);
+export const installedBuild = () => findProgram(programDirectories(), never);
 
 /** Whether the build can prevent a repeated upload only by closing every HTTP/1 connection. */
 export const closesConnections = () =>

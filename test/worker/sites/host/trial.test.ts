@@ -17,20 +17,23 @@ import { installedBuild, never, startProxy, startTask } from "./support.js";
 
 /** Serves a site with a program that first applies one sed script to its files, and another to its version. */
 async function serveWith(script: string, claims = "") {
-  const folder = mkdtempSync(join(tmpdir(), "skep-haproxy-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "skep-haproxy-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   const { path } = await installedBuild();
   const wrapper = `#!/bin/sh
-[ "$1" != -db ] || echo >>${folder}/trials
+[ "$1" != -db ] || echo >>${directory}/trials
 [ "$1" != -vv ] || { ${path} -vv | sed '${claims}'; exit; }
 sed -i '${script}' haproxy.cfg *.lua
 exec ${path} "$@"
 `;
-  writeFileSync(join(folder, "haproxy"), wrapper, { mode: 0o755 });
-  writeFileSync(join(folder, "trials"), "");
+  writeFileSync(join(directory, "haproxy"), wrapper, { mode: 0o755 });
+  writeFileSync(join(directory, "trials"), "");
   let faults = new Map<string, string>();
   const [started, { port }] = await Promise.all([
-    startProxy({ programFolders: [folder], tryProgram: async (...args) => (faults = await tryProgram(...args)) }),
+    startProxy({
+      programDirectories: [directory],
+      tryProgram: async (...args) => (faults = await tryProgram(...args)),
+    }),
     startTask("web"),
   ]);
   const sites = [site("a.test", [route(port), route(port, { path: "/rpc", serviceId: "rpc", isH2c: true })])];
@@ -42,7 +45,7 @@ exec ${path} "$@"
     reason: [...faults.values()].join(),
     failed: readFileSync(join(started.root, "trial"), "utf8").split("\n").slice(1, -1),
     config: readFileSync(join(started.root, "1/haproxy.cfg"), "utf8"),
-    trials: () => readFileSync(join(folder, "trials"), "utf8").length,
+    trials: () => readFileSync(join(directory, "trials"), "utf8").length,
   };
 }
 

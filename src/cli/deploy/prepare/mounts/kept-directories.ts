@@ -3,7 +3,7 @@
 
 import type { Stack, StackService } from "../../../../compose/index.js";
 import { mountsOf, type PathPresence, type Service } from "../../../../docker/index.js";
-import { isFolderPath, isWithin, pathRoleOf, pathsOverlap } from "../../../../model/index.js";
+import { isDirectoryPath, isWithin, pathRoleOf, pathsOverlap } from "../../../../model/index.js";
 import type { Client } from "../../../client.js";
 import { localContentOf, locateSources } from "./path-presence.js";
 import { layoutOf, withBinds } from "./project-paths.js";
@@ -77,7 +77,7 @@ function mountedDirectories(stack: Stack, file: Stack, members: readonly Service
     const present = members.flatMap(({ Spec }) => (Spec.Name === service.name ? mountsOf(Spec) : []));
     return mountsOf(service.spec).flatMap(({ Source: To = "", Target }) => {
       const From = present.find((each) => each.Type === "bind" && each.Target === Target)?.Source;
-      const isOtherCheckout = From !== undefined && From !== To && From.endsWith(file.folders.get(To) ?? "");
+      const isOtherCheckout = From !== undefined && From !== To && From.endsWith(file.directories.get(To) ?? "");
       return isOtherCheckout && isOfProject(To, file) && pathRoleOf(To, layout).showsWrites ? { From, To } : [];
     });
   });
@@ -102,6 +102,6 @@ function projectSourcesOf(services: readonly StackService[], file: Stack): reado
   );
 }
 
-function isOfProject(path: string, { folders, projectPaths }: Stack): boolean {
-  return isFolderPath(path) && (folders.has(path) || projectPaths.has(path));
+function isOfProject(path: string, { directories, projectPaths }: Stack): boolean {
+  return isDirectoryPath(path) && (directories.has(path) || projectPaths.has(path));
 }

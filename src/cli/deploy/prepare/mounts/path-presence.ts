@@ -2,7 +2,7 @@
 
 import { readdirSync, statSync } from "node:fs";
 import type { PathPresence } from "../../../../docker/index.js";
-import { directoryMark, folderPlaceholders, isDesktopMetadata, withParents } from "../../../../model/index.js";
+import { directoryMark, directoryPlaceholders, isDesktopMetadata, withParents } from "../../../../model/index.js";
 import type { Client } from "../../../client.js";
 import { needsNewerManagers } from "../../../errors.js";
 import type { ProjectPath } from "./project-paths.js";
@@ -82,7 +82,7 @@ export function isNodeDirectory(path: string, found: readonly PathPresence[]): b
 export function localContentOf(path: string): "file" | "directory" | "nothing" {
   try {
     const kind = localKindOf(path) ?? "nothing";
-    const isContent = (name: string) => !folderPlaceholders.has(name) && !isDesktopMetadata(name);
+    const isContent = (name: string) => !directoryPlaceholders.has(name) && !isDesktopMetadata(name);
     return kind === "directory" && !readdirSync(path).some(isContent) ? "nothing" : kind;
   } catch {
     return "directory";

@@ -5,8 +5,8 @@ import { storedRepository } from "../../../../base/index.js";
 import type { Stack, StackService } from "../../../../compose/index.js";
 import { type Mount, mountsOf, type Service, withContainer } from "../../../../docker/index.js";
 import {
-  boundFolderOf,
-  isFolderPath,
+  boundDirectoryOf,
+  isDirectoryPath,
   isWithin,
   type PathRole,
   type ProjectLayout,
@@ -68,7 +68,7 @@ export function projectPaths(stack: Stack, { read, others, members }: Mounters):
     const targets = services.flatMap(({ spec }) => mountsOf(spec).filter(binds(path))).map(({ Target }) => Target);
     const { Type, Source: source = "" } =
       mountsIn(services[0]?.name ?? "").find(({ Target }) => Target === targets[0]) ?? {};
-    if (Type !== "bind" || !isFolderPath(source) || source.includes("{{")) return [];
+    if (Type !== "bind" || !isDirectoryPath(source) || source.includes("{{")) return [];
     const name = imageNameOf(shown);
     const repository = storedRepository(read.name, name);
     const sent = presentMounts.filter(({ Source, Files = Source }) => Files?.startsWith(`${repository}@`));
@@ -164,5 +164,5 @@ export function layoutOf(
 
 function writtenPathOf({ Type, Source, ReadOnly, VolumeOptions }: Mount): string | undefined {
   if (ReadOnly) return undefined;
-  return Type === "bind" ? Source : boundFolderOf(VolumeOptions?.DriverConfig?.Options ?? {});
+  return Type === "bind" ? Source : boundDirectoryOf(VolumeOptions?.DriverConfig?.Options ?? {});
 }

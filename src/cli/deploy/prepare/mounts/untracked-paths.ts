@@ -32,7 +32,7 @@ export async function withoutLiveData(
   const mounted = members.flatMap(({ Spec }) => mountsOf(Spec)).map(({ Source = "" }) => Source);
   // A service may keep the directory of an earlier checkout.
   const sourcesOf = (path: string) => {
-    const tail = stack.folders.get(path);
+    const tail = stack.directories.get(path);
     return [path, ...mounted.filter((each) => tail && each.startsWith("/") && each.endsWith(tail))];
   };
   const found = await locateSources(paths.flatMap(({ named }) => dataInside(named, stack)).flatMap(sourcesOf), client);

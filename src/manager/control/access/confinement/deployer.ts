@@ -4,7 +4,7 @@ import type { Network, Payload, Service } from "../../../../gen/skep/v1/objects.
 import { NetworkSpec, type ServiceSpec } from "../../../../gen/skep/v1/specs.js";
 import {
   exactly,
-  isBindFolder,
+  isBindDirectory,
   managesStack,
   type Need,
   needIf,
@@ -112,13 +112,15 @@ export class Deployer extends Reach {
     requireGrants(needIf(user !== undefined, what, `certificate=${secret}`), this.rights);
   }
 
-  /** For a request that moves, forgets or removes a volume or a bind folder. A grant to mount it does not suffice. */
+  /**
+   * For a request that moves, forgets or removes a volume or a bind directory. A grant to mount it does not suffice.
+   */
   requireVolume(name: string): void {
-    const mountsFolder = ({ task }: ServiceSpec): boolean =>
+    const mountsDirectory = ({ task }: ServiceSpec): boolean =>
       task?.container?.mounts.some(({ source }) => source === name) ?? false;
-    if (isBindFolder(name)) {
+    if (isBindDirectory(name)) {
       requireGrants([{ what: `the directory ${name}`, grant: `bind=${name}` }], this.rights);
-      return this.#requireUsers(`folder ${name}`, this.usersOf(mountsFolder));
+      return this.#requireUsers(`directory ${name}`, this.usersOf(mountsDirectory));
     }
     this.#requireUsers(`volume ${name}`, this.usersOf(usesVolume(wholeVolume(exactly(name)))));
     const owner = otherOwner(this, exactly(name));
@@ -132,7 +134,7 @@ export class Deployer extends Reach {
       this.requireVolume(each);
       const tied = this.usersOf(usesVolume(exactly(each))).flatMap(volumesOf);
       for (const { id } of this.view.table("volume").all())
-        if (tied.some((volume) => overlap(volume.name, exactly(id)) && !isBindFolder(id))) names.add(id);
+        if (tied.some((volume) => overlap(volume.name, exactly(id)) && !isBindDirectory(id))) names.add(id);
     }
   }
 

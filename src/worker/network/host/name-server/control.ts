@@ -3,10 +3,10 @@
 
 import type { NameUpdate } from "../../dns/protocol.js";
 
-/** Only root can enter this folder. */
-export const controlFolder = "/run/skep/names";
-export const controlPath = `${controlFolder}/control.sock`;
-export const pidPath = `${controlFolder}/pid`;
+/** Only root can enter this directory. */
+export const controlDirectory = "/run/skep/names";
+export const controlPath = `${controlDirectory}/control.sock`;
+export const pidPath = `${controlDirectory}/pid`;
 /** The name of the process in `ps`. */
 export const processTitle = "skep-names";
 

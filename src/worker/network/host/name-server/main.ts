@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "../../../../base/index.js";
 import type { NameReport, NameUpdate } from "../../dns/protocol.js";
 import { NameServer } from "../../dns/server.js";
-import { controlFolder, controlPath, type Hello, lineOf, pidPath, processTitle, type Request } from "./control.js";
+import { controlDirectory, controlPath, type Hello, lineOf, pidPath, processTitle, type Request } from "./control.js";
 import { exchange } from "./exchange.js";
 import { NameSockets, namespaceId } from "./sockets.js";
 
@@ -57,8 +57,8 @@ class NameProcess {
 
   /** Takes the control socket from any other process in one step. Returns its inode. */
   async #listen(): Promise<number> {
-    mkdirSync(controlFolder, { recursive: true });
-    chmodSync(controlFolder, 0o700);
+    mkdirSync(controlDirectory, { recursive: true });
+    chmodSync(controlDirectory, 0o700);
     const beside = `${controlPath}.${process.pid}`;
     rmSync(beside, { force: true });
     const control = createServer((socket) => this.#accept(socket)).on("error", () => undefined);
@@ -141,7 +141,7 @@ class NameProcess {
   }
 
   #end(): void {
-    rmSync(controlFolder, { recursive: true, force: true });
+    rmSync(controlDirectory, { recursive: true, force: true });
     process.exit();
   }
 }

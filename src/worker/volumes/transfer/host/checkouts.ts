@@ -78,7 +78,7 @@ async function* pack(path: string, { realPath, skipped, foreign }: PathSurvey, s
   ];
   const ended = new AbortController();
   const { input, output, exit } = start(["tar", "-c", "-f", "-", ...flags, ...preserveFlags, rename, ...names], {
-    folders: { volume: isFile ? dirname(realPath) : realPath },
+    directories: { volume: isFile ? dirname(realPath) : realPath },
     signal: AbortSignal.any([signal, ended.signal]),
   });
   input.end();
@@ -102,7 +102,7 @@ async function roots(archives: Bytes, signal: AbortSignal): Promise<readonly str
   let reading: Promise<void> | undefined;
   const exit = await runOnPipe(
     ["tar", "-t", "-f", "-", "--ignore-zeros", "--quoting-style=escape"],
-    { folders: {}, signal },
+    { directories: {}, signal },
     (listing) => {
       reading = read(listing);
       return archives;
@@ -135,7 +135,7 @@ async function unpack(path: string, spared: readonly string[], archives: Bytes, 
     ];
     const exit = await runOnPipe(
       ["tar", "-x", "-f", "-", "--ignore-zeros", ...keeps, ...literalNames, "--", path.slice(1)],
-      { folders: { copy: staging }, signal },
+      { directories: { copy: staging }, signal },
       () => archives,
     );
     // tar also fails if the archives lack the path.
@@ -179,9 +179,9 @@ async function move(from: string, to: string, { order, signal }: Step): Promise<
     if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
   }
   const copy = copyName(join(dirname(to), "restore"), "staging", order.moveId);
-  const folders = { volume: dirname(from), copy: dirname(to) };
+  const directories = { volume: dirname(from), copy: dirname(to) };
   try {
-    await run(["cp", "-aT", `./${basename(from)}`, join(inside.copy, basename(copy))], { folders, signal });
+    await run(["cp", "-aT", `./${basename(from)}`, join(inside.copy, basename(copy))], { directories, signal });
     await run(["sync", "-f", dirname(to)], { signal });
     await rename(copy, to);
   } finally {

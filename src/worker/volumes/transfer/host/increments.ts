@@ -15,9 +15,9 @@ import { compare, type Entry, encoding, entriesOf, listingName, selectFiles } fr
 import { absent, flush, made, type Notes, readNote, shortNameOf, writeNote } from "./notes.js";
 import { run } from "./programs.js";
 import { differingFiles, pickSample } from "./sample.js";
-import { emptyFolder, requireCommitted, sidePath, sparseParentOf, treePath } from "./staging.js";
+import { emptyDirectory, requireCommitted, sidePath, sparseParentOf, treePath } from "./staging.js";
 
-/** The space of a folder or a link. */
+/** The space of a directory or a link. */
 const blockBytes = 4_096;
 /** Bounds the memory of the search for lookalikes. More changed files count as having one. */
 const searchedMax = 100_000;
@@ -44,9 +44,9 @@ export class HostIncrements implements Increments {
   /** The listing of a snapshot's trusted files. Undefined: the node does not know that snapshot. */
   async trustedPath(volume: string, snapshotId: string | undefined): Promise<string | undefined> {
     if (snapshotId === undefined) return undefined;
-    const folder = this.#folderOf(volume);
-    const saved = await readNote<Saved>(join(folder, names.note));
-    return saved?.snapshotId === snapshotId ? join(folder, names.trusted) : undefined;
+    const directory = this.#directoryOf(volume);
+    const saved = await readNote<Saved>(join(directory, names.note));
+    return saved?.snapshotId === snapshotId ? join(directory, names.trusted) : undefined;
   }
 
   /** The space that a staging copy of the listed volume takes. */
@@ -98,45 +98,45 @@ export class HostIncrements implements Increments {
     await selectFiles("unchanged", [join(notes, listingName(base)), all], signal, (files) =>
       appendFile(trusted, files.map(({ record }) => `${record}\0`).join(""), encoding),
     );
-    const folder = await made(this.#folderOf(order.volume));
+    const directory = await made(this.#directoryOf(order.volume));
     // A rename takes no room. It fails if the disk was so full that the notes are in memory.
-    const keep = (path: string, name: string) => flush(path).then(() => rename(path, join(folder, name)));
+    const keep = (path: string, name: string) => flush(path).then(() => rename(path, join(directory, name)));
     await keep(trusted, names.trusted);
     if (staging) await keep(all, names.all);
-    await writeNote<Saved>(join(folder, names.note), { snapshotId, mountpoint });
+    await writeNote<Saved>(join(directory, names.note), { snapshotId, mountpoint });
   }
 
   async compareSample(copy: string, { order, signal }: Step): Promise<readonly string[]> {
-    const folder = this.#folderOf(order.volume);
-    const saved = await readNote<Saved>(join(folder, names.note));
+    const directory = this.#directoryOf(order.volume);
+    const saved = await readNote<Saved>(join(directory, names.note));
     if (saved?.snapshotId !== order.snapshotId || !(await stat(saved.mountpoint).catch(absent))) return [];
-    const sample = await pickSample(join(folder, names.trusted), copy, signal).catch(absent);
+    const sample = await pickSample(join(directory, names.trusted), copy, signal).catch(absent);
     // A newer backup may have replaced the listing in the meantime.
     if (sample === undefined || !(await this.knows(order.volume, order.snapshotId))) return [];
     return this.#notes.use(order, (notes) => differingFiles(sample, { volume: saved.mountpoint, copy, notes }, signal));
   }
 
   forget(volume: string): Promise<void> {
-    return remove(this.#folderOf(volume));
+    return remove(this.#directoryOf(volume));
   }
 
   /** Removes the listings of the volumes that are gone. */
   async sweep(): Promise<void> {
     for (const name of (await readdir(this.#notes.lastingPath).catch(absent)) ?? []) {
-      const folder = join(this.#notes.lastingPath, name);
-      const saved = await readNote<Saved>(join(folder, names.note));
-      if (saved && !(await stat(saved.mountpoint).catch(() => undefined))) await remove(folder);
+      const directory = join(this.#notes.lastingPath, name);
+      const saved = await readNote<Saved>(join(directory, names.note));
+      if (saved && !(await stat(saved.mountpoint).catch(() => undefined))) await remove(directory);
     }
   }
 
-  #folderOf(volume: string): string {
+  #directoryOf(volume: string): string {
     return join(this.#notes.lastingPath, shortNameOf(volume));
   }
 }
 
-async function remove(folder: string): Promise<void> {
-  await rm(join(folder, names.note), { force: true });
-  await rm(folder, { recursive: true, force: true });
+async function remove(directory: string): Promise<void> {
+  await rm(join(directory, names.note), { force: true });
+  await rm(directory, { recursive: true, force: true });
 }
 
 /** Whether a changed file may have the name, the length and the mtime of a file in the parent. */
@@ -163,13 +163,13 @@ async function withoutChanges<T>(
   const tree = basename(treePath(staging));
   const side = sidePath(staging);
   const second = join(side, tree);
-  await emptyFolder(await made(side), signal);
-  await run(["cp", "--archive", "--link", tree, basename(side)], { folders: { copy: dirname(side) }, signal });
+  await emptyDirectory(await made(side), signal);
+  await run(["cp", "--archive", "--link", tree, basename(side)], { directories: { copy: dirname(side) }, signal });
   await compare(trusted, listing, signal);
   const changed = ["--null", "--no-run-if-empty", `--arg-file=${inside.notes}/${basename(listing)}.files`];
-  await run(["xargs", ...changed, "rm"], { folders: { copy: second, notes: dirname(listing) }, signal });
+  await run(["xargs", ...changed, "rm"], { directories: { copy: second, notes: dirname(listing) }, signal });
   const value = await work(second);
   // The links would count in the next snapshot.
-  await emptyFolder(side, signal);
+  await emptyDirectory(side, signal);
   return value;
 }

@@ -1,22 +1,23 @@
 // Builds the command line that runs a program apart from the host's files.
 //
 // Containers control the links in a volume, and may change them while a program reads. So such a program gets a private
-// mount namespace and a root folder in memory. That root has the host's programs, read-only, and the given folders under
-// fixed names. Linux 5.10 and newer follow no link in those folders. On older kernels, a link leads nowhere else.
+// mount namespace and a root directory in memory. That root has the host's programs, read-only, and the given
+// directories under fixed names. Linux 5.10 and newer follow no link in those directories. On older kernels, a link
+// leads nowhere else.
 
-/** The folders that a confined program sees. It starts in `volume`, or else in `copy`. */
-export interface Folders {
+/** The directories that a confined program sees. It starts in `volume`, or else in `copy`. */
+export interface JailDirectories {
   /** Read-only. */
   readonly volume?: string;
   readonly copy?: string;
   readonly notes?: string;
 }
 
-/** The paths of those folders for the program. */
+/** The paths of those directories for the program. */
 export const inside = { volume: "/volume", copy: "/copy", notes: "/notes" } as const;
 
-/** The host's folders from which a confined program can be run. */
-export const systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"] as const;
+/** The host's directories from which a confined program can be run. */
+export const systemDirectories = ["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"] as const;
 
 /**
  * The jail writes to this file descriptor just before it starts the program. The exit code cannot tell a failure of
@@ -38,14 +39,14 @@ numeric ids = yes
 munge symlinks = no`;
 
 /**
- * The new root covers /sys, because that folder exists also on a full disk, and has no volume below it. tar reads the
- * names in ACLs from /etc, and sets modes through /proc/self/fd.
+ * The new root covers /sys, because that directory exists also on a full disk, and has no volume below it. tar reads
+ * the names in ACLs from /etc, and sets modes through /proc/self/fd.
  */
 const confine = `set -e
 root=/sys
 mount -n -t tmpfs -o mode=755,size=16m skep $root
-mkdir -p $root/dev $root/etc $root/proc/self/fd ${[...systemFolders, ...Object.values(inside)].map((path) => `$root${path}`).join(" ")}
-for path in ${systemFolders.join(" ")}; do
+mkdir -p $root/dev $root/etc $root/proc/self/fd ${[...systemDirectories, ...Object.values(inside)].map((path) => `$root${path}`).join(" ")}
+for path in ${systemDirectories.join(" ")}; do
   if [ -L $path ]; then links="$links $path"; empty="$empty $root$path"
   elif [ -d $path ]; then mount -n --rbind -o ro $path $root$path; fi
 done
@@ -65,8 +66,11 @@ if [ "$1" = tar ]; then
 fi
 exec chroot $root sh -c 'cd "$0" && echo >&${readyFd} && exec "$@" ${readyFd}>&-' $start "$@"`;
 
-/** Wraps a command, so that it sees only these folders. */
-export function confined(command: readonly string[], { volume = "", copy = "", notes = "" }: Folders): string[] {
+/** Wraps a command, so that it sees only these directories. */
+export function confined(
+  command: readonly string[],
+  { volume = "", copy = "", notes = "" }: JailDirectories,
+): string[] {
   // The host's unmounts reach a slave, so a long copy keeps no container's file system busy.
   return ["unshare", "--mount", "--propagation", "slave", "sh", "-c", confine, "sh", volume, copy, notes, ...command];
 }

@@ -25,7 +25,7 @@ const holeBytesMin = 4_096;
 export interface Place {
   /** The root of the tree. */
   readonly volume: string;
-  /** The folder of the listings. */
+  /** The directory of the listings. */
   readonly notes: string;
   readonly signal: AbortSignal;
   /** Entries may vanish while they are listed. */
@@ -37,7 +37,7 @@ export interface Measure extends TreeSize {
   readonly holeBytes: number;
 }
 
-/** `filesAndParents`: the files, and their folders. */
+/** `filesAndParents`: the files, and their directories. */
 export type NameList = "files" | "others" | "filesAndParents";
 
 /** One record of a listing. */
@@ -55,7 +55,7 @@ export interface Entry {
 export interface Changes {
   readonly files: number;
   readonly fileBytes: number;
-  /** Folders, links and special files. */
+  /** Directories, links and special files. */
   readonly others: number;
   readonly hasHardLinks: boolean;
 }
@@ -66,7 +66,7 @@ export function listingName(pass: string): string {
 
 /**
  * Writes the sorted listing. Each change of a file's content or attributes changes its ctime, which no program can set.
- * A file that came with a renamed folder has another inode at its path.
+ * A file that came with a renamed directory has another inode at its path.
  */
 export async function list(name: string, place: Place, alsoDo: readonly string[] = []): Promise<Measure> {
   const size = await measure(place, ["-fprintf", join(inside.notes, name), recordFormat, ...alsoDo]);
@@ -87,7 +87,7 @@ export async function measure(place: Omit<Place, "notes">, alsoDo: readonly stri
   };
   const records = splitter();
   const find: Command = ["find", ".", "-ignore_readdir_race", "-printf", "%y %n %b %s\\0", ...alsoDo];
-  await run(find, { folders: place, signal: place.signal, tolerated: place.isLive ? 1 : undefined }, (chunk) =>
+  await run(find, { directories: place, signal: place.signal, tolerated: place.isLive ? 1 : undefined }, (chunk) =>
     records(chunk).forEach(add),
   );
   return { bytes: Math.round(sum.bytes), files: Math.round(sum.files), holeBytes: sum.holeBytes };
@@ -106,7 +106,7 @@ export async function compare(basePath: string, path: string, signal: AbortSigna
       const [type, links, length] = record.split(" ", 3);
       const name = record.slice(record.indexOf(" .") + 1);
       const kind = type === "f" ? "files" : "others";
-      // With the slash, rsync also compares the folder's entries.
+      // With the slash, rsync also compares the directory's entries.
       names[kind] += type === "d" ? `${name}/\0` : `${name}\0`;
       changes[kind] += 1;
       if (type === "f") {
@@ -152,11 +152,11 @@ function entryOf(record: string): Entry {
 
 /** `name`: a scratch file among the notes. */
 export async function digestOf(name: string, place: Omit<Place, "isLive">): Promise<string> {
-  await run(["find", ".", ...printDigestTo(name)], { folders: place, signal: place.signal });
+  await run(["find", ".", ...printDigestTo(name)], { directories: place, signal: place.signal });
   return hashOf(join(place.notes, name), place.signal);
 }
 
-/** Leaves out what differs between file systems: the size and link count of a folder, and parts of a second. */
+/** Leaves out what differs between file systems: the size and link count of a directory, and parts of a second. */
 export function printDigestTo(name: string): readonly string[] {
   const print = (format: string): string[] => ["-fprintf", join(inside.notes, name), `%p %y %m %U %G %Ts${format}\\0`];
   return ["(", "-type", "d", ...print(""), "-o", ...print(" %n %s %l"), ")"];

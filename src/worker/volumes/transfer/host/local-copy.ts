@@ -1,17 +1,17 @@
 // Brings a staging copy up to date with a volume on the same node. cp carries the content, because it is cheaper than
-// rsync and clones files where the file system can. rsync does the rest: folders, links, removals and hard links.
+// rsync and clones files where the file system can. rsync does the rest: directories, links, removals and hard links.
 
 import { constants, copyFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isKind, shellQuote } from "../../../../base/index.js";
-import { type Folders, inside } from "./jail.js";
+import { inside, type JailDirectories } from "./jail.js";
 import { type Changes, compare, type NameList } from "./listing.js";
 import { addOtherNames, makePlaceholders } from "./placeholders.js";
 import { type Command, run } from "./programs.js";
 import { exitCodes, preserveFlags } from "./rsync.js";
 
 export interface LocalPass {
-  readonly folders: Required<Folders>;
+  readonly directories: Required<JailDirectories>;
   /** The name of the pass's listing among the notes. */
   readonly listing: string;
   /** Tasks may change the files meanwhile. */
@@ -21,19 +21,19 @@ export interface LocalPass {
 
 const cp = ["cp", "--archive", "--reflink=auto"] as const;
 /**
- * Lets rsync correct what cp has made: since coreutils 9.7, a copy keeps the ACL that it inherits from its folder. Of a
- * file that has changed again, rsync reads only a new end. The next pass copies that file.
+ * Lets rsync correct what cp has made: since coreutils 9.7, a copy keeps the ACL that it inherits from its directory.
+ * Of a file that has changed again, rsync reads only a new end. The next pass copies that file.
  */
 const attributesOnly = ["--existing", "--append"] as const;
 
-/** Whether cp can clone the files of `source` into `folder`. Tries it with a file of its own. */
-export async function canClone(source: string, folder: string): Promise<boolean> {
-  const original = join(folder, "original");
-  const clone = join(folder, "clone");
+/** Whether cp can clone the files of `source` into `directory`. Tries it with a file of its own. */
+export async function canClone(source: string, directory: string): Promise<boolean> {
+  const original = join(directory, "original");
+  const clone = join(directory, "clone");
   try {
     await writeFile(original, "x");
     await copyFile(original, clone, constants.COPYFILE_FICLONE_FORCE);
-    return (await stat(source)).dev === (await stat(folder)).dev;
+    return (await stat(source)).dev === (await stat(directory)).dev;
   } catch {
     return false;
   } finally {
@@ -48,10 +48,10 @@ export async function copyAll(pass: LocalPass): Promise<void> {
 
 /** Fills an empty copy. Each file that is still as in the listing `trusted` gets a placeholder, and is not read. */
 export async function copySparse(trusted: string, pass: LocalPass): Promise<void> {
-  const { folders, signal } = pass;
-  const listing = join(folders.notes, pass.listing);
+  const { directories, signal } = pass;
+  const listing = join(directories.notes, pass.listing);
   const { files, hasHardLinks } = await compare(trusted, listing, signal);
-  await makePlaceholders([trusted, listing], folders.copy, signal);
+  await makePlaceholders([trusted, listing], directories.copy, signal);
   if (hasHardLinks) await addOtherNames(trusted, listing, signal);
   if (files > 0) await copyFiles(pass);
   await rsync(["--recursive", "--delete", "--size-only", "--append"], pass);
@@ -62,9 +62,9 @@ export async function copyChanges({ files, others, hasHardLinks }: Changes, pass
     await rsync([...named("files", pass), "--ignore-times"], pass);
     return rsync(["--recursive", "--delete"], pass);
   }
-  // The folders come first, so that cp finds a real folder wherever the volume has one.
+  // The directories come first, so that cp finds a real directory wherever the volume has one.
   const structure = [...named("others", pass), "--dirs", "--max-size=1", "--delete"];
-  // cp also changes the times of the files' folders.
+  // cp also changes the times of the files' directories.
   const attributes = [...named("filesAndParents", pass), "--dirs", ...attributesOnly];
   if (files > 0 && !pass.isLive) {
     // Setting up a sandbox takes longer than a small copy, and the members of a group compete for the CPU.
@@ -79,7 +79,7 @@ export async function copyChanges({ files, others, hasHardLinks }: Changes, pass
 }
 
 async function copyFiles(pass: LocalPass): Promise<void> {
-  // cp fails on a file that has vanished, or that took a folder's name.
+  // cp fails on a file that has vanished, or that took a directory's name.
   if (!(await succeeds(cpCommand(pass), pass))) await rsync([...named("files", pass), "--ignore-times"], pass);
 }
 

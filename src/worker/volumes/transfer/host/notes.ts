@@ -1,37 +1,37 @@
-// The folders with the listings of transfers. They are in the daemon's data folder, or in memory when that disk is
-// full, because a move or a backup is the way out of a full disk.
+// The directories with the listings of transfers. They are in the daemon's data directory, or in memory when that disk
+// is full, because a move or a backup is the way out of a full disk.
 
 import { createHash } from "node:crypto";
 import { cp, open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { makeFolders } from "../../../../base/host/index.js";
+import { makeDirectories } from "../../../../base/host/index.js";
 import { isNoSpace } from "../../../../base/index.js";
 import type { TransferKey } from "../files.js";
 
-/** The folder of the notes that outlive their transfer. */
+/** The directory of the notes that outlive their transfer. */
 const lastingName = "saved";
 
 export class Notes {
-  readonly #folder: string;
-  readonly #memoryFolder: () => Promise<string>;
+  readonly #directory: string;
+  readonly #memoryDirectory: () => Promise<string>;
 
-  /** Both folders are made when they are needed. */
-  constructor(folder: string, memoryFolder: () => Promise<string>) {
-    this.#folder = resolve(folder);
-    this.#memoryFolder = memoryFolder;
+  /** Both directories are made when they are needed. */
+  constructor(directory: string, memoryDirectory: () => Promise<string>) {
+    this.#directory = resolve(directory);
+    this.#memoryDirectory = memoryDirectory;
   }
 
-  /** The transfer's folder on the disk, which may not exist. */
+  /** The transfer's directory on the disk, which may not exist. */
   durablePath(key: TransferKey): string {
-    return join(this.#folder, nameOf(key));
+    return join(this.#directory, nameOf(key));
   }
 
-  /** The folder on the disk for what a node keeps between two backups. It may not exist. */
+  /** The directory on the disk for what a node keeps between two backups. It may not exist. */
   get lastingPath(): string {
-    return join(this.#folder, lastingName);
+    return join(this.#directory, lastingName);
   }
 
-  /** Runs `work` with the transfer's folder. If the disk is full, it runs once more with a folder in memory. */
+  /** Runs `work` with the transfer's directory. If the disk is full, it runs once more with a directory in memory. */
   async use<T>(key: TransferKey, work: (notes: string) => Promise<T>): Promise<T> {
     const onDisk = this.durablePath(key);
     const inMemory = await this.#memoryPath(key);
@@ -52,19 +52,19 @@ export class Notes {
   }
 
   async removeAllBut(isKept: (moveId: string) => boolean): Promise<void> {
-    for (const folder of [this.#folder, await this.#memoryFolder().catch(() => undefined)]) {
-      if (folder === undefined) continue;
-      for (const name of (await readdir(folder).catch(absent)) ?? []) {
+    for (const directory of [this.#directory, await this.#memoryDirectory().catch(() => undefined)]) {
+      if (directory === undefined) continue;
+      for (const name of (await readdir(directory).catch(absent)) ?? []) {
         if (name === lastingName || isKept(name.slice(0, name.indexOf("-")))) continue;
-        await rm(join(folder, name), { recursive: true });
+        await rm(join(directory, name), { recursive: true });
       }
     }
   }
 
   /** Undefined: the host has no usable file system in memory. */
   #memoryPath(key: TransferKey): Promise<string | undefined> {
-    return this.#memoryFolder().then(
-      (folder) => join(folder, nameOf(key)),
+    return this.#memoryDirectory().then(
+      (directory) => join(directory, nameOf(key)),
       () => undefined,
     );
   }
@@ -78,9 +78,9 @@ export function shortNameOf(volume: string): string {
   return createHash("sha256").update(volume).digest("hex").slice(0, 16);
 }
 
-export async function made(folder: string): Promise<string> {
-  await makeFolders(folder, 0o700);
-  return folder;
+export async function made(directory: string): Promise<string> {
+  await makeDirectories(directory, 0o700);
+  return directory;
 }
 
 export function absent(error: unknown): undefined {
@@ -105,10 +105,10 @@ export async function writeNote<Note>(path: string, note: Note): Promise<void> {
 }
 
 export async function flush(path: string): Promise<void> {
-  const folder = await open(path, "r");
+  const directory = await open(path, "r");
   try {
-    await folder.sync();
+    await directory.sync();
   } finally {
-    await folder.close();
+    await directory.close();
   }
 }

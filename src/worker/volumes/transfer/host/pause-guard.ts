@@ -40,17 +40,17 @@ new Promise((resolve) => {
 
 export class HostPauseGuard implements PauseGuard {
   readonly #socketPath: string;
-  readonly #memoryFolder: () => Promise<string>;
+  readonly #memoryDirectory: () => Promise<string>;
   #count = 0;
 
   /** `socketPath` is the engine's. */
-  constructor(socketPath: string, memoryFolder: () => Promise<string>) {
+  constructor(socketPath: string, memoryDirectory: () => Promise<string>) {
     this.#socketPath = socketPath;
-    this.#memoryFolder = memoryFolder;
+    this.#memoryDirectory = memoryDirectory;
   }
 
   async arm(ids: readonly string[], boundMs: number): Promise<ArmedGuard> {
-    const note = join(await this.#memoryFolder(), `${process.pid}-${++this.#count}`);
+    const note = join(await this.#memoryDirectory(), `${process.pid}-${++this.#count}`);
     await writeFile(note, ids.join(" "));
     const child = this.#spawn(note, boundMs, ids);
     const disarm = async (): Promise<void> => {
@@ -66,11 +66,11 @@ export class HostPauseGuard implements PauseGuard {
   }
 
   async resumeLeftOver(): Promise<void> {
-    const folder = await this.#memoryFolder().catch(() => undefined);
-    if (folder === undefined) return;
-    for (const name of (await readdir(folder).catch(absent)) ?? []) {
-      const ids = await readFile(join(folder, name), "utf8").catch(absent);
-      if (ids) this.#spawn(join(folder, name), 0, ids.split(" "));
+    const directory = await this.#memoryDirectory().catch(() => undefined);
+    if (directory === undefined) return;
+    for (const name of (await readdir(directory).catch(absent)) ?? []) {
+      const ids = await readFile(join(directory, name), "utf8").catch(absent);
+      if (ids) this.#spawn(join(directory, name), 0, ids.split(" "));
     }
   }
 

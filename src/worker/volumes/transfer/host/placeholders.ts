@@ -6,8 +6,8 @@ import { type Entry, encoding, selectFiles } from "./listing.js";
 
 /** Half of Node's threads for files, so the store's writes need not wait. */
 const lanes = 2;
-/** Bounds the memory for the folders that are known to exist. */
-const foldersMax = 100_000;
+/** Bounds the memory for the directories that are known to exist. */
+const directoriesMax = 100_000;
 
 /** Makes a hole for each file that both listings have. `copy` must be empty, so that no link leads out of it. */
 export function makePlaceholders(
@@ -16,13 +16,13 @@ export function makePlaceholders(
   signal: AbortSignal,
 ): Promise<void> {
   const pathOf = (name: string): Buffer => Buffer.concat([Buffer.from(`${copy}/`), Buffer.from(name, encoding)]);
-  const folders = new Set<string>();
+  const directories = new Set<string>();
   const make = async ({ name, length }: Entry): Promise<void> => {
     signal.throwIfAborted();
-    const folder = dirname(name);
-    if (!folders.has(folder)) await mkdir(pathOf(folder), { recursive: true });
-    if (folders.size >= foldersMax) folders.clear();
-    folders.add(folder);
+    const directory = dirname(name);
+    if (!directories.has(directory)) await mkdir(pathOf(directory), { recursive: true });
+    if (directories.size >= directoriesMax) directories.clear();
+    directories.add(directory);
     const file = await open(pathOf(name), "wx", 0o600);
     try {
       await file.truncate(length);
@@ -41,8 +41,8 @@ export function makePlaceholders(
 }
 
 /**
- * Adds all other names of the changed files to a listing's list of them. A renamed folder changes only some names of a
- * hard link, and rsync would link those to the placeholder of another name.
+ * Adds all other names of the changed files to a listing's list of them. A renamed directory changes only some names of
+ * a hard link, and rsync would link those to the placeholder of another name.
  */
 export async function addOtherNames(base: string, listing: string, signal: AbortSignal): Promise<void> {
   const inodes = new Set<string>();

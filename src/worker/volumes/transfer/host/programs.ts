@@ -2,10 +2,10 @@
 
 import { delimiter } from "node:path";
 import type { Duplex, Readable, Writable } from "node:stream";
-import { findPrograms, killGroup, pathFolders, startSupervised } from "../../../../base/host/index.js";
+import { findPrograms, killGroup, pathDirectories, startSupervised } from "../../../../base/host/index.js";
 import { drained, isNoSpace, SwarmError } from "../../../../base/index.js";
 import type { Bytes } from "../files.js";
-import { confined, type Folders, readyFd, systemFolders } from "./jail.js";
+import { confined, type JailDirectories, readyFd, systemDirectories } from "./jail.js";
 
 /** Each program with the package that has it. */
 const packages = {
@@ -42,24 +42,24 @@ export interface Running {
 export interface ProgramOptions {
   readonly signal: AbortSignal;
   /** All that the program sees. Absent only for a program that opens nothing in a volume. */
-  readonly folders?: Folders;
+  readonly directories?: JailDirectories;
   /** Input and output use file descriptor 3, and not the standard streams. */
   readonly usesSocket?: boolean;
 }
 
 export async function requirePrograms(): Promise<void> {
-  const folders = searchPath();
+  const directories = searchPath();
   for (const [program, source] of Object.entries(packages)) {
-    if ((await findPrograms(program, folders)).length > 0) continue;
+    if ((await findPrograms(program, directories)).length > 0) continue;
     const text = `${program} is not installed, but is required to copy volumes: install the package ${source}`;
     throw new SwarmError("FailedPrecondition", text);
   }
 }
 
 /** Starts a program without the environment, because variables such as TAR_OPTIONS would change the result. */
-export function start(command: Command, { signal, folders, usesSocket = false }: ProgramOptions): Running {
+export function start(command: Command, { signal, directories, usesSocket = false }: ProgramOptions): Running {
   signal.throwIfAborted();
-  const child = startSupervised(folders ? confined(command, folders) : command, {
+  const child = startSupervised(directories ? confined(command, directories) : command, {
     cwd: "/",
     // Without TZ, find looks for the time zone's file for each entry, which doubles its time.
     env: { PATH: searchPath().join(delimiter), LC_ALL: "C", TZ: "UTC0" },
@@ -67,7 +67,7 @@ export function start(command: Command, { signal, folders, usesSocket = false }:
       ? ["ignore", "ignore", "pipe", "pipe", "pipe", "pipe"]
       : ["pipe", "pipe", "pipe", "ignore", "pipe", "pipe"],
   });
-  let hasRun = folders === undefined;
+  let hasRun = directories === undefined;
   child.stdio
     .at(readyFd)
     ?.on("data", () => (hasRun = true))
@@ -114,10 +114,11 @@ export async function run(
   if (ended.code !== options.tolerated) throw error;
 }
 
-/** The part of PATH that a confined program sees. A user's PATH often lacks the folder of chroot. */
+/** The part of PATH that a confined program sees. A user's PATH often lacks the directory of chroot. */
 function searchPath(): string[] {
-  const isVisible = (folder: string): boolean => systemFolders.some((top) => `${folder}/`.startsWith(`${top}/`));
-  return [...pathFolders().filter(isVisible), "/usr/sbin", "/sbin"];
+  const isVisible = (directory: string): boolean =>
+    systemDirectories.some((top) => `${directory}/`.startsWith(`${top}/`));
+  return [...pathDirectories().filter(isVisible), "/usr/sbin", "/sbin"];
 }
 
 /** Connects a program with a pipe to the leader, and returns its exit. The program has ended when this settles. */

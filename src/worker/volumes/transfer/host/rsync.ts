@@ -1,9 +1,9 @@
 // The two ends of rsync. The source runs the client. The target runs a server for this one connection, with the
-// staging copy as its root folder, so no path or link of the sender leads outside.
+// staging copy as its root directory, so no path or link of the sender leads outside.
 
 import { type SendRun, SendScope } from "../../../../gen/skep/v1/transfer.js";
 import type { Step, StepResult } from "../files.js";
-import { type Folders, inside, rsyncConfigPath } from "./jail.js";
+import { inside, type JailDirectories, rsyncConfigPath } from "./jail.js";
 import { exitError, runOnPipe } from "./programs.js";
 
 export const exitCodes = { partial: 23, vanished: 24 } as const;
@@ -13,7 +13,7 @@ const remoteShell = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
 
 /** `listing`: the name of the pass's listing among the notes. */
 export async function send(
-  folders: Folders,
+  directories: JailDirectories,
   listing: string,
   run: SendRun,
   { signal, pipe }: Step,
@@ -36,7 +36,7 @@ export async function send(
     ...(run.isMostlyHoles ? ["--compress", "--compress-level=1"] : []),
     ...["--inplace", "--force", "--modify-window=-1", "--blocking-io", "--rsh", remoteShell],
   ];
-  const place = { folders, signal, usesSocket: true };
+  const place = { directories, signal, usesSocket: true };
   const exit = await runOnPipe(["rsync", ...options, "./", "target::staging/"], place, pipe);
   if (exit.code === 0 || exit.code === exitCodes.vanished) return {};
   if (exit.code === exitCodes.partial) return { incomplete: exitError("rsync", exit).message };
@@ -45,6 +45,6 @@ export async function send(
 
 /** Runs the receiving rsync. The client reports the errors of both ends. */
 export async function receive(copy: string, { signal, pipe }: Step): Promise<void> {
-  const place = { folders: { copy }, signal };
+  const place = { directories: { copy }, signal };
   await runOnPipe(["rsync", "--server", "--daemon", `--config=${rsyncConfigPath}`, "."], place, pipe);
 }

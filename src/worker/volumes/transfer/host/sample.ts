@@ -42,13 +42,13 @@ done`;
 /** Returns the names of the sampled files that differ although the live file still has its listed inode and ctime. */
 export async function differingFiles(
   sample: readonly Entry[],
-  folders: { readonly volume: string; readonly copy: string; readonly notes: string },
+  directories: { readonly volume: string; readonly copy: string; readonly notes: string },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  await writeFile(join(folders.notes, "sample"), sample.map(({ name }) => `${name}\0`).join(""), encoding);
+  await writeFile(join(directories.notes, "sample"), sample.map(({ name }) => `${name}\0`).join(""), encoding);
   const names = ["--null", "--no-run-if-empty", `--arg-file=${inside.notes}/sample`];
   let output = "";
-  await run(["xargs", ...names, "sh", "-c", printDiffering, "sh"], { folders, signal }, (chunk) => {
+  await run(["xargs", ...names, "sh", "-c", printDiffering, "sh"], { directories, signal }, (chunk) => {
     output += chunk.toString(encoding);
   });
   const records = new Set(output.split("\0"));

@@ -1,5 +1,5 @@
-// A staging copy is the folder `tree` beside its volume's `_data`, with its state next to it. No mount of that volume
-// reaches them, and the engine removes them with the volume.
+// A staging copy is the directory `tree` beside its volume's `_data`, with its state next to it. No mount of that
+// volume reaches them, and the engine removes them with the volume.
 
 import { opendir, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -28,7 +28,7 @@ export function treePath(staging: EngineVolume): string {
   return stagingTreePath(staging.mountpoint);
 }
 
-/** A folder for a second tree. A restore downloads into it. */
+/** A directory for a second tree. A restore downloads into it. */
 export function sidePath(staging: EngineVolume): string {
   return `${treePath(staging)}.download`;
 }
@@ -66,23 +66,23 @@ export function setSparseParent(staging: EngineVolume, parentId: string | undefi
 export async function empty(staging: EngineVolume, signal: AbortSignal): Promise<void> {
   await uncommit(staging);
   for (const path of [treePath(staging), sidePath(staging)]) {
-    await emptyFolder(path, signal);
+    await emptyDirectory(path, signal);
     await rmdir(path).catch(absent);
   }
   await setSparseParent(staging, undefined);
 }
 
-export async function emptyFolder(copy: string, signal: AbortSignal): Promise<void> {
+export async function emptyDirectory(copy: string, signal: AbortSignal): Promise<void> {
   if ((await isEmpty(copy).catch(absent)) !== false) return;
-  await run(["find", ".", "-mindepth", "1", "-delete"], { folders: { copy }, signal });
+  await run(["find", ".", "-mindepth", "1", "-delete"], { directories: { copy }, signal });
 }
 
 export async function isEmpty(path: string): Promise<boolean> {
-  const folder = await opendir(path);
+  const directory = await opendir(path);
   try {
-    return (await folder.read()) === null;
+    return (await directory.read()) === null;
   } finally {
-    await folder.close();
+    await directory.close();
   }
 }
 

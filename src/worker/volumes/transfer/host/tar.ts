@@ -35,7 +35,7 @@ export async function pack(volume: string, facts: ArchiveFacts, { order, signal,
   }
   const exit = await runOnPipe(
     ["tar", "-c", "-f", "-", ...format, ...preserveFlags, "--warning=no-file-ignored", "."],
-    { folders: { volume }, signal },
+    { directories: { volume }, signal },
     (archive, ended) => pipe(withChecksum(archive, ended)),
   );
   if (!isWhole(exit)) throw exitError("tar", exit);
@@ -55,7 +55,7 @@ export async function unpack(copy: string, { signal, pipe }: Step): Promise<Step
   const keeps = [...preserveFlags, "--same-owner", "--same-permissions", "--delay-directory-restore"];
   const exit = await runOnPipe(
     ["tar", "-x", "-f", "-", ...keeps, "--warning=no-timestamp", "--warning=no-unknown-keyword"],
-    { folders: { copy }, signal },
+    { directories: { copy }, signal },
     (output) => verifyChecksum(pipe(output)),
   );
   if (exit.code !== 0) throw check.compressed() ?? corruptArchiveError(exitError("tar", exit).message);

@@ -18,14 +18,14 @@ import { mkdirSync, renameSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeFolders, timeoutSignal } from "../../../../base/host/index.js";
+import { makeDirectories, timeoutSignal } from "../../../../base/host/index.js";
 import { SwarmError } from "../../../../base/index.js";
 import type { EngineVolume } from "../../../../engine/index.js";
 import { Quiesce, type SavedTree, SendScope, type TreeSize } from "../../../../gen/skep/v1/transfer.js";
-import { isBindFolder } from "../../../../model/index.js";
+import { isBindDirectory } from "../../../../model/index.js";
 import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.js";
 import { hostCheckouts } from "./checkouts.js";
-import { hostFolders } from "./folders.js";
+import { hostDirectories } from "./directories.js";
 import { HostIncrements } from "./increments.js";
 import { inside } from "./jail.js";
 import {
@@ -49,7 +49,7 @@ import {
   commit,
   committedOf,
   empty,
-  emptyFolder,
+  emptyDirectory,
   isEmpty,
   requireCommitted,
   setSparseParent,
@@ -67,7 +67,7 @@ const flushPeriodMs = 1_000;
 /** @limit Volumes: time to link the files of a set-aside copy into their stopped container */
 const linkMaxMs = 20_000;
 
-/** Written before the rename. The copy is installed if the volume's folder has this inode. */
+/** Written before the rename. The copy is installed if the volume's directory has this inode. */
 interface Installing {
   readonly pass: string;
   readonly aside: string;
@@ -75,14 +75,14 @@ interface Installing {
 }
 
 export class HostVolumeFiles implements VolumeFiles {
-  readonly folders = hostFolders;
+  readonly directories = hostDirectories;
   readonly checkouts = hostCheckouts;
   readonly increments: HostIncrements;
   readonly #notes: Notes;
 
-  /** The folders of the notes, on the disk and in memory. */
-  constructor(folder: string, memoryFolder: () => Promise<string>) {
-    this.#notes = new Notes(folder, memoryFolder);
+  /** The directories of the notes, on the disk and in memory. */
+  constructor(directory: string, memoryDirectory: () => Promise<string>) {
+    this.#notes = new Notes(directory, memoryDirectory);
     this.increments = new HostIncrements(this.#notes);
   }
 
@@ -102,7 +102,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const tree = treePath(staging);
     await rm(join(this.#notes.durablePath(order), "installing"), { force: true });
     if (order.isFresh) await empty(staging, signal);
-    const isNew = (await makeFolders(tree)) !== undefined;
+    const isNew = (await makeDirectories(tree)) !== undefined;
     if (isNew) await copyOwnerAndMode(like.mountpoint, tree);
     const committed = isNew ? undefined : await committedOf(staging, "any");
     const size = committed?.size ?? (await measure({ volume: tree, signal, isLive: false }));
@@ -170,7 +170,7 @@ export class HostVolumeFiles implements VolumeFiles {
       // A pause needs no flush, so the estimate leaves it out.
       startedMs += performance.now() - listedMs;
       const copyWith = (bounded: AbortSignal): Promise<void> => {
-        const pass = { folders: { volume, copy, notes: found.notes }, listing, isLive, signal: bounded };
+        const pass = { directories: { volume, copy, notes: found.notes }, listing, isLive, signal: bounded };
         return found.changes ? copyChanges(found.changes, pass) : copyFirst(pass);
       };
       await whileRoomIsLeft(() => freeBytesAt(copy), copyWith, signal);
@@ -186,7 +186,7 @@ export class HostVolumeFiles implements VolumeFiles {
 
   /** Empties a staging copy, and chooses its first pass. The copy is sparse if the node knows the order's parent. */
   async #beginCopy(staging: EngineVolume, { order, signal }: Step): Promise<(pass: LocalPass) => Promise<void>> {
-    await emptyFolder(treePath(staging), signal);
+    await emptyDirectory(treePath(staging), signal);
     const parentId = order.parents[order.volume];
     const trusted = await this.increments.trustedPath(order.volume, parentId);
     await setSparseParent(staging, trusted && parentId);
@@ -244,7 +244,7 @@ export class HostVolumeFiles implements VolumeFiles {
     { order, signal }: Step,
   ): Promise<void> {
     await uncommit(staging);
-    await emptyFolder(treePath(staging), signal);
+    await emptyDirectory(treePath(staging), signal);
     const writing = whileRoomIsLeft(
       () => freeBytesAt(staging.mountpoint),
       (bounded) => write(treePath(staging), bounded),
@@ -271,7 +271,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const names = ["--null", "--no-run-if-empty", `--arg-file=${inside.notes}/${listingName(order.pass)}.files`];
     const touch = ["touch", "-a", "--no-create", "--no-dereference"];
     return this.#notes.use(order, (notes) =>
-      run(["xargs", ...names, ...touch], { folders: { copy, notes }, signal, tolerated: 123 }),
+      run(["xargs", ...names, ...touch], { directories: { copy, notes }, signal, tolerated: 123 }),
     );
   }
 
@@ -289,7 +289,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const ages = { all: 0, older: 0 };
     const print = ["(", "-newermt", `@${atMs / 1_000}`, "-printf", "n", "-o", "-printf", "o", ")"];
     // find ends with 1 when a task removes a file meanwhile.
-    await run(["find", ".", "-type", "f", ...print], { folders: { volume }, signal, tolerated: 1 }, (chunk) => {
+    await run(["find", ".", "-type", "f", ...print], { directories: { volume }, signal, tolerated: 1 }, (chunk) => {
       ages.all += chunk.length;
       ages.older += chunk.toString().replaceAll("n", "").length;
     });
@@ -301,8 +301,8 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   async erase({ name, mountpoint }: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<void> {
-    if (isBindFolder(name)) await rename(mountpoint, treePath(staging));
-    await emptyFolder(isBindFolder(name) ? treePath(staging) : mountpoint, signal);
+    if (isBindDirectory(name)) await rename(mountpoint, treePath(staging));
+    await emptyDirectory(isBindDirectory(name) ? treePath(staging) : mountpoint, signal);
     // Some file systems count the room as free only after a flush.
     await run(["sync", "--file-system", treePath(staging)], { signal });
   }
@@ -316,7 +316,7 @@ export class HostVolumeFiles implements VolumeFiles {
   async setAsideWithLinks(volume: EngineVolume, aside: EngineVolume): Promise<void> {
     // The engine deletes this directory with the volume, so unfinished links need no cleanup.
     const copy = dirname(volume.mountpoint);
-    const options = { folders: { copy }, signal: timeoutSignal(linkMaxMs) };
+    const options = { directories: { copy }, signal: timeoutSignal(linkMaxMs) };
     const isLinked = await run(["cp", "-alfT", basename(volume.mountpoint), "links"], options).then(
       () => true,
       () => false,
@@ -328,10 +328,10 @@ export class HostVolumeFiles implements VolumeFiles {
   }
 
   removeLinks({ mountpoint: copy }: EngineVolume, signal: AbortSignal): Promise<void> {
-    return run(["find", ".", "!", "-type", "d", "-links", "+1", "-delete"], { folders: { copy }, signal });
+    return run(["find", ".", "!", "-type", "d", "-links", "+1", "-delete"], { directories: { copy }, signal });
   }
 
-  /** Each entry is in one of the two folders at any time, so a second call finishes an interrupted one. */
+  /** Each entry is in one of the two directories at any time, so a second call finishes an interrupted one. */
   async merge({ mountpoint: from }: EngineVolume, { mountpoint: to }: EngineVolume): Promise<boolean> {
     const taken = new Set(await readdir(to, "latin1"));
     const names = await readdir(from, "latin1");
@@ -339,10 +339,10 @@ export class HostVolumeFiles implements VolumeFiles {
     const { uid, gid, mode } = await stat(from);
     await chown(to, uid, gid);
     await chmod(to, mode);
-    const entry = (folder: string, name: string) =>
-      Buffer.concat([Buffer.from(`${folder}/`), Buffer.from(name, "latin1")]);
+    const entry = (directory: string, name: string) =>
+      Buffer.concat([Buffer.from(`${directory}/`), Buffer.from(name, "latin1")]);
     for (const name of names) await rename(entry(from, name), entry(to, name));
-    for (const folder of [to, from]) await flush(folder);
+    for (const directory of [to, from]) await flush(directory);
     return true;
   }
 
@@ -356,7 +356,7 @@ export class HostVolumeFiles implements VolumeFiles {
     const installing = { pass: committed.pass, aside: aside?.name ?? "", inode: await inodeOf(treePath(staging)) };
     await writeNote<Installing>(join(await made(this.#notes.durablePath(order)), "installing"), installing);
     signal.throwIfAborted();
-    // Nothing may come between these renames, because the volume has no folder there.
+    // Nothing may come between these renames, because the volume has no directory there.
     if (aside) renameSync(target.mountpoint, aside.mountpoint);
     try {
       renameSync(treePath(staging), target.mountpoint);
@@ -364,8 +364,9 @@ export class HostVolumeFiles implements VolumeFiles {
       if (aside) renameSync(aside.mountpoint, target.mountpoint);
       throw error;
     }
-    const folder = dirname(target.mountpoint);
-    for (const each of [folder, dirname(folder), ...(aside ? [dirname(aside.mountpoint)] : [])]) await flush(each);
+    const directory = dirname(target.mountpoint);
+    for (const each of [directory, dirname(directory), ...(aside ? [dirname(aside.mountpoint)] : [])])
+      await flush(each);
   }
 
   async installed({ mountpoint }: EngineVolume, key: TransferKey): Promise<Installing | undefined> {
@@ -401,14 +402,14 @@ async function baseListingOf(notes: string, { base }: Step["order"]): Promise<st
   return (await stat(path).catch(absent)) ? path : "/dev/null";
 }
 
-/** Gives the target the source's owner and mode. An archive need not have an entry for its top folder. */
+/** Gives the target the source's owner and mode. An archive need not have an entry for its top directory. */
 async function copyOwnerAndMode(source: string, target: string): Promise<void> {
   const { uid, gid, mode } = await stat(source);
   await chown(target, uid, gid);
   await chmod(target, mode);
 }
 
-/** A removed entry changes its folder. Only a look at the whole tree finds all names of a hard link. */
+/** A removed entry changes its directory. Only a look at the whole tree finds all names of a hard link. */
 function scopesFor({ files, others, hasHardLinks }: Changes): readonly SendScope[] {
   const structure = hasHardLinks ? [SendScope.TREE] : others > 0 ? [SendScope.FOLDERS] : [];
   return files > 0 ? [SendScope.FILES, ...structure] : structure;

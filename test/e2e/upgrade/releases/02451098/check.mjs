@@ -1,6 +1,6 @@
 // The data of 0.5. `stacks` was killed during a deploy, a rollback and a `service run`, and `drill` has restored its
 // backup. `rollback` was killed before the first step of a rollback. `shop` had a real engine, sites with rules and
-// folders. target.tar.gz has its restic repositories.
+// directories. target.tar.gz has its restic repositories.
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
@@ -66,7 +66,7 @@ await opened(2, "stacks.tar.gz", [], async (hosts) => {
   const otherRelease = (stack, wanted) =>
     soon(async () => expected(`the newest release of ${stack}`, await newestRelease(hosts, stack), wanted));
   // A crash's lines last a week, and the file's name has the time. So the crash is moved to today.
-  const crashes = path.join(hosts.folder, "w1/failed-logs");
+  const crashes = path.join(hosts.directory, "w1/failed-logs");
   for (const name of fs.readdirSync(crashes))
     fs.renameSync(path.join(crashes, name), path.join(crashes, name.replace(/^\d+/, Date.now())));
   await Promise.all(["m1", "m2"].map((name) => hosts.start(name)));
@@ -232,7 +232,7 @@ await opened(4, undefined, [], async (hosts) => {
   if (skips(what, "restic")) return;
   await check(what, async () => {
     await hosts.start("m1");
-    fs.writeFileSync(path.join(hosts.folder, "recovery.key"), shop.recoveryKey);
+    fs.writeFileSync(path.join(hosts.directory, "recovery.key"), shop.recoveryKey);
     await hosts.skep(
       "m1",
       "system",
@@ -248,7 +248,7 @@ await opened(4, undefined, [], async (hosts) => {
   });
 });
 
-// 5. Its data folder on a host that has lost all else. The engine is real and empty.
+// 5. Its data directory on a host that has lost all else. The engine is real and empty.
 await opened(5, "shop.tar.gz", [], async (hosts) => {
   if (
     skips(
@@ -383,7 +383,7 @@ await opened(5, "shop.tar.gz", [], async (hosts) => {
   const orders = "an authority that wants the external account issues a new certificate";
   if (!skips(orders, "pebble"))
     await check(orders, async () => {
-      startAuthority(hosts.folder, shop.authority);
+      startAuthority(hosts.directory, shop.authority);
       await s("service", "update", "-d", "--http", "new.test:8080", "blog_web");
       await until("new.test has a certificate", 120_000, async () => {
         await hosts.call("m1", "POST", "/skep/v1/sites/new.test/retry?force=true");

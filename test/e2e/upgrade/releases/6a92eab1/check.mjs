@@ -2,7 +2,14 @@
 import fs from "node:fs";
 import path from "node:path";
 import { commit, onLaptop, writeFiles } from "../a81e8b05/lib.mjs";
-import { containerOf, moveToFixedFolder, onWorker, rootOf, startWorkerOnDisk, writeLarge } from "../e0a68b79/lib.mjs";
+import {
+  containerOf,
+  moveToFixedDirectory,
+  onWorker,
+  rootOf,
+  startWorkerOnDisk,
+  writeLarge,
+} from "../e0a68b79/lib.mjs";
 import { shell, startEngineOnDisk } from "../e4d4c45b/lib.mjs";
 import { check, expected, finish, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
 import { addDataPath, addresses, until } from "../lib/hosts.mjs";
@@ -12,8 +19,8 @@ import { leads, soon, succeeds } from "../lib/swarm-checks.mjs";
 import { pages, problemsOf, read, refuseDownloads, serveLogin, startDnsProvider, visit } from "./lib.mjs";
 
 const shop = manifestOf("shop");
-const textsIn = (folder, ...names) =>
-  names.map((name) => fs.existsSync(path.join(folder, name)) && fs.readFileSync(path.join(folder, name), "utf8"));
+const textsIn = (directory, ...names) =>
+  names.map((name) => fs.existsSync(path.join(directory, name)) && fs.readFileSync(path.join(directory, name), "utf8"));
 const galleryHas = (...wanted) =>
   expected(
     "version, edited, taken and clash",
@@ -53,8 +60,8 @@ await opened(2, "shop.tar.gz", [], async (hosts, outside) => {
     )
   )
     return;
-  moveToFixedFolder(hosts);
-  outside.folder = path.join(hosts.folder, "target");
+  moveToFixedDirectory(hosts);
+  outside.directory = path.join(hosts.directory, "target");
   addDataPath();
   const provider = await startDnsProvider(shop.records);
   // At a later date, a retry must not end the stored problems.
@@ -206,7 +213,7 @@ await opened(3, undefined, [], async (hosts) => {
   if (skips("a new host restores the checkouts from the backup target", "root", "x86-64", "dockerd", "restic", "rsync"))
     return;
   shell("mount -t tmpfs -o size=64g none /srv");
-  fs.writeFileSync(path.join(hosts.folder, "recovery.key"), shop.recoveryKey);
+  fs.writeFileSync(path.join(hosts.directory, "recovery.key"), shop.recoveryKey);
   await hosts.start("m1", [], await hosts.startEngine());
   await s(
     "system",

@@ -5,7 +5,14 @@ import os from "node:os";
 import path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { commit, onLaptop, writeFiles } from "../a81e8b05/lib.mjs";
-import { containerOf, moveToFixedFolder, onWorker, rootOf, startWorkerOnDisk, writeLarge } from "../e0a68b79/lib.mjs";
+import {
+  containerOf,
+  moveToFixedDirectory,
+  onWorker,
+  rootOf,
+  startWorkerOnDisk,
+  writeLarge,
+} from "../e0a68b79/lib.mjs";
 import { dataOf, shell, startEngineOnDisk } from "../e4d4c45b/lib.mjs";
 import { addDataPath, addressOf, base64, Hosts, until } from "../lib/hosts.mjs";
 import { binding, directoryUrl, Outside, outsideHost, startAuthority, targetOf } from "../lib/outside.mjs";
@@ -19,10 +26,10 @@ const hosts = new Hosts(checkout, fs.mkdtempSync(path.join(os.tmpdir(), "skep-ma
 const s = (...args) => hosts.skep("m1", ...args);
 const get = (where) => hosts.ask("m1", "GET", where);
 const at = (name) => ["--advertise-addr", addressOf(name), "--listen-addr", addressOf(name)];
-const pack = (folder, kept, name) =>
+const pack = (directory, kept, name) =>
   shell(
     'cd "$1"; to=$2; shift 2; rm -f */daemon.holder; tar --sparse --sort=name --numeric-owner -czf "$to" "$@"',
-    folder,
+    directory,
     path.join(out, `${name}.tar.gz`),
     ...kept,
   );
@@ -84,10 +91,10 @@ async function sites() {
   const provider = await startDnsProvider([], { refusesDeletes: true });
   manifest.pem = shell(
     'cd "$1"; openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -days 36500 -subj /CN=fixture -addext subjectAltName=IP:$2 -keyout key -out crt; cat crt key',
-    hosts.folder,
+    hosts.directory,
     outsideHost,
   ).toString();
-  startAuthority(hosts.folder, manifest.pem);
+  startAuthority(hosts.directory, manifest.pem);
   for (const [Name, data] of [
     ["account", `${binding.id}:${binding.key}`],
     ["dns-token", dnsToken],
@@ -209,7 +216,7 @@ async function files() {
   }
   for (const name of ["capped", "stuck"]) fs.writeFileSync(`/srv/engine/volumes/notes_${name}/_data/row`, name);
   // Only compared: an emulated platform, linked paths, and the sidecar that a port comes from.
-  const reader = (folder) => app({ volumes: [`./tree/${folder}:/data`], deploy: { replicas: 0 } });
+  const reader = (directory) => app({ volumes: [`./tree/${directory}:/data`], deploy: { replicas: 0 } });
   const services = {
     arm: app({ image: "web:1", pull_policy: "never", platform: "linux/arm64", deploy: { replicas: 0 } }),
     a: reader("a"),
@@ -241,11 +248,11 @@ async function backups(outside) {
 }
 
 try {
-  moveToFixedFolder(hosts);
-  const outside = await Outside.start(hosts.folder);
+  moveToFixedDirectory(hosts);
+  const outside = await Outside.start(hosts.directory);
   shell(
     'cd "$1"; for disk in disk disk-w1; do truncate -s 8G $disk; mkfs.ext4 -q -m 0 -N 8192 -I 256 -O ^has_journal,^resize_inode $disk; done',
-    hosts.folder,
+    hosts.directory,
   );
   const dataPath = addDataPath();
   const engine = await startEngineOnDisk(hosts);
@@ -268,7 +275,7 @@ try {
   shell(
     `cd "$1"; gcc -Os -static -nostdlib -fno-builtin -fno-stack-protector -fno-asynchronous-unwind-tables -s -Wl,--build-id=none -o program "$2"; chmod 755 program
     echo fixture image >page; for engine in engine engine-w1; do tar -c program page | docker -H "unix://$1/$engine.sock" import -c 'CMD ["/program"]' - web:1; done`,
-    hosts.folder,
+    hosts.directory,
     path.join(out, "program.c"),
   );
   await s("image", "push", "--build-host", engine, "web:1");
@@ -289,7 +296,7 @@ try {
   for (let count = 0; count < 3; count++)
     await hosts.call("m1", "POST", "/v1.47/configs/create", { Name: `end-${count}`, Data: base64("end") });
   await hosts.stop("m2", "SIGKILL");
-  pack(hosts.folder, ["m2"], "records");
+  pack(hosts.directory, ["m2"], "records");
   await hosts.start("m2");
   await until("m2 is a worker", 120_000, () => s("node", "demote", "m2"), 1000);
   await until("m2 is removed", 120_000, () => s("node", "rm", "--force", "m2"), 1000);
@@ -298,7 +305,7 @@ try {
 
   fs.writeFileSync(
     path.join(out, "shop.json"),
-    `${JSON.stringify({ recoveryKey: fs.readFileSync(path.join(hosts.folder, "recovery.key"), "utf8").trim(), ...manifest })}\n`,
+    `${JSON.stringify({ recoveryKey: fs.readFileSync(path.join(hosts.directory, "recovery.key"), "utf8").trim(), ...manifest })}\n`,
   );
   await Promise.all(["m1", "w1", "login"].map((name) => hosts.stop(name, "SIGKILL")));
   await Promise.all(["engine", "engine-w1"].map((name) => hosts.stop(name)));
@@ -306,12 +313,12 @@ try {
   shell(
     `cd "$1"; clean() { rm -rf "$2/engine/containerd" "$2/engine/buildkit"; mount -o remount,ro "$2"; e2image -raf "$1" clean; mv clean "$1"; }
     clean disk /srv; clean disk-w1 srv-w1`,
-    hosts.folder,
+    hosts.directory,
   );
-  pack(hosts.folder, ["m1", "w1", "disk", "disk-w1"], "shop");
+  pack(hosts.directory, ["m1", "w1", "disk", "disk-w1"], "shop");
   await outside.stop();
-  shell('rm -rf "$1"/*/*/locks', outside.folder);
-  pack(outside.folder, ["shop"], "target");
+  shell('rm -rf "$1"/*/*/locks', outside.directory);
+  pack(outside.directory, ["shop"], "target");
 } catch (error) {
   console.error(error, ...["m1", "w1"].map((name) => `\n${name}: ${hosts.tail(name, 10)}`));
   process.exit(1);

@@ -28,7 +28,7 @@ const services = {
   debug: onHost({ profiles: ["debug"] }),
   tests: onHost({ profiles: ["tests"], labels: { "skep.sim": "exit=0@2s" } }),
 };
-const project = writeFiles(path.join(hosts.folder, "shop"), {
+const project = writeFiles(path.join(hosts.directory, "shop"), {
   "compose.yaml": { services, volumes: { rows: {} } },
   "more.yaml": { services: { more: onHost() } },
   ".env": "FROM=dotenv\n",
@@ -140,7 +140,7 @@ try {
     await note(line);
 } finally {
   await hosts.stopAll();
-  fs.rmSync(hosts.folder, { recursive: true, force: true });
+  fs.rmSync(hosts.directory, { recursive: true, force: true });
 }
 
 const wanted = process.env.RECORD === "1" ? found : JSON.parse(fs.readFileSync(file, "utf8"));

@@ -69,7 +69,7 @@ const hasImages = (hosts) =>
 const snapshotsOf = async (hosts, name) =>
   resultIn((await hosts.call("m1", "GET", `/skep/v1/backups/${name}/snapshots`)).bytes);
 const restoreFrom = (hosts, swarm, key, ...flags) => {
-  fs.writeFileSync(path.join(hosts.folder, "recovery.key"), key);
+  fs.writeFileSync(path.join(hosts.directory, "recovery.key"), key);
   return hosts.skep(
     "m1",
     "system",
@@ -351,7 +351,7 @@ for (const [name, state, key] of [
 ]) {
   await opened(4, undefined, ["m1"], async (hosts) => {
     await check(`the backup ${name}.backup is restored`, async () => {
-      if (key) fs.writeFileSync(path.join(hosts.folder, "key"), key);
+      if (key) fs.writeFileSync(path.join(hosts.directory, "key"), key);
       await hosts.skep(
         "m1",
         "system",
@@ -389,7 +389,7 @@ await opened(5, undefined, [], async (hosts) => {
       const { Mountpoint, Labels } = await hosts.ask("engine", "GET", "/volumes/shop_rows");
       const damaged = fs.readFileSync(path.join(fixture, "volume.tar"));
       damaged[damaged.indexOf("kept\n")]++;
-      fs.writeFileSync(path.join(hosts.folder, "damaged.tar"), damaged);
+      fs.writeFileSync(path.join(hosts.directory, "damaged.tar"), damaged);
       const isTaken = await restore("damaged.tar", "other").then(
         () => true,
         (error) => !error.message.includes("checksum"),
@@ -418,7 +418,7 @@ await opened(6, undefined, [], async (hosts) => {
   });
 });
 
-// 7. The data folder of a host with a real engine. An embedded engine lacks its volumes.
+// 7. The data directory of a host with a real engine. An embedded engine lacks its volumes.
 await opened(7, "shop.tar.gz", ["m1"], async (hosts) => {
   await check(
     "a manager has the ordered and the refused certificate, the probe, the image and the last backup of each volume",

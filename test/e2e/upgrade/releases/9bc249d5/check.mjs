@@ -213,7 +213,7 @@ for (const [name, state, key] of [
 ]) {
   await opened(4, undefined, ["m1"], async (hosts) => {
     await check(`the backup ${name}.backup is restored`, async () => {
-      if (key) fs.writeFileSync(path.join(hosts.folder, "key"), key);
+      if (key) fs.writeFileSync(path.join(hosts.directory, "key"), key);
       await hosts.skep(
         "m1",
         "system",
@@ -251,7 +251,7 @@ await opened(5, undefined, [], async (hosts) => {
       const { Mountpoint, Labels } = await hosts.ask("engine", "GET", "/volumes/rows");
       const damaged = fs.readFileSync(path.join(fixture, "volume.tar"));
       damaged[damaged.indexOf("kept\n")]++;
-      fs.writeFileSync(path.join(hosts.folder, "damaged.tar"), damaged);
+      fs.writeFileSync(path.join(hosts.directory, "damaged.tar"), damaged);
       const isTaken = await restore("damaged.tar", "other").then(
         () => true,
         (error) => !error.message.includes("checksum"),

@@ -215,24 +215,32 @@ await opened(3, undefined, ["m1"], async (hosts) => {
 });
 
 // 4. A laptop's saved host. A stand-in for ssh notes its arguments, and connects to nothing.
-await opened(4, undefined, [], async ({ checkout, folder }) => {
+await opened(4, undefined, [], async ({ checkout, directory }) => {
   const what = "a command without -H goes to the saved host";
   if (skips(what, "a machine without a daemon")) return;
   await check(what, async () => {
-    writeFiles(folder, {
+    writeFiles(directory, {
       ".config/skep/host": fs.readFileSync(path.join(fixture, "saved-host")),
       ssh: '#!/bin/sh\necho "$@" >>"$HOME/asked"; exit 255\n',
       asked: "",
     });
-    fs.chmodSync(path.join(folder, "ssh"), 0o755);
+    fs.chmodSync(path.join(directory, "ssh"), 0o755);
     await succeeds(
       run(
         "env",
-        ["-i", `HOME=${folder}`, `PATH=${folder}`, process.execPath, path.join(checkout, "bin/skep.js"), "node", "ls"],
-        folder,
+        [
+          "-i",
+          `HOME=${directory}`,
+          `PATH=${directory}`,
+          process.execPath,
+          path.join(checkout, "bin/skep.js"),
+          "node",
+          "ls",
+        ],
+        directory,
       ),
     );
-    const asked = fs.readFileSync(path.join(folder, "asked"), "utf8");
+    const asked = fs.readFileSync(path.join(directory, "asked"), "utf8");
     return expected(
       "ssh was given",
       ["deploy", "m1.test", "2222"].filter((word) => asked.includes(word)),

@@ -26,25 +26,25 @@ export async function read(hosts, name) {
   return JSON.parse(JSON.stringify(state));
 }
 
-export function writeFiles(folder, files) {
+export function writeFiles(directory, files) {
   for (const [name, content] of Object.entries(files)) {
-    fs.mkdirSync(path.dirname(path.join(folder, name)), { recursive: true });
-    fs.writeFileSync(path.join(folder, name), name.endsWith(".yaml") ? JSON.stringify(content) : content);
+    fs.mkdirSync(path.dirname(path.join(directory, name)), { recursive: true });
+    fs.writeFileSync(path.join(directory, name), name.endsWith(".yaml") ? JSON.stringify(content) : content);
   }
-  return folder;
+  return directory;
 }
 
 /** Writes a project below the hosts' directory, and returns its Compose file. */
 export const fileOf = (hosts, name, compose, files) =>
   path.join(
-    writeFiles(path.join(hosts.folder, "projects", name), { "compose.yaml": compose, ...files }),
+    writeFiles(path.join(hosts.directory, "projects", name), { "compose.yaml": compose, ...files }),
     "compose.yaml",
   );
 
-export const commit = (folder) =>
+export const commit = (directory) =>
   shell(
     'cd "$1"; git init -q --template=; git add -A; git -c user.name=fixture -c user.email=fixture@example.test commit -qm Change',
-    folder,
+    directory,
   );
 
 /** The running containers of a service on one engine, as `docker inspect` shows them. */
@@ -97,7 +97,7 @@ export function onLaptop(hosts, from, ...args) {
   return run(
     "unshare",
     ["--mount", "sh", "-ec", script, `/srv/laptop/${from}`, `/srv/${path.basename(from)}`, ...skep, ...args],
-    hosts.folder,
+    hosts.directory,
   );
 }
 

@@ -75,7 +75,7 @@ export const composeOf =
       "m1",
       "compose",
       "-f",
-      path.join(writeFiles(path.join(hosts.folder, "projects", name), projects[name](version)), "compose.yaml"),
+      path.join(writeFiles(path.join(hosts.directory, "projects", name), projects[name](version)), "compose.yaml"),
       ...args,
     );
 
@@ -89,13 +89,13 @@ export async function virtualIp(hosts, service, network) {
 }
 
 /** A kept container names paths in the data directory, so that must be at the same place each time. */
-export function moveToFixedFolder(hosts) {
-  fs.renameSync(hosts.folder, "/run/shop");
-  hosts.folder = "/run/shop";
+export function moveToFixedDirectory(hosts) {
+  fs.renameSync(hosts.directory, "/run/shop");
+  hosts.directory = "/run/shop";
 }
 
 /** The path at which the check sees a file of w1. */
-export const onWorker = (hosts, file) => path.join(hosts.folder, "srv-w1", path.relative("/srv", file));
+export const onWorker = (hosts, file) => path.join(hosts.directory, "srv-w1", path.relative("/srv", file));
 
 /** w1 has its own engine, and its own disk at /srv. Call it after m1 has started. It can start the daemon again. */
 export async function startWorkerOnDisk(hosts) {
@@ -108,8 +108,8 @@ export async function startWorkerOnDisk(hosts) {
   if (!hosts.children.has("engine-w1")) {
     const settings = {
       "data-root": "/srv/engine",
-      "exec-root": path.join(hosts.folder, "exec-w1"),
-      pidfile: path.join(hosts.folder, "engine-w1.pid"),
+      "exec-root": path.join(hosts.directory, "exec-w1"),
+      pidfile: path.join(hosts.directory, "engine-w1.pid"),
       hosts: [engine],
       bridge: "none",
       iptables: false,
@@ -118,7 +118,7 @@ export async function startWorkerOnDisk(hosts) {
     };
     shell(
       'cd "$1"; mkdir srv-w1; mount -o loop disk-w1 srv-w1; printf %s "$2" >engine-w1.json',
-      hosts.folder,
+      hosts.directory,
       JSON.stringify(settings),
     );
     await detach(
@@ -129,7 +129,7 @@ export async function startWorkerOnDisk(hosts) {
       "sh",
       "-ec",
       'mount --bind "$0/srv-w1" /srv; mount -t tmpfs none /run/docker; exec dockerd --config-file "$0/engine-w1.json"',
-      hosts.folder,
+      hosts.directory,
     );
   }
   const daemon = [
@@ -139,7 +139,7 @@ export async function startWorkerOnDisk(hosts) {
     "--name",
     "w1",
     "--data-dir",
-    path.join(hosts.folder, "w1"),
+    path.join(hosts.directory, "w1"),
     "--host",
     `unix://${hosts.sock("w1")}`,
     "--engine",
@@ -167,9 +167,9 @@ export async function containerOf(hosts, service) {
 export const rootOf = async (hosts, service) => `/proc/${(await containerOf(hosts, service)).State.Pid}/root`;
 
 /** More than 1 MiB, so that a deploy sends an index. Each version changes a file, and replaces another. */
-export function writeLarge(folder, version) {
-  fs.rmSync(path.join(folder, `only-${version - 1}`), { force: true });
-  writeFiles(folder, {
+export function writeLarge(directory, version) {
+  fs.rmSync(path.join(directory, `only-${version - 1}`), { force: true });
+  writeFiles(directory, {
     "deep/bulk": "row\n".repeat(300_000),
     "deep/grüße": "",
     version: `${version}`,

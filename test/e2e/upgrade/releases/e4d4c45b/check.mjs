@@ -143,7 +143,7 @@ await opened(4, undefined, [], async (hosts) => {
   if (skips(what, "restic")) return;
   await check(what, async () => {
     await hosts.start("m1");
-    fs.writeFileSync(path.join(hosts.folder, "recovery.key"), shop.recoveryKey);
+    fs.writeFileSync(path.join(hosts.directory, "recovery.key"), shop.recoveryKey);
     await hosts.skep(
       "m1",
       "system",
@@ -159,7 +159,7 @@ await opened(4, undefined, [], async (hosts) => {
   });
 });
 
-// 5. Its data folder and its disk, as after an upgrade with a reboot. The engine has only the volumes.
+// 5. Its data directory and its disk, as after an upgrade with a reboot. The engine has only the volumes.
 await opened(5, "shop.tar.gz", [], async (hosts) => {
   if (
     skips(

@@ -26,20 +26,21 @@ export async function read(hosts, name) {
 
 /**
  * A node knows its files by their inodes, birth times and ctimes, which no archive keeps. So `shop` has an ext4 disk at
- * /srv, with the folders and the engine's volumes. Only for a mount namespace of its own. Gives the engine's address.
+ * /srv, with the directories and the engine's volumes. Only for a mount namespace of its own. Gives the engine's
+ * address.
  */
 export async function startEngineOnDisk(hosts) {
   const settings = {
     "data-root": "/srv/engine",
-    "exec-root": path.join(hosts.folder, "exec"),
-    pidfile: path.join(hosts.folder, "engine.pid"),
+    "exec-root": path.join(hosts.directory, "exec"),
+    pidfile: path.join(hosts.directory, "engine.pid"),
     hosts: [`unix://${hosts.sock("engine")}`],
     ip6tables: false,
     "storage-driver": "vfs",
   };
-  shell('mount -o loop "$1/disk" /srv; printf %s "$2" >"$1/engine.json"', hosts.folder, JSON.stringify(settings));
+  shell('mount -o loop "$1/disk" /srv; printf %s "$2" >"$1/engine.json"', hosts.directory, JSON.stringify(settings));
   const log = fs.openSync(hosts.log("engine"), "a");
-  const child = spawn("dockerd", ["--config-file", path.join(hosts.folder, "engine.json")], {
+  const child = spawn("dockerd", ["--config-file", path.join(hosts.directory, "engine.json")], {
     detached: true,
     stdio: ["ignore", log, log],
   });
@@ -51,7 +52,7 @@ export async function startEngineOnDisk(hosts) {
   return settings.hosts[0];
 }
 
-/** The folder /data, as the service's only running container has it. */
+/** The directory /data, as the service's only running container has it. */
 export async function dataOf(hosts, service) {
   const found = await hosts.ask(
     "engine",

@@ -9,9 +9,9 @@ import { differences } from "./state.mjs";
 
 const [script, checkout, place] = process.argv.slice(1);
 const isAlone = place === "alone";
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "skep-fixture-"));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), "skep-fixture-"));
 // The CLI must not run bytecode that another checkout has cached.
-process.env.XDG_CACHE_HOME = folder;
+process.env.XDG_CACHE_HOME = directory;
 let failed = 0;
 
 export const fixture = path.dirname(script);
@@ -48,7 +48,7 @@ export function skips(what, ...needs) {
 export async function opened(part, archive, kept, body) {
   // ONLY=2 runs only the second part, and so on.
   if (process.env.ONLY && Number(process.env.ONLY) !== part) return;
-  const at = fs.mkdtempSync(path.join(folder, "c-"));
+  const at = fs.mkdtempSync(path.join(directory, "c-"));
   if (archive) execFileSync("tar", ["-C", at, "--numeric-owner", "-xzf", path.join(fixture, archive)]);
   const target = path.join(fixture, "target.tar.gz");
   const hosts = new Hosts(checkout, at);
@@ -80,8 +80,8 @@ export const expected = (what, is, wanted) =>
     : [`${what}: ${JSON.stringify(is)}, not ${JSON.stringify(wanted)}`];
 
 export function finish() {
-  // An engine leaves a mount behind. It ends with the namespaces, as does the whole folder.
-  if (!isAlone) fs.rmSync(folder, { recursive: true, force: true });
+  // An engine leaves a mount behind. It ends with the namespaces, as does the whole directory.
+  if (!isAlone) fs.rmSync(directory, { recursive: true, force: true });
   console.log(failed === 0 ? "the fixture is readable" : `${failed} failed`);
   process.exit(failed === 0 ? 0 : 1);
 }

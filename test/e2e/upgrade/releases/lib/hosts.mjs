@@ -30,34 +30,41 @@ export function absent(...programs) {
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => process.exit(1));
 
 export class Hosts {
-  constructor(checkout, folder) {
+  constructor(checkout, directory) {
     this.checkout = checkout;
-    this.folder = folder;
+    this.directory = directory;
     this.children = new Map();
     process.once("exit", () => this.children.forEach((child) => child.kill("SIGKILL")));
   }
   sock(name) {
-    return path.join(this.folder, `${name}.sock`);
+    return path.join(this.directory, `${name}.sock`);
   }
   log(name) {
-    return path.join(this.folder, `${name}.log`);
+    return path.join(this.directory, `${name}.log`);
   }
-  /** A folder with the credential helper that one of the logins names. */
+  /** A directory with the credential helper that one of the logins names. */
   helpers() {
-    const folder = path.join(this.folder, "helpers");
-    if (fs.mkdirSync(folder, { recursive: true })) {
+    const directory = path.join(this.directory, "helpers");
+    if (fs.mkdirSync(directory, { recursive: true })) {
       fs.writeFileSync(
-        path.join(folder, "docker-credential-fixture"),
+        path.join(directory, "docker-credential-fixture"),
         `#!/bin/sh\necho '{"Username":"helped","Secret":"test-only"}'\n`,
         { mode: 0o755 },
       );
     }
-    return folder;
+    return directory;
   }
   async start(name, extra = [], engine = "embedded:") {
     fs.rmSync(this.sock(name), { force: true });
     const log = fs.openSync(this.log(name), "a");
-    const flags = ["--name", name, "--data-dir", path.join(this.folder, name), "--host", `unix://${this.sock(name)}`];
+    const flags = [
+      "--name",
+      name,
+      "--data-dir",
+      path.join(this.directory, name),
+      "--host",
+      `unix://${this.sock(name)}`,
+    ];
     const child = spawn(
       process.execPath,
       [path.join(this.checkout, "bin/skep.js"), "daemon", ...flags, "--engine", engine, ...extra],
@@ -76,7 +83,7 @@ export class Hosts {
   }
   /** A Docker Engine, for the files of volumes and for images. Only sites need its networks. Gives its address. */
   async startEngine({ hasNetworks = false } = {}) {
-    const at = path.join(this.folder, "engine");
+    const at = path.join(this.directory, "engine");
     const places = [
       "--data-root",
       `${at}/data`,
@@ -163,7 +170,7 @@ export class Hosts {
     return run(
       process.execPath,
       [path.join(this.checkout, "bin/skep.js"), "-H", `unix://${this.sock(name)}`, ...args],
-      this.folder,
+      this.directory,
     );
   }
 }
@@ -302,12 +309,12 @@ export async function askSite(url) {
   return { ...rest, text: text.trim().startsWith("fixture") ? text.trim() : undefined };
 }
 
-/** Each entry of a folder with all that a backup keeps. */
-export function filesOf(folder) {
+/** Each entry of a directory with all that a backup keeps. */
+export function filesOf(directory) {
   const listed = execFileSync(
     "find",
     [".", "-type", "d", "-printf", "%p\\t%y %m %U:%G %Ts\\n", "-o", "-printf", "%p\\t%y %m %U:%G %Ts %n %s %l\\n"],
-    { cwd: folder },
+    { cwd: directory },
   );
   const entries = listed
     .toString()
@@ -316,7 +323,7 @@ export function filesOf(folder) {
     .map((line) => line.split("\t"));
   const content = (name) =>
     createHash("sha256")
-      .update(fs.readFileSync(path.join(folder, name)))
+      .update(fs.readFileSync(path.join(directory, name)))
       .digest("hex")
       .slice(0, 16);
   return Object.fromEntries(

@@ -18,14 +18,14 @@ export class Outside {
   messages = [];
   monitorCalls = 0;
 
-  /** The target's files are below `folder`, as restic keeps them on a disk. `archive` fills it. */
-  static async start(folder, archive) {
+  /** The target's files are below `directory`, as restic keeps them on a disk. `archive` fills it. */
+  static async start(directory, archive) {
     const outside = new Outside();
-    outside.folder = path.join(folder, "target");
-    fs.mkdirSync(outside.folder, { recursive: true });
-    if (archive) execFileSync("tar", ["-C", outside.folder, "--no-same-owner", "-xzf", archive]);
+    outside.directory = path.join(directory, "target");
+    fs.mkdirSync(outside.directory, { recursive: true });
+    if (archive) execFileSync("tar", ["-C", outside.directory, "--no-same-owner", "-xzf", archive]);
     fs.writeFileSync(
-      path.join(folder, "keys.env"),
+      path.join(directory, "keys.env"),
       Object.entries(targetEnv)
         .map((pair) => `${pair.join("=")}\n`)
         .join(""),
@@ -53,7 +53,7 @@ export class Outside {
     if (origin + url === monitorUrl) return (this.monitorCalls++, [200]);
     if (headers.authorization !== login) return [401];
     const { pathname, search } = new URL(url, origin);
-    const file = path.join(this.folder, pathname.replace(/\/data\/(..)(?=\w{62}$)/, "/data/$1/$1"));
+    const file = path.join(this.directory, pathname.replace(/\/data\/(..)(?=\w{62}$)/, "/data/$1/$1"));
     if (search === "?create=true") return [200];
     if (pathname.endsWith("/")) {
       const names = fs.existsSync(file)
@@ -79,7 +79,7 @@ export const directoryUrl = `https://${outsideHost}:14000/dir`;
 export const binding = { id: "fixture", key: Buffer.from("test-only".repeat(4)).toString("base64url") };
 
 /** An authority that wants an external account and believes every proof. Its certificates last a century. `pem`: its server's certificate and key. */
-export function startAuthority(folder, pem) {
+export function startAuthority(directory, pem) {
   const account = { externalAccountBindingRequired: true, externalAccountMACKeys: { [binding.id]: binding.key } };
   const pebble = {
     ...account,
@@ -90,8 +90,8 @@ export function startAuthority(folder, pem) {
     tlsPort: 443,
     certificateValidityPeriod: centuryMs / 1000,
   };
-  fs.writeFileSync(path.join(folder, "authority.pem"), pem);
-  fs.writeFileSync(path.join(folder, "pebble.json"), JSON.stringify({ pebble }));
+  fs.writeFileSync(path.join(directory, "authority.pem"), pem);
+  fs.writeFileSync(path.join(directory, "pebble.json"), JSON.stringify({ pebble }));
   const env = {
     PATH: process.env.PATH,
     PEBBLE_VA_ALWAYS_VALID: "1",
@@ -99,7 +99,7 @@ export function startAuthority(folder, pem) {
     PEBBLE_WFE_NONCEREJECT: "0",
   };
   const child = spawn("pebble", ["-config", "pebble.json", "-dnsserver", `${outsideHost}:53`], {
-    cwd: folder,
+    cwd: directory,
     env,
     stdio: "ignore",
   });

@@ -12,8 +12,8 @@ const [script, checkout] = process.argv.slice(1);
 export const fixture = path.dirname(script);
 const file = path.join(fixture, "surface.json");
 export const wanted = process.env.RECORD ? undefined : JSON.parse(fs.readFileSync(file, "utf8"));
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), "skep-surface-"));
-process.once("exit", () => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), "skep-surface-"));
+process.once("exit", () => fs.rmSync(directory, { recursive: true, force: true }));
 /** Each part maps a name to a set of words. */
 export const found = { commands: {}, routes: {}, labels: {}, metrics: {}, problems: {}, descriptions: {} };
 export const note = (part, name, words = []) =>
@@ -33,7 +33,7 @@ export const lacking = (part) =>
 
 /** A flag is `--name`, `-n=--name`, and `--name VALUE` if it takes one. */
 async function command(words) {
-  const help = await run(process.execPath, [path.join(checkout, "bin/skep.js"), ...words, "--help"], folder).catch(
+  const help = await run(process.execPath, [path.join(checkout, "bin/skep.js"), ...words, "--help"], directory).catch(
     (error) => error.message,
   );
   const name = ["skep", ...words].join(" ");
@@ -144,7 +144,7 @@ let metricsAt;
 /** Starts the nodes of a stored swarm for the time of `body`. */
 export async function opened(from, swarm, nodes, body) {
   metricsAt = (name) => addressesOf(nodes)(name).replace("2377", "9323");
-  const at = fs.mkdtempSync(path.join(folder, "c-"));
+  const at = fs.mkdtempSync(path.join(directory, "c-"));
   execFileSync("tar", ["-C", at, "--no-same-owner", "-xzf", path.join(from, `${swarm}.tar.gz`)]);
   const target = path.join(from, "target.tar.gz");
   const outside = await Outside.start(at, fs.existsSync(target) && target);

@@ -1,4 +1,4 @@
-// Refuses a folder target that this host has not mounted. restic would fill the host's own disk instead.
+// Refuses a directory target that this host has not mounted. restic would fill the host's own disk instead.
 
 import { readFile } from "node:fs/promises";
 import { runProgram } from "../../base/host/index.js";
@@ -7,18 +7,18 @@ import { SwarmError } from "../../base/index.js";
 /** @limit Backups: timeout for an unresponsive target directory */
 const lookMsMax = 30_000;
 
-/** `repository` must be in the folder. That tells the shared folder from another disk at the same path. */
+/** `repository` must be in the directory. That tells the shared directory from another disk at the same path. */
 export async function requireMounted(
-  folder: string,
+  directory: string,
   repository: string | undefined,
   signal: AbortSignal,
 ): Promise<void> {
   const refuse = (reason: string): never => {
-    throw new SwarmError("FailedPrecondition", `the backup directory ${folder} ${reason}: mount it on every node`);
+    throw new SwarmError("FailedPrecondition", `the backup directory ${directory} ${reason}: mount it on every node`);
   };
   // A dead file server blocks the process that asks, so that is not the daemon.
   const script = 'cd "$1" && pwd -P && if [ -e "$2/config" ]; then echo found; fi';
-  const command = ["sh", "-c", script, "sh", folder, repository ?? "."];
+  const command = ["sh", "-c", script, "sh", directory, repository ?? "."];
   const { stdout: output, fault } = await runProgram(command, { timeoutMs: lookMsMax, signal });
   if (fault) refuse("is not responding");
   const [path = "", found] = output.split("\n");

@@ -1,4 +1,4 @@
-// The folder of one run of the tests on real hosts. All names of a run contain its short id, and a marker names its
+// The directory of one run of the tests on real hosts. All names of a run contain its short id, and a marker names its
 // process. So the remains of a killed run can be told from the files of a living one.
 
 import { randomBytes } from "node:crypto";
@@ -20,17 +20,17 @@ import { kill, startTicks } from "./process.js";
 export const base = join(tmpdir(), "skep-e2e");
 const CGROUPS = "/sys/fs/cgroup";
 
-export interface RunFolder {
+export interface RunDirectory {
   readonly id: string;
   readonly path: string;
 }
 
-/** Makes the folder of this run, after it has removed the remains of dead runs. */
-export function openRunFolder(): RunFolder {
+/** Makes the directory of this run, after it has removed the remains of dead runs. */
+export function openRunDirectory(): RunDirectory {
   sweep();
   const id = randomBytes(3).toString("hex");
   const path = join(base, id);
-  // Another run sweeps a folder that has no owner, so the folder appears together with its marker.
+  // Another run sweeps a directory that has no owner, so the directory appears together with its marker.
   const draft = join(base, "cache", id);
   mkdirSync(draft, { recursive: true });
   writeFileSync(join(draft, "owner"), marker(process.pid));
@@ -39,12 +39,12 @@ export function openRunFolder(): RunFolder {
 }
 
 /** Notes a process that must not outlive the run. When that process ends, all others in its PID namespace end, too. */
-export function noteProcess({ path }: RunFolder, name: string, pid: number): void {
+export function noteProcess({ path }: RunDirectory, name: string, pid: number): void {
   writeFileSync(join(path, `${name}.pid`), marker(pid));
 }
 
-/** Ends the noted processes and removes cgroups and folder. Safe to call again. */
-export async function closeRunFolder(run: RunFolder): Promise<void> {
+/** Ends the noted processes and removes cgroups and directory. Safe to call again. */
+export async function closeRunDirectory(run: RunDirectory): Promise<void> {
   killNoted(run.path);
   const until = performance.now() + 10_000;
   while (performance.now() < until) {
@@ -56,15 +56,15 @@ export async function closeRunFolder(run: RunFolder): Promise<void> {
   rmSync(run.path, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 }
 
-/** Copies the logs of each host's daemon and engine into the folder. */
-function keepLogs({ id, path }: RunFolder, folder: string | undefined): void {
-  if (!folder || !existsSync(path)) return;
+/** Copies the logs of each host's daemon and engine into the directory. */
+function keepLogs({ id, path }: RunDirectory, directory: string | undefined): void {
+  if (!directory || !existsSync(path)) return;
   const logs = readdirSync(path).flatMap((host) => [join(host, "skep.log"), join(host, "docker.log")]);
-  for (const log of logs) if (existsSync(join(path, log))) cpSync(join(path, log), join(folder, id, log));
+  for (const log of logs) if (existsSync(join(path, log))) cpSync(join(path, log), join(directory, id, log));
 }
 
-/** The remains of a run: processes, cgroups, mounts and its folder. There are none after `closeRunFolder`. */
-export function leftovers({ id, path }: RunFolder): string[] {
+/** The remains of a run: processes, cgroups, mounts and its directory. There are none after `closeRunDirectory`. */
+export function leftovers({ id, path }: RunDirectory): string[] {
   return [
     ...processesOf(id, path).map((pid) => `process ${pid}`),
     ...cgroupsOf(id).map((cgroup) => `cgroup ${cgroup}`),
@@ -109,7 +109,7 @@ function isAlive(markerPath: string): boolean {
   }
 }
 
-/** Processes in the run's cgroups, or with its folder in their command line. */
+/** Processes in the run's cgroups, or with its directory in their command line. */
 function processesOf(id: string, path: string): number[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
@@ -127,7 +127,7 @@ function processesOf(id: string, path: string): number[] {
 }
 
 /** The cgroup for the containers of an engine, below the root of every controller. */
-export function cgroupOf({ id }: RunFolder, hostname: string): string {
+export function cgroupOf({ id }: RunDirectory, hostname: string): string {
   return `/${cgroupPrefix(id)}${hostname}`;
 }
 
@@ -135,7 +135,7 @@ function cgroupPrefix(id: string): string {
   return `skep-e2e-${id}-`;
 }
 
-/** cgroup v1 has a folder below each controller, and v2 has a single folder at the top. */
+/** cgroup v1 has a directory below each controller, and v2 has a single directory at the top. */
 function cgroupsOf(id: string): string[] {
   const roots = [
     CGROUPS,

@@ -10,7 +10,7 @@ export interface TaskFile {
   readonly mode: number;
 }
 
-export interface PayloadFolder {
+export interface PayloadDirectory {
   /** Ids of the tasks that have all their files. */
   tasks(): Promise<readonly string[]>;
   /** Writes all files of a task or none. Returns their paths on the host, which are the same each time. */
@@ -18,8 +18,8 @@ export interface PayloadFolder {
   remove(taskId: string): Promise<void>;
 }
 
-/** A folder that lasts as long as the object, for engines without real containers. */
-export class MemoryFolder implements PayloadFolder {
+/** A directory that lasts as long as the object, for engines without real containers. */
+export class MemoryDirectory implements PayloadDirectory {
   readonly files = new Map<string, readonly TaskFile[]>();
 
   async tasks(): Promise<readonly string[]> {

@@ -1,4 +1,4 @@
-// The paths of bind folders, and the names that stand for them where a path cannot.
+// The paths of bind directories, and the names that stand for them where a path cannot.
 
 import { type VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { networkRowHash } from "../networks/rows.js";
@@ -7,8 +7,8 @@ import { networkRowHash } from "../networks/rows.js";
 const pathLengthMax = 1_024;
 const readablePartMax = 80;
 
-/** Whether Skep may copy and replace a folder with this path. */
-export function isFolderPath(path: string): boolean {
+/** Whether Skep may copy and replace a directory with this path. */
+export function isDirectoryPath(path: string): boolean {
   return path.length <= pathLengthMax && /^\/+[^/]/.test(path) && !/\p{Cc}|\/\.\.(\/|$)|\/\.\/*$/u.test(path);
 }
 
@@ -18,10 +18,10 @@ export function withPlainSlashes(path: string): string {
   return path.replace(/\/+/g, "/").replace(/(.)\/$/, "$1");
 }
 
-/** Whether the path is the folder, or lies inside it. */
-export function isWithin(path: string, folder: string): boolean {
+/** Whether the path is the directory, or lies inside it. */
+export function isWithin(path: string, directory: string): boolean {
   const inner = withPlainSlashes(path);
-  const outer = withPlainSlashes(folder);
+  const outer = withPlainSlashes(directory);
   return (inner[outer.length] ?? "/") === "/" && inner.startsWith(outer);
 }
 
@@ -38,7 +38,7 @@ export function lastNameOf(path: string): string {
  * Turns `/srv/db` into `_srv-db-HASH`. No volume begins with `_`. Backup repositories have this name, so it never
  * changes.
  */
-export function folderKey(path: string): string {
+export function directoryKey(path: string): string {
   const readable = path
     .slice(1)
     .replace(/[^\w.]/g, "-")
@@ -64,15 +64,18 @@ export function mayBeSettings(target: string): boolean {
 /** Only a directory can have a home, so only its files move, and are backed up with a pause. */
 export const singleFileRemedy = "keep the file in a directory of its own, and mount that directory";
 
-/** The files that only keep a folder in a Git repository. */
-export const folderPlaceholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
+/** The files that only keep a directory in a Git repository. */
+export const directoryPlaceholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
 
-/** Whether a node's bind folder holds no data. */
-export function isBlankFolder({ isEmpty, hasOnlyPlaceholders = false }: VolumeCopy): boolean {
+/** Whether a node's bind directory holds no data. */
+export function isBlankDirectory({ isEmpty, hasOnlyPlaceholders = false }: VolumeCopy): boolean {
   return isEmpty || hasOnlyPlaceholders;
 }
 
-/** Lists the path and the folders above it, the longest first. A folder that is yet to be made may lie behind a link. */
+/**
+ * Lists the path and the directories above it, the longest first. A directory that is yet to be made may lie behind a
+ * link.
+ */
 export function withParents(path: string): readonly string[] {
   return path === "" ? [] : [path, ...withParents(path.slice(0, path.lastIndexOf("/")))];
 }

@@ -2,17 +2,17 @@
 
 import { expect, test } from "vitest";
 import { decodeService, parseJson, Reader, toJson } from "../../../src/docker/index.js";
-import { type DataFacts, findingText, folderKey, validateLeftData } from "../../../src/model/index.js";
+import { type DataFacts, directoryKey, findingText, validateLeftData } from "../../../src/model/index.js";
 import { load } from "../../compose/support.js";
 
 async function stackIn(user: string, mounts: string, key = "db") {
   const HOME = `/${user}`;
   const PWD = `/${user}/app`;
   const file = `services: {${key}: {image: db, volumes: [${mounts}]}}\nvolumes: {data: }`;
-  return (await load(file, { name: "demo", workingFolder: PWD, env: { HOME, PWD } })).stack();
+  return (await load(file, { name: "demo", workingDirectory: PWD, env: { HOME, PWD } })).stack();
 }
 
-/** `old` and `next`: the content of Alice's folders and of all others, and optionally their paths without links. */
+/** `old` and `next`: the content of Alice's directories and of all others, and optionally their paths without links. */
 async function findingsOf(before: string, after: string, { key = "db", old = "files", next = "missing" } = {}) {
   const stacks = [await stackIn("alice", before), await stackIn("bob", after, key)] as const;
   const [was = [], is = []] = stacks.map(({ services }) =>
@@ -24,9 +24,13 @@ async function findingsOf(before: string, after: string, { key = "db", old = "fi
     realPathOf: (id) => wordsOn(id)[1] ?? id,
     isWritten: (id) => wordsOn(id)[0] !== "unchanged",
     hasHome: () => false,
-    formerFolderOf: () => undefined,
+    formerDirectoryOf: () => undefined,
   };
-  return validateLeftData({ cause: "deploy", before: was, after: is, staying: [], ends: stacks[1].folders }, [], facts);
+  return validateLeftData(
+    { cause: "deploy", before: was, after: is, staying: [], ends: stacks[1].directories },
+    [],
+    facts,
+  );
 }
 
 async function resultsOf(...args: Parameters<typeof findingsOf>) {
@@ -93,8 +97,8 @@ test.each([
 });
 
 test("a folder's backups keep their name, and similar paths get different names", () => {
-  expect(folderKey("/srv/shop/data")).toMatchInlineSnapshot(`"_srv-shop-data-4b8f64fc478f"`);
-  expect(folderKey("/srv/shop-data")).not.toBe(folderKey("/srv/shop/data"));
+  expect(directoryKey("/srv/shop/data")).toMatchInlineSnapshot(`"_srv-shop-data-4b8f64fc478f"`);
+  expect(directoryKey("/srv/shop-data")).not.toBe(directoryKey("/srv/shop/data"));
 });
 
 test("a suggested command quotes a path with a space", async () => {

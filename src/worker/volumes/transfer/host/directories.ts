@@ -1,18 +1,18 @@
-// The bind folders of this host, for moves, backups and restores.
+// The bind directories of this host, for moves, backups and restores.
 
 import { chmod, mkdir, readFile, readlink, realpath, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { SwarmError } from "../../../../base/index.js";
 import { isWithin } from "../../../../model/index.js";
 import { mountsBelow } from "../../file-systems.js";
-import type { HostFolders } from "../folders.js";
+import type { HostDirectories } from "../directories.js";
 import { absent, flush } from "./notes.js";
 
-export const hostFolders: HostFolders = {
+export const hostDirectories: HostDirectories = {
   async resolve(path) {
     const real = await realpath(path).catch(absent);
     if (real !== undefined) return real;
-    const parent = await hostFolders.resolve(dirname(path));
+    const parent = await hostDirectories.resolve(dirname(path));
     // A symlink dangles once its directory has moved to another node.
     const target = await readlink(path).catch(() => undefined);
     if (target === undefined) return join(parent, basename(path));
@@ -39,10 +39,10 @@ export const hostFolders: HostFolders = {
   },
 
   async make(path, isPrivate = false) {
-    if (await hostFolders.exists(path)) return;
-    await hostFolders.make(dirname(path));
+    if (await hostDirectories.exists(path)) return;
+    await hostDirectories.make(dirname(path));
     await mkdir(path, { mode: 0o700 });
-    // The engine gives a missing folder this mode, and the daemon's umask would narrow it.
+    // The engine gives a missing directory this mode, and the daemon's umask would narrow it.
     if (!isPrivate) await chmod(path, 0o755);
   },
 
@@ -53,6 +53,6 @@ export const hostFolders: HostFolders = {
 
   async removeStaging(path) {
     await rm(join(path, "committed"), { force: true });
-    for (const folder of [join(path, "_data"), path]) await rmdir(folder).catch(absent);
+    for (const directory of [join(path, "_data"), path]) await rmdir(directory).catch(absent);
   },
 };

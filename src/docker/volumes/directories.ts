@@ -1,4 +1,4 @@
-// Bind folders: what they hold, and their conversion to volumes. Docker has no such objects.
+// Bind directories: what they hold, and their conversion to volumes. Docker has no such objects.
 
 import { type DataFinding, findingText } from "../../model/index.js";
 
@@ -19,14 +19,14 @@ export interface DataPlan {
 }
 
 export function encodeFinding(finding: DataFinding): DataPlan["Findings"][number] {
-  const { service, remedies, keeps, newFolder } = finding;
+  const { service, remedies, keeps, newDirectory } = finding;
   const Keeps = keeps && { From: keeps.from, To: keeps.to };
   return {
     Service: service,
     Message: findingText(finding),
     Refuses: remedies !== undefined,
     ...(Keeps && { Keeps }),
-    ...(newFolder && { NewFolder: newFolder }),
+    ...(newDirectory && { NewFolder: newDirectory }),
   };
 }
 
@@ -44,7 +44,7 @@ export interface FolderContent {
 }
 
 /** The result of POST /skep/v1/volumes/{id}/convert. */
-export interface FolderConversion {
+export interface DirectoryConversion {
   readonly Volume: string;
   readonly Hostname: string;
   /** The services that now mount the volume, without the jobs. */

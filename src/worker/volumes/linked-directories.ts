@@ -1,4 +1,4 @@
-// Refuses a task whose folder is a link to the data of the same service in another stack. A deploy refuses that too,
+// Refuses a task whose directory is a link to the data of the same service in another stack. A deploy refuses that too,
 // but a link can change at any time.
 
 import { getOrInsert, SwarmError } from "../../base/index.js";
@@ -6,8 +6,8 @@ import type { TaskAssignment } from "../../gen/skep/v1/dispatcher.js";
 import { dataWriters, isWithin, withParents } from "../../model/index.js";
 import { type HostFiles, resolveLinks } from "./copies.js";
 
-/** The service that names the folder without a link may start. @throws SwarmError FailedPrecondition */
-export async function requireOwnFolders({ data }: TaskAssignment, files: HostFiles | undefined): Promise<void> {
+/** The service that names the directory without a link may start. @throws SwarmError FailedPrecondition */
+export async function requireOwnDirectories({ data }: TaskAssignment, files: HostFiles | undefined): Promise<void> {
   const known = new Map<string, Promise<string>>();
   const realPathOf = (path: string): Promise<string> => getOrInsert(known, path, () => withoutLinks(path, files));
   for (const { own, other, service } of data?.rivalFolders ?? []) {
@@ -20,11 +20,11 @@ export async function requireOwnFolders({ data }: TaskAssignment, files: HostFil
   }
 }
 
-/** Gives the path without links. A node that cannot see its folders gives the path as it is. */
+/** Gives the path without links. A node that cannot see its directories gives the path as it is. */
 async function withoutLinks(path: string, files: HostFiles | undefined): Promise<string> {
-  for (const folder of withParents(path)) {
-    const facts = await resolveLinks(folder, files).catch(() => undefined);
-    if (facts) return (facts.realPath ?? folder) + path.slice(folder.length);
+  for (const directory of withParents(path)) {
+    const facts = await resolveLinks(directory, files).catch(() => undefined);
+    if (facts) return (facts.realPath ?? directory) + path.slice(directory.length);
   }
   return path;
 }

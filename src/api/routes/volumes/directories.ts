@@ -1,12 +1,12 @@
-// /skep/v1/folders/inspect, …/stacks/{name}/data-plan and …/volumes/{path}/convert: bind folders as data. Docker has no
-// such calls.
+// /skep/v1/folders/inspect, …/stacks/{name}/data-plan and …/volumes/{path}/convert: bind directories as data. Docker
+// has no such calls.
 
 import {
   type DataPlan,
+  type DirectoryConversion,
   decodeService,
   encodeFinding,
   type FolderContent,
-  type FolderConversion,
   stackLabel,
 } from "../../../docker/index.js";
 import { type Mount, ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -19,8 +19,8 @@ import {
   validateDataChange,
 } from "../../../manager/control/index.js";
 import {
-  isBindFolder,
-  isFolderPath,
+  isBindDirectory,
+  isDirectoryPath,
   isVolumeName,
   requireGrants,
   stackOf,
@@ -44,11 +44,11 @@ const mountsMax = 2_000;
 /** Timeout for a node to inspect a directory for `volume convert`. */
 const lookTimeoutMs = 8_000;
 
-/** A deployer learns only about the folders that it may mount. */
+/** A deployer learns only about the directories that it may mount. */
 const mayMountAll: DeployerRule = {
   check({ rights }, call) {
     const needs = namesIn(call)
-      .filter(isBindFolder)
+      .filter(isBindDirectory)
       .map((path) => ({ what: `the directory ${path}`, grant: `bind=${path}` as const }));
     requireGrants(needs, rights);
   },
@@ -70,7 +70,7 @@ const plansData: DeployerRule = {
   specs: (call) => ({ stored: [], asked: specsIn(call) }),
 };
 
-export const folderRoutes: readonly Route[] = [
+export const directoryRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/folders/inspect", ["plan", "volume", "deploy", mayMountAll], inspect),
   atLeader("POST", "/skep/v1/stacks/{id}/data-plan", ["plan", "stack", "deploy", plansData], planData),
   streamAtLeader("POST", "/skep/v1/volumes/{id}/convert", ["convert", "volume", "admin"], convert),
@@ -123,18 +123,18 @@ function specsIn({ request, id }: LeaderCall): readonly ServiceSpec[] {
 function namesIn({ request }: LeaderCall): readonly string[] {
   const names = readBody(request, "FoldersRequest").texts("Names");
   if (names.length > namesMax) throw invalid(`Names: a request can have at most ${namesMax} names`);
-  const odd = names.find((name) => !isFolderPath(name) && !isVolumeName(name));
+  const odd = names.find((name) => !isDirectoryPath(name) && !isVolumeName(name));
   if (odd === undefined) return names;
   throw invalid(`Names: ${JSON.stringify(printable(odd))} is neither an absolute path nor the name of a volume`);
 }
 
 async function convert(call: LeaderCall): Promise<ApiResponse> {
-  const { id: folder, query, control, request } = call;
-  if (!isFolderPath(folder))
-    throw invalid(`invalid directory ${JSON.stringify(printable(folder))}: use a path such as ./data`);
+  const { id: directory, query, control, request } = call;
+  if (!isDirectoryPath(directory))
+    throw invalid(`invalid directory ${JSON.stringify(printable(directory))}: use a path such as ./data`);
   const look = (names: readonly string[]) => requireNodeVolumes(call).list({ names, withinMs: lookTimeoutMs });
-  const plan = await planConversion(control.view, { folder, volume: query.get("name") }, look);
-  const commit = async (): Promise<FolderConversion> => {
+  const plan = await planConversion(control.view, { directory, volume: query.get("name") }, look);
+  const commit = async (): Promise<DirectoryConversion> => {
     const { hostname, services, composeLines } = await control.volumeRecords.convert(request.id, plan);
     const Services = services.map(({ id, name }) => ({ ID: id, Name: name }));
     return { Volume: plan.volume, Hostname: hostname, Services, Compose: composeLines };

@@ -7,38 +7,38 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { SwarmError, silentLog, silentMetrics, singleChunk } from "../../../src/base/index.js";
-import { BlobFolder } from "../../../src/manager/images/host/index.js";
+import { BlobDirectory } from "../../../src/manager/images/host/index.js";
 import { parseConfig } from "../../../src/manager/images/manifests.js";
 import { VirtualClock } from "../../../src/sim/index.js";
 import { digestOf } from "../../support/saved-images.js";
 
 const layer = randomBytes(100_000);
 const digest = digestOf(layer);
-let folder: string;
+let directory: string;
 let clock: VirtualClock;
-let blobs: BlobFolder;
+let blobs: BlobDirectory;
 
-const open = () => new BlobFolder(folder, { clock, log: silentLog, metrics: silentMetrics });
+const open = () => new BlobDirectory(directory, { clock, log: silentLog, metrics: silentMetrics });
 const put = (bytes: Buffer, bytesMax = layer.length) => blobs.put(digest, singleChunk(bytes), bytesMax);
 
 beforeEach(() => {
-  [folder, clock] = [mkdtempSync(join(tmpdir(), "skep-blobs-")), new VirtualClock()];
+  [directory, clock] = [mkdtempSync(join(tmpdir(), "skep-blobs-")), new VirtualClock()];
   blobs = open();
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 test("a blob is there after a restart, in one file however often it was sent", async () => {
   await put(gzipSync(layer, { level: 1 }));
   await put(gzipSync(layer, { level: 0 }));
-  writeFileSync(join(folder, "of-a-crash.partial"), "x");
+  writeFileSync(join(directory, "of-a-crash.partial"), "x");
   expect(gunzipSync(await buffer(open().read(digest))).equals(layer)).toBe(true);
-  expect(readdirSync(folder)).toHaveLength(1);
+  expect(readdirSync(directory)).toHaveLength(1);
 });
 
 test("concurrent uploads of a blob leave one file, and a listing notices its removal", async () => {
   await Promise.all([1, 0, 1, 0, 1, 0, 1].map((level) => put(gzipSync(layer, { level }))));
-  expect([await blobs.verify(digest, true), readdirSync(folder).length]).toEqual([true, 1]);
-  rmSync(join(folder, readdirSync(folder).join()));
+  expect([await blobs.verify(digest, true), readdirSync(directory).length]).toEqual([true, 1]);
+  rmSync(join(directory, readdirSync(directory).join()));
   expect((await blobs.list([digest])).size).toBe(0);
 });
 
@@ -50,20 +50,20 @@ test.each([
   ["padding", Buffer.concat([gzipSync(layer), Buffer.alloc(1_000_000)]), /larger than its uncompressed size/],
 ])("an upload of %s is refused, and leaves no file", async (_, bytes, fault) => {
   for (const bytesMax of [100_000, 300_000]) await expect(put(bytes, bytesMax)).rejects.toThrow(fault);
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("damage that changes no time of the file is found a day later, or on request", async () => {
   for (const again of [true, false]) {
     await put(gzipSync(layer));
-    const path = join(folder, readdirSync(folder).join());
+    const path = join(directory, readdirSync(directory).join());
     utimesSync(path, 1_000, 1_000);
     expect(await blobs.verify(digest)).toBe(true);
     writeFileSync(path, readFileSync(path).fill(0, 500, 510));
     utimesSync(path, 1_000, 1_000);
     expect([await blobs.verify(digest), statSync(path).mtimeMs]).toEqual([true, 1_000_000]);
     if (!again) await clock.advance(24 * 3_600_000);
-    expect([await blobs.verify(digest, again), readdirSync(folder)]).toEqual([false, []]);
+    expect([await blobs.verify(digest, again), readdirSync(directory)]).toEqual([false, []]);
   }
 });
 

@@ -1,4 +1,5 @@
-// Folders go into a REST server and come back, and other data is a problem. The last test types the guide to staging.
+// Directories go into a REST server and come back, and other data is a problem. The last test types the guide to
+// staging.
 
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -34,7 +35,7 @@ onRealHosts(
 
     beforeAll(async () => {
       swarm = await BackupSwarm.start([withClient, asRoot(web("1")), asRoot(web("2"))]);
-      // The folders are on another file system than the engine's volumes.
+      // The directories are on another file system than the engine's volumes.
       for (const host of swarm.hosts.all) await host.exec(["mount", "-t", "tmpfs", "tmpfs", "/srv"]);
       await swarm.init(await swarm.server.startRest());
       project = await new Checkout(swarm.manager, "/srv/my app, 2").write({ "compose.yaml": databaseFile() });
@@ -54,7 +55,7 @@ onRealHosts(
       await sql(swarm.worker, "drop table counted");
 
       expect(await project.run("skep backup restore ./data --yes")).toContain(
-        `in directory ${project.folder}/data.skep-aside-`,
+        `in directory ${project.directory}/data.skep-aside-`,
       );
       await sql(swarm.worker, "select 1");
       expect(await writer.lost(saved)).toEqual([]);

@@ -1,4 +1,4 @@
-// The folder into which BuildKit exports, and what the CLI remembers of it.
+// The directory into which BuildKit exports, and what the CLI remembers of it.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -11,37 +11,37 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { prepareExport, readExport } from "../../../src/cli/images/exported-image.js";
 import { parseMemory } from "../../../src/cli/images/memory.js";
 import { type SourceBlob, SourceLost } from "../../../src/cli/images/source.js";
-import { fullFolderText, temporaryFolder } from "../../../src/cli/images/temporary.js";
-import { withWorkFolder } from "../../../src/cli/images/work-folder.js";
+import { fullDirectoryText, temporaryDirectory } from "../../../src/cli/images/temporary.js";
+import { withWorkDirectory } from "../../../src/cli/images/work-directory.js";
 import { configOf, digestOf } from "../../support/saved-images.js";
 
 const base = Buffer.from("base");
 const app = Buffer.from("app");
 const layerOf = (bytes: Buffer) => ({ packed: digestOf(gzipSync(bytes)), unpacked: digestOf(bytes) });
 
-function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "skep-test-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+function newDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "skep-test-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
 }
 
 /** Exports an image with an attestation and two tags as BuildKit does. The base is a placeholder. */
-async function exported(folder: string, change = (text: string) => text) {
-  await prepareExport(folder, [layerOf(base)]);
+async function exported(directory: string, change = (text: string) => text) {
+  await prepareExport(directory, [layerOf(base)]);
   const add = (bytes: Buffer | string) => {
-    const path = join(folder, "blobs", digestOf(bytes).replace(":", "/"));
+    const path = join(directory, "blobs", digestOf(bytes).replace(":", "/"));
     if (!existsSync(path)) writeFileSync(path, bytes);
     return { digest: digestOf(bytes) };
   };
   const layers = [base, app].map((each) => add(gzipSync(each)));
   const manifest = add(change(JSON.stringify({ config: add(configOf([base, app])), layers })));
   const index = add(JSON.stringify({ manifests: [{ ...add("{}"), platform: { os: "unknown" } }, manifest] }));
-  writeFileSync(join(folder, "index.json"), JSON.stringify({ manifests: [index, index] }));
-  return readExport(folder);
+  writeFileSync(join(directory, "index.json"), JSON.stringify({ manifests: [index, index] }));
+  return readExport(directory);
 }
 
 test("an export gives its config and its new layers, and never a placeholder", async () => {
-  const image = await exported(newFolder());
+  const image = await exported(newDirectory());
   expect(image.packedLayers).toEqual([base, app].map(layerOf));
   const opened = await image.open(new Set());
   for (const digest of [image.config, digestOf(app)]) {
@@ -52,9 +52,9 @@ test("an export gives its config and its new layers, and never a placeholder", a
 });
 
 test("a damaged manifest gives the right layers or a named error", async () => {
-  const folder = newFolder();
+  const directory = newDirectory();
   const reads = fc.asyncProperty(fc.nat(280), fc.constantFrom("", "../", '"', "[", "0"), async (at, piece) => {
-    const result = await exported(folder, (text) => text.slice(0, at) + piece + text.slice(at + 1)).catch(
+    const result = await exported(directory, (text) => text.slice(0, at) + piece + text.slice(at + 1)).catch(
       (error: unknown) => error,
     );
     if (!(result instanceof SourceLost)) expect(result).toMatchObject({ layers: [base, app].map(digestOf) });
@@ -77,14 +77,14 @@ test("a damaged memory keeps only its sound entries, so it names no other progra
 });
 
 test("a build removes the folder of a killed build, and keeps that of a running build", async () => {
-  const parent = newFolder();
+  const parent = newDirectory();
   const killed = join(parent, "skep-build-killed");
   mkdirSync(killed);
   spawnSync(process.execPath, ["-e", 'net.createServer().listen("owner", () => process.kill(process.pid, 9))'], {
     cwd: killed,
   });
-  await withWorkFolder(async (running) => {
-    await withWorkFolder(async () => {}, parent);
+  await withWorkDirectory(async (running) => {
+    await withWorkDirectory(async () => {}, parent);
     expect(readdirSync(parent)).toEqual([basename(running)]);
   }, parent);
   expect(readdirSync(parent)).toEqual([]);
@@ -92,11 +92,11 @@ test("a build removes the folder of a killed build, and keeps that of a running 
 
 test("layers wait in /var/tmp unless the user names a folder, which is named if it is full", async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
-  const roomy = newFolder();
+  const roomy = newDirectory();
   for (const name of ["TMPDIR", "TMP", "TEMP"]) vi.stubEnv(name, "");
-  expect(temporaryFolder()).toBe("/var/tmp");
+  expect(temporaryDirectory()).toBe("/var/tmp");
   // This file system has no free blocks.
   vi.stubEnv("TMPDIR", "/proc");
-  expect(await fullFolderText(temporaryFolder())).toContain("in /proc: its disk is full. Set TMPDIR");
-  expect(await fullFolderText(roomy)).toBe("");
+  expect(await fullDirectoryText(temporaryDirectory())).toContain("in /proc: its disk is full. Set TMPDIR");
+  expect(await fullDirectoryText(roomy)).toBe("");
 });

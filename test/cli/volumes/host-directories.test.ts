@@ -1,16 +1,16 @@
-// Bind folders that Skep may not create, as Docker's CLI sends them, on whole clusters in memory.
+// Bind directories that Skep may not create, as Docker's CLI sends them, on whole clusters in memory.
 import { expect, test } from "vitest";
 import { scan } from "../../../src/manager/insight/problems/scan.js";
 import { SimCluster } from "../../../src/sim/cluster/index.js";
-import type { FolderFacts } from "../../../src/worker/volumes/copies.js";
+import type { DirectoryFacts } from "../../../src/worker/volumes/copies.js";
 import { commandLineOf } from "../support/cluster.js";
 
-/** Both hosts have the `folders`, which have files unless they say otherwise. */
-async function start(folders: Record<string, Partial<FolderFacts>>, hasData = false) {
+/** Both hosts have the `directories`, which have files unless they say otherwise. */
+async function start(directories: Record<string, Partial<DirectoryFacts>>, hasData = false) {
   const cluster = await SimCluster.start({ hosts: 2, hasData });
   for (const host of cluster.hosts) {
     host.files = {
-      look: async (path) => folders[path] && { isEmpty: false, isShared: false, ...folders[path] },
+      look: async (path) => directories[path] && { isEmpty: false, isShared: false, ...directories[path] },
       measure: async () => undefined,
     };
     host.killDaemon();
@@ -19,19 +19,19 @@ async function start(folders: Record<string, Partial<FolderFacts>>, hasData = fa
   await cluster.advance(5_000);
   const skep = commandLineOf(cluster);
   // The simulator's checks take a service's first mount for a named volume.
-  const create = (stack: string, folder: string) =>
+  const create = (stack: string, directory: string) =>
     skep(
-      `service create --no-resolve-image --name ${stack}_db -l com.docker.stack.namespace=${stack} --mount type=tmpfs,dst=/tmp --mount type=bind,src=${folder},dst=/data db`,
+      `service create --no-resolve-image --name ${stack}_db -l com.docker.stack.namespace=${stack} --mount type=tmpfs,dst=/tmp --mount type=bind,src=${directory},dst=/data db`,
     );
   return { cluster, skep, create };
 }
 
 test("a later link to the folder of another stack refuses only the tasks that would follow it", async () => {
-  const folders = { "/shop/data": {}, "/staging/data": {} };
-  const { cluster, skep, create } = await start(folders);
+  const directories = { "/shop/data": {}, "/staging/data": {} };
+  const { cluster, skep, create } = await start(directories);
   for (const stack of ["shop", "staging"]) expect((await create(stack, `/${stack}/data`)).exit).toBe(0);
   const old = cluster.running("staging_db");
-  folders["/staging/data"] = { realPath: "/shop/data" };
+  directories["/staging/data"] = { realPath: "/shop/data" };
   expect((await skep("service update --force staging_db", { isMerged: true })).out).toContain(
     "the directory /staging/data resolves to /shop/data, which shop_db writes",
   );
@@ -40,14 +40,14 @@ test("a later link to the folder of another stack refuses only the tasks that wo
 });
 
 test("a removed service does not start empty from another checkout, until its old folder has no files", async () => {
-  const folders = { "/alice/data": {}, "/bob/data": { hasOnlyPlaceholders: true } };
-  const { cluster, skep, create } = await start(folders);
+  const directories = { "/alice/data": {}, "/bob/data": { hasOnlyPlaceholders: true } };
+  const { cluster, skep, create } = await start(directories);
   await create("shop", "/alice/data");
   await skep("stack rm shop");
   await cluster.restartManager();
   await cluster.advance(15_000);
   expect((await create("shop", "/bob/data")).err).toContain("would start empty, because its data is in /alice/data");
-  folders["/alice/data"] = { isEmpty: true };
+  directories["/alice/data"] = { isEmpty: true };
   expect([(await create("shop", "/bob/data")).exit, cluster.store.table("leftFolders").size]).toEqual([0, 0]);
 });
 
@@ -71,14 +71,14 @@ test.each([
 test.each([
   ["/run/php", 1],
   ["/srv/php", 0],
-])("a reboot that removes the folder %s leaves %i tasks running", async (folder, count) => {
-  const folders: Record<string, Partial<FolderFacts>> = {};
-  const { cluster, skep } = await start(folders, true);
-  const file = `services: {php: {image: php, volumes: [{type: tmpfs, target: /t}, "${folder}:/d"]}}`;
+])("a reboot that removes the folder %s leaves %i tasks running", async (directory, count) => {
+  const directories: Record<string, Partial<DirectoryFacts>> = {};
+  const { cluster, skep } = await start(directories, true);
+  const file = `services: {php: {image: php, volumes: [{type: tmpfs, target: /t}, "${directory}:/d"]}}`;
   await skep("stack deploy --resolve-image=never shop", { files: { "compose.yaml": file } });
-  folders[folder] = {};
+  directories[directory] = {};
   await cluster.advance(90_000);
-  delete folders[folder];
+  delete directories[directory];
   await skep("service update -d --force shop_php");
   await cluster.advance(60_000);
   expect(cluster.running("shop_php")).toHaveLength(count);

@@ -1,4 +1,4 @@
-// Shows restic a folder that containers write to. They control its links, and may change them while restic reads.
+// Shows restic a directory that containers write to. They control its links, and may change them while restic reads.
 
 import { treeName } from "../files.js";
 
@@ -12,7 +12,7 @@ grep -q ' /sys/${treeName} [^ ]*nosymfollow' /proc/self/mountinfo ||
 shift
 exec "$@"`;
 
-/** The start of a command line whose program finds the folder, read-only, as `treeName` in its working folder. */
-export function withLiveFolder(path: string): readonly string[] {
+/** The start of a command line whose program finds the directory, read-only, as `treeName` in its working directory. */
+export function withLiveDirectory(path: string): readonly string[] {
   return ["unshare", "--mount", "--propagation", "slave", "sh", "-ec", mount, "sh", path];
 }

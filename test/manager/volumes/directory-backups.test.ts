@@ -1,4 +1,4 @@
-// The backups of a folder that has become a volume, or that holds another service's folder.
+// The backups of a directory that has become a volume, or that holds another service's directory.
 
 import { expect, test } from "vitest";
 import { BackupSettings } from "../../../src/gen/skep/v1/objects.js";

@@ -1,5 +1,5 @@
-// A folder with one gzip file for each blob, named `DIGEST.BYTES.CHECKSUM`. The checksum is the hash of the file itself,
-// so a check unpacks nothing.
+// A directory with one gzip file for each blob, named `DIGEST.BYTES.CHECKSUM`. The checksum is the hash of the file
+// itself, so a check unpacks nothing.
 
 import { createHash, randomUUID } from "node:crypto";
 import type { Stats } from "node:fs";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import { createGunzip, gunzip as gunzipAsync, gunzipSync } from "node:zlib";
-import { makeFolders } from "../../../base/host/index.js";
+import { makeDirectories } from "../../../base/host/index.js";
 import {
   type Clock,
   type Counter,
@@ -46,8 +46,8 @@ interface NewFile {
   readonly stamp: string;
 }
 
-export class BlobFolder implements Blobs {
-  readonly #folder: string;
+export class BlobDirectory implements Blobs {
+  readonly #directory: string;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #damaged: Counter;
@@ -63,11 +63,11 @@ export class BlobFolder implements Blobs {
   #turn: Promise<unknown> = Promise.resolve();
   /** The listing that waits for its turn. Its callers share it. */
   #listing: Promise<ReadonlyMap<string, StoredBlob>> | undefined;
-  /** The files that wait for a turn. They share one flush of the folder. */
+  /** The files that wait for a turn. They share one flush of the directory. */
   #installing: { readonly files: NewFile[]; readonly done: Promise<void> } | undefined;
 
-  constructor(folder: string, { clock, log, metrics }: { clock: Clock; log: Log; metrics: Metrics }) {
-    this.#folder = folder;
+  constructor(directory: string, { clock, log, metrics }: { clock: Clock; log: Log; metrics: Metrics }) {
+    this.#directory = directory;
     this.#clock = clock;
     this.#log = log;
     this.#damaged = metrics.counter("skep_image_blobs_damaged_total", "Damaged layers that this manager has removed.");
@@ -87,7 +87,7 @@ export class BlobFolder implements Blobs {
   #listAll(): Promise<ReadonlyMap<string, StoredBlob>> {
     this.#listing ??= this.#inTurn(async () => {
       this.#listing = undefined;
-      const names = new Set(await readdir(this.#folder).catch(ifMissing([])));
+      const names = new Set(await readdir(this.#directory).catch(ifMissing([])));
       for (const [digest, { name }] of this.#files) if (!names.delete(name)) this.#forget(digest);
       for (const name of names) await this.#note(name);
       return new Map(this.#files);
@@ -105,25 +105,25 @@ export class BlobFolder implements Blobs {
     });
   }
 
-  lend<T>(digests: readonly string[], use: (folder: string) => Promise<T>): Promise<T> {
-    return this.#withSubfolder(async (folder) => {
+  lend<T>(digests: readonly string[], use: (directory: string) => Promise<T>): Promise<T> {
+    return this.#withSubdirectory(async (directory) => {
       for (const digest of digests) {
         const { name } = await this.#soundFile(digest);
-        await link(this.#path(name), join(folder, name));
+        await link(this.#path(name), join(directory, name));
       }
-      return use(folder);
+      return use(directory);
     });
   }
 
-  adopt(digests: readonly string[], bytes: number, fill: (folder: string) => Promise<void>): Promise<void> {
-    return this.#withSubfolder(async (folder) => {
+  adopt(digests: readonly string[], bytes: number, fill: (directory: string) => Promise<void>): Promise<void> {
+    return this.#withSubdirectory(async (directory) => {
       await this.#requireSpace(bytes);
-      await fill(folder);
+      await fill(directory);
       const present = await this.list();
-      for (const name of await readdir(folder)) {
+      for (const name of await readdir(directory)) {
         const [, hash, length] = fileName.exec(name) ?? [];
         const digest = `sha256:${hash}`;
-        const path = join(folder, name);
+        const path = join(directory, name);
         if (digests.includes(digest) && !present.has(digest)) await this.put(digest, chunksOf(path), Number(length));
         await rm(path, { recursive: true });
       }
@@ -181,12 +181,12 @@ export class BlobFolder implements Blobs {
     }
   }
 
-  /** restic saves a folder by its name, so that name is always the same. */
-  #withSubfolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
+  /** restic saves a directory by its name, so that name is always the same. */
+  #withSubdirectory<T>(use: (directory: string) => Promise<T>): Promise<T> {
     return this.#withPartial(async (partial) => {
-      const folder = join(this.#path(partial), "layers");
-      await makeFolders(folder, 0o700);
-      return use(folder);
+      const directory = join(this.#path(partial), "layers");
+      await makeDirectories(directory, 0o700);
+      return use(directory);
     });
   }
 
@@ -195,7 +195,7 @@ export class BlobFolder implements Blobs {
     const unpacked = createHash("sha256");
     let bytes = 0;
     const create = () => open(this.#path(partial), "wx", 0o600);
-    const file = await create().catch(() => makeFolders(this.#folder, 0o700).then(create));
+    const file = await create().catch(() => makeDirectories(this.#directory, 0o700).then(create));
     try {
       const stored = this.#copied(gzip, file, (chunk) => packed.update(chunk), bytesMax);
       await gunzip(stored, bytesMax, (chunk) => {
@@ -237,7 +237,7 @@ export class BlobFolder implements Blobs {
   }
 
   async #requireSpace(bytes = 0): Promise<void> {
-    const { bavail, bsize } = await statfs(this.#folder);
+    const { bavail, bsize } = await statfs(this.#directory);
     if (bavail * bsize >= freeBytesMin + bytes) return;
     const kept = formatBytes(freeBytesMin, Math.round);
     throw new SwarmError(
@@ -250,11 +250,11 @@ export class BlobFolder implements Blobs {
     const files = this.#installing?.files ?? [];
     this.#installing = undefined;
     for (const { partial, file } of files) await rename(this.#path(partial), this.#path(file.name));
-    const folder = await open(this.#folder, "r");
+    const directory = await open(this.#directory, "r");
     try {
-      await folder.sync();
+      await directory.sync();
     } finally {
-      await folder.close();
+      await directory.close();
     }
     // A blob may come several times, with different compression. Its last file stays.
     const replaced = new Set<string>();
@@ -320,7 +320,7 @@ export class BlobFolder implements Blobs {
   }
 
   #path(name: string): string {
-    return join(this.#folder, name);
+    return join(this.#directory, name);
   }
 }
 

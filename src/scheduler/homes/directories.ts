@@ -1,13 +1,13 @@
-// Decides which nodes have the folders that a task needs. A folder without a home still must not start empty once it
-// had content, and a shared folder serves only the nodes that mount it. Pure.
+// Decides which nodes have the directories that a task needs. A directory without a home still must not start empty
+// once it had content, and a shared directory serves only the nodes that mount it. Pure.
 
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { type Volume } from "../../gen/skep/v1/volume.js";
 import {
   asksForOneHome,
-  isBindFolder,
-  isBlankFolder,
+  isBindDirectory,
+  isBlankDirectory,
   isOnNode,
   isResponsive,
   isWithin,
@@ -30,62 +30,63 @@ import {
   type View,
 } from "../../store/index.js";
 import { hasBeenOn } from "./history.js";
-import { filledFolderText, sharedFolderText } from "./waits.js";
+import { filledDirectoryText, sharedDirectoryText } from "./waits.js";
 
-/** By the id of each node that answered. Undefined: the node has no such folder. */
-export type FolderAnswers = ReadonlyMap<string, VolumeCopy | undefined>;
+/** By the id of each node that answered. Undefined: the node has no such directory. */
+export type DirectoryAnswers = ReadonlyMap<string, VolumeCopy | undefined>;
 
-export interface FolderNeed {
+export interface DirectoryNeed {
   readonly id: string;
   readonly path: string;
-  /** Why the task cannot start on a node that lacks the folder. */
+  /** Why the task cannot start on a node that lacks the directory. */
   readonly text: string;
   isMetBy(node: Node): boolean;
 }
 
-export interface FolderQuery {
+export interface DirectoryQuery {
   readonly user: DataUser;
   readonly data: LocalData;
   readonly path: string;
-  readonly answers: FolderAnswers;
+  readonly answers: DirectoryAnswers;
   /** The slot's last task that had a container. */
   readonly last: Task | undefined;
 }
 
 /** Undefined: any node will do. */
-export function folderNeedOf(view: View, query: FolderQuery): FolderNeed | undefined {
+export function directoryNeedOf(view: View, query: DirectoryQuery): DirectoryNeed | undefined {
   const { data, path, answers } = query;
-  const needOf = (text: string, suffices: (copy: VolumeCopy) => boolean): FolderNeed => ({
+  const needOf = (text: string, suffices: (copy: VolumeCopy) => boolean): DirectoryNeed => ({
     id: data.id,
     path,
     text,
     isMetBy: (node) => {
       const copy = answers.get(node.id);
-      // A node that cannot answer checks the folder itself.
+      // A node that cannot answer checks the directory itself.
       return answers.has(node.id) ? copy !== undefined && suffices(copy) : isResponsive(node);
     },
   });
   const sharing = [...answers].find(([nodeId, copy]) => copy?.isShared && isEligible(view, query, nodeId));
   if (sharing !== undefined && data.isWritten) {
-    const text = sharedFolderText(path);
+    const text = sharedDirectoryText(path);
     return needOf(text, ({ isShared }) => isShared);
   }
   const filledId = data.id === path ? filledNodeOf(view, query) : undefined;
   if (filledId === undefined) return undefined;
-  const text = filledFolderText(path, nodeNameById(view, filledId));
+  const text = filledDirectoryText(path, nodeNameById(view, filledId));
   const filled = answers.get(filledId);
   // A clone on another node has only the directory's `.gitkeep`.
-  const isFilled = (copy: VolumeCopy) => (filled && !isBlankFolder(filled) ? !isBlankFolder(copy) : !copy.isEmpty);
+  const isFilled = (copy: VolumeCopy) =>
+    filled && !isBlankDirectory(filled) ? !isBlankDirectory(copy) : !copy.isEmpty;
   return needOf(text, (copy) => !(data.isOnlyCopy || query.user.spec.task?.isOneOff) || isFilled(copy));
 }
 
-/** A node on which the slot had the folder with content. An only copy may also be left from a task that is gone. */
-function filledNodeOf(view: View, query: FolderQuery): string | undefined {
+/** A node on which the slot had the directory with content. An only copy may also be left from a task that is gone. */
+function filledNodeOf(view: View, query: DirectoryQuery): string | undefined {
   const { data, path, answers, last } = query;
   const isFilled = (nodeId: string): boolean => answers.get(nodeId)?.isEmpty === false;
   if (last !== undefined && dataUserOf(view, last).data.some(({ id }) => id === path)) {
     const isKnown = answers.has(last.nodeId);
-    // A program may empty its folder, and so may a user who wants a new start.
+    // A program may empty its directory, and so may a user who wants a new start.
     if (answers.get(last.nodeId)?.isEmpty) return undefined;
     if (isResent(view, query, last)) return undefined;
     const hadContent = isFilled(last.nodeId) || last.filledFolders.includes(path) || (!isKnown && data.isOnlyCopy);
@@ -96,7 +97,7 @@ function filledNodeOf(view: View, query: FolderQuery): string | undefined {
 }
 
 /** Whether the slot's data has moved away from unmodified project files, which its new home gets from the managers. */
-function isResent(view: View, { user, path, answers }: FolderQuery, last: Task): boolean {
+function isResent(view: View, { user, path, answers }: DirectoryQuery, last: Task): boolean {
   const isUnchanged = !isOnNode(last) && answers.get(last.nodeId)?.laid?.isUnchanged;
   // A single file has no home, so a restore may leave the project's version as the only one.
   const isLost = (view.table("node").get(last.nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
@@ -111,8 +112,8 @@ function isResent(view: View, { user, path, answers }: FolderQuery, last: Task):
   );
 }
 
-/** Whether a node's folder counts. On a node that the constraints exclude, it does only if the slot ran there. */
-function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): boolean {
+/** Whether a node's directory counts. On a node that the constraints exclude, it does only if the slot ran there. */
+function isEligible(view: View, { user, last }: DirectoryQuery, nodeId: string): boolean {
   const node = view.table("node").get(nodeId);
   return nodeId === last?.nodeId || (node !== undefined && satisfiesAll(node, placementConstraints(user.spec)));
 }
@@ -122,22 +123,27 @@ function isEligible(view: View, { user, last }: FolderQuery, nodeId: string): bo
  * because most such directories belong to the host, or come with the project. A home is for one that the service pins,
  * and for one that no other node has if it is blank, was created by Skep, or was moved there by a user.
  */
-export function adoptsFolder(view: View, task: DataUser, node: Node, answers: FolderAnswers | undefined): boolean {
+export function adoptsDirectory(
+  view: View,
+  task: DataUser,
+  node: Node,
+  answers: DirectoryAnswers | undefined,
+): boolean {
   const user = task.owner ?? task;
   const copy = answers?.get(node.id);
   if (copy === undefined || sourceRoleOf(copy.name, { isWritten: true, isFile: copy.isFile }) !== "data") return false;
   if (asksForOneHome(user.spec)) return true;
   if ([...(answers ?? [])].some(([nodeId, other]) => nodeId !== node.id && other !== undefined)) return false;
   const isFormerPath = ({ id, service }: Volume): boolean =>
-    isBindFolder(id) &&
+    isBindDirectory(id) &&
     (lastNameOf(id) === lastNameOf(copy.name) || isWithin(copy.name, id)) &&
     service === user.serviceName &&
     !user.data.some((data) => data.id === id);
   // Skep has created it, for a task that started first and mounts a path inside it.
   const isCreated = copy.laid !== undefined;
-  return isBlankFolder(copy) || isCreated || [...view.table("volume").by("home", node.id)].some(isFormerPath);
+  return isBlankDirectory(copy) || isCreated || [...view.table("volume").by("home", node.id)].some(isFormerPath);
 }
 
-export function writtenFolderOf(data: LocalData): string | undefined {
-  return isBindFolder(data.id) && writesData(data) ? data.id : undefined;
+export function writtenDirectoryOf(data: LocalData): string | undefined {
+  return isBindDirectory(data.id) && writesData(data) ? data.id : undefined;
 }

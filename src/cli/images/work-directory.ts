@@ -1,5 +1,5 @@
-// The temporary folder of a build. Its owner listens on a socket in it, so the next build can tell a folder whose owner
-// was killed. A process id would not do, because containers can share the temporary folder.
+// The temporary directory of a build. Its owner listens on a socket in it, so the next build can tell a directory whose
+// owner was killed. A process id would not do, because containers can share the temporary directory.
 
 import { once } from "node:events";
 import { rmSync } from "node:fs";
@@ -7,7 +7,7 @@ import { lstat, mkdtemp, readdir, rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { isNoSpace } from "../../base/index.js";
-import { spoolError, temporaryFolder } from "./temporary.js";
+import { spoolError, temporaryDirectory } from "./temporary.js";
 
 const prefix = "skep-build-";
 const socketName = "owner";
@@ -17,15 +17,18 @@ const socketPathBytesMax = 103;
 const ownerlessMs = 24 * 3_600_000;
 const wholly = { recursive: true, force: true, maxRetries: 3 };
 
-/** Lends a new folder to `use`, and removes the folders of dead builds. */
-export async function withWorkFolder<T>(use: (folder: string) => Promise<T>, parent = temporaryFolder()): Promise<T> {
+/** Lends a new directory to `use`, and removes the directories of dead builds. */
+export async function withWorkDirectory<T>(
+  use: (directory: string) => Promise<T>,
+  parent = temporaryDirectory(),
+): Promise<T> {
   for (const name of await readdir(parent).catch(() => []))
     if (name.startsWith(prefix) && name.length === prefix.length + 6)
       await removeIfDead(join(parent, name)).catch(() => undefined);
-  const folder = await mkdtemp(join(parent, prefix)).catch((error: unknown) => Promise.reject(spoolError(error)));
+  const directory = await mkdtemp(join(parent, prefix)).catch((error: unknown) => Promise.reject(spoolError(error)));
   const owner = createServer((socket) => socket.destroy()).unref();
-  const path = join(folder, socketName);
-  const remove = (): void => rmSync(folder, wholly);
+  const path = join(directory, socketName);
+  const remove = (): void => rmSync(directory, wholly);
   const onSignal = (signal: NodeJS.Signals): void => {
     remove();
     process.kill(process.pid, signal);
@@ -35,7 +38,7 @@ export async function withWorkFolder<T>(use: (folder: string) => Promise<T>, par
     // Some file systems have no sockets.
     if (Buffer.byteLength(path) <= socketPathBytesMax)
       await once(owner.listen(path), "listening").catch(() => undefined);
-    return await use(folder);
+    return await use(directory);
   } catch (error) {
     throw isNoSpace(error) ? spoolError(error) : error;
   } finally {
@@ -45,12 +48,12 @@ export async function withWorkFolder<T>(use: (folder: string) => Promise<T>, par
   }
 }
 
-async function removeIfDead(folder: string): Promise<void> {
-  const facts = await lstat(folder);
+async function removeIfDead(directory: string): Promise<void> {
+  const facts = await lstat(directory);
   if (!facts.isDirectory() || facts.uid !== process.getuid?.()) return;
-  const path = join(folder, socketName);
-  const hasSocket = (await readdir(folder)).includes(socketName);
-  if (hasSocket ? await refuses(path) : Date.now() - facts.mtimeMs > ownerlessMs) await rm(folder, wholly);
+  const path = join(directory, socketName);
+  const hasSocket = (await readdir(directory)).includes(socketName);
+  if (hasSocket ? await refuses(path) : Date.now() - facts.mtimeMs > ownerlessMs) await rm(directory, wholly);
 }
 
 function refuses(path: string): Promise<boolean> {

@@ -1,5 +1,5 @@
-// Remembers since when tasks could write a folder, and which folders a removed service had. Many folders have no home,
-// so no other row would tell.
+// Remembers since when tasks could write a directory, and which directories a removed service had. Many directories
+// have no home, so no other row would tell.
 
 import { getOrInsert, millis, wallTime } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
@@ -7,8 +7,8 @@ import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
   type HeldData,
   hasOneSlot,
-  isBindFolder,
-  isFolderPath,
+  isBindDirectory,
+  isDirectoryPath,
   stackOf,
   withPlainSlashes,
   writtenDataOf,
@@ -19,11 +19,11 @@ import { makeRoom } from "../services/make-room.js";
 /** @limit Volumes: removed services whose directories Skep remembers */
 const servicesMax = 1_000;
 /** @limit Volumes: directories that Skep remembers of a removed service */
-const foldersMax = 20;
+const directoriesMax = 20;
 /** @limit Volumes: directories whose first mount time Skep remembers */
 const mountedMax = 5_000;
 
-/** The time from which a changed file may be a task's. Undefined: no service is known to have had the folder. */
+/** The time from which a changed file may be a task's. Undefined: no service is known to have had the directory. */
 export function mountedSinceMs(view: View, path: string): number | undefined {
   const row = view.table("mountedFolder").get(withPlainSlashes(path));
   if (row) return millis(row.since);
@@ -31,7 +31,7 @@ export function mountedSinceMs(view: View, path: string): number | undefined {
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
-/** For a folder that an earlier release mounted. The revisions tell the time only if they show the change. */
+/** For a directory that an earlier release mounted. The revisions tell the time only if they show the change. */
 function gotAtMs(view: View, service: Service, path: string): number {
   const revisions = [...view.table("revision").by("service", service.id)].sort((a, b) => a.number - b.number);
   const first = revisions.find(({ spec }) => spec && writes(spec, path));
@@ -51,19 +51,23 @@ function writes(spec: ServiceSpec, id: string): boolean {
   return getOrInsert(writtenIds, spec, find).has(withPlainSlashes(id));
 }
 
-export interface FolderChange {
+export interface DirectoryChange {
   readonly before?: ServiceSpec | undefined;
   readonly after?: ServiceSpec | undefined;
-  /** The nodes have just searched these folders. True: the tasks only read the folder. */
+  /** The nodes have just searched these directories. True: the tasks only read the directory. */
   readonly searched?: ReadonlyMap<string, boolean> | undefined;
 }
 
-/** Call it before the service's row changes. `sinceMs`: the time for a folder that no service has had. */
-export function recordFolders(tx: Transaction, { before, after, searched }: FolderChange, sinceMs: number): void {
-  const foldersOf = (spec: ServiceSpec | undefined) =>
-    (spec ? writtenDataOf(spec) : []).map(({ id }) => id).filter(isFolderPath);
-  const old = foldersOf(before);
-  const next = foldersOf(after);
+/** Call it before the service's row changes. `sinceMs`: the time for a directory that no service has had. */
+export function recordDirectories(
+  tx: Transaction,
+  { before, after, searched }: DirectoryChange,
+  sinceMs: number,
+): void {
+  const directoriesOf = (spec: ServiceSpec | undefined) =>
+    (spec ? writtenDataOf(spec) : []).map(({ id }) => id).filter(isDirectoryPath);
+  const old = directoriesOf(before);
+  const next = directoriesOf(after);
   for (const path of new Set([...old, ...next, ...(searched?.keys() ?? [])])) {
     const id = withPlainSlashes(path);
     const row = tx.table("mountedFolder").get(id);
@@ -80,7 +84,7 @@ export function recordFolders(tx: Transaction, { before, after, searched }: Fold
   }
 }
 
-/** Notes whether a file has changed since the folder was mounted, or else since Skep has known the folder. */
+/** Notes whether a file has changed since the directory was mounted, or else since Skep has known the directory. */
 export function recordLastChange(tx: Transaction, path: string, changedMs: number): void {
   const row = tx.table("mountedFolder").get(withPlainSlashes(path));
   if (row === undefined) return;
@@ -88,23 +92,27 @@ export function recordLastChange(tx: Transaction, path: string, changedMs: numbe
   if (isChanged !== (row.isChanged ?? false)) tx.put("mountedFolder", { ...row, isChanged });
 }
 
-/** Notes the folders that a removed service wrote. */
-export function recordLeftFolders(tx: Transaction, name: string, spec: ServiceSpec): void {
-  const folders = [...writtenBy(spec)].filter((paths) => paths.every(isFolderPath)).slice(0, foldersMax);
-  if (folders.length === 0 || !hasOneSlot(spec)) return;
+/** Notes the directories that a removed service wrote. */
+export function recordLeftDirectories(tx: Transaction, name: string, spec: ServiceSpec): void {
+  const directories = [...writtenBy(spec)].filter((paths) => paths.every(isDirectoryPath)).slice(0, directoriesMax);
+  if (directories.length === 0 || !hasOneSlot(spec)) return;
   makeRoom(tx, "leftFolders", servicesMax);
-  tx.put("leftFolders", { id: name, meta: undefined, targets: Object.fromEntries(folders), stack: stackOf(spec) });
+  tx.put("leftFolders", { id: name, meta: undefined, targets: Object.fromEntries(directories), stack: stackOf(spec) });
 }
 
-/** The folders of the stack's removed services, and of removed services with these names. */
-export function leftFoldersOf(view: View, stack: string | undefined, names: readonly string[]): readonly HeldData[] {
+/** The directories of the stack's removed services, and of removed services with these names. */
+export function leftDirectoriesOf(
+  view: View,
+  stack: string | undefined,
+  names: readonly string[],
+): readonly HeldData[] {
   const left = [...view.table("leftFolders").all()]
     .filter((row) => names.includes(row.id) || (stack !== undefined && row.stack === stack))
     .flatMap(({ id: service, targets }) => Object.entries(targets).map(([id, target]) => ({ service, id, target })));
   const homed = [...view.table("volume").all()]
     .filter(
       ({ id, home, service }) =>
-        home && isBindFolder(id) && names.includes(service) && !left.some((each) => each.id === id),
+        home && isBindDirectory(id) && names.includes(service) && !left.some((each) => each.id === id),
     )
     .map(({ id, service }) => ({ service, id, target: "" }));
   const isForgotten = (id: string): boolean => view.table("volume").get(id)?.home === "";

@@ -1,14 +1,15 @@
-// Folders in a cache, one for each build. A folder stays while a process that asked for it runs.
+// Directories in a cache, one for each build. A directory stays while a process that asked for it runs.
 
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { run } from "./process.js";
 
-/** Returns the folder of the build, and deletes the folders of other builds that no running process uses. */
-export function useBuildFolder(cache: string, build: string, pid = process.pid): string {
+/** Returns the directory of the build, and deletes the directories of other builds that no running process uses. */
+export function useBuildDirectory(cache: string, build: string, pid = process.pid): string {
   const marks = join(cache, "users");
   mkdirSync(marks, { recursive: true });
-  // The mark comes before the folder, and is read after the list of folders. So no other process deletes a new folder.
+  // The mark comes before the directory, and is read after the list of directories. So no other process deletes a new
+  // directory.
   writeFileSync(join(marks, `${pid}.${build}`), "");
   mkdirSync(join(cache, build), { recursive: true });
   const builds = readdirSync(cache).filter((name) => name !== "users");

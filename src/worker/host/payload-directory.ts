@@ -1,4 +1,4 @@
-// Keeps the secrets and configs of tasks on a file system in memory. Only the daemon's user can enter the folder.
+// Keeps the secrets and configs of tasks on a file system in memory. Only the daemon's user can enter the directory.
 
 import {
   access,
@@ -14,11 +14,11 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { join } from "node:path";
-import { makeFolders } from "../../base/host/index.js";
+import { makeDirectories } from "../../base/host/index.js";
 import { messageOf, SwarmError } from "../../base/index.js";
-import { payloadFolderPrefix } from "../../model/index.js";
+import { payloadDirectoryPrefix } from "../../model/index.js";
 import { execute } from "../network/host/programs.js";
-import type { PayloadFolder, TaskFile } from "../payloads/folder.js";
+import type { PayloadDirectory, TaskFile } from "../payloads/directory.js";
 
 /** In a container /run is usually on disk. */
 const defaultLocations = ["/run", "/dev/shm"];
@@ -26,41 +26,41 @@ const defaultLocations = ["/run", "/dev/shm"];
 const memoryTypes: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
 const partialSuffix = ".part";
 
-export interface TmpfsFolderOptions {
+export interface TmpfsDirectoryOptions {
   /** Tells apart the daemons of one host. */
   readonly name: string;
   /** The value of `--secrets-dir`; undefined: the first usual place that is in memory. */
   readonly place: string | undefined;
 }
 
-export class TmpfsFolder implements PayloadFolder {
-  readonly #options: TmpfsFolderOptions;
+export class TmpfsDirectory implements PayloadDirectory {
+  readonly #options: TmpfsDirectoryOptions;
   #executable: Promise<void> | undefined;
 
-  constructor(options: TmpfsFolderOptions) {
+  constructor(options: TmpfsDirectoryOptions) {
     this.#options = options;
   }
 
-  /** A node without a usable folder still runs other tasks. `write` names the reason. */
+  /** A node without a usable directory still runs other tasks. `write` names the reason. */
   async tasks(): Promise<readonly string[]> {
     const root = await this.#root()
       .then(requirePrivate)
       .catch(() => undefined);
     if (root === undefined) return [];
     const names = await readdir(root);
-    for (const name of names) if (name.endsWith(partialSuffix)) await removeFolder(join(root, name));
+    for (const name of names) if (name.endsWith(partialSuffix)) await removeDirectory(join(root, name));
     return names.filter((name) => !name.endsWith(partialSuffix));
   }
 
   async write(taskId: string, files: readonly TaskFile[]): Promise<readonly string[]> {
     try {
       const root = await this.#root();
-      await makeFolders(root, 0o700);
-      const folder = join(await requirePrivate(root), taskId);
-      await writeFolder(folder, files);
+      await makeDirectories(root, 0o700);
+      const directory = join(await requirePrivate(root), taskId);
+      await writeDirectory(directory, files);
       const script = files.findIndex(({ mode }) => (mode & 0o111) !== 0);
-      if (script >= 0) await (this.#executable ??= allowExecution(root, join(folder, String(script))));
-      return files.map((_, at) => join(folder, String(at)));
+      if (script >= 0) await (this.#executable ??= allowExecution(root, join(directory, String(script))));
+      return files.map((_, at) => join(directory, String(at)));
     } catch (cause) {
       throw new SwarmError("FailedPrecondition", `secrets and configs cannot be written: ${messageOf(cause)}`, {
         cause,
@@ -69,25 +69,25 @@ export class TmpfsFolder implements PayloadFolder {
   }
 
   async remove(taskId: string): Promise<void> {
-    await removeFolder(join(await this.#root(), taskId));
+    await removeDirectory(join(await this.#root(), taskId));
   }
 
   #root(): Promise<string> {
-    return memoryRoot(payloadFolderPrefix, this.#options);
+    return memoryRoot(payloadDirectoryPrefix, this.#options);
   }
 }
 
-/** The path of one of this daemon's folders in memory. The folder may not exist yet. */
-export async function memoryRoot(prefix: string, { name, place }: TmpfsFolderOptions): Promise<string> {
+/** The path of one of this daemon's directories in memory. The directory may not exist yet. */
+export async function memoryRoot(prefix: string, { name, place }: TmpfsDirectoryOptions): Promise<string> {
   const places = place === undefined ? defaultLocations : [place];
   for (const each of places) if (await isWritableMemory(each)) return join(each, `${prefix}${name}`);
   throw new Error(`no writable tmpfs at ${places.join(" or ")}: specify one with 'skep daemon --secrets-dir'`);
 }
 
-/** The same, but the folder exists, and only the daemon's user can enter it. */
-export async function privateMemoryFolder(prefix: string, options: TmpfsFolderOptions): Promise<string> {
+/** The same, but the directory exists, and only the daemon's user can enter it. */
+export async function privateMemoryDirectory(prefix: string, options: TmpfsDirectoryOptions): Promise<string> {
   const root = await memoryRoot(prefix, options);
-  await makeFolders(root, 0o700);
+  await makeDirectories(root, 0o700);
   return requirePrivate(root);
 }
 
@@ -100,7 +100,7 @@ export async function isWritableMemory(path: string): Promise<boolean> {
   }
 }
 
-/** Refuses a folder that is not the daemon's own. Every user can make a folder or a link in /dev/shm. */
+/** Refuses a directory that is not the daemon's own. Every user can make a directory or a link in /dev/shm. */
 export async function requirePrivate(root: string): Promise<string> {
   const found = await lstat(root);
   if (found.isDirectory() && found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) return root;
@@ -120,8 +120,8 @@ async function allowExecution(root: string, script: string): Promise<void> {
   }
 }
 
-async function writeFolder(folder: string, files: readonly TaskFile[]): Promise<void> {
-  const beside = folder + partialSuffix;
+async function writeDirectory(directory: string, files: readonly TaskFile[]): Promise<void> {
+  const beside = directory + partialSuffix;
   try {
     await mkdir(beside, { mode: 0o700 });
     for (const [at, { data, uid, gid, mode }] of files.entries()) {
@@ -130,14 +130,14 @@ async function writeFolder(folder: string, files: readonly TaskFile[]): Promise<
       await chmod(path, mode);
       await chown(path, uid, gid);
     }
-    await removeFolder(folder);
-    await rename(beside, folder);
+    await removeDirectory(directory);
+    await rename(beside, directory);
   } catch (error) {
-    await removeFolder(beside);
+    await removeDirectory(beside);
     throw error;
   }
 }
 
-function removeFolder(path: string): Promise<void> {
+function removeDirectory(path: string): Promise<void> {
   return rm(path, { recursive: true, force: true });
 }
