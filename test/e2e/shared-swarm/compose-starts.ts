@@ -79,7 +79,10 @@ onRealHosts("compose starts", () => {
 
   test("down keeps the volume", slow, async () => {
     await compose("down");
-    expect([await onWorker("ps -aq"), await onWorker("volume ls -q")]).toEqual(["", `${name}_data`]);
+    expect(await onWorker("ps -q")).toBe("");
+    // The node removes the stopped containers in the background, once it has copied their logs.
+    await expect.poll(() => onWorker("ps -aq")).toBe("");
+    expect(await onWorker("volume ls -q")).toBe(`${name}_data`);
   });
 
   test("the commands in the refusal of a local network work", slow, async () => {

@@ -84,7 +84,7 @@ describe(...needs(["haproxy", "openssl", "curl"], "the proxy's limits"), () => {
   });
 
   test("a small host notes that its connections have reached the limit, even briefly, and keeps its counts", async () => {
-    const { serve, get, httpPort, proxy } = await startProxy({ capacity: { connectionsMax: 4, requestsMax: 100 } });
+    const { serve, get, httpPort, proxy } = await startProxy({ capacity: { connectionsMax: 8, requestsMax: 100 } });
     const held: ServerResponse[] = [];
     const task = await startTask("a", ({ url }, response) => (url === "/held" ? held.push(response) : response.end()));
     await serve([site("a.test", [route(task.port)])]);
@@ -93,17 +93,20 @@ describe(...needs(["haproxy", "openssl", "curl"], "the proxy's limits"), () => {
       socket.write("GET /held HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n\r\n");
       return once(socket, "close");
     };
-    const closed = [hold(), hold(), hold()];
-    await expect.poll(() => held.length).toBe(3);
-    expect(await proxy.takeReachedLimit()).toBeUndefined();
-    closed.push(hold());
+    // Each thread of HAProxy counts a connection before it tries to accept one, so the peak can be a little too high.
+    const closed = [hold(), hold(), hold(), hold()];
     await expect.poll(() => held.length).toBe(4);
-    const reached = { count: 4, isStreams: false };
+    expect(await proxy.takeReachedLimit()).toBeUndefined();
+    closed.push(hold(), hold(), hold());
+    await expect.poll(() => held.length).toBe(7);
+    closed.push(hold());
+    await expect.poll(() => held.length).toBe(8);
+    const reached = { count: 8, isStreams: false };
     expect([await proxy.takeReachedLimit(), await proxy.takeReachedLimit()]).toEqual([reached, reached]);
-    for (const response of held.splice(3)) response.end();
+    for (const response of held.splice(7)) response.end();
     await closed.pop();
     closed.push(hold());
-    await expect.poll(() => held.length).toBe(4);
+    await expect.poll(() => held.length).toBe(8);
     for (const response of held) response.end();
     await Promise.all(closed);
     expect(await proxy.takeReachedLimit()).toEqual(reached);
@@ -112,6 +115,6 @@ describe(...needs(["haproxy", "openssl", "curl"], "the proxy's limits"), () => {
     const counts: SiteRequests[] = [];
     await expect
       .poll(async () => counts.push(...(await proxy.takeRequests())) && summed(counts))
-      .toMatchObject([{ requests: 6 }]);
+      .toMatchObject([{ requests: 10 }]);
   });
 });
