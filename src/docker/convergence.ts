@@ -96,6 +96,8 @@ export interface Convergence extends Verdict {
   readonly IdleMs: number;
   /** Only while all tasks run: what is left of the service's monitor time. */
   readonly MonitorLeftMs?: number;
+  /** Only while all tasks run, and none was restarted in the last 5 s: the time since the last start or change. */
+  readonly StableMs?: number;
   /** Only when all tasks have ended and the restart policy starts no more. */
   readonly Outcome?: "completed" | "failed";
   /** The newest error of a task. */
@@ -220,8 +222,8 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   // A pull, a start and a running job are progress, because the engine or the user's program bounds them.
   const isActive = ({ state, isPulling = false }: TaskFacts): boolean =>
     isPulling || ["preparing", "starting", isJob && "running"].includes(state);
-  const advanced = tasks.filter((task) => !task.isRetry || (isRunning(task) && age(task.sinceMs) >= stableMs));
-  const progressAtMs = Math.max(latest(advanced), service.handoverAtMs ?? 0);
+  const hasAdvanced = (task: TaskFacts): boolean => !task.isRetry || (isRunning(task) && age(task.sinceMs) >= stableMs);
+  const progressAtMs = Math.max(latest(tasks.filter(hasAdvanced)), service.handoverAtMs ?? 0);
   const isFirstTryActive = slots.some((task) => !task.isRetry && !task.isUnhealthy && isActive(task));
   const idleMs = isFirstTryActive ? 0 : age(progressAtMs);
 
@@ -252,6 +254,7 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
   const loop = { changedAtMs, nowMs, deadlineMs: nowMs - idleMs + patienceMs };
   const failedAtMs = mayBeCrashLoop ? crashLoopFailureAtMs(slots, tasks, loop) : undefined;
   const monitorMs = msOf(spec.UpdateConfig?.Monitor) || stableMs;
+  const isMonitored = isComplete && !isJob && !update?.Canary;
   const error = lastError(spec, tasks);
   const hasStarted = ({ state, sinceMs }: TaskFacts): boolean =>
     ["running", "complete", "failed"].includes(state) || (state === "starting" && age(sinceMs) >= settledMs);
@@ -265,7 +268,8 @@ export function evaluateConvergence(service: ServiceFacts, nowMs: number): Conve
     Running: running,
     Started: isComplete || tasks.some(hasStarted),
     IdleMs: idleMs,
-    ...(isComplete && !isJob && !update?.Canary && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
+    ...(isMonitored && { MonitorLeftMs: Math.max(0, monitorMs - quietMs) }),
+    ...(isMonitored && slots.every(hasAdvanced) && { StableMs: quietMs }),
     ...(outcome && { Outcome: outcome }),
     ...(failedAtMs !== undefined && { CrashLoop: { FailedAgoMs: age(failedAtMs) } }),
     ...(error && !isComplete && { Error: error }),

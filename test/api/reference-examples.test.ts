@@ -65,5 +65,5 @@ function normalize(json: string): string {
   return json
     .replace(/\b[0-9a-z]{25}\b/g, (id) => getOrInsert(ids, id, () => newId(random)))
     .replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "2026-01-15T09:30:00Z")
-    .replace(/("(?:Idle|Age)Ms":)[\d.]+/g, "$1120000");
+    .replace(/("(?:Idle|Age|Stable)Ms":)[\d.]+/g, "$1120000");
 }

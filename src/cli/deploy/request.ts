@@ -18,6 +18,8 @@ export interface DeployRequest {
   readonly ignoresOrphans?: boolean;
   /** When the command returns. */
   readonly until: "submitted" | "started" | "converged";
+  /** How long the command watches tasks that run. Absent: until their service has converged. */
+  readonly monitorMs?: number | undefined;
   readonly timeoutMs: number | undefined;
   readonly isQuiet: boolean;
   /** The paths whose untracked files are sent because the user has named them, or a parent, in an earlier deploy. */

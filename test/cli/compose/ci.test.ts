@@ -1,6 +1,7 @@
 // The forms of `skep compose` that CI jobs and scripts use, on a cluster in memory.
 import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
+import { sleep } from "../../../src/base/index.js";
 import { startProject } from "./support.js";
 
 const db = "db: {image: db, init: true, command: sleep 9999, ports: ['5432:5432']}";
@@ -46,6 +47,68 @@ describe("up with an abort flag", () => {
     const before = allTasks("web");
     const { exit } = await skep("compose up --abort-on-container-exit web", { interruptAtMs: 9_000 });
     expect([exit, tasks("db").length, tasks("web"), allTasks("web")]).toEqual([130, 1, [], before]);
+  });
+});
+
+describe("up --wait-monitor", () => {
+  const site = 'deploy: {labels: {skep.http: "http://shop.test:80"}}';
+
+  async function startTimed(...lines: readonly string[]) {
+    const project = await startProject(...lines);
+    const { cluster, skep } = project;
+    const up = async (flags: string) => {
+      const startMs = cluster.clock.monotonic();
+      const result = await skep(`compose up ${flags}`);
+      return { ...result, seconds: Math.floor((cluster.clock.monotonic() - startMs) / 1000) };
+    };
+    const history = async (afterMs = 0) => {
+      await cluster.do(sleep(cluster.clock, afterMs), afterMs + 1);
+      return (await skep("stack history --format {{.Result}} shop")).out.trim().split("\n");
+    };
+    return { ...project, up, history };
+  }
+
+  test("0 leaves the release and the rollback of a site to the leader", async () => {
+    const { up, history, state, cluster } = await startTimed(script("web", "sleep 999", site));
+    // A simulated node cannot see a task's port, so it takes 5 s to report the task as running.
+    const started = { exit: 0, out: expect.stringMatching(/is served by shop_web\n.*Stack shop started\n$/s) };
+    expect(await up("-d --wait-monitor 0")).toMatchObject(started);
+    expect([await history(), cluster.store.table("stackLock").size]).toEqual([["deploying"], 0]);
+    expect(await history(6_000)).toEqual(["converged"]);
+    state.lines = [script("web", "sleep 8; exit 1", site)];
+    expect(await up("--wait --wait-monitor 0")).toMatchObject(started);
+    expect(await history(30_000)).toEqual(["rolled back", "converged"]);
+    expect((await up("--wait --wait-monitor 4s")).exit).toBe(1);
+    expect((await up("--wait-monitor 4s --rollback-on-failure")).err).toContain("at least 5s");
+    expect((await up("--wait-monitor -1s")).err).toContain("cannot be negative");
+  });
+
+  // https://github.com/docker/compose/issues/10596, /11638 and /13069
+  test("0 waits for health and for a migration, and accepts a service that has finished", async () => {
+    const { up } = await startTimed(
+      script("db", "sleep 999", "healthcheck: {test: 'true', interval: 2s}"),
+      script("migrate", "sleep 1", after("db", "healthy")),
+      script("web", "sleep 999", after("migrate", "completed_successfully")),
+      script("init", "true", "restart: 'no'"),
+    );
+    expect(await up("-d --wait --wait-monitor 0")).toMatchObject({ exit: 0, seconds: 3 });
+  });
+
+  test("0 does not accept a task that has been restarted", async () => {
+    const { up } = await startTimed(script("web", "sleep 2; exit 1"));
+    await up("--wait --wait-monitor 0");
+    expect((await up("--wait --wait-monitor 3s --wait-timeout 4")).exit).toBe(1);
+    expect((await up("--wait --wait-monitor 0 --wait-timeout 4")).exit).toBe(1);
+  });
+
+  test("a longer time fails at a late crash, which is rolled back", async () => {
+    const { up, history, state } = await startTimed(script("web", "sleep 999"), script("init", "sleep 7"));
+    expect(await up("--wait --wait-monitor 12s")).toMatchObject({ exit: 0, seconds: 12 });
+    expect(await up("--wait --wait-monitor 12s web")).toMatchObject({ exit: 0, seconds: 0 });
+    state.lines = [script("web", "sleep 9; exit 1"), script("init", "sleep 7")];
+    const { exit, err } = await up("--wait --wait-monitor 12s --rollback-on-failure");
+    expect([exit, await history()], err).toEqual([1, ["converged", "rolled back", "converged"]]);
+    expect(err).toContain("shop_web: 0/1 running");
   });
 });
 

@@ -2,6 +2,7 @@
 
 import type { LoadOptions } from "../../../compose/index.js";
 import type { CommandContext } from "../../command.js";
+import { isShortMonitor } from "../../deploy/decide/monitor.js";
 import { type ProjectPlan } from "../../deploy/decide/operations.js";
 import { selectedKeys } from "../../deploy/decide/select.js";
 import { deployStack, makePlan, requireCheckedImages } from "../../deploy/deploy.js";
@@ -52,6 +53,11 @@ export async function deployProject(
 
 function requestOf(command: DeployRequest["command"], { flags, args, io }: ComposeCall<typeof upFlags>): DeployRequest {
   const isQuiet = flags.progress === "quiet";
+  const monitorMs = flags["wait-monitor"] && flags["wait-monitor"] / 1e6;
+  if (flags["rollback-on-failure"] && isShortMonitor(monitorMs))
+    throw new CliError(
+      "--rollback-on-failure needs a --wait-monitor of at least 5s, because it cannot roll back after the command has exited",
+    );
   return {
     command,
     targets: args,
@@ -66,6 +72,7 @@ function requestOf(command: DeployRequest["command"], { flags, args, io }: Compo
     isDryRun: flags["dry-run"] === true,
     prunes: false,
     until: flags.wait || flags["rollback-on-failure"] ? "converged" : "started",
+    monitorMs,
     timeoutMs: flags["wait-timeout"] ? flags["wait-timeout"] * 1000 : undefined,
     isQuiet,
   };

@@ -5,6 +5,7 @@ import { fileFlags } from "../../deploy/read/files.js";
 import { int, list, oneOf, parseBool, text, toggle, uint } from "../../flags/basic.js";
 import { filter } from "../../flags/filter.js";
 import { type FlagTable, flag } from "../../flags/flag.js";
+import { positiveDuration } from "../../flags/quantities.js";
 import { listFormat } from "../../flags/shared.js";
 import { commandFlags } from "../service/exec.js";
 import { logFlags } from "../service/logs.js";
@@ -97,6 +98,9 @@ export const upFlags = {
   }),
   timeout,
   timestamps: toggle("Show timestamps"),
+  "wait-monitor": positiveDuration("Duration to monitor the new tasks for failure once they are healthy (ms|s|m|h)", {
+    shown: "5s",
+  }),
 };
 
 const { "env-file": envFromFile, ...processFlags } = commandFlags;

@@ -23,7 +23,7 @@ export interface Applied {
 export async function applyPlan(
   plan: ProjectPlan,
   context: CommandContext,
-  waiting?: Pick<DeployRequest, "command" | "until" | "timeoutMs" | "isQuiet">,
+  waiting?: Pick<DeployRequest, "command" | "until" | "monitorMs" | "timeoutMs" | "isQuiet">,
   lost?: AbortSignal,
 ): Promise<Applied> {
   const { name: stack } = plan;
@@ -43,6 +43,7 @@ export async function applyPlan(
       send: (operation: ServiceOperation) => sendService(operation, context, plan.warnings),
       detaches: waiting.until === "submitted",
       suffices: waiting.until === "started" ? hasStarted : undefined,
+      monitorMs: waiting.monitorMs,
       failsWithDependency: waiting.command !== "stack deploy",
       timeoutMs: waiting.timeoutMs,
       isQuiet: waiting.isQuiet,

@@ -36,6 +36,7 @@ import { isDeployed, progressLine, statusText } from "../../progress/status.js";
 import { pollMs, retryDuringOutage, shortPollMs } from "../../progress/wait.js";
 import { printHints, warningPrinter } from "../../progress/warnings.js";
 import { humanDuration } from "../../words.js";
+import { hasPassedShortMonitor, isShortMonitor, LongMonitor } from "../decide/monitor.js";
 import { type DeployedChange } from "../decide/operations.js";
 import { routeSuccessors } from "./moved-routes.js";
 
@@ -54,10 +55,13 @@ export interface DeploymentOptions<Change> {
   readonly failsWithDependency?: boolean;
   /** Ends the wait before convergence, once it holds for every service. The leader then evaluates the release. */
   readonly suffices?: ((convergence: Convergence) => boolean) | undefined;
+  /** Replaces the 5 s for which tasks are watched, by the rules of `decide/monitor.ts`. */
+  readonly monitorMs?: number | undefined;
 }
 
 interface Member<Change = DeployedChange> {
   readonly change: Change;
+  readonly monitor: LongMonitor;
   /** Absent: the service is not sent yet. */
   sent?: { readonly id: string };
   convergence?: Convergence;
@@ -91,7 +95,9 @@ export class Deployment<Change extends DeployedChange> {
   constructor(options: DeploymentOptions<Change>, parts: CommandContext) {
     this.#options = options;
     this.#context = parts;
-    this.#members = new Map(options.changes.map((change) => [change.name, { change }]));
+    this.#members = new Map(
+      options.changes.map((change) => [change.name, { change, monitor: new LongMonitor(options.monitorMs) }]),
+    );
     this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
     this.#lines = new ServiceLines(parts.io, options.isQuiet);
     this.#view = this.#lines.view;
@@ -124,6 +130,10 @@ export class Deployment<Change extends DeployedChange> {
     const startMs = io.monotonic();
     const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
     const warn = warningPrinter(this.#view, io);
+    const { verb, suffices = isDeployed, monitorMs } = this.#options;
+    const isDone = ({ convergence }: Member): boolean =>
+      convergence !== undefined && (suffices(convergence) || hasPassedShortMonitor(convergence, monitorMs));
+    const endsSoon = verb === "restart" || isShortMonitor(monitorMs);
     await this.#sendReady();
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
       this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
@@ -131,8 +141,7 @@ export class Deployment<Change extends DeployedChange> {
       const exited = this.#options.suffices && this.#exitedDependency();
       if (exited) throw await this.#failure(`failed, because the dependency ${exited} exited with an error`);
       await this.#sendReady();
-      const { suffices = isDeployed } = this.#options;
-      if (this.#allMembers.every(({ convergence }) => convergence && suffices(convergence)) && !this.#awaitsJob()) {
+      if (this.#allMembers.every(isDone) && !this.#awaitsJob()) {
         this.#show(true);
         this.#printHints();
         await this.#awaitSites(poller, startMs);
@@ -152,7 +161,7 @@ export class Deployment<Change extends DeployedChange> {
         if (convergence) await this.#hints.observe(change.name, convergence, signal);
       // A service that is not awaited lacks only its first poll.
       if (!this.#allMembers.some(({ change, sent, convergence }) => !isAwaited(change) && sent && !convergence))
-        await io.sleep(this.#options.verb === "restart" ? shortPollMs(io.monotonic() - startMs) : pollMs, signal);
+        await io.sleep(endsSoon ? shortPollMs(io.monotonic() - startMs) : pollMs, signal);
     }
   }
 
@@ -283,7 +292,7 @@ export class Deployment<Change extends DeployedChange> {
       if (convergence.Reason === "stopped")
         throw new StoppedMeanwhile(`service ${change.name} was stopped by another command`);
       member.wasClean ||= change.present === undefined || convergence.Error === undefined;
-      member.convergence = asSeenByDeploy(convergence, change);
+      member.convergence = member.monitor.observe(asSeenByDeploy(convergence, change), this.#context.io.monotonic());
     }
   }
 
