@@ -1,6 +1,7 @@
 // Everyday commands on a project of six services, beside Docker Compose. Each side has one host, and they take turns.
 //   npm run bench -- compose [--rounds 5] [--only commands,trips] [--steps restart,ps] [--beside COMMIT]
 // A commit without `skep compose` runs the equivalent commands for stacks and services.
+// The checkout runs its deploys a second time with `--wait-monitor 0`. In those rows, the other sides have no such flag.
 // Exits 1 when an aim is missed. Meant for a quiet machine.
 
 import { join, resolve } from "node:path";
@@ -14,7 +15,7 @@ import { median } from "./support/cluster.js";
 import { image, plainFile, shopFile } from "./support/compose-files.js";
 import { align, type Measured, note } from "./support/report.js";
 import { countRoundTrips } from "./support/round-trips.js";
-import type { Version } from "./support/side.js";
+import { skep, type Version } from "./support/side.js";
 
 const { values: flags } = parseArgs({
   options: {
@@ -50,11 +51,13 @@ interface Step extends Lines {
 
 const baseline = "baseline";
 const monitorMs = 5_000;
+const noMonitor = "--wait-monitor 0";
 const roundTripsMax = 5;
 const deploy = { compose: "up --wait", swarm: "stack deploy shop", aim: (ms: number) => ms + monitorMs };
 const list = { runs: 5, aim: (ms: number) => 2 * ms };
 const noSlower = { aim: (ms: number) => ms };
 const oneOff = { ...noSlower, swarm: "service run -T shop_worker true" };
+const down = { ...noSlower, name: "down", compose: "down --volumes", swarm: "stack rm --volumes shop" };
 const steps: readonly Step[] = [
   { ...deploy, name: "first deploy", file: shopFile("old") },
   { ...deploy, name: "changed variable", file: shopFile("new") },
@@ -65,8 +68,17 @@ const steps: readonly Step[] = [
   { ...oneOff, name: "run", compose: "run --rm -T worker true" },
   { ...oneOff, name: "run --no-deps", compose: "run --rm -T --no-deps worker true" },
   { ...noSlower, name: "restart", compose: "restart worker", swarm: "service restart shop_worker", runs: 5 },
-  { ...noSlower, name: "down", compose: "down --volumes", swarm: "stack rm --volumes shop" },
+  down,
 ];
+/** A step with a file is a deploy. */
+const unmonitored = steps
+  .filter(({ file }) => file)
+  .map((step) => ({
+    ...step,
+    ...noSlower,
+    name: `${step.name}, ${noMonitor}`,
+    compose: `${step.compose} ${noMonitor}`,
+  }));
 
 const found = realHosts();
 if (!found.ok) {
@@ -128,20 +140,31 @@ function projectOf({ host, socket }: Side, name: string): Project {
 }
 
 async function timeSteps(side: Side): Promise<void> {
+  const names = flags.steps && ["first deploy", ...flags.steps.split(","), "down"];
+  const chosen = steps.filter(({ name }) => !names || names.includes(name));
+  const unmonitoredOf = ({ file }: Step) => unmonitored.filter((each) => each.file === file);
+  const hasFlag = side.name === skep.name;
+  for (const step of chosen) {
+    const ms = await timeStep(side, step);
+    for (const { name } of [step, ...(hasFlag ? [] : unmonitoredOf(step))]) note(measured, name, side.name, ms);
+  }
+  if (!hasFlag) return;
+  for (const step of chosen.flatMap(unmonitoredOf)) note(measured, step.name, side.name, await timeStep(side, step));
+  await projectOf(side, "shop").exec(side.command(down));
+}
+
+async function timeStep(side: Side, step: Step): Promise<number> {
   const project = projectOf(side, "shop");
   // The host's shell takes the time, so that entering its namespaces does not count.
   const timed = ["bash", "-c", 'unset NODE_EXTRA_CA_CERTS; LC_NUMERIC=C TIMEFORMAT=%3R; time "$@"', "bash"];
-  const chosen = flags.steps && ["first deploy", ...flags.steps.split(","), "down"];
-  for (const step of steps.filter(({ name }) => !chosen || chosen.includes(name))) {
-    if (step.file) project.write({ "compose.yaml": step.file });
-    const times: number[] = [];
-    while (times.length < (step.runs ?? 1)) {
-      const { stderr } = await project.exec([...timed, ...side.command(step)]);
-      times.push(1000 * Number(stderr.trimEnd().split("\n").at(-1)));
-    }
-    note(measured, step.name, side.name, median(times));
-    console.log(`${side.name}, ${step.name}: ${median(times).toFixed(0)} ms`);
+  if (step.file) project.write({ "compose.yaml": step.file });
+  const times: number[] = [];
+  while (times.length < (step.runs ?? 1)) {
+    const { stderr } = await project.exec([...timed, ...side.command(step)]);
+    times.push(1000 * Number(stderr.trimEnd().split("\n").at(-1)));
   }
+  console.log(`${side.name}, ${step.name}: ${median(times).toFixed(0)} ms`);
+  return median(times);
 }
 
 async function countUnchangedDeploys(side: Side): Promise<void> {
@@ -168,12 +191,12 @@ function report(): void {
   const rows = [...measured].map(([measure, values]) => {
     const medians = names.map((name) => median(values.get(name) ?? []));
     const [theirs = Number.NaN, ours = Number.NaN] = medians;
-    const step = steps.find(({ name }) => name === measure);
+    const step = [...steps, ...unmonitored].find(({ name }) => name === measure);
     const aim = step?.aim(theirs) ?? roundTripsMax;
     const figures = [...medians, aim].map((value) => `${value.toFixed(0)}${step ? " ms" : ""}`);
-    return [measure, ...figures, ours <= aim ? "met" : "MISSED"];
+    return [measure, ...figures, `${(ours / theirs).toFixed(2)}×`, ours <= aim ? "met" : "MISSED"];
   });
-  console.log(`\n${align([["median of rounds", ...names, "aim", ""], ...rows])}`);
+  console.log(`\n${align([["median of rounds", ...names, "aim", "ratio to the baseline", ""], ...rows])}`);
   console.log("\nThe baseline is Docker Compose, and an empty Node for service ls and stack ps.");
   process.exitCode = rows.some((row) => row.includes("MISSED")) ? 1 : 0;
 }
