@@ -11,8 +11,8 @@
 // The engine knows no roles. So for a caller who may not see the host, Skep makes the engine's reads itself, and
 // redacts them.
 //
-// A `SwarmError` becomes a refusal with its status. Any other error is a bug and becomes a 500, and a broken invariant
-// also ends the process.
+// A `SwarmError` becomes a refusal with its status. Unless the client has aborted the request, any other error is a bug
+// and becomes a 500. A broken invariant also ends the process.
 
 import { type Histogram, InvariantError, messageOf, SwarmError } from "../base/index.js";
 import { checkVersionSupported, splitVersion, VersionTooOld, versionDefault } from "../docker/index.js";

@@ -27,7 +27,7 @@ export interface SharedState {
   /** For calls that look for a leader, and `forwarded` for those that wait for a leader's answer. */
   readonly search: LeaderWatch;
   readonly forwarded: LeaderWatch;
-  /** The events of one leadership, kept since the first request during it. */
+  /** The events of one leadership, kept since this manager noticed it or first served a request in it. */
   eventsOf(control: Control): SwarmEvents;
 }
 

@@ -1,4 +1,5 @@
-// Reads a request's body as JSON, and checks its content type and encoding. It must be a single value.
+// Reads a request's body as JSON, and checks its content type. It must be a single value. As in Docker, bytes that are
+// not UTF-8 are replaced.
 
 import { type Json, parseJson, Reader } from "../../docker/index.js";
 import type { ApiRequest } from "../http.js";

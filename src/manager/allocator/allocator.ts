@@ -7,8 +7,8 @@
 // so a full network costs no work. Two keys are no networks: `freePort` waits for a port, and "" for a network that
 // does not exist yet.
 //
-// Everything here can be rebuilt from the store, except the time that an address has spent in quarantine, which starts
-// again, and the rest of a freed hidden port, which a new leader does not know.
+// Everything here can be rebuilt from the store, with three exceptions. An address's time in quarantine starts again,
+// and a new leader knows neither the rest of a freed hidden port nor the last node of a deleted task.
 //
 // For example, a task waits in a full network:
 //

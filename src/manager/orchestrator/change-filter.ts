@@ -11,8 +11,9 @@
 // until something else touches it. So when a rule of the orchestrator begins to read another field, its changes must be
 // noticed here.
 //
-// For example, outside an update, a task that goes from PREPARING to STARTING queues nothing. One that fails queues its
-// slot. During an update, both also queue a recount, because the update may now go on or pause.
+// For example, outside an update, a task that goes from PREPARING to STARTING queues only the slots of its sidecars, if
+// it has any. One that fails queues its own slot too, and so does a restarted one that reaches RUNNING. During an
+// update, they all also queue a recount, because the update may now go on or pause.
 
 import { millis } from "../../base/index.js";
 import {

@@ -13,10 +13,7 @@ const gatewayLabel = "skep.gateway";
 
 const option = "com.docker.network.bridge";
 
-/**
- * Present and removed bridges whose network a node remembers, until its daemon restarts.
- * The maximum number of present and removed bridges that are remembered.
- */
+/** The maximum number of present and removed bridges whose network a node remembers, until its daemon restarts. */
 const seenMax = 5_000;
 
 export interface WantedBridge {
@@ -146,8 +143,8 @@ export class Bridges {
   }
 
   /**
-   * Makes missing bridges and, if `mayRemove`, removes surplus bridges. True when a bridge came or went. Rejects only
-   * when the engine does not answer.
+   * Makes missing bridges and, if `mayRemove`, removes surplus bridges. True when a bridge came or went. A bridge that
+   * cannot be made does not reject the call, but a failed listing or an abort does.
    */
   async reconcile(
     wanted: ReadonlyMap<string, WantedBridge>,

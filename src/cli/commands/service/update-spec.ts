@@ -1,13 +1,14 @@
 // Changes a service's spec according to the flags of update. All other fields stay as they are.
 //
-// A part of the spec that no flag names must come back exactly as it was, because even an empty object in place of a
-// missing one could count as a change. So each helper first asks whether any of its flags was given, written as `(a ??
-// b) === undefined`, and returns the old value if not.
+// A part of the spec that no flag names must keep its meaning, and even an empty object in place of a missing one could
+// count as a change. So each helper first asks whether any of its flags was given, and returns the old value if not.
+// That test is written as `(a ?? b) === undefined`.
 //
 // - A plain flag replaces its field.
 // - `--X-add` and `--X-rm` edit a list or a map. If both name one entry, a mount is removed, but a ulimit is added.
 // - In the container's fields, undefined means "keep", and null means "now empty".
-// - Mounts are the exception: they are sorted even if no flag names them.
+// - Even without a flag, mounts are sorted, the container's empty fields are dropped, and `Labels`, `ForceUpdate` and
+//   `ContainerSpec` are always present.
 
 import { definedFields } from "../../../base/index.js";
 import type {

@@ -1,4 +1,4 @@
-// The one validator of what a change does to data. Deploys, updates, rollbacks, runs, removals and plans ask it. Pure.
+// The one validator of what a change does to data. Deploys, updates, rollbacks, runs, removals and plans ask it.
 //
 // A finding with `remedies` refuses the change, and one without is a warning. `validateDataChange` runs these checks:
 //
@@ -8,7 +8,8 @@
 // - Data that may not be what the user expects: `firstUses`, `takeoverConflicts`, `olderImages` and `newDirectories`.
 //
 // No check does I/O. `facts` notes each question that it cannot answer yet, and the caller asks the nodes and validates
-// again. A check should therefore ask all its questions in one pass, instead of stopping at the first answer.
+// again, in several rounds if an answer raises new questions. Each round costs a wait for the nodes, so a check should
+// ask all that it can at once, instead of stopping at its first open question.
 
 import { shellQuote } from "../../../base/index.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";

@@ -1,5 +1,5 @@
-// Suggests how a task could find a node. For nodes that refuse it for one reason only, it names the command that
-// removes that reason.
+// Suggests how a task could find a node. For the nodes that refuse it for the fewest reasons, it names the commands
+// that remove those reasons.
 
 import { shellQuote } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";

@@ -138,8 +138,9 @@ export function beginDeferred(context: ServiceContext, { replica, tasks }: Slot)
 }
 
 /**
- * Stops the task, and makes another whatever the restart policy says, since the task did not end by itself. In a global
- * service nothing follows until the node is back.
+ * Stops the task, and makes another even if its restart policy would not, since the task did not end by itself. None
+ * follows for a job that runs at most once and may have started, or in a global service until the node is back. After
+ * an outage, a sidecar's replacement comes with its owner's.
  */
 export function replaceAtOnce(
   context: ServiceContext,

@@ -5,8 +5,9 @@
 // these passes over the slot's wanted tasks:
 //
 // 1. `endBackoff`: a deploy ends the backoff of a task that it does not replace.
-// 2. `handleEnd`: a task that has ended gets a replacement, if its restart policy allows that. After an outage the
-//    policy is not asked.
+// 2. `handleEnd`: a task that has ended gets a replacement, if its restart policy allows that. An outage is not the
+//    program's failure, so then it gets one under any policy, with the exceptions of `replaceAtOnce`. Above all, a job
+//    with the condition `none` never runs twice.
 // 3. `decideReplacement`: a live task may have to be replaced, or to make way for its replacement.
 // 4. `handleProgress`: a delayed task starts when its wait is over, and any other is watched for the update's deadline.
 //

@@ -1,4 +1,4 @@
-// Checks that no running task is stopped, and no node is given up, without a reason. Pure.
+// Checks that no running task is stopped without a reason, and lists the nodes that were given up. Pure.
 
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";

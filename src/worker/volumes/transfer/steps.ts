@@ -1,9 +1,10 @@
 // Carries out one step of a transfer: chooses the code for it, watches its staging copy, and leaves the files to
 // `VolumeFiles`.
 //
-// A staging copy is the volume NAME.skep-staging-ID, so it is on the right file system under any `data-root`. It is
-// removed when the leader discards it, when the volume's next transfer begins, or after one to two idle hours. The copy
-// of a backup is removed sooner: see worker/backups/scratch-copies.ts.
+// A staging copy is the volume NAME.skep-staging-ID, so it is on the right file system under any `data-root`. For a bind
+// directory, its files are beside that directory instead. It is removed when the leader discards it, when the volume's
+// next transfer begins, or after one to two idle hours. The copy of a backup is removed sooner: see
+// worker/backups/scratch-copies.ts.
 
 import { isKind, messageOf, SwarmError } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";

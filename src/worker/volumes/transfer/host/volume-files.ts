@@ -1,8 +1,9 @@
 // The files of volumes on this host.
 //
-// A move, a backup and a restore all fill a *staging* volume, so that an interruption never leaves half of a copy under
-// the volume's name. Files are copied in *passes*. Each pass saves a listing of the tree in the transfer's *notes*, and
-// the next one copies only what differs from that *base*.
+// A move and a restore fill a *staging* volume, so that an interruption never leaves half of a copy under the volume's
+// name. A backup that pauses its tasks fills one to keep the pause short, and any other packs the volume itself.
+// Files are copied in *passes*. Each pass saves a listing of the tree in the transfer's *notes*, and the next one
+// copies only what differs from that *base*.
 //
 // For example, a move:
 //
