@@ -131,6 +131,7 @@ export class Allocator extends LeaderLoop {
   async work(signal: AbortSignal): Promise<void> {
     const { writer, clock, store } = this.modules;
     this.#enqueueExpired();
+    this.#endRests();
     while (!this.#queue.isEmpty) {
       const items = this.#queue.take(rowsMax);
       const now = wallTime(clock.now());
@@ -139,6 +140,8 @@ export class Allocator extends LeaderLoop {
       // A transaction without writes did not yield to other work, so the loop does it here.
       if (!this.#queue.isEmpty) await store.turns.next(signal);
     }
+    if (this.#waiting.has(freePort) && this.#resting.size > 0)
+      this.wakeWithin(Math.min(...this.#resting.values()) - clock.monotonic());
   }
 
   /** Reconciles items until the transaction is full. The wait list changes only after its commit, in `#applyResult`. */
@@ -151,7 +154,7 @@ export class Allocator extends LeaderLoop {
       now,
       subnetErrors: this.#subnetErrors,
       portErrors: this.#portErrors,
-      isResting: (port: number) => (this.#resting.get(port) ?? 0) > this.modules.clock.monotonic(),
+      isResting: (port: number) => this.#resting.has(port),
       lastNodeByOwner: this.#lastNodeByOwner,
     };
     for (const [at, item] of items.entries()) {
@@ -325,6 +328,17 @@ export class Allocator extends LeaderLoop {
       this.#quarantine.delete(id);
       this.#queue.add("expired", id);
     }
+  }
+
+  /** Frees the hidden ports that have rested long enough, and queues the services that wait for a port. */
+  #endRests(): void {
+    const nowMs = this.modules.clock.monotonic();
+    for (const [port, dueMs] of this.#resting) {
+      if (dueMs > nowMs) continue;
+      this.#resting.delete(port);
+      this.#wake(freePort);
+    }
+    this.#enqueueWoken();
   }
 
   #hasAddress(ownerId: string): boolean {

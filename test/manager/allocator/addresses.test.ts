@@ -3,8 +3,10 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Address, Network, TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.js";
 import { type DeepPartial, EndpointMode, type ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
+import { hiddenPortRestMs } from "../../../src/manager/allocator/hidden-ports.js";
 import { Allocator } from "../../../src/manager/allocator/index.js";
-import { waitReasonOf } from "../../../src/model/index.js";
+import { defaultIngress } from "../../../src/manager/control/index.js";
+import { firstHiddenPort, hiddenPortCount, waitReasonOf } from "../../../src/model/index.js";
 import { networkLackingNodeAddress, type Transaction } from "../../../src/store/index.js";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../../support/memory.js";
 
@@ -319,3 +321,23 @@ test("ten thousand tasks in a /16 get their addresses without slowing down", asy
   expect(new Set([...m.store.table("address").all()].map(({ id }: Address) => id)).size).toBe(10_000);
   expect(overlayMs).toBeLessThan(10 * plainMs + 1_000);
 }, 60_000);
+
+test("a site that finds every hidden port resting gets one when that rest ends", async () => {
+  const ports = Array.from({ length: hiddenPortCount }, (_, at) => ({
+    target: at + 1,
+    port: firstHiddenPort + at,
+    canaryPort: 0,
+  }));
+  await write((tx) => {
+    tx.put("network", defaultIngress("ingress"));
+    const old = aService({ id: "old" });
+    putService(tx, { ...old, service: { ...old.service, hidden: { ports } } });
+  });
+  const spec = { annotations: { name: "new", labels: { "skep.http": "a.test:80" } }, sites: {} };
+  await write((tx) => putService(tx, aService({ id: "new", spec })));
+  const hidden = () => m.store.table("service").get("new")?.hidden?.ports;
+  await m.clock.advance(hiddenPortRestMs - 1);
+  expect(hidden()).toBeUndefined();
+  await m.clock.advance(1);
+  expect(hidden()).toMatchObject([{ target: 80 }]);
+});
