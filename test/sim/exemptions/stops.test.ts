@@ -153,6 +153,15 @@ edges("nothing is stopped without a reason", {
       return stopsUnasked(w);
     },
   ],
+  "a service that is scaled down stops its surplus, but no more": [
+    needless,
+    async (w, bug) => {
+      await w.service("web", { replicas: 2 });
+      for (const slot of [1, 2, 3]) await w.task(`web${slot}`, { slot });
+      const stops = [...(await w.task("web3", removed)), ...(bug ? await w.task("web2", removed) : [])];
+      return unjustifiedStops(stops, w.store);
+    },
+  ],
   "a job stops its tasks, but a service does not": [
     needless,
     async (w, bug) => {

@@ -8,9 +8,9 @@ import { satisfiesAll } from "./placement.js";
 
 /** Running tasks that were told to stop without a reason; `view` includes the changes. */
 export function unjustifiedStops(changes: readonly RowChange[], view: View): readonly string[] {
-  const stopped = changes.flatMap((change) => (isStop(change) ? [change.row] : []));
-  return stopped
-    .filter((task) => !hasReason(task, stopped, view))
+  return changes
+    .flatMap((change) => (isStop(change) ? [change.row] : []))
+    .filter((task) => !hasReason(task, view))
     .map((task) => `task ${task.id} runs on node ${task.nodeId} and was told to stop`);
 }
 
@@ -31,7 +31,7 @@ function isStop(change: RowChange): change is Stop {
   return wasWanted && !isWanted(change.row) && change.row.status?.state === TaskState.RUNNING;
 }
 
-function hasReason(task: Task, stopped: readonly Task[], view: View): boolean {
+function hasReason(task: Task, view: View): boolean {
   const service = view.table("service").get(task.serviceId);
   const node = view.table("node").get(task.nodeId);
   if (!service || hasLostOwner(task, view)) return true;
@@ -44,10 +44,8 @@ function hasReason(task: Task, stopped: readonly Task[], view: View): boolean {
   const others = [...view.table("task").by("service", service.id)].filter(isWanted);
   if (spec.mode?.$case === "global") return others.some(({ nodeId }) => nodeId === task.nodeId);
   if (spec.mode?.$case !== "replicated" || others.some(({ slot }) => slot === task.slot)) return true;
-  const slotsBefore = new Set(
-    [...others, ...stopped.filter(({ serviceId }) => serviceId === service.id)].map(({ slot }) => slot),
-  );
-  return slotsBefore.size > spec.mode.value.replicas;
+  // The task was a surplus only if enough slots remain.
+  return new Set(others.map(({ slot }) => slot)).size >= spec.mode.value.replicas;
 }
 
 function isWanted(task: Task): boolean {
