@@ -61,6 +61,17 @@ const daemon = await buildBundle("daemon", {
     "src/api/routes",
     "src/worker/network",
     "src/worker",
+    "src",
+  ],
+  // A manager's code is compiled eagerly, for which the parser needs twenty times the size.
+  lateLayers: [
+    "src/raft",
+    "src/scheduler",
+    "src/manager/orchestrator",
+    "src/manager/dispatcher",
+    "src/manager/volumes",
+    "src/manager/backups",
+    "src/manager/insight",
   ],
 });
 

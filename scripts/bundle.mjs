@@ -7,16 +7,14 @@ import { packArchive } from "../bin/archive.js";
 /**
  * Builds dist/NAME.js from `entry`, with source maps in dist/maps. Returns the files that the build read.
  * `layers` are directories that divide the code that loads at startup. Each gets a chunk, with those of its imports that
- * no earlier layer has. So no chunk imports a later one.
+ * no earlier layer has. So no chunk imports a later one. `lateLayers` divide the code that loads later in the same way.
  */
-export async function buildBundle(name, { root, entry, define, alias = {}, external = [], layers = [] }) {
+export async function buildBundle(name, options) {
+  const { root, entry, define, alias = {}, external = [], layers = [], lateLayers = [] } = options;
   const maps = join(root, "dist/maps", `${name}.js`);
   const inputs = [];
-  const groups = layers.map((path) => ({
-    name: basename(path),
-    test: (id) => relative(root, id).includes(`${path}/`),
-    tags: ["$initial"],
-  }));
+  const groupOf = (path) => ({ name: basename(path), test: (id) => relative(root, id).includes(`${path}/`) });
+  const groups = [...layers.map((path) => ({ ...groupOf(path), tags: ["$initial"] })), ...lateLayers.map(groupOf)];
   const { output } = await build({
     cwd: root,
     input: { index: entry },
