@@ -226,6 +226,22 @@ test("a replica's directory that a restore has set aside is reported by its new 
   expect(w.problems().join()).toContain(`look for the files in ${w.copiesOn(other)[1]?.name} on ${other.name}`);
 });
 
+test("a directory that is removed while its node is cut off is reported when that node returns", async () => {
+  const { w, home } = await start(1, { id: directory });
+  await play(
+    w,
+    () => act.setPrefer(w, true),
+    () => act.lose(w, home, "cut off"),
+    () => w.cluster.advance(10_000),
+    () => act.removeCopy(w, home, directory, true),
+  );
+  expect(w.history.at(-1)).toBe(`skep volume rm --force --node ${home.name} ${directory}`);
+  await play(w, () => act.dismiss(w));
+  expect(w.problems()).toEqual([]);
+  await play(w, () => act.bringBack(w, home));
+  expect(w.problems()).toEqual([expect.stringContaining(home.name)]);
+});
+
 test("a move goes on if its target does not list its volumes, and keeps what that sets aside", async () => {
   const { w, other: target } = await start(1);
   target.engine.namedVolumes.add(volume, 0, {});

@@ -8,13 +8,16 @@ import {
   copiesOf,
   copyTransitions,
   deepEqual,
+  isBindDirectory,
   isCopyLost,
+  isTerminal,
   parseCopyName,
   type RemovedCopy,
   replicaNodesOf,
   replicaTransitions,
+  stateOf,
 } from "../../../model/index.js";
-import { nameKey, type Transaction, type View } from "../../../store/index.js";
+import { dataUserOf, nameKey, type Transaction, type View } from "../../../store/index.js";
 import type { Writes } from "../requests/write.js";
 import { type Converted, finishConversion } from "./conversion.js";
 import { nodesWriting, volumeUsers } from "./users.js";
@@ -135,8 +138,17 @@ function dropCopy(tx: Transaction, copy: RemovedCopy, users: ReadonlyMap<string,
   const isNamed = users.has(row.id);
   // A service that came meanwhile may have made the volume again.
   if (row.home === copy.nodeId && row.id === copy.name && (isNamed || row.move)) return;
-  const next = copyTransitions.copyRemoved(row, nodes, copy);
+  const removed = copyTransitions.copyRemoved(row, nodes, copy);
+  const suspects = mayStillBeWritten(tx, copy) ? [copy.nodeId] : [];
+  const next = copyTransitions.copyFound(removed, nodes, suspects, { state: "unexamined" });
   const hasDiverged = copiesOf(next).some(({ nodeId, causes }) => causes.length > 0 && nodes.get(nodeId));
   if (next.home === "" && next.stale.length === 0 && !hasDiverged && !isNamed) tx.delete("volume", row.id);
   else if (!deepEqual(next, row)) tx.put("volume", next);
+}
+
+/** A removed directory stays on its node. If that node is only cut off, its task goes on writing there. */
+function mayStillBeWritten(view: View, { name, nodeId }: RemovedCopy): boolean {
+  if (!isBindDirectory(name)) return false;
+  const tasks = [...view.table("task").by("node", nodeId)].filter((task) => !isTerminal(stateOf(task)));
+  return tasks.some((task) => dataUserOf(view, task).data.some(({ id, isWritten }) => id === name && isWritten));
 }
