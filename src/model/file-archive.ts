@@ -39,6 +39,13 @@ export function tarHeaderOf({ name, type, mode, size = 0, target = "" }: Archive
   ]);
 }
 
+/** A global pax header that has only a comment. */
+export function paxCommentOf(comment: string): Buffer {
+  const record = Buffer.from(paxRecord("comment", comment));
+  const header = ustarBlock("", "pax_global_header", { flag: "g", mode: 0o644, size: record.length, target: "" });
+  return Buffer.concat([header, record, tarPaddingOf(record.length)]);
+}
+
 /** The bytes after a content of this size. */
 export const tarPaddingOf = (size: number): Buffer => Buffer.allocUnsafe(-size & (tarBlockBytes - 1)).fill(0);
 

@@ -210,6 +210,7 @@ export { TemplateChecker } from "./validation/start.js";
 export * from "./volumes/anonymous.js";
 export * from "./volumes/archive-head.js";
 export * from "./volumes/archives.js";
+export * from "./volumes/attachments.js";
 export * from "./volumes/copier.js";
 export * from "./volumes/copies/names.js";
 export * from "./volumes/copies/replicas.js";

@@ -5,6 +5,8 @@ import { countOf, fieldOf } from "./tags.js";
 
 /** The top directory of each snapshot of a volume. */
 export const treeName = "tree";
+/** The file beside it, in a snapshot with an attachment. */
+export const attachmentName = "attachment";
 
 const types = new Map<unknown, SavedFile["type"]>([
   ["file", "file"],

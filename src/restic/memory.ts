@@ -11,6 +11,7 @@ import {
   type ListCall,
   type Restic,
   type ResticCall,
+  type SaveCall,
   type SavedDraft,
   type SavedFile,
   type SnapshotFacts,
@@ -23,9 +24,14 @@ export interface MemoryDirectories {
   write(path: string, content: Uint8Array): void;
 }
 
+interface Content {
+  readonly content: Uint8Array;
+  readonly attachment?: string | undefined;
+}
+
 interface Stored {
   readonly passwords: Set<string>;
-  readonly snapshots: Map<string, { readonly snapshot: BackupSnapshot; readonly content: Uint8Array }>;
+  readonly snapshots: Map<string, Content & { readonly snapshot: BackupSnapshot }>;
 }
 
 interface Storage {
@@ -44,7 +50,7 @@ export class MemoryRestic implements Restic {
   readonly storage: Storage;
   readonly #directories: MemoryDirectories;
   /** The last draft of each repository. */
-  readonly #drafts = new Map<Stored, Uint8Array>();
+  readonly #drafts = new Map<Stored, Content>();
 
   /** Hosts that get the same `storage` reach the same targets. */
   constructor(
@@ -83,19 +89,24 @@ export class MemoryRestic implements Restic {
     repository: Repository,
     path: string,
     facts: SnapshotFacts,
-    call: ResticCall,
+    call: SaveCall,
   ): Promise<UploadedSnapshot> {
     return this.#save(
       await this.#open("saveDirectory", repository, call.signal),
-      this.#directories.read(path),
+      { content: this.#directories.read(path), attachment: call.attachment },
       facts,
       call,
     );
   }
 
-  async saveDraft(repository: Repository, path: string, _pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
+  async saveDraft(
+    repository: Repository,
+    path: string,
+    { attachment }: DraftPass,
+    call: ResticCall,
+  ): Promise<SavedDraft> {
     const content = this.#directories.read(path);
-    this.#drafts.set(await this.#open("saveDraft", repository, call.signal), content);
+    this.#drafts.set(await this.#open("saveDraft", repository, call.signal), { content, attachment });
     return { id: "draft", bytes: content.length, addedBytes: content.length, isComplete: true };
   }
 
@@ -121,13 +132,20 @@ export class MemoryRestic implements Restic {
     for await (const chunk of source) chunks.push(chunk);
     const content = Buffer.concat(chunks);
     if (content.length === 0) throw new SwarmError("FailedPrecondition", "the dump is empty");
-    return this.#save(stored, content, facts, call);
+    return this.#save(stored, { content }, facts, call);
   }
 
-  async restoreDirectory(repository: Repository, snapshotId: string, path: string, call: ResticCall): Promise<void> {
-    const content = contentOf(await this.#open("restoreDirectory", repository, call.signal), repository, snapshotId);
+  async restoreDirectory(
+    repository: Repository,
+    snapshotId: string,
+    path: string,
+    call: ResticCall,
+  ): Promise<string | undefined> {
+    const stored = await this.#open("restoreDirectory", repository, call.signal);
+    const content = contentOf(stored, repository, snapshotId);
     this.#directories.write(path, content);
     call.onProgress?.({ doneBytes: content.length, totalBytes: content.length });
+    return stored.snapshots.get(snapshotId)?.attachment;
   }
 
   async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
@@ -160,11 +178,11 @@ export class MemoryRestic implements Restic {
     await this.#open("check", repository, signal);
   }
 
-  #save(stored: Stored, content: Uint8Array, facts: SnapshotFacts, call: ResticCall): UploadedSnapshot {
+  #save(stored: Stored, saved: Content, facts: SnapshotFacts, call: ResticCall): UploadedSnapshot {
     call.signal.throwIfAborted();
     const id = (++this.storage.snapshotCount).toString(16).padStart(8, "0").repeat(8);
-    const bytes = content.length;
-    stored.snapshots.set(id, { snapshot: { ...facts, id, bytes }, content });
+    const bytes = saved.content.length;
+    stored.snapshots.set(id, { snapshot: { ...facts, id, bytes }, ...saved });
     call.onProgress?.({ doneBytes: bytes, totalBytes: bytes });
     return { id, bytes, addedBytes: bytes };
   }

@@ -16,7 +16,7 @@ import type { Restic } from "../../src/model/index.js";
 import { pipeBinding } from "../../src/rpc/index.js";
 import { openPipe } from "../../src/rpc/services/pipe.js";
 import type { View } from "../../src/store/index.js";
-import { HostVolumeFiles } from "../../src/worker/host/index.js";
+import { HostSyncedDirectories, HostVolumeFiles } from "../../src/worker/host/index.js";
 import { QuiescedVolumes } from "../../src/worker/volumes/quiesced.js";
 import { TransferJobs as NodeJobs } from "../../src/worker/volumes/transfer/jobs.js";
 import { sourceOf, testSwarm } from "./pki.js";
@@ -108,7 +108,9 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
     const volumeFiles = new HostVolumeFiles(join(directory, id, "transfers"), async () =>
       join(directory, id, "memory"),
     );
+    const syncedDirectories = new HostSyncedDirectories(join(directory, id, "synced"), silentLog);
     const own = new NodeJobs({
+      syncedDirectories,
       nodeId: "node",
       ...environment,
       engine: engine as unknown as Engine,
@@ -117,7 +119,7 @@ export async function transferRig({ restic, below = tmpdir() }: { restic?: Resti
       quiesced: new QuiescedVolumes(),
     });
     own.run(life.signal).catch(() => undefined);
-    return { engine, jobs: own, credentials: await swarm.node(id) };
+    return { engine, syncedDirectories, jobs: own, credentials: await swarm.node(id) };
   };
   const nodes = { a: await node("a"), b: await node("b") };
   onTestFinished(async () => {

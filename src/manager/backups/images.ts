@@ -94,9 +94,9 @@ async function restoreAll(
           "NotFound",
           `the backup target has no backup of stored images with the snapshot ID ${id.slice(0, 8)}`,
         );
-      await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, (directory) =>
-        target.restic.restoreDirectory(target.images, id, directory, { signal }),
-      );
+      await imageFiles?.blobs.adopt(digestsOf(images), snapshot.bytes, async (directory) => {
+        await target.restic.restoreDirectory(target.images, id, directory, { signal });
+      });
       log.info("images restored from the backup", { count: images.length, snapshot: id.slice(0, 8) });
     } catch (error) {
       errors.push(error);

@@ -53,8 +53,13 @@ export interface Restic {
     facts: SnapshotFacts,
     call: ResticCall,
   ): Promise<UploadedSnapshot>;
-  /** Replaces the empty directory `path` with a saved directory. Writes nothing to the target. */
-  restoreDirectory(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void>;
+  /** Replaces the empty directory `path` with a saved directory, and resolves with its attachment. Writes nothing to the target. */
+  restoreDirectory(
+    repository: Repository,
+    snapshotId: string,
+    path: string,
+    call: RestoreCall,
+  ): Promise<string | undefined>;
   /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
   readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Yields a path of a saved directory first, and then what it contains. Yields nothing if the snapshot lacks it. */
@@ -93,6 +98,8 @@ export interface SaveCall extends ResticCall {
    * holds for exactly `unchangedFiles` names. The new snapshot is a draft. Absent: all files are read.
    */
   readonly parent?: { readonly id: string; readonly unchangedFiles: number };
+  /** Is saved as a file beside the directory, whose parent must be writable. */
+  readonly attachment?: string | undefined;
 }
 
 export interface RestoreCall extends ResticCall {
@@ -107,6 +114,8 @@ export interface DraftPass extends Pick<SnapshotFacts, "timeMs" | "hostname"> {
   readonly parentId: string | undefined;
   /** Tasks write meanwhile, so a file that vanishes is no failure. */
   readonly isLive: boolean;
+  /** Is saved as a file beside the directory. */
+  readonly attachment?: string | undefined;
 }
 
 export interface SavedDraft extends UploadedSnapshot {

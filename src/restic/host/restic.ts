@@ -1,13 +1,14 @@
 // Carries out each method of `Restic` with as few calls of restic as possible. A call derives its key for half a second.
 
 import { createHmac } from "node:crypto";
-import { lstat, rename, rm } from "node:fs/promises";
+import { lstat, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { StringDecoder } from "node:string_decoder";
 import { findPrograms, makeDirectories, systemClock } from "../../base/host/index.js";
 import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
+  attachmentBytesMax,
   type BackupSnapshot,
   type BackupTarget,
   backupTargetKind,
@@ -26,7 +27,7 @@ import {
   stateRepositoryName,
 } from "../../model/index.js";
 import { hasFailedWith, ResticFailure } from "../failures.js";
-import { parseSavedFile, snapshotPathOf, treeName } from "../files.js";
+import { attachmentName, parseSavedFile, snapshotPathOf, treeName } from "../files.js";
 import {
   countOf,
   draftTag,
@@ -117,17 +118,32 @@ export class HostRestic implements Restic {
    * staging copy has new inodes, and sizes and times alone would miss writes. With a parent, the caller knows of no
    * such write.
    */
-  saveDirectory(repository: Repository, path: string, facts: SnapshotFacts, call: SaveCall): Promise<UploadedSnapshot> {
+  async saveDirectory(
+    repository: Repository,
+    path: string,
+    facts: SnapshotFacts,
+    call: SaveCall,
+  ): Promise<UploadedSnapshot> {
     const reading = call.parent ? ["--ignore-inode", `--parent=${checkedId(call.parent.id)}`] : ["--force"];
     const args = [...reading, ...flagsOf(facts, call.parent ? [draftTag] : tagsOf(facts)), "--", basename(path)];
-    return this.#save({ repository, args, cwd: dirname(path), signal: call.signal }, call);
+    const invocation = { repository, args, cwd: dirname(path), signal: call.signal };
+    if (!call.attachment) return this.#save(invocation, call);
+    // The file is new, so it never counts as one of the parent's unchanged files.
+    const file = join(dirname(path), attachmentName);
+    try {
+      await writeFile(file, call.attachment, { mode: 0o600 });
+      return await this.#save({ ...invocation, args: [...args, attachmentName] }, call);
+    } finally {
+      await rm(file, { force: true });
+    }
   }
 
   saveDraft(repository: Repository, path: string, pass: DraftPass, call: ResticCall): Promise<SavedDraft> {
+    const input = pass.attachment ?? "";
     const parent = pass.parentId === undefined ? ["--force"] : ["--no-scan", `--parent=${checkedId(pass.parentId)}`];
-    const args = [...parent, ...flagsOf(pass, [draftTag]), "--", treeName];
+    const args = [...parent, ...flagsOf(pass, [draftTag]), "--", treeName, ...(input ? [attachmentName] : [])];
     const wrapper = withLiveDirectory(path);
-    return this.#save({ repository, args, wrapper, maySkipFiles: pass.isLive, signal: call.signal }, call);
+    return this.#save({ repository, args, wrapper, input, maySkipFiles: pass.isLive, signal: call.signal }, call);
   }
 
   /** restic writes a new snapshot, and then deletes the draft. A target may refuse that, and then the list decides. */
@@ -176,7 +192,12 @@ export class HostRestic implements Restic {
   /**
    * Restores a directory. A node wrote the snapshot, so only a real directory leaves the place where restic puts it.
    */
-  async restoreDirectory(repository: Repository, snapshotId: string, path: string, call: RestoreCall): Promise<void> {
+  async restoreDirectory(
+    repository: Repository,
+    snapshotId: string,
+    path: string,
+    call: RestoreCall,
+  ): Promise<string | undefined> {
     const target = `${path}.download`;
     const name = basename(path);
     await rm(target, { recursive: true, force: true });
@@ -189,6 +210,9 @@ export class HostRestic implements Restic {
         { code: "bad-backup" },
       );
     await rename(join(target, name), path);
+    const file = join(target, attachmentName);
+    const stats = await lstat(file).catch(() => undefined);
+    return stats?.isFile() && stats.size <= attachmentBytesMax ? readFile(file, "utf8") : undefined;
   }
 
   async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {

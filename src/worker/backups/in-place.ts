@@ -27,6 +27,7 @@ export interface InPlaceModules {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
   readonly restic: Restic;
+  readonly attachmentOf?: (volume: EngineVolume) => Promise<string | undefined>;
 }
 
 export interface LiveVolume {
@@ -116,7 +117,7 @@ export class InPlaceBackup {
 
   /** Makes a draft of each volume. All calls have ended when this settles. */
   async #read(isLive: boolean, signal: AbortSignal): Promise<Drafts> {
-    const { files, restic, clock } = this.#modules;
+    const { files, restic, clock, attachmentOf } = this.#modules;
     const { timeMs: orderedMs = 0, hostname = "" } = this.#step.order.snapshot ?? {};
     const timeMs = orderedMs + Math.floor(clock.monotonic() - this.#startMs);
     const reads = this.#volumes.map(async ({ volume, repository }, at) => {
@@ -126,6 +127,7 @@ export class InPlaceBackup {
         hostname,
         isLive,
         parentId: this.#parents[at]?.saved.id ?? this.#lastIds.get(volume.name),
+        attachment: await attachmentOf?.(volume),
       };
       const tree = await files.describe(volume.mountpoint, step);
       const saved = await restic.saveDraft(repository, volume.mountpoint, pass, step);

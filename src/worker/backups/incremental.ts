@@ -10,6 +10,7 @@ interface Upload {
   readonly repository: Repository;
   readonly path: string;
   readonly facts: SnapshotFacts;
+  readonly attachment: string | undefined;
 }
 
 /**
@@ -17,11 +18,11 @@ interface Upload {
  * skipped files is right, and neither a crash nor a target that refuses deletions leaves it as a backup.
  */
 export function saveSparseCopy(sparse: SparseCopy, upload: Upload, step: Step): Promise<UploadedSnapshot> {
-  const { restic, repository, path, facts } = upload;
+  const { restic, repository, path, facts, attachment } = upload;
   const { signal, onProgress } = step;
   return restic.withCache(repository, async () => {
     const parent = { id: await parentOf(sparse, upload, signal), unchangedFiles: sparse.unchangedFiles };
-    const draft = await restic.saveDirectory(repository, path, facts, { signal, onProgress, parent });
+    const draft = await restic.saveDirectory(repository, path, facts, { signal, onProgress, parent, attachment });
     const isOnlyDraft = parent.id === sparse.parentId;
     return { ...draft, id: await restic.publishDraft(repository, draft.id, facts, signal, { isOnlyDraft }) };
   });

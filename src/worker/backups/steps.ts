@@ -4,6 +4,8 @@ import { type Log, listSome, messageOf, SwarmError } from "../../base/index.js";
 import type { Engine, EngineVolume, ExecProcess } from "../../engine/index.js";
 import type { Repository, TransferOrder, TreeSize } from "../../gen/skep/v1/transfer.js";
 import {
+  AttachmentReader,
+  attachmentHeadersOf,
   copyReserveBytes,
   hasSpareRoom,
   isBindDirectory,
@@ -14,7 +16,13 @@ import {
 } from "../../model/index.js";
 import { taskIdOf, taskLabel } from "../container/names.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../volumes/transfer/files.js";
-import { keepSyncStates, type SyncStateModules, syncStatesOf } from "../volumes/transfer/sync-state.js";
+import {
+  keepSyncStates,
+  restoredLabelsOf,
+  type SyncStateModules,
+  storedStateOf,
+  syncStatesOf,
+} from "../volumes/transfer/sync-state.js";
 import { restorePaths, savePaths } from "./checkouts.js";
 import type { DumpLoader } from "./dump-loader.js";
 import { sizeChecked } from "./dump-size.js";
@@ -32,7 +40,7 @@ export interface MarkedExecs {
   end(variable: string): Promise<void>;
 }
 
-export interface BackupStepsModules extends Omit<InPlaceModules, "restic">, SyncStateModules {
+export interface BackupStepsModules extends Omit<InPlaceModules, "restic" | "attachmentOf">, SyncStateModules {
   readonly nodeId: string;
   readonly execs?: MarkedExecs | undefined;
   readonly engine: Engine;
@@ -69,9 +77,12 @@ export class BackupSteps {
       files.increments?.sparseCopyOf(staging, step),
     ]);
     const facts = { ...factsOf(order, "files", archive), tree: { ...tree, diskBytes: (sparse ?? tree).diskBytes } };
+    const { attachment } = archive;
     const saved = sparse?.unchangedFiles
-      ? await onParents([order.volume], files, () => saveSparseCopy(sparse, { restic, repository, path, facts }, step))
-      : await restic.saveDirectory(repository, path, facts, step);
+      ? await onParents([order.volume], files, () =>
+          saveSparseCopy(sparse, { restic, repository, path, facts, attachment }, step),
+        )
+      : await restic.saveDirectory(repository, path, facts, { ...step, attachment });
     try {
       // restic does not miss the files that a prune removed before restic listed them.
       await files.snapshotPath(staging);
@@ -86,7 +97,8 @@ export class BackupSteps {
   draft(volumes: readonly EngineVolume[], step: Step): Promise<StepResult> {
     const { repositories } = step.order;
     const live = volumes.map((volume, at) => ({ volume, repository: repositoryOf({ repository: repositories[at] }) }));
-    return new InPlaceBackup(live, step, { ...this.#modules, restic: this.#restic() }).run();
+    const attachmentOf = async (volume: EngineVolume) => (await storedStateOf(volume, this.#modules)).attachment;
+    return new InPlaceBackup(live, step, { ...this.#modules, restic: this.#restic(), attachmentOf }).run();
   }
 
   async publish(volume: EngineVolume, archive: ArchiveFacts, step: Step): Promise<StepResult> {
@@ -116,15 +128,23 @@ export class BackupSteps {
 
   async savePaths(step: Step): Promise<StepResult> {
     const { order } = step;
-    const labels = await syncStatesOf(order.paths?.names ?? [], this.#modules);
+    const { labels, attachment } = await syncStatesOf(order.paths?.names ?? [], this.#modules);
     const facts = factsOf(order, "dump", { labels, idMapping: "" });
-    const save = (archives: Bytes) => this.#restic().saveStream(repositoryOf(order), archives, facts, step);
+    async function* withAttachment(archives: Bytes): Bytes {
+      if (attachment) yield attachmentHeadersOf(attachment);
+      yield* archives;
+    }
+    const save = (archives: Bytes) =>
+      this.#restic().saveStream(repositoryOf(order), withAttachment(archives), facts, step);
     return savePaths(step, this.#modules.files.checkouts, save);
   }
 
   async restorePaths(step: Step): Promise<StepResult> {
-    const result = await restorePaths(step, this.#modules.files.checkouts, () => this.#savedDump(step));
-    await keepSyncStates(result.donePaths ?? [], step.order.labels, this.#modules);
+    const reader = new AttachmentReader();
+    // It stops at the first file, so the later passes over the archives do not matter to it.
+    const read = () => this.#savedDump(step, (chunk) => reader.add(chunk));
+    const result = await restorePaths(step, this.#modules.files.checkouts, read);
+    await keepSyncStates(result.donePaths ?? [], { labels: step.order.labels, attachment: reader.text }, this.#modules);
     return result;
   }
 
@@ -134,9 +154,15 @@ export class BackupSteps {
     const { order, onProgress } = step;
     const restic = this.#restic();
     const repository = repositoryOf(order);
+    let attachment: string | undefined;
     const restore = async (path: string, signal: AbortSignal): Promise<void> => {
       const size = spaceFor(order, await files.room(staging));
-      await restic.restoreDirectory(repository, order.snapshotId, path, { size, verifies, signal, onProgress });
+      attachment = await restic.restoreDirectory(repository, order.snapshotId, path, {
+        size,
+        verifies,
+        signal,
+        onProgress,
+      });
       if (verifies && order.tree && (await files.describe(path, step)).digest !== order.tree.digest)
         throw new SwarmError("FailedPrecondition", "the restored files differ from the files that were saved", {
           code: "bad-backup",
@@ -144,7 +170,7 @@ export class BackupSteps {
       if (verifies) await this.#compareWithLiveFiles(path, { ...step, signal });
     };
     await files.fill(staging, restore, step);
-    return {};
+    return { labels: restoredLabelsOf({ attachment }) };
   }
 
   async load(staging: EngineVolume, step: Step): Promise<StepResult> {
@@ -236,9 +262,10 @@ export class BackupSteps {
     return `SKEP_DUMP=${this.#modules.nodeId}.${moveId}`;
   }
 
-  async *#savedDump({ order, signal, onProgress }: Step): Bytes {
+  async *#savedDump({ order, signal, onProgress }: Step, onChunk?: (chunk: Uint8Array) => void): Bytes {
     let doneBytes = 0;
     for await (const chunk of this.#restic().readStream(repositoryOf(order), order.snapshotId, signal)) {
+      onChunk?.(chunk);
       yield chunk;
       doneBytes += chunk.length;
       onProgress?.({ doneBytes, totalBytes: 0 });
@@ -298,7 +325,11 @@ function repositoryOf({ repository }: Pick<TransferOrder, "repository">): Reposi
   return repository;
 }
 
-function factsOf({ snapshot }: TransferOrder, kind: SnapshotFacts["kind"], facts: ArchiveFacts): SnapshotFacts {
+function factsOf(
+  { snapshot }: TransferOrder,
+  kind: SnapshotFacts["kind"],
+  { labels, idMapping }: ArchiveFacts,
+): SnapshotFacts {
   if (snapshot === undefined) throw new SwarmError("InvalidArgument", "the request specifies no snapshot");
-  return { kind, ...snapshot, ...facts };
+  return { kind, ...snapshot, labels, idMapping };
 }

@@ -34,7 +34,9 @@ export interface SyncedDirectories {
   mayClaim?(path: string, seniority: string | undefined): Promise<boolean>;
   /** Describes the deleted and modified project files and their owner. Undefined: the path has no project files. */
   exportState?(path: string): Promise<string | undefined>;
-  /** Applies that to `staging`, which is about to be renamed to `path`. */
+  /** That text, or else a less exact one that fits into the label of a backup. */
+  shortenState?(list: string): string;
+  /** Applies it to `staging`, which is about to be renamed to `path`. */
   importState?(path: string, staging: string, list: string): Promise<void>;
 }
 

@@ -516,7 +516,7 @@ describe("the proof of a backup", () => {
 
   test("fails if other files come back, and no backup expires until a test passes", async () => {
     const w = await watched();
-    w.restores.mockResolvedValue();
+    w.restores.mockResolvedValue(undefined);
     expect(await w.week()).toBe("restore,1/1");
     expect([await w.state(), await w.problems()]).toEqual(["check failed", ["backup-restore-test-failed"]]);
     expect((await w.skep("backup ls")).out).toMatch(/data: the restore test failed: .*files differ/);

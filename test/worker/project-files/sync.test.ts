@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
-import { decodeNames, encodeNames } from "../../../src/worker/project-files/host/name-list.js";
+import { decodeNames, encodeNames, shortenNames } from "../../../src/worker/project-files/host/name-list.js";
 import { isNote, ownerNote } from "../../../src/worker/project-files/host/notes.js";
 import { PathRecords, type SyncRecord } from "../../../src/worker/project-files/host/records.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
@@ -203,37 +203,41 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     node.write({ page: "1" });
     const forged = [ownerNote("files", { ...user, uid: -1 }), `owner:${randomBytes(30_000).toString("hex")}`];
     await node.directories.importState(node.path, node.path, JSON.stringify(forged));
-    expect(await node.directories.exportState(node.path)).toBe("[]");
+    expect(shortenNames((await node.directories.exportState(node.path)) ?? "")).toBe("[]");
     expect(await node.sync({ page: "1" })).toEqual([]);
     expect((await new PathRecords<SyncRecord>(node.records).read(node.path))?.owner?.uid).not.toBe(-1);
   });
 
   test("thousands of deletions fit into the label, and beyond that their directories do", () => {
     const names = Array.from({ length: 50_000 }, (_, at) => `f/plugins/shop/part-${at % 97}/class-${at}.php`);
-    expect(decodeNames(encodeNames(names.slice(0, 3_000)))).toEqual(names.slice(0, 3_000).sort());
+    expect(decodeNames(shortenNames(encodeNames(names.slice(0, 3_000))))).toEqual(names.slice(0, 3_000).sort());
     const list = encodeNames([...names, "f/setup.php"]);
-    expect(decodeNames(list)).toEqual([...names.slice(0, 97).map(dirname).sort(), "f/setup.php"]);
+    expect(decodeNames(list)).toHaveLength(50_001);
+    expect(decodeNames(shortenNames(list))).toEqual([...names.slice(0, 97).map(dirname).sort(), "f/setup.php"]);
   });
 
-  test.each(["", "lib/"])("more deletions in '%s' than fit into the label survive a move", async (directory) => {
-    const names = Array.from({ length: 400 }, () => directory + randomBytes(64).toString("hex"));
-    const kept = { page: "1", "lib/kept": "1" };
-    const files = { ...kept, ...Object.fromEntries(names.map((name) => [name, "1"])) };
-    const from = newNode();
-    const to = newNode();
-    await from.sync(files);
-    for (const name of names) fs.rmSync(join(from.path, name));
-    const list = (await from.directories.exportState(from.path)) ?? "[]";
-    expect(deletedIn(list)).toHaveLength(1);
-    writeTree(`${to.path}.staging`, kept);
-    await to.directories.importState(to.path, `${to.path}.staging`, list);
-    fs.renameSync(`${to.path}.staging`, to.path);
-    await to.sync(files);
-    expect(to.texts()).toEqual(kept);
-    expect(to.warnings).toEqual([{ path: to.path, count: 400 }]);
-    await to.sync({ ...files, "lib/new": "1" });
-    expect(to.texts()).toEqual({ ...kept, "lib/new": "1" });
-  });
+  test.each(["", "lib/"])(
+    "more deletions in '%s' than fit into the label survive without the whole list",
+    async (directory) => {
+      const names = Array.from({ length: 400 }, () => directory + randomBytes(64).toString("hex"));
+      const kept = { page: "1", "lib/kept": "1" };
+      const files = { ...kept, ...Object.fromEntries(names.map((name) => [name, "1"])) };
+      const from = newNode();
+      const to = newNode();
+      await from.sync(files);
+      for (const name of names) fs.rmSync(join(from.path, name));
+      const list = shortenNames((await from.directories.exportState(from.path)) ?? "[]");
+      expect(deletedIn(list)).toHaveLength(1);
+      writeTree(`${to.path}.staging`, kept);
+      await to.directories.importState(to.path, `${to.path}.staging`, list);
+      fs.renameSync(`${to.path}.staging`, to.path);
+      await to.sync(files);
+      expect(to.texts()).toEqual(kept);
+      expect(to.warnings).toEqual([{ path: to.path, count: 400 }]);
+      await to.sync({ ...files, "lib/new": "1" });
+      expect(to.texts()).toEqual({ ...kept, "lib/new": "1" });
+    },
+  );
 
   test("a deleted file stays deleted if only a parent without project files moves", async () => {
     const files = { page: "1", setup: "1" };

@@ -346,8 +346,8 @@ export class Recovery {
           size: { bytes: snapshot.bytes, files: 0 },
           onProgress: ({ doneBytes }) => progress("downloading", doneBytes, snapshot.bytes),
         };
-        await jobs.run(nodeId, download, signal);
-        return { labels: Object.fromEntries(labels), warnings };
+        const downloaded = await jobs.run(nodeId, download, signal);
+        return { labels: { ...Object.fromEntries(labels), ...downloaded.labels }, warnings };
       },
       confirm: () => this.#requireConsent(request, snapshot),
     };

@@ -27,6 +27,7 @@ import { directoryContent, type Entries, isFileContent } from "./entries.js";
 import { FirstSync } from "./first-sync.js";
 import { distinct, type History, recognize, superseded } from "./history.js";
 import { holdInode, releaseInodes, restoreInode } from "./mounted-file.js";
+import { shortenNames } from "./name-list.js";
 import { settleNestedOwners } from "./nested-owners.js";
 import { birthOf, PathRecords, type SyncRecord } from "./records.js";
 import { ReplacedFiles } from "./replaced.js";
@@ -108,6 +109,10 @@ export class HostSyncedDirectories implements SyncedDirectories {
 
   exportState(path: string): Promise<string | undefined> {
     return this.#carried.export(path, this.#records);
+  }
+
+  shortenState(list: string): string {
+    return shortenNames(list);
   }
 
   importState(path: string, staging: string, list: string): Promise<void> {

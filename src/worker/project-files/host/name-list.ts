@@ -1,25 +1,39 @@
-// Encodes file names for a label: as JSON, which is deflated and base64url-encoded if it is long.
+// Encodes file names as one text: as JSON, which is deflated and base64url-encoded if it is long.
 
 import { dirname } from "node:path";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { tryParseJson } from "../../../base/index.js";
+import { attachmentBytesMax } from "../../../model/index.js";
+import { isNote } from "./notes.js";
 
 const plainBytesMax = 4_096;
-/**
- * The label becomes an argument of tar and a tag of each snapshot.
- * @limit Stacks: compressed names of the deleted project files that a move or a backup records individually; about 2,000 names
- */
-const listBytesMax = 16 * 1024;
+/** A stored label becomes an argument of tar and a tag of each snapshot. It fits about 2,000 names. */
+const labelBytesMax = 16 * 1024;
 const inflatedBytesMax = 16 * 1024 * 1024;
 
 /** If the names do not fit, directories take their place. A directory stands for every missing entry below it. */
-export function encodeNames(names: readonly string[], notes: readonly string[] = []): string {
+export function encodeNames(
+  names: readonly string[],
+  notes: readonly string[] = [],
+  bytesMax = attachmentBytesMax,
+): string {
   const json = JSON.stringify([...names.toSorted(), ...notes]);
   if (Buffer.byteLength(json) < plainBytesMax) return json;
   const list = deflateRawSync(json).toString("base64url");
-  if (list.length <= listBytesMax) return list;
+  if (list.length <= bytesMax && Buffer.byteLength(json) <= inflatedBytesMax) return list;
   // Only the notes of a forged archive are too long by themselves.
-  return encodeNames(withDeepestAsParents(names), names.some((name) => name.includes("/")) ? notes : []);
+  return encodeNames(withDeepestAsParents(names), names.some((name) => name.includes("/")) ? notes : [], bytesMax);
+}
+
+/** The list, or else a less exact one that fits into a stored label. */
+export function shortenNames(list: string): string {
+  if (list.length <= labelBytesMax) return list;
+  const entries = decodeNames(list);
+  return encodeNames(
+    entries.filter((each) => !isNote(each)),
+    entries.filter(isNote),
+    labelBytesMax,
+  );
 }
 
 function withDeepestAsParents(names: readonly string[]): string[] {

@@ -19,7 +19,10 @@ export type StepResult = Partial<TransferResult>;
 export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
 
 /** The facts about a volume that its archive keeps beside the files. */
-export type ArchiveFacts = Pick<TransferResult, "labels" | "idMapping">;
+export interface ArchiveFacts extends Pick<TransferResult, "labels" | "idMapping"> {
+  /** The whole state of a synced path, if its label has only a part. */
+  readonly attachment?: string | undefined;
+}
 
 export interface Step {
   readonly order: TransferOrder;
@@ -90,7 +93,7 @@ export interface VolumeFiles {
   receive(staging: EngineVolume, step: Step): Promise<StepResult>;
   commit(staging: EngineVolume, step: Step): Promise<StepResult>;
   pack(volumeOrStaging: EngineVolume, facts: ArchiveFacts, step: Step): Promise<StepResult>;
-  unpack(staging: EngineVolume, step: Step): Promise<StepResult>;
+  unpack(staging: EngineVolume, step: Step): Promise<StepResult & Partial<ArchiveFacts>>;
   /** The directory of a staging copy. Throws unless a snapshot has filled it. */
   snapshotPath(staging: EngineVolume): Promise<string>;
   /** Lets `write` replace the empty directory of a staging copy, and ends it before the disk is full. */

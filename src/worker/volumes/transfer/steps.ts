@@ -27,7 +27,7 @@ import {
   stagingRemovedError,
   stepsOfVolumes,
 } from "./step-volumes.js";
-import { type SyncStateModules, withSyncState } from "./sync-state.js";
+import { restoredLabelsOf, type SyncStateModules, storedStateOf, withSyncState } from "./sync-state.js";
 
 export interface TransferStepsModules
   extends EngineModules,
@@ -156,7 +156,7 @@ export class TransferSteps {
       case TransferStep.RECEIVE:
         return files.receive(await this.#volumes.staging(step), step);
       case TransferStep.UNPACK:
-        return files.unpack(await this.#volumes.staging(step), step);
+        return this.#unpack(step);
       case TransferStep.COMMIT:
         return files.commit(await this.#volumes.staging(step), step);
       case TransferStep.INSTALL:
@@ -228,7 +228,7 @@ export class TransferSteps {
   async #pack(step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const volume = await this.#volumes.source(step);
-    const facts = factsOf(await withSyncState(volume, this.#modules));
+    const facts = await this.#storedFactsOf(volume);
     if (step.order.isSnapshot) return files.pack(await this.#volumes.staging(step), facts, step);
     const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
     const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);
@@ -236,14 +236,23 @@ export class TransferSteps {
     return { ...value, ...outcome };
   }
 
+  async #unpack(step: Step): Promise<StepResult> {
+    const { attachment, ...result } = await this.#modules.files.unpack(await this.#volumes.staging(step), step);
+    return { ...result, labels: restoredLabelsOf({ ...result, attachment }) };
+  }
+
   async #upload(step: Step): Promise<StepResult> {
-    const volume = await withSyncState(await this.#volumes.source(step), this.#modules);
-    return this.#backups.upload(volume, await this.#volumes.staging(step), factsOf(volume), step);
+    const volume = await this.#volumes.source(step);
+    return this.#backups.upload(volume, await this.#volumes.staging(step), await this.#storedFactsOf(volume), step);
   }
 
   async #publish(step: Step): Promise<StepResult> {
-    const volume = await withSyncState(await this.#volumes.source(step), this.#modules);
-    return this.#backups.publish(volume, factsOf(volume), step);
+    const volume = await this.#volumes.source(step);
+    return this.#backups.publish(volume, await this.#storedFactsOf(volume), step);
+  }
+
+  async #storedFactsOf(volume: EngineVolume): Promise<ArchiveFacts> {
+    return { ...factsOf(volume), ...(await storedStateOf(volume, this.#modules)) };
   }
 
   /** Leaves the volume's other staging copies alone, so it needs no lock and delays no restore or move. */

@@ -1,17 +1,17 @@
 // The state of a synced path travels as a label, because moves, archives and backups all carry labels. The data matters
 // more than that state, so an error here fails no transfer.
+//
+// A move sends the whole state in its label. A stored label must be short, so an archive or a backup gets a long state
+// twice: whole in its attachment, and less exact in its label, which is all that 0.9 reads.
 
-import { type Log, messageOf } from "../../../base/index.js";
+import { type Log, messageOf, tryParseJson } from "../../../base/index.js";
 import type { EngineVolume } from "../../../engine/index.js";
-import { isBindDirectory, isDirectoryPath, isWithin } from "../../../model/index.js";
+import { attachmentBytesMax, isBindDirectory, isDirectoryPath, isWithin } from "../../../model/index.js";
 import type { SyncedDirectories } from "../../project-files/storage.js";
-import { stagingTreePath } from "./files.js";
+import { type ArchiveFacts, stagingTreePath } from "./files.js";
 
 export const syncStateLabel = "skep.deleted-files";
-/**
- * The labels become tags of each snapshot.
- * @limit Backups: size of the edits and owners of project files that a checkout's backup records; the node logs the rest
- */
+/** The labels become tags of each snapshot. */
 const statesBytesMax = 64 * 1024;
 
 export interface SyncStateModules {
@@ -28,6 +28,21 @@ export async function withSyncState(
   return list ? { ...volume, labels: { [syncStateLabel]: list } } : volume;
 }
 
+type StoredState = Pick<ArchiveFacts, "labels" | "attachment">;
+
+/** The volume's labels for an archive or a backup, with the state of a synced path. */
+export async function storedStateOf(volume: EngineVolume, modules: SyncStateModules): Promise<StoredState> {
+  const { labels } = await withSyncState(volume, modules);
+  const list = isBindDirectory(volume.name) ? labels[syncStateLabel] : undefined;
+  const short = list && modules.syncedDirectories?.shortenState?.(list);
+  return !short || short === list ? { labels } : { labels: { ...labels, [syncStateLabel]: short }, attachment: list };
+}
+
+/** The labels of a restored volume, with the whole state. */
+export function restoredLabelsOf({ labels = {}, attachment }: Partial<StoredState>): EngineVolume["labels"] {
+  return attachment ? { ...labels, [syncStateLabel]: attachment } : labels;
+}
+
 export async function keepSyncState(
   list: string,
   staging: EngineVolume,
@@ -40,32 +55,42 @@ export async function keepSyncState(
       .catch(warnAbout(target.name, log));
 }
 
-/** Returns the labels for a backup of a project's paths: the state of each synced one, by its path. */
-export async function syncStatesOf(paths: readonly string[], { syncedDirectories, log }: SyncStateModules) {
+/**
+ * Describes each synced one of a project's paths for their backup. The labels are named after the paths. The attachment
+ * has the states that the labels lack or shorten, as JSON.
+ */
+export async function syncStatesOf(
+  paths: readonly string[],
+  { syncedDirectories, log }: SyncStateModules,
+): Promise<StoredState> {
   const labels: Record<string, string> = {};
-  let bytes = 0;
+  const attached: Record<string, string> = {};
   for (const path of paths) {
     const list = await syncedDirectories?.exportState?.(path).catch(warnAbout(path, log));
     if (!list) continue;
-    if (bytes + path.length + list.length > statesBytesMax) {
-      warnAbout(path, log)(new Error("the backup has no room for the edits and owners of more paths"));
-      continue;
-    }
-    bytes += path.length + list.length;
-    labels[path] = list;
+    const short = syncedDirectories?.shortenState?.(list) ?? list;
+    if (asciiJson({ ...labels, [path]: short }).length <= statesBytesMax) labels[path] = short;
+    if (labels[path] === list) continue;
+    if (asciiJson({ ...attached, [path]: list }).length <= attachmentBytesMax) attached[path] = list;
+    else if (!labels[path]) warnAbout(path, log)(new Error("the backup has no room for the state of more paths"));
   }
-  return labels;
+  return { labels, attachment: Object.keys(attached).length > 0 ? asciiJson(attached) : undefined };
 }
 
 /** Call it for the paths that such a backup has restored. */
 export async function keepSyncStates(
   paths: readonly string[],
-  labels: EngineVolume["labels"],
+  { labels, attachment = "{}" }: StoredState,
   { syncedDirectories, log }: SyncStateModules,
 ): Promise<void> {
-  for (const [path, list] of Object.entries(labels))
-    if (isDirectoryPath(path) && paths.some((each) => isWithin(path, each)))
+  const states: object = Object.assign({ ...labels }, tryParseJson(attachment));
+  for (const [path, list] of Object.entries(states))
+    if (typeof list === "string" && isDirectoryPath(path) && paths.some((each) => isWithin(path, each)))
       await syncedDirectories?.importState?.(path, path, list).catch(warnAbout(path, log));
+}
+
+function asciiJson(value: object): string {
+  return JSON.stringify(value).replace(/[^ -~]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 function warnAbout(name: string, log: Log): (error: unknown) => undefined {

@@ -2,16 +2,24 @@
 // header has a comment with the volume's facts, and a block after the end has the SHA-256 of all bytes before it.
 //
 // The comment is `skep-volume-1:HEX`, which is JSON with the volume's name, its labels and the user id mapping. The last
-// block is `skep-sha256:HEX`, and a failed backup lacks it.
+// block is `skep-sha256:HEX`, and a failed backup lacks it. An attachment follows the first header.
 
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../../../base/index.js";
 import { Quiesce } from "../../../../gen/skep/v1/transfer.js";
-import { archiveComment, archiveCommentStart } from "../../../../model/index.js";
+import {
+  AttachmentReader,
+  archiveComment,
+  archiveCommentStart,
+  attachmentHeadersOf,
+  paxCommentOf,
+} from "../../../../model/index.js";
 import type { ArchiveFacts, Bytes, Step, StepResult } from "../files.js";
 import { type Exit, exitError, runOnPipe } from "./programs.js";
 
 const blockBytes = 512;
+/** As much as one read of tar's output yields. */
+const chunkBytes = 64 * 1024;
 /** The comment is one argument of tar, and Linux allows 128 KiB for that. */
 const headBytesMax = 128 * 1024;
 const trailerStart = "skep-sha256:";
@@ -20,13 +28,23 @@ export const preserveFlags = ["--numeric-owner", "--acls", "--xattrs", "--xattrs
 export const changedCode = 1;
 
 /** Writes the archive. An archive that failed gets no checksum, so no restore takes it. */
-export async function pack(volume: string, facts: ArchiveFacts, { order, signal, pipe }: Step): Promise<void> {
+export async function pack(
+  volume: string,
+  { attachment, ...facts }: ArchiveFacts,
+  { order, signal, pipe }: Step,
+): Promise<void> {
   const comment = archiveCommentStart + Buffer.from(JSON.stringify({ volume: order.volume, ...facts })).toString("hex");
   const format = ["--format=posix", "--sparse", `--pax-option=delete=atime,delete=ctime,comment=${comment}`];
   const mayChange = !order.isFinal && !order.isSnapshot && order.quiesce === Quiesce.NONE;
   const isWhole = ({ code }: Exit): boolean => code === 0 || (code === changedCode && mayChange);
   async function* withChecksum(archive: Bytes, exit: Promise<Exit>): Bytes {
     const hash = createHash("sha256");
+    if (attachment) {
+      // The facts must come first, so tar's own header repeats them.
+      const headers = Buffer.concat([paxCommentOf(comment), attachmentHeadersOf(attachment)]);
+      hash.update(headers);
+      for (let at = 0; at < headers.length; at += chunkBytes) yield headers.subarray(at, at + chunkBytes);
+    }
     for await (const bytes of archive) {
       hash.update(bytes);
       yield bytes;
@@ -42,7 +60,7 @@ export async function pack(volume: string, facts: ArchiveFacts, { order, signal,
 }
 
 /** tar refuses `..` in a path, and makes a link that points outside only after the last file. */
-export async function unpack(copy: string, { signal, pipe }: Step): Promise<StepResult> {
+export async function unpack(copy: string, { signal, pipe }: Step): Promise<StepResult & Partial<ArchiveFacts>> {
   const check = new ArchiveCheck();
   async function* verifyChecksum(archive: Bytes): Bytes {
     for await (const bytes of archive) {
@@ -66,11 +84,13 @@ export async function unpack(copy: string, { signal, pipe }: Step): Promise<Step
 /** Follows an archive's bytes, and keeps only its start and its last two blocks. */
 export class ArchiveCheck {
   readonly #hash = createHash("sha256");
+  readonly #attachment = new AttachmentReader();
   #head: Buffer = Buffer.alloc(0);
   /** Not hashed yet. */
   #tail: Buffer = Buffer.alloc(0);
 
   add(bytes: Uint8Array): void {
+    this.#attachment.add(bytes);
     const room = headBytesMax - this.#head.length;
     if (room > 0) this.#head = Buffer.concat([this.#head, bytes.subarray(0, room)]);
     const rest = Buffer.concat([this.#tail, bytes]);
@@ -90,7 +110,7 @@ export class ArchiveCheck {
     }
     const sum = this.#hash.update(tail.subarray(0, blockBytes)).digest("hex");
     if (!trailer.equals(trailerOf(sum))) throw corruptArchiveError("its checksum is wrong");
-    return parseArchiveFacts(comment ?? "");
+    return { ...parseArchiveFacts(comment ?? ""), attachment: this.#attachment.text };
   }
 
   compressed(): SwarmError | undefined {

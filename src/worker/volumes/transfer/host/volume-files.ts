@@ -230,7 +230,7 @@ export class HostVolumeFiles implements VolumeFiles {
     return {};
   }
 
-  unpack(staging: EngineVolume, step: Step): Promise<StepResult> {
+  unpack(staging: EngineVolume, step: Step): Promise<StepResult & Partial<ArchiveFacts>> {
     return whileFlushing(staging, unpack(treePath(staging), step), step.signal);
   }
 
