@@ -231,6 +231,7 @@ export type { FoundCopy } from "./volumes/copies/transitions.js";
 export * from "./volumes/data.js";
 export * from "./volumes/directories.js";
 export * from "./volumes/home-copy.js";
+export * from "./volumes/last-change.js";
 export * from "./volumes/left-behind.js";
 export { validateMount } from "./volumes/mounts.js";
 export type { VolumeMoves } from "./volumes/moves.js";

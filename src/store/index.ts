@@ -163,7 +163,7 @@ export {
   usesTreeOfNode,
   volumesToMove,
 } from "./volumes/moves.js";
-export { type MountedPath, mountedPathsOf, mountsOneFile, type PathUse } from "./volumes/paths.js";
+export { isProjectPath, type MountedPath, mountedPathsOf, mountsOneFile, type PathUse } from "./volumes/paths.js";
 export * from "./volumes/trees.js";
 export * from "./volumes/write-conflicts.js";
 export type { Batch, Reader, RowChange } from "./watch.js";

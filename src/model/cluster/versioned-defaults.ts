@@ -49,6 +49,12 @@ export const defaultRows = {
     override: "skep.data=prefer",
     page: "storage.md#a-checkout-on-several-nodes",
   },
+  "checkout-replicas": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "The files that a replica leaves in a node's checkout are a problem, as in a volume.",
+    override: "skep.data=prefer",
+    page: "storage.md#a-checkout-on-several-nodes",
+  },
   "pull-backoff": {
     values: { "0.9": "off", "0.10": "on" },
     effect: "A node waits up to 30 minutes between failing pulls that count against a registry's rate limit.",

@@ -12,6 +12,11 @@ export function isDirectoryPath(path: string): boolean {
   return path.length <= pathLengthMax && /^\/+[^/]/.test(path) && !/\p{Cc}|\/\.\.(\/|$)|\/\.\/*$/u.test(path);
 }
 
+/** A move or a restore renames a directory, which would lock this user out of the host. */
+export function isUserHome(path: string): boolean {
+  return /^\/(root|home\/[^/]+)\/*$/.test(path);
+}
+
 /** Removes repeated and final slashes. */
 export function withPlainSlashes(path: string): string {
   if (!path.includes("//") && !path.endsWith("/")) return path;

@@ -1,7 +1,7 @@
 // Follows the copies of data that replicas write without a home. The tasks show which copies are in use, and the nodes
 // are asked about the others: a copy may be empty, may have been removed, or may be on a host that has joined again.
 
-import { getOrInsert, type Timer } from "../../base/index.js";
+import { getOrInsert, millis, type Timer } from "../../base/index.js";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.js";
 import type { Task } from "../../gen/skep/v1/objects.js";
 import type { ReplicaCopies } from "../../gen/skep/v1/volume.js";
@@ -15,6 +15,7 @@ import {
   isResponsive,
   isTerminal,
   isWanted,
+  lastChangeMs,
   namedCopyOn,
   replicaNodesOf,
   replicaTransitions,
@@ -38,6 +39,12 @@ interface Question {
   readonly measure: boolean;
 }
 
+interface Answer extends Question {
+  readonly copies: readonly VolumeCopy[];
+  /** By the leader's clock. */
+  readonly changedMs: (copy: VolumeCopy) => number;
+}
+
 export class ReplicaTracker {
   readonly #modules: LocatorModules;
   /** The data whose tasks have changed. */
@@ -48,7 +55,7 @@ export class ReplicaTracker {
   readonly #open = new Map<string, Question>();
   /** By the node's ID, the data that it has measured since its last task. Measuring walks the files. */
   readonly #measured = new Map<string, Set<string>>();
-  readonly #answered: (Question & { readonly copies: readonly VolumeCopy[] })[] = [];
+  readonly #answered: Answer[] = [];
   readonly #retries = new Map<string, Timer>();
   #timer: Timer | undefined;
   #isStopped = false;
@@ -101,13 +108,13 @@ export class ReplicaTracker {
       });
     const answer = this.#answered.shift();
     if (answer === undefined) return;
-    const { nodeId, ids, measure, copies } = answer;
+    const { nodeId, ids, measure, copies, changedMs } = answer;
     this.#open.delete(nodeId);
     if (measure) for (const id of ids) getOrInsert(this.#measured, nodeId, () => new Set()).add(id);
     await writer.update((tx) => {
       for (const id of ids) {
         const copy = copies.find(({ name }) => name === id);
-        updateReplicaCopies(tx, id, (row) => withAnswer(row, nodeId, copy));
+        updateReplicaCopies(tx, id, (row) => withAnswer(row, nodeId, copy, changedMs));
       }
     });
   }
@@ -157,7 +164,7 @@ export class ReplicaTracker {
   }
 
   async #ask(nodeId: string): Promise<void> {
-    const { store, volumes, onUpdate } = this.#modules;
+    const { store, volumes, clock, onUpdate } = this.#modules;
     if (store.table("replicaCopies").size === 0 || !isResponsive(store.table("node").get(nodeId))) return;
     const tasks = [...store.table("task").by("node", nodeId)].filter((task) => !isTerminal(stateOf(task)));
     const mounted = new Set(tasks.flatMap((task) => followedIdsOf(store, task)));
@@ -168,9 +175,12 @@ export class ReplicaTracker {
     const question = { nodeId, ids: new Set(rows.map(({ id }) => id)), measure: unmeasured.length > 0 };
     this.#open.set(nodeId, question);
     const { ids, measure } = question;
+    const askedMs = clock.now();
     const [answer] = await volumes.list({ names: [...ids], nodeIds: [nodeId], measure, isBrief: !measure });
     if (this.#isStopped) return;
-    if (answer?.copies) this.#answered.push({ ...question, copies: answer.copies });
+    const answeredMs = clock.now();
+    const changedMs = (copy: VolumeCopy) => lastChangeMs(copy, askedMs, answeredMs);
+    if (answer?.copies) this.#answered.push({ ...question, copies: answer.copies, changedMs });
     else this.#askAgainLater(nodeId);
     onUpdate("");
   }
@@ -199,9 +209,14 @@ function isInDoubt(view: View, row: ReplicaCopies, nodeId: string): boolean {
   return !isBindDirectory(row.id) || listed.some((id) => !isResponsive(view.table("node").get(id)));
 }
 
-function withAnswer(row: ReplicaCopies, nodeId: string, copy: VolumeCopy | undefined): ReplicaCopies {
+function withAnswer(
+  row: ReplicaCopies,
+  nodeId: string,
+  copy: VolumeCopy | undefined,
+  changedMs: Answer["changedMs"],
+): ReplicaCopies {
   if (copy?.containers.some(({ isRunning }) => isRunning) && replicaNodesOf(row).includes(nodeId)) return row;
-  return copy && mayHaveWrites(copy)
+  return copy && mayHaveWrites(copy) && (!row.mountedAt || changedMs(copy) >= millis(row.mountedAt))
     ? replicaTransitions.copyFound(row, nodeId)
     : replicaTransitions.copyRemoved(row, nodeId);
 }

@@ -10,15 +10,27 @@ import {
   isGlobal,
   isJob,
   isOnNode,
+  isUserHome,
   isWanted,
   localDataOf,
   type ReplicaUse,
   replicaNodesOf,
   replicaTransitions,
+  settingOf,
   sharedDataOf,
+  stackOf,
+  withPlainSlashes,
   withReplicaCopies,
 } from "../../model/index.js";
-import { dataUserOf, hasProvisionalHome, specOf, type Transaction, taskSpecOf, type View } from "../../store/index.js";
+import {
+  dataUserOf,
+  hasProvisionalHome,
+  isProjectPath,
+  specOf,
+  type Transaction,
+  taskSpecOf,
+  type View,
+} from "../../store/index.js";
 
 /** The data that has a row of replicas' copies, or gets one because of this task. */
 export function followedIdsOf(view: View, task: Task): readonly string[] {
@@ -33,26 +45,40 @@ export function updateReplicaCopies(tx: Transaction, id: string, change = (row: 
   const stored = tx.table("replicaCopies").get(id);
   const homed = lastingRowOf(tx, id);
   const { use, writers } = useOf(tx, id);
-  if (stored === undefined && !writers.some((task) => startsCopies(tx, task, id))) return;
-  const next = replicaTransitions.useChanged(change(stored ?? ReplicaCopies.fromPartial({ id })), nodes, use);
+  const reasons = writers.flatMap((task) => startsCopies(tx, task, id) ?? []);
+  if (stored === undefined && reasons.length === 0) return;
+  const row = stored ?? firstCopiesOf(tx, id, reasons.includes("checkout"));
+  const next = replicaTransitions.useChanged(change(row), nodes, use);
   if (homed && !use.isCache) {
     const merged = withReplicaCopies(homed, nodes, next);
     if (!deepEqual(merged, homed)) tx.put("volume", merged);
   }
-  if (homed || replicaNodesOf(next).length === 0) tx.delete("replicaCopies", id);
+  // The copy of a checkout's last replica may have no writes. checkout-writes.ts lists it again once it has some.
+  const isUnproven = (nodeId: string) => next.mountedAt && reasons.length === 0 && use.writing.includes(nodeId);
+  if (homed || replicaNodesOf(next).every(isUnproven)) tx.delete("replicaCopies", id);
   else if (!deepEqual(next, stored)) tx.put("replicaCopies", next);
 }
 
 /**
- * Whether the task is one of several replicas that write data without a home on their nodes' own disks. A directory
- * that already had files may belong to the host, like `/var/log`, and a volume that binds one loses nothing in a prune.
+ * Says why the copies of the data are listed, if the task is one of several replicas that write it on their nodes' own
+ * disks. `new`: all files are the replicas'. `checkout`: the project's directory already had files. Any other directory
+ * with files may belong to the host, like `/var/log`, and a volume that binds one loses nothing in a prune.
  */
-function startsCopies(view: View, task: Task, id: string): boolean {
+function startsCopies(view: View, task: Task, id: string): "new" | "checkout" | undefined {
   const { spec } = dataUserOf(view, task);
   const data = sharedDataOf(spec, task.serviceId).find((each) => each.id === id);
-  if (!data || data.isOnlyCopy || lastingRowOf(view, id) || hasChosenPrefer(spec, view.cluster)) return false;
-  if (!isBindDirectory(id)) return data.directory === undefined;
-  return data.directory !== undefined && task.localFolders.includes(id) && !task.filledFolders.includes(id);
+  if (!data || data.isOnlyCopy || lastingRowOf(view, id) || hasChosenPrefer(spec, view.cluster)) return undefined;
+  if (!isBindDirectory(id)) return data.directory === undefined ? "new" : undefined;
+  if (!task.localFolders.includes(id)) return undefined;
+  if (data.directory !== undefined && !task.filledFolders.includes(id)) return "new";
+  const isCheckout = isProjectPath(view, stackOf(spec) ?? "", id) && !isUserHome(id);
+  return isCheckout && settingOf("checkout-replicas", view.cluster) === "on" ? "checkout" : undefined;
+}
+
+/** Without a record of the first mount, every file counts as a write. */
+function firstCopiesOf(view: View, id: string, isCheckout: boolean): ReplicaCopies {
+  const mountedAt = isCheckout ? view.table("mountedFolder").get(withPlainSlashes(id))?.since : undefined;
+  return ReplicaCopies.fromPartial({ id, mountedAt });
 }
 
 /** A provisional home ends when a second node gets the directory, so its row cannot list the copies. */

@@ -52,16 +52,21 @@ export function mountsOneFile(view: View, spec: ServiceSpec, path: string): bool
   return filePaths.includes(path) || syncsOneFile(view, spec, path);
 }
 
+/** Whether the path belongs to the stack's project, and not to each host. */
+export function isProjectPath(view: View, stack: string, path: string): boolean {
+  const { paths = [], source } = view.table("project").get(stack)?.declared ?? {};
+  // The directory also covers the services of other profiles, and the records that 0.8 wrote.
+  return [...paths, source?.directory ?? ""].some((root) => isWithin(path, root) && isDirectoryPath(root));
+}
+
 function isPlainBind({ type, source }: Mount): boolean {
   return type === MountType.BIND && isDirectoryPath(source) && isDataSource(source) && !source.includes("{{");
 }
 
 function pathsOfStack(view: View, stack: string, uses: readonly PathUse[]): readonly MountedPath[] {
-  const { paths = [], writtenPaths = [], source } = view.table("project").get(stack)?.declared ?? {};
-  // The directory also covers the services of other profiles, and the records that 0.8 wrote.
-  const roots = [...paths, source?.directory ?? ""].filter(isDirectoryPath);
+  const { writtenPaths = [] } = view.table("project").get(stack)?.declared ?? {};
   const byPath = groupBy(uses, ({ mount }) => withPlainSlashes(mount.source));
-  const inProject = [...byPath.keys()].filter((path) => roots.some((root) => isWithin(path, root)));
+  const inProject = [...byPath.keys()].filter((path) => isProjectPath(view, stack, path));
   const layout = {
     projectPaths: new Map(inProject.map((path) => [path, path])),
     filePaths: new Set(

@@ -136,6 +136,8 @@ export interface ReplicaCopies {
   readonly departed: readonly string[];
   /** The ids of the nodes whose departed copies a user has given up. */
   readonly dismissed: readonly string[];
+  /** Present: the nodes had files in the directory, so only a copy that has changed after this time has writes. */
+  readonly mountedAt?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -691,7 +693,7 @@ export const Volume = {
 };
 
 function createBaseReplicaCopies(): ReplicaCopies {
-  return { id: "", meta: undefined, inUse: [], departed: [], dismissed: [] };
+  return { id: "", meta: undefined, inUse: [], departed: [], dismissed: [], mountedAt: undefined };
 }
 
 export const ReplicaCopies = {
@@ -710,6 +712,9 @@ export const ReplicaCopies = {
     }
     for (const v of message.dismissed) {
       writer.uint32(42).string(v!);
+    }
+    if (message.mountedAt !== undefined) {
+      Timestamp.encode(message.mountedAt, writer.uint32(50).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -757,6 +762,13 @@ export const ReplicaCopies = {
 
           message.dismissed.push(reader.string());
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.mountedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -777,6 +789,9 @@ export const ReplicaCopies = {
     message.inUse = object.inUse?.map((e) => e) || [];
     message.departed = object.departed?.map((e) => e) || [];
     message.dismissed = object.dismissed?.map((e) => e) || [];
+    message.mountedAt = (object.mountedAt !== undefined && object.mountedAt !== null)
+      ? Timestamp.fromPartial(object.mountedAt)
+      : undefined;
     return message;
   },
 };

@@ -9,6 +9,7 @@ import {
   isBlankDirectory,
   isLive,
   isOnNode,
+  isUserHome,
   type NodeCopies,
   type NodeVolumes,
 } from "../../../model/index.js";
@@ -58,11 +59,6 @@ export function holdersOf(id: string, responses: readonly NodeCopies[]) {
   return responses.flatMap(({ node, copies = [] }) =>
     copies.flatMap((copy) => (copy.name === id && !isBlankDirectory(copy) ? { node, copy } : [])),
   );
-}
-
-/** A move or a restore renames a directory, which would lock this user out of the host. */
-export function isUserHome(path: string): boolean {
-  return /^\/(root|home\/[^/]+)\/*$/.test(path);
 }
 
 /** Stores the rows whose tasks are still on their nodes. */

@@ -11,6 +11,8 @@ import { ReplicaCopies } from "../../../gen/skep/v1/volume.js";
 import {
   dataPolicyOf,
   hasOneSlot,
+  isUserHome,
+  lastChangeMs,
   type NodeCopies,
   type NodeVolumes,
   replicaNodesOf,
@@ -18,8 +20,8 @@ import {
   settingOf,
 } from "../../../model/index.js";
 import type { MountedPath, PathUse, Transaction, View } from "../../../store/index.js";
-import { holdersOf, isUserHome } from "./adoption.js";
-import { lastChangeMs, searchTimeoutMs } from "./facts.js";
+import { holdersOf } from "./adoption.js";
+import { searchTimeoutMs } from "./facts.js";
 import { mountedSinceMs } from "./mounted-directories.js";
 
 /** Whether the directory is written, by the id of each node that was to search it. Undefined: it did not respond. */

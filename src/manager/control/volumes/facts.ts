@@ -1,7 +1,7 @@
 // Gives the validator what the nodes say about volumes and directories. The validator is pure, so it runs again until
 // it has asked nothing new. Until then, each answer is the one that protects data.
 
-import { type Clock, millis } from "../../../base/index.js";
+import type { Clock } from "../../../base/index.js";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.js";
 import { NodeState, type Service, TaskState } from "../../../gen/skep/v1/objects.js";
 import {
@@ -10,6 +10,7 @@ import {
   isBlankDirectory,
   isDirectoryPath,
   isVolumeName,
+  lastChangeMs,
   type NodeCopies,
   type NodeVolumes,
   stateOf,
@@ -207,14 +208,6 @@ export class NodeFacts implements DataFacts {
 
 function copiesIn(answers: readonly NodeCopies[] | undefined, id: string): readonly VolumeCopy[] {
   return answers?.flatMap(({ copies = [] }) => copies.filter(({ name }) => name === id)) ?? [];
-}
-
-/** The newest change that a task may have made, by the leader's clock. The node answered between the two times. */
-export function lastChangeMs({ usage }: VolumeCopy, askedMs: number, answeredMs: number): number {
-  if (usage?.isAsCreated || (usage?.files === 0 && !usage.isPartial)) return Number.NEGATIVE_INFINITY;
-  if (!usage?.lastChange || usage.isPartial) return Number.POSITIVE_INFINITY;
-  const nodeNowMs = usage.idleMs ? millis(usage.lastWrite) + usage.idleMs : askedMs;
-  return millis(usage.lastChange) + Math.min(Math.max(nodeNowMs, askedMs), answeredMs) - nodeNowMs;
 }
 
 function realPathsIn(copies: readonly VolumeCopy[]): RealPathOf {

@@ -190,6 +190,7 @@ const owners: Readonly<
       inUse: ["scheduler", "control", "mover", "backups"],
       departed: ["scheduler", "control"],
       dismissed: ["scheduler", "control"],
+      mountedAt: ["scheduler"],
     },
   },
   leftFolders: { creates: ["control"], deletes: ["control"], fields: {} },
