@@ -27,6 +27,7 @@ export function tagsOf(facts: SnapshotFacts): string[] {
     ...(writer === "" ? [] : [`writer=${writer}`]),
     ...(run ? [`run=${run}`] : []),
     ...(facts.isIncidental ? ["incidental"] : []),
+    ...(facts.replicaHostnames ? [`hostnames=${facts.replicaHostnames}`] : []),
     ...(idMapping === "" ? [] : [`userns=${idMapping}`]),
     ...(tree ? [`tree=${tree.diskBytes}:${tree.files}:${tree.digest}`] : []),
     // A comma would end the tag.
@@ -96,6 +97,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
   if (!isSnapshotId(id) || kind === undefined || !/^\d{1,15}$/.test(generation) || !(timeMs >= 0)) return undefined;
   const [, diskBytes, files, digest] = /^(\d{1,15}):(\d{1,15}):(\w+)$/.exec(values("tree=")[0] ?? "") ?? [];
   const [run] = values("run=");
+  const [replicaHostnames] = values("hostnames=");
   return {
     id,
     kind,
@@ -106,6 +108,7 @@ function snapshotOf(entry: unknown): BackupSnapshot | undefined {
     isUnconfirmed: tags.includes("unconfirmed"),
     writer: values("writer=")[0] ?? "",
     ...(run && { run }),
+    ...(replicaHostnames && { replicaHostnames }),
     ...(tags.includes("incidental") && { isIncidental: true }),
     labels: Object.fromEntries(values("label:").flatMap(labelOf)),
     idMapping: values("userns=")[0] ?? "",

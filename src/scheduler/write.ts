@@ -10,7 +10,7 @@ import { acceptsTasks, isOnlyPaused } from "./decide/node-info.js";
 import type { Placement } from "./decide/place.js";
 import { groupFieldsOf } from "./groups/recheck.js";
 import { type DecisionInputs } from "./homes/decision.js";
-import { type DataWarning, filledDirectoriesOn, recordHomes } from "./homes/record.js";
+import { type DataWarning, filledDirectoriesOn, identityOn, recordHomes } from "./homes/record.js";
 import { isDecisionCurrent } from "./homes/signature.js";
 import { localDirectoriesOn } from "./homes/split.js";
 import type { WaitDetails } from "./homes/waits.js";
@@ -49,6 +49,7 @@ export function assign(
     nodeId: assignment.info.id,
     assignedGeneric: assignment.generic,
     wait: undefined,
+    ...(task.identity && { identity: identityOn(tx, task, info.id) }),
     filledFolders: inputs ? filledDirectoriesOn(tx, task, info.id, inputs) : [],
     localFolders: inputs ? localDirectoriesOn(tx, task, info.id, inputs) : [],
     status: {

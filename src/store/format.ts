@@ -30,6 +30,7 @@ export const additions = {
   "cluster.spec.defaults": 10,
   "cluster.spec.logRetention": 10,
   "project.consents": 10,
+  "volume.restoredHostnames": 10,
   "replicaCopies.mountedAt": 10,
   "backup.last.image": 10,
   "backup.loss.hasNewImage": 10,

@@ -152,6 +152,7 @@ export {
   slotsWithData,
   slotWithHome,
 } from "./volumes/homes.js";
+export * from "./volumes/hostnames.js";
 export { recordUnnamedVolumes, rowsForChange, startedTasksOf, unnamedVolumesOf } from "./volumes/keeping.js";
 export { type KeptVolume, keptVolumesOf, withKeptVolumes } from "./volumes/kept.js";
 export { lateWriteWarnings, withLateWrites } from "./volumes/late-writes.js";

@@ -146,6 +146,8 @@ export interface SnapshotFacts {
   readonly run?: string | undefined;
   /** It was made only because a user asked for a backup of another service in its group. */
   readonly isIncidental?: boolean | undefined;
+  /** As in `NewSnapshot`. Absent: no Compose replica wrote the files, or 0.9 or older took part. */
+  readonly replicaHostnames?: string | undefined;
   /** The labels of the engine's volume. */
   readonly labels: Readonly<Record<string, string>>;
   /** As in `TransferResult`. */

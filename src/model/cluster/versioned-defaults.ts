@@ -55,6 +55,12 @@ export const defaultRows = {
     override: "skep.data=prefer",
     page: "storage.md#a-checkout-on-several-nodes",
   },
+  "restored-hostnames": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "After a restore, a Compose replica takes the hostname under which the data was written.",
+    override: "hostname: NAME",
+    page: "backups.md#hostnames",
+  },
   "pull-backoff": {
     values: { "0.9": "off", "0.10": "on" },
     effect: "A node waits up to 30 minutes between failing pulls that count against a registry's rate limit.",

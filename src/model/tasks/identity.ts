@@ -92,14 +92,19 @@ function hostnameFor(
       ? last.task.identity?.hostname || containerIdOf(last.task).slice(0, shortIdLength)
       : "";
   if (writtenDataOf(spec).length === 0) return isRestart ? previous : "";
-  return previous || keptHostname || hashOf(replicaNameOf(next));
+  return previous || keptHostname || derivedHostnameOf(replicaNameOf(next));
+}
+
+/** The hostname that the next task of a replica with data gets. "": the replica has no such hostname. */
+export function hostnameOfHolder(holder: TaskWithSpec): string {
+  return hostnameFor(holder, holder, false, undefined);
 }
 
 /** A replica that started under 0.7, or before it had data, has a hostname that its successor cannot derive. */
 export function hostnameToKeep(holder: TaskWithSpec): KeptHostname | undefined {
   const replica = replicaNameOf(holder);
-  const hostname = hostnameFor(holder, holder, false, undefined);
-  return hostname === "" || hostname === hashOf(replica) ? undefined : { replica, hostname };
+  const hostname = hostnameOfHolder(holder);
+  return hostname === "" || hostname === derivedHostnameOf(replica) ? undefined : { replica, hostname };
 }
 
 export const replicaNameOf = ({ task, spec }: TaskWithSpec): string =>
@@ -113,9 +118,10 @@ function hasDefaultHostname(spec: ServiceSpec): boolean {
 }
 
 /** FNV-1a, in the form of a short container ID. Users' data depends on the result, so it must never change. */
-function hashOf(text: string): string {
+export function derivedHostnameOf(replica: string): string {
   let hash = 0xcbf29ce484222325n;
-  for (const byte of new TextEncoder().encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  for (const byte of new TextEncoder().encode(replica))
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
   return hash.toString(16).padStart(shortIdLength, "0").slice(-shortIdLength);
 }
 

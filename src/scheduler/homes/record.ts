@@ -31,6 +31,7 @@ import {
   isBoundToHome,
   nameKey,
   nodeNameById,
+  restoredHostnameOf,
   slotKey,
   specOf,
   syncsOneFile,
@@ -80,6 +81,13 @@ export function filledDirectoriesOn(
       answers.has(nodeId) ? answers.get(nodeId)?.isEmpty === false : earlier?.includes(path),
     )
     .map(([path]) => path);
+}
+
+/** The task's identity on this node. Restored data may need another hostname, which needs a new container. */
+export function identityOn(view: View, task: Task, nodeId: string): Task["identity"] {
+  const { identity } = task;
+  const hostname = identity?.hostname && restoredHostnameOf(view, task, nodeId);
+  return hostname && hostname !== identity.hostname ? { hostname, containerId: "", nodeId: "" } : identity;
 }
 
 export interface RowUpdate {

@@ -25,15 +25,16 @@ onRealHosts(...needs(["restic", "rclone"], "RabbitMQ"), () => {
 
     const soon = (check: () => Promise<unknown>) => vi.waitFor(check, { timeout: 150_000, interval: 2_000 });
     const containerOf = async (key: string) => (await serviceContainers(hosts, `shop_${key}`))[0];
-    const control = async (args: string) => {
-      await soon(() => sh("docker exec shop-mq-1 netstat -ltn | grep -q :5672"));
-      return sh(`docker exec shop-mq-1 rabbitmqctl -s ${args}`);
+    const control = async (args: string, container = "shop-mq-1") => {
+      await soon(() => sh(`docker exec ${container} netstat -ltn | grep -q :5672`));
+      return sh(`docker exec ${container} rabbitmqctl -s ${args}`);
     };
     const declare = (name: string) =>
       control(
         `eval 'rabbit_amqqueue:declare(rabbit_misc:r(<<"/">>, queue, <<"${name}">>), true, false, [], none, <<>>).'`,
       );
-    const expectQueue = async (name = "orders") => expect(await control("list_queues name")).toBe(`${name}\n`);
+    const expectQueue = async (name = "orders", container?: string) =>
+      expect(await control("list_queues name", container)).toBe(`${name}\n`);
 
     beforeAll(async () => {
       hosts = await startHosts(2, { images: [busybox, rabbitmqImage] });
@@ -85,6 +86,18 @@ onRealHosts(...needs(["restic", "rclone"], "RabbitMQ"), () => {
       await declare("lost");
       await sh("skep backup restore --yes shop_data");
       await expectQueue();
+    });
+
+    // https://github.com/docker-library/rabbitmq/issues/106
+    test("a restore into another project, from the backup target and from an archive", async () => {
+      await sh(`skep swarm update --defaults 0.10; skep compose -p copy up -d mq
+        skep backup restore --yes shop_data --into copy_data`);
+      await expectQueue("orders", "copy-mq-1");
+      await sh(`skep compose -p copy down -v; skep volume backup shop_data -o old.tar
+        sed 's/mq:/broker:/' compose.yaml > other.yaml; skep compose -p other -f other.yaml up -d broker
+        skep volume restore --yes other_data -i old.tar`);
+      await expectQueue("orders", "other-broker-1");
+      await sh("skep compose -p other down -v");
     });
 
     test("a restore into a project that was created again", async () => {

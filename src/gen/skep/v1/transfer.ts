@@ -201,7 +201,11 @@ export interface TransferOrder {
     | boolean
     | undefined;
   /** SAVE_PATHS, RESTORE_PATHS. */
-  readonly paths?: ProjectPaths | undefined;
+  readonly paths?:
+    | ProjectPaths
+    | undefined;
+  /** PACK: as in `NewSnapshot`. */
+  readonly replicaHostnames?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -275,7 +279,11 @@ export interface NewSnapshot {
   readonly isUnconfirmed: boolean;
   readonly writer: string;
   readonly run?: string | undefined;
-  readonly isIncidental?: boolean | undefined;
+  readonly isIncidental?:
+    | boolean
+    | undefined;
+  /** The hostnames of the replicas that write the files. Only the leader reads this text. */
+  readonly replicaHostnames?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -331,7 +339,7 @@ export interface TransferProgress {
 }
 
 export interface TransferResult {
-  /** CHECK, UNPACK. */
+  /** CHECK, UNPACK. DOWNLOAD: those that replace the snapshot's. */
   readonly labels: { [key: string]: string };
   /** CHECK, PREPARE, UNPACK: the ids to which the engine maps root, as `UID.GID`. Empty: it maps none. */
   readonly idMapping: string;
@@ -396,6 +404,8 @@ export interface TransferResult {
   /** SAVE_PATHS, RESTORE_PATHS: the paths that were saved or filled, and why others were not. */
   readonly donePaths: readonly string[];
   readonly leftPaths: { [key: string]: string };
+  /** UNPACK: as in `NewSnapshot`. */
+  readonly replicaHostnames?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -469,6 +479,7 @@ function createBaseTransferOrder(): TransferOrder {
     parents: {},
     expectsIdle: undefined,
     paths: undefined,
+    replicaHostnames: undefined,
   };
 }
 
@@ -563,6 +574,9 @@ export const TransferOrder = {
     }
     if (message.paths !== undefined) {
       ProjectPaths.encode(message.paths, writer.uint32(2002).fork()).ldelim();
+    }
+    if (message.replicaHostnames !== undefined) {
+      writer.uint32(2082).string(message.replicaHostnames);
     }
     writeUnknown(message, writer);
     return writer;
@@ -791,6 +805,13 @@ export const TransferOrder = {
 
           message.paths = ProjectPaths.decode(reader, reader.uint32());
           continue;
+        case 260:
+          if (tag !== 2082) {
+            break;
+          }
+
+          message.replicaHostnames = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -858,6 +879,7 @@ export const TransferOrder = {
     message.paths = (object.paths !== undefined && object.paths !== null)
       ? ProjectPaths.fromPartial(object.paths)
       : undefined;
+    message.replicaHostnames = object.replicaHostnames ?? undefined;
     return message;
   },
 };
@@ -1365,6 +1387,7 @@ function createBaseNewSnapshot(): NewSnapshot {
     writer: "",
     run: undefined,
     isIncidental: undefined,
+    replicaHostnames: undefined,
   };
 }
 
@@ -1393,6 +1416,9 @@ export const NewSnapshot = {
     }
     if (message.isIncidental !== undefined) {
       writer.uint32(64).bool(message.isIncidental);
+    }
+    if (message.replicaHostnames !== undefined) {
+      writer.uint32(74).string(message.replicaHostnames);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1461,6 +1487,13 @@ export const NewSnapshot = {
 
           message.isIncidental = reader.bool();
           continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.replicaHostnames = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1484,6 +1517,7 @@ export const NewSnapshot = {
     message.writer = object.writer ?? "";
     message.run = object.run ?? undefined;
     message.isIncidental = object.isIncidental ?? undefined;
+    message.replicaHostnames = object.replicaHostnames ?? undefined;
     return message;
   },
 };
@@ -1937,6 +1971,7 @@ function createBaseTransferResult(): TransferResult {
     copiedAfterMs: undefined,
     donePaths: [],
     leftPaths: {},
+    replicaHostnames: undefined,
   };
 }
 
@@ -2017,6 +2052,9 @@ export const TransferResult = {
     Object.entries(message.leftPaths).forEach(([key, value]) => {
       TransferResult_LeftPathsEntry.encode({ key: key as any, value }, writer.uint32(2010).fork()).ldelim();
     });
+    if (message.replicaHostnames !== undefined) {
+      writer.uint32(2082).string(message.replicaHostnames);
+    }
     writeUnknown(message, writer);
     return writer;
   },
@@ -2209,6 +2247,13 @@ export const TransferResult = {
             message.leftPaths[entry251.key] = entry251.value;
           }
           continue;
+        case 260:
+          if (tag !== 2082) {
+            break;
+          }
+
+          message.replicaHostnames = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2264,6 +2309,7 @@ export const TransferResult = {
       },
       {},
     );
+    message.replicaHostnames = object.replicaHostnames ?? undefined;
     return message;
   },
 };

@@ -120,6 +120,22 @@ export interface Volume {
     | undefined;
   /** The diverged copies that `split` and `newer` cannot describe, until a user dismisses them. */
   readonly diverged: readonly DivergedCopy[];
+  /** Present: the last restore has brought the hostnames under which the data was written. */
+  readonly restoredHostnames?: RestoredHostnames | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface RestoredHostnames {
+  /** By the service's key in its Compose file. */
+  readonly byService: { [key: string]: string };
+  /** The time of the restore. */
+  readonly at: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface RestoredHostnames_ByServiceEntry {
+  readonly key: string;
+  readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -348,6 +364,7 @@ function createBaseVolume(): Volume {
     oldCopies: [],
     provisionalHome: undefined,
     diverged: [],
+    restoredHostnames: undefined,
   };
 }
 
@@ -433,6 +450,9 @@ export const Volume = {
     }
     for (const v of message.diverged) {
       DivergedCopy.encode(v!, writer.uint32(8642).fork()).ldelim();
+    }
+    if (message.restoredHostnames !== undefined) {
+      RestoredHostnames.encode(message.restoredHostnames, writer.uint32(9602).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -634,6 +654,13 @@ export const Volume = {
 
           message.diverged.push(DivergedCopy.decode(reader, reader.uint32()));
           continue;
+        case 1200:
+          if (tag !== 9602) {
+            break;
+          }
+
+          message.restoredHostnames = RestoredHostnames.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -688,6 +715,136 @@ export const Volume = {
     message.oldCopies = object.oldCopies?.map((e) => OldCopy.fromPartial(e)) || [];
     message.provisionalHome = object.provisionalHome ?? undefined;
     message.diverged = object.diverged?.map((e) => DivergedCopy.fromPartial(e)) || [];
+    message.restoredHostnames = (object.restoredHostnames !== undefined && object.restoredHostnames !== null)
+      ? RestoredHostnames.fromPartial(object.restoredHostnames)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRestoredHostnames(): RestoredHostnames {
+  return { byService: {}, at: undefined };
+}
+
+export const RestoredHostnames = {
+  encode(message: RestoredHostnames, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    Object.entries(message.byService).forEach(([key, value]) => {
+      RestoredHostnames_ByServiceEntry.encode({ key: key as any, value }, writer.uint32(10).fork()).ldelim();
+    });
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RestoredHostnames {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRestoredHostnames() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          const entry1 = RestoredHostnames_ByServiceEntry.decode(reader, reader.uint32());
+          if (entry1.value !== undefined) {
+            message.byService[entry1.key] = entry1.value;
+          }
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RestoredHostnames>): RestoredHostnames {
+    return RestoredHostnames.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RestoredHostnames>): RestoredHostnames {
+    const message = createBaseRestoredHostnames() as any;
+    copyUnknown(object, message);
+    message.byService = Object.entries(object.byService ?? {}).reduce<{ [key: string]: string }>(
+      (acc, [key, value]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    return message;
+  },
+};
+
+function createBaseRestoredHostnames_ByServiceEntry(): RestoredHostnames_ByServiceEntry {
+  return { key: "", value: "" };
+}
+
+export const RestoredHostnames_ByServiceEntry = {
+  encode(message: RestoredHostnames_ByServiceEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RestoredHostnames_ByServiceEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRestoredHostnames_ByServiceEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RestoredHostnames_ByServiceEntry>): RestoredHostnames_ByServiceEntry {
+    return RestoredHostnames_ByServiceEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RestoredHostnames_ByServiceEntry>): RestoredHostnames_ByServiceEntry {
+    const message = createBaseRestoredHostnames_ByServiceEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };

@@ -347,7 +347,8 @@ export class Recovery {
           onProgress: ({ doneBytes }) => progress("downloading", doneBytes, snapshot.bytes),
         };
         const downloaded = await jobs.run(nodeId, download, signal);
-        return { labels: { ...Object.fromEntries(labels), ...downloaded.labels }, warnings };
+        const { replicaHostnames } = snapshot;
+        return { labels: { ...Object.fromEntries(labels), ...downloaded.labels }, replicaHostnames, warnings };
       },
       confirm: () => this.#requireConsent(request, snapshot),
     };

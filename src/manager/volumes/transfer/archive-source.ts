@@ -29,7 +29,7 @@ export function archiveSource(
         ...(archive.isVerified ? [] : ["the archive is not from Skep and has no checksum, so damage may go unnoticed"]),
         ...(archive.incomplete === "" ? [] : [archive.incomplete]),
       ];
-      return { labels: archive.labels, warnings };
+      return { labels: archive.labels, replicaHostnames: archive.replicaHostnames, warnings };
     },
   };
 }

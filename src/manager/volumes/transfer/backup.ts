@@ -3,7 +3,7 @@
 import { type Clock, isKind, isNoSpace, messageOf, newId, type Random, SwarmError, Wake } from "../../../base/index.js";
 import { Quiesce, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import type { ArchiveResult, BackupMode, VolumeMoves } from "../../../model/index.js";
-import type { View } from "../../../store/index.js";
+import { savedHostnamesOf, type View } from "../../../store/index.js";
 import type { Copier } from "./copier.js";
 import type { ProgressReporter } from "./events.js";
 import type { TransferJobs } from "./jobs.js";
@@ -98,7 +98,7 @@ export class Backup {
   }
 
   async #pack(order: FieldsOf<TransferStep.PACK>, totalBytes: number): Promise<TransferResult> {
-    const { jobs, clock } = this.#modules;
+    const { store, jobs, clock } = this.#modules;
     const { signal, progress, send } = this.#reporter;
     const pipes = new Pipes(clock, signal);
     const read = new Wake();
@@ -119,8 +119,9 @@ export class Backup {
       read.notify();
     };
     pass().catch((error: unknown) => pipes.fail(error));
+    const replicaHostnames = savedHostnamesOf(store, this.#key.volume, this.#nodeId);
     return jobs
-      .run(this.#nodeId, { ...this.#key, ...order, step: TransferStep.PACK }, pipes.signal, pipe)
+      .run(this.#nodeId, { ...this.#key, ...order, replicaHostnames, step: TransferStep.PACK }, pipes.signal, pipe)
       .finally(() => pipes.close());
   }
 

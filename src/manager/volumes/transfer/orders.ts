@@ -19,7 +19,7 @@ export type StepOrder =
   | Step<TransferStep.DISCARD>
   | Step<TransferStep.ERASE>
   | Step<TransferStep.SET_ASIDE>
-  | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce">
+  | Step<TransferStep.PACK, never, "isFinal" | "isSnapshot" | "quiesce" | "replicaHostnames">
   | Step<TransferStep.UNPACK>
   | Step<TransferStep.PULL, "image" | "registryAuth", "platform">
   | Step<TransferStep.SNAPSHOT, "isSnapshot" | "pass", "base" | "quiesce" | "expectsIdle" | "companions" | "parents">

@@ -1,7 +1,7 @@
 // Fills a staging copy from a backup. Only a complete, flushed copy replaces the volume, while its tasks are stopped.
 // A user whose disk has no space for both may have the present files deleted first.
 
-import { isKind, type Log, SwarmError } from "../../../base/index.js";
+import { isKind, type Log, SwarmError, wallTime } from "../../../base/index.js";
 import { NodeState, type Task } from "../../../gen/skep/v1/objects.js";
 import { type TransferOrder, type TransferResult, TransferStep } from "../../../gen/skep/v1/transfer.js";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.js";
@@ -16,11 +16,14 @@ import {
   isWanted,
   namedCopyOn,
   nodeName,
+  settingOf,
 } from "../../../model/index.js";
 import {
   copiesRowOf,
+  hostnameWarnings,
   mayWrite,
   nodeNameById,
+  parseSavedHostnames,
   raiseGeneration,
   specOf,
   type Transaction,
@@ -64,7 +67,7 @@ export interface RestoreSource {
   fill(
     staging: Staging,
     reporter: ProgressReporter,
-  ): Promise<{ readonly labels: TransferResult["labels"]; readonly warnings: readonly string[] }>;
+  ): Promise<Pick<TransferResult, "labels" | "replicaHostnames"> & { readonly warnings: readonly string[] }>;
   /** Throws if the copy must no longer replace the volume. */
   confirm?(): Promise<void>;
 }
@@ -166,10 +169,10 @@ export class Restore {
     const { volume, nodeId, source, isCopy = false } = this.#order;
     const room = restoreRoom({ volume, node: jobs.nameOf(nodeId), bytes: source.totalBytes, isCopy }, target);
     this.#requireSpace(target);
-    const { labels, warnings } = await source.fill(this.#stagingOf(target, room.keptFree), reporter);
+    const { warnings, ...facts } = await source.fill(this.#stagingOf(target, room.keptFree), reporter);
     reporter.progress("flushing");
     const { size } = await jobs.run(nodeId, { ...this.#common, step: TransferStep.COMMIT }, reporter.signal);
-    return { labels, size, hasFiles: target.hasFiles, warnings: [...warnings, ...room.warnings] };
+    return { ...facts, size, hasFiles: target.hasFiles, warnings: [...warnings, ...room.warnings] };
   }
 
   #requireSpace(target: TransferResult): void {
@@ -214,13 +217,18 @@ export class Restore {
     return installed;
   }
 
-  async #rename({ labels, size, hasFiles, warnings }: Filled, signal: AbortSignal): Promise<Installed> {
-    const { copier, writer, signal: leadership } = this.#modules;
+  async #rename(filled: Filled, signal: AbortSignal): Promise<Installed> {
+    const { store, copier, writer, signal: leadership } = this.#modules;
+    const { volume, nodeId } = this.#order;
+    const { labels, size, hasFiles, replicaHostnames = "" } = filled;
+    const restoresHostnames = settingOf("restored-hostnames", store.cluster) === "on";
+    const hostnames = parseSavedHostnames(restoresHostnames ? replicaHostnames : "");
+    const warnings = [...filled.warnings, ...hostnameWarnings(store, volume, nodeId, hostnames)];
     if (hasFiles) await writer.update((tx) => this.#recordForeignCopy(tx));
     signal.throwIfAborted();
     this.#isInstalling = true;
-    const aside = await copier.install(this.#order.nodeId, { ...this.#common, labels }, leadership);
-    return { aside, warnings, record: (tx) => this.#recordHome(tx, size, aside) };
+    const aside = await copier.install(nodeId, { ...this.#common, labels }, leadership);
+    return { aside, warnings, record: (tx) => this.#recordHome(tx, size, aside, hostnames) };
   }
 
   /** Lists the files that the node is about to set aside, unless the row knows them. */
@@ -239,7 +247,7 @@ export class Restore {
   }
 
   /** Makes the node the volume's home. The restored copy is the data now, whatever other nodes have. */
-  #recordHome(tx: Transaction, size: Filled["size"], aside: string): void {
+  #recordHome(tx: Transaction, size: Filled["size"], aside: string, byService: Readonly<Record<string, string>>): void {
     const { volume: id, nodeId: home } = this.#order;
     const row = tx.table("volume").get(id) ?? this.#firstRow(tx);
     if (row.home !== home) requireReplaceable(tx, this.#order);
@@ -251,7 +259,9 @@ export class Restore {
     const mayStore = isBindDirectory(id) && aside !== "" && mayWrite(tx, "volume.diverged");
     const listing = { of: "names", nodeId: home, names: [aside], mayStore } as const;
     const next = mayStore ? copyTransitions.copyExamined(homed, tx.table("node"), listing) : homed;
-    tx.put("volume", { ...next, copy, keptAt });
+    const at = wallTime(this.#modules.clock.now());
+    const restoredHostnames = Object.keys(byService).length > 0 ? { byService, at } : undefined;
+    tx.put("volume", { ...next, copy, keptAt, restoredHostnames });
     raiseGeneration(tx, id, home, { snapshot: this.#order.source.snapshot, diskBytes: size?.bytes });
   }
 

@@ -19,7 +19,7 @@ export type StepResult = Partial<TransferResult>;
 export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
 
 /** The facts about a volume that its archive keeps beside the files. */
-export interface ArchiveFacts extends Pick<TransferResult, "labels" | "idMapping"> {
+export interface ArchiveFacts extends Pick<TransferResult, "labels" | "idMapping" | "replicaHostnames"> {
   /** The whole state of a synced path, if its label has only a part. */
   readonly attachment?: string | undefined;
 }

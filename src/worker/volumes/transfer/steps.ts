@@ -228,7 +228,7 @@ export class TransferSteps {
   async #pack(step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const volume = await this.#volumes.source(step);
-    const facts = await this.#storedFactsOf(volume);
+    const facts = { ...(await this.#storedFactsOf(volume)), replicaHostnames: step.order.replicaHostnames };
     if (step.order.isSnapshot) return files.pack(await this.#volumes.staging(step), facts, step);
     const pack = (signal: AbortSignal): Promise<StepResult> => files.pack(volume, facts, { ...step, signal });
     const { value, ...outcome } = await this.#modules.quiescer.run([volume], step.order.quiesce, pack, step.signal);

@@ -1,8 +1,9 @@
 // Writes and reads the archive of a volume. It is a POSIX tar file with two marks that every tar ignores. The first
 // header has a comment with the volume's facts, and a block after the end has the SHA-256 of all bytes before it.
 //
-// The comment is `skep-volume-1:HEX`, which is JSON with the volume's name, its labels and the user id mapping. The last
-// block is `skep-sha256:HEX`, and a failed backup lacks it. An attachment follows the first header.
+// The comment is `skep-volume-1:HEX`, which is JSON with the volume's name, its labels, the user id mapping and the
+// replicas' hostnames. An attachment follows that header. The last block is `skep-sha256:HEX`, and a failed backup
+// lacks it.
 
 import { createHash } from "node:crypto";
 import { SwarmError } from "../../../../base/index.js";
@@ -125,8 +126,9 @@ const magics = { gzip: "1f8b", bzip2: "425a68", xz: "fd377a58", zstd: "28b52ffd"
 
 function parseArchiveFacts(comment: string): ArchiveFacts {
   try {
-    const { labels, idMapping } = JSON.parse(Buffer.from(comment, "hex").toString()) as ArchiveFacts;
-    if ([idMapping, ...Object.values(labels)].every((text) => typeof text === "string")) return { labels, idMapping };
+    const { labels, idMapping, replicaHostnames } = JSON.parse(Buffer.from(comment, "hex").toString()) as ArchiveFacts;
+    if ([idMapping, replicaHostnames ?? "", ...Object.values(labels)].every((text) => typeof text === "string"))
+      return { labels, idMapping, ...(replicaHostnames && { replicaHostnames }) };
   } catch {
     // Refused below.
   }

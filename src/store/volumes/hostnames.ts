@@ -1,0 +1,141 @@
+// Carries a replica's hostname through a backup, because programs such as RabbitMQ name their data after it. Pure.
+//
+// - A backup records the hostname of each service's replica that writes the data, by the service's key in its file.
+// - A restore stores those in the volume's row. The project, and the services that will use the data, may not exist yet.
+// - A replica takes its hostname when it is placed on that data. Of its volumes, the one that was restored last decides.
+// - It never takes the hostname of another replica on one of its networks, because the name resolves to that replica.
+
+import { groupBy, millis } from "../../base/index.js";
+import type { Task } from "../../gen/skep/v1/objects.js";
+import type { Volume } from "../../gen/skep/v1/volume.js";
+import {
+  containerHolder,
+  createdAtMs,
+  derivedHostnameOf,
+  hasLocalMounts,
+  hostnameOfHolder,
+  isLive,
+  keepsContainers,
+  stackOf,
+} from "../../model/index.js";
+import { specOf, taskSpecOf } from "../joins.js";
+import { nameKey, slotKeyOf } from "../schema.js";
+import type { View } from "../view.js";
+import { dataUserForSpec, dataUserOf } from "./homes.js";
+import { keyOf } from "./write-conflicts.js";
+
+type Hostnames = Readonly<Record<string, string>>;
+
+/** @limit Backups: services of one volume whose hostnames its backup records */
+const servicesMax = 32;
+/** A backup is untrusted input. Skep and the engine both make hostnames in the form of a short container ID. */
+const entryPattern = /^([\w.-]{1,63})=([0-9a-f]{12})$/;
+
+/** The text for a backup of the node's copy, such as `mq=3545369b0be7;worker=8d59c5c0918b`. Undefined: it has none. */
+export function savedHostnamesOf(view: View, id: string, nodeId: string): string | undefined {
+  const row = view.table("volume").get(id);
+  const current = replicasWriting(view, id, nodeId).flatMap((task) => {
+    const spec = taskSpecOf(view, task);
+    const hostname = hostnameOfHolder({ task, spec });
+    return hostname ? [[keyOf(spec), restoredHostnameOf(view, task, nodeId) ?? hostname] as const] : [];
+  });
+  const entries =
+    current.length > 0 ? current : Object.entries(row?.restoredHostnames?.byService ?? idleHostnames(view, row));
+  const texts = entries.map((entry) => entry.join("=")).filter((text) => entryPattern.test(text));
+  return texts.sort().slice(0, servicesMax).join(";") || undefined;
+}
+
+/** Reads that text, and leaves out what is malformed. */
+export function parseSavedHostnames(text: string): Hostnames {
+  const matches = text.split(";", servicesMax).map((each) => entryPattern.exec(each));
+  return Object.fromEntries(matches.flatMap((match) => (match ? [[match[1], match[2]]] : [])));
+}
+
+/** The hostname for which the task's data on this node was written. Undefined: no restore has brought one. */
+export function restoredHostnameOf(view: View, task: Task, nodeId: string): string | undefined {
+  const [latest] = dataUserOf(view, task)
+    .data.flatMap(({ id }) => {
+      const row = view.table("volume").get(id);
+      const restored = row?.home === nodeId && writesCopy(view, task, id, nodeId) ? row.restoredHostnames : undefined;
+      const hostname = restored && hostnameAmong(view, task, id, restored.byService);
+      return hostname ? { hostname, atMs: millis(restored.at) } : [];
+    })
+    .sort((a, b) => b.atMs - a.atMs);
+  return latest && !isTaken(view, task, latest.hostname) ? latest.hostname : undefined;
+}
+
+/** Describes the hostnames that a restore onto this node changes, or would have to change. */
+export function hostnameWarnings(view: View, id: string, nodeId: string, hostnames: Hostnames): readonly string[] {
+  if (Object.keys(hostnames).length === 0) return [];
+  return replicasWriting(view, id, view.table("volume").get(id)?.home || nodeId).flatMap((task) => {
+    const spec = taskSpecOf(view, task);
+    const own = hostnameOfHolder({ task, spec });
+    const hostname = hostnameAmong(view, task, id, hostnames);
+    if (!own || !hostname || own === hostname) return [];
+    const name = spec.annotations?.name;
+    return isTaken(view, task, hostname)
+      ? `${name} keeps its hostname, because another container on its network is named ${hostname}. A program such as RabbitMQ finds the restored data only under that name`
+      : `the hostname of ${name} changes from ${own} to ${hostname}, under which the restored data was written. To choose another, set hostname in the Compose file`;
+  });
+}
+
+/** For each service with Compose's defaults, the task that has the container of its replica on that copy. */
+function replicasWriting(view: View, id: string, nodeId: string): readonly Task[] {
+  return [...view.table("service").all()].flatMap((service) => {
+    const spec = specOf(view, service);
+    if (service.oneOffOf || !keepsContainers(spec) || !hasLocalMounts(spec)) return [];
+    const tasks = [...view.table("task").by("service", service.id)].sort((a, b) => createdAtMs(a) - createdAtMs(b));
+    const holders = [...groupBy(tasks, slotKeyOf).values()].flatMap((slot) => containerHolder(slot) ?? []);
+    const isHome = view.table("volume").get(id)?.home === nodeId;
+    // A move leaves a stopped replica's container on the former home.
+    const isHere = (task: Task): boolean => task.nodeId === nodeId || (isHome && task.slot > 0);
+    return holders.find((task) => isHere(task) && writesCopy(view, task, id, nodeId)) ?? [];
+  });
+}
+
+/** Whether the task would write the node's copy. Of the replicas that share a home's copy, one stands for all. */
+function writesCopy(view: View, task: Task, id: string, nodeId: string): boolean {
+  const { data, serviceName } = dataUserOf(view, task);
+  const written = data.find((each) => each.id === id && each.isWritten);
+  const row = view.table("volume").get(id);
+  if (written === undefined) return false;
+  if (written.isOwn || task.slot === 0 || row?.home !== nodeId) return true;
+  return task.slot === ((row.service === serviceName && row.slot) || 1);
+}
+
+/** If the data had one writer and has one now, the service may have another name. */
+function hostnameAmong(view: View, task: Task, id: string, hostnames: Hostnames): string | undefined {
+  const key = keyOf(taskSpecOf(view, task));
+  if (Object.hasOwn(hostnames, key)) return hostnames[key];
+  const [only, ...others] = Object.values(hostnames);
+  const isShared = [...view.table("service").all()].some((service) => {
+    if (service.id === task.serviceId || service.oneOffOf) return false;
+    const { data } = dataUserForSpec(view, { serviceId: service.id, slot: task.slot || 1 }, specOf(view, service));
+    return data.some((each) => each.id === id && each.isWritten);
+  });
+  return others.length > 0 || isShared ? undefined : only;
+}
+
+function isTaken(view: View, task: Task, hostname: string): boolean {
+  const isNamed = ({ identity, status }: Task): boolean =>
+    identity?.hostname ? identity.hostname === hostname : !!status?.container?.containerId.startsWith(hostname);
+  const isNeighbour = (other: Task): boolean =>
+    slotKeyOf(other) !== slotKeyOf(task) && other.networkIds.some((id) => task.networkIds.includes(id));
+  return [...view.table("task").all()].some((other) => isNamed(other) && isLive(other) && isNeighbour(other));
+}
+
+/** The hostname that the row's replica gets when it returns, after `down` or a scale to 0. */
+function idleHostnames(view: View, row: Volume | undefined): Hostnames {
+  if (!row?.service) return {};
+  const [service] = view.table("service").by("name", nameKey(row.service));
+  const spec = service && specOf(view, service);
+  const project = [...view.table("project").all()].find(({ id, hadDefaults, removedServices }) =>
+    spec
+      ? keepsContainers(spec) && id === stackOf(spec)
+      : hadDefaults && removedServices.some(({ name }) => name === row.service),
+  );
+  if (project === undefined) return {};
+  const replica = `${row.service}.${row.slot || 1}`;
+  const kept = project.hostnames.find((each) => each.replica === replica);
+  return { [row.service.slice(project.id.length + 1)]: kept?.hostname ?? derivedHostnameOf(replica) };
+}
