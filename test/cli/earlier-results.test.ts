@@ -57,6 +57,19 @@ describe("service scale of a service with volumes_from and its source's replicas
     expect((await deploy(file(source))).out).not.toContain("Updating");
   });
 
+  test("ends with the first deploy that gives the source a VOLUME", async () => {
+    const { skep, deploy, taskIds, containersOf, cluster, counts } = await start();
+    await deploy(file());
+    await skep("service scale -d s_user=3");
+    await deploy(file());
+    const before = cluster.running("s_user").map(({ taskId }) => taskId);
+    await deploy(file({ ...readOnlyFile, image: "app:2" }));
+    expect(taskIds()).toEqual(expect.arrayContaining(before));
+    await deploy(file({ ...readOnlyFile, image: "code:1" }));
+    expect(await counts()).toEqual([2, 2]);
+    expect(containersOf("s_user").map((each) => each.files())).toEqual([["/code/index"], ["/code/index"]]);
+  });
+
   test("is no manual change that holds the stack, and a push keeps it", async () => {
     const { skep, deploy, counts } = await start();
     await deploy(file(), "deploy --auto=1 s");

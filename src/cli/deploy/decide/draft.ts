@@ -10,7 +10,7 @@ import {
   type ServiceSpec,
   withTemplate,
 } from "../../../docker/index.js";
-import { sidecarLabel } from "../../../model/index.js";
+import { sidecarLabel, unpairedLabel, volumesFrom } from "../../../model/index.js";
 import { manualScaleOf } from "../../releases/manual.js";
 import { objectName } from "../read/members.js";
 import { type DeployRequest, isCompose } from "../request.js";
@@ -95,6 +95,7 @@ export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
   const own = [
     ...(isRescaled ? ["its replicas follow the file again"] : []),
     ...stateCauses(present, candidate, facts),
+    ...pairingCauses(present, spec, facts),
   ];
   return {
     ...draft,
@@ -146,6 +147,17 @@ function needsReplacement(present: ServiceSpec, spec: ServiceSpec): boolean {
   // `compose run` creates a service without replicas, whatever its mode will be.
   const isUnstarted = present.Mode.Replicated?.Replicas === 0;
   return isJob(present) !== isJob(spec) || ((isSidecar || isUnstarted) && !present.Mode.Global !== !spec.Mode.Global);
+}
+
+/**
+ * A service that was scaled apart from the sources of its `volumes_from` stays apart while they have no anonymous volume.
+ * Only their new tasks show that, so the service is sent again after those have started, and the leader decides.
+ */
+function pairingCauses(present: Service, { TaskTemplate }: ServiceSpec, { earlier }: DraftFacts): readonly string[] {
+  if (present.Spec.Labels?.[unpairedLabel] === undefined) return [];
+  return (volumesFrom.parse(TaskTemplate.ContainerSpec?.Labels?.[volumesFrom.name] ?? "") ?? [])
+    .filter(({ service }) => earlier.get(service)?.plan.Changes.some(({ Field }) => /\.(Image|Mounts)$/.test(Field)))
+    .map(({ service }) => `${service} may get new volumes`);
 }
 
 export const rerunCause = "it has finished, and runs again";
