@@ -399,3 +399,26 @@ describe.each([
     expect([cluster.tasks("s_data").length, hosts("data")], out).toEqual([runs, []]);
   });
 });
+
+// https://github.com/moby/moby/issues/3634
+test.each([
+  ["a job", { deploy: { mode: "replicated-job" }, ...sim("exit=0@2s") }],
+  ["a failed service", { restart: "no", ...sim("exit=1@20s") }],
+])("the volumes of %s outlive a prune of its container, and it does not run again", async (_, keys) => {
+  const { cluster, skep, deploy, hosts, names } = await start({ hosts: 1 });
+  const { containersOf } = await addImageVolumes(cluster, { "code:1": { "/code": ["index"] } });
+  await deploy({ data: { image: "code:1", ...keys }, web: { volumes_from: ["data"] } });
+  await cluster.advance(25_000);
+  const before = names("web");
+  const { engine } = cluster.host(hosts("web")[0] ?? "");
+  for (const { id } of engine.containers.filter(({ phase }) => phase.kind === "exited"))
+    await cluster.do(engine.remove(id, new AbortController().signal));
+  cluster.killContainer("s_web");
+  await cluster.advance(15_000);
+  const { out } = await skep("stack ps --no-trunc s");
+  expect(names("web"), out).not.toEqual(before);
+  expect([containersOf("s_web").map((each) => each.files()), cluster.tasks("s_data").length], out).toEqual([
+    [["/code/index"]],
+    1,
+  ]);
+});

@@ -13,14 +13,17 @@ import type { MakeTaskStep } from "./task-step.js";
 /** Time that a task waits for its node to be assigned a service of its `volumes_from`. */
 const absentMaxMs = 60_000;
 
+type Volumes = readonly { readonly name: string; readonly path: string }[];
+
+const volumesIn = ({ anonymous }: Container): Volumes => anonymous?.mounts ?? [];
+
 export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock }) => {
   const sources = task.assignment.ties?.volumesFrom ?? [];
   if (sources.length === 0) return undefined;
   const ownTargets = task.assignment.spec?.container?.mounts.map(({ target }) => cleanPath(target)) ?? [];
-  const volumesOf = ({ anonymous }: Container) =>
-    anonymous?.mounts.filter(({ path }) => !ownTargets.includes(path)) ?? [];
-  const namesOf = (container: Container): string =>
-    volumesOf(container)
+  const mounted = (volumes: Volumes): Volumes => volumes.filter(({ path }) => !ownTargets.includes(path));
+  const namesOf = (volumes: Volumes): string =>
+    mounted(volumes)
       .map(({ name }) => name)
       .sort()
       .join();
@@ -36,13 +39,26 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
       .sort((a, b) => rank(b) - rank(a) || millis(b.status.timestamp) - millis(a.status.timestamp))[0];
   };
 
-  const containerOf = async (source: VolumeSource): Promise<Container> => {
+  /** The volumes of a job or a failed task whose container was pruned. Any other source runs again instead. */
+  const volumesLeftBy = async ({ status, assignment }: LocalTask): Promise<Volumes | undefined> => {
+    const isJob = assignment.desiredState === TaskState.COMPLETE;
+    const volumes = status.container?.unnamed?.volumes ?? [];
+    if (volumes.length === 0 || !(status.state === TaskState.FAILED || (isJob && isTerminal(status.state))))
+      return undefined;
+    // The engine would create a missing volume empty.
+    for (const { name } of mounted(volumes))
+      if ((await engine.describeVolumes(task.waits, name)).length === 0) return undefined;
+    return volumes;
+  };
+
+  const volumesOf = async (source: VolumeSource): Promise<Volumes> => {
     const untilMs = clock.monotonic() + absentMaxMs;
     for (; ; await task.wake.waitAtMost(clock, absentMaxMs, task.waits)) {
       const other = taskOf(source);
       if (other && other.status.state < TaskState.READY) continue;
       const container = other && (await engine.inspect(other.memo.adoption?.containerId ?? other.name, task.waits));
-      if (container) return container;
+      const volumes = container ? volumesIn(container) : other && (await volumesLeftBy(other));
+      if (volumes) return volumes;
       task.announce({
         message: `waiting for a container of ${source.serviceName}`,
         awaitedServiceId: source.serviceId,
@@ -50,7 +66,7 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
       if (clock.monotonic() >= untilMs)
         throw new SwarmError(
           "FailedPrecondition",
-          `it mounts the volumes of ${source.serviceName}, which has no container on this node`,
+          `it mounts the volumes of ${source.serviceName}, which has no container on this node: run it again with 'skep service update --force ${source.serviceName}'`,
         );
     }
   };
@@ -58,8 +74,8 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
   const hasNewVolumes = (source: VolumeSource): boolean => {
     const other = taskOf(source);
     const observed = other?.isWanted && other.status.state === TaskState.RUNNING ? other.container.observed : undefined;
-    const mounted = task.memo.volumesFrom?.[source.serviceId];
-    return !!observed && "id" in observed && mounted !== undefined && namesOf(observed) !== mounted;
+    const names = task.memo.volumesFrom?.[source.serviceId];
+    return !!observed && "id" in observed && names !== undefined && namesOf(volumesIn(observed)) !== names;
   };
 
   return {
@@ -68,9 +84,9 @@ export const volumesFromStep: MakeTaskStep = (task, { neighbours, engine, clock 
         config.HostConfig.Mounts?.map((each) => [cleanPath(each.Target), each]),
       );
       for (const source of sources) {
-        const container = await containerOf(source);
-        task.note({ volumesFrom: { ...task.memo.volumesFrom, [source.serviceId]: namesOf(container) } });
-        for (const { name: Source, path: Target } of volumesOf(container))
+        const volumes = await volumesOf(source);
+        task.note({ volumesFrom: { ...task.memo.volumesFrom, [source.serviceId]: namesOf(volumes) } });
+        for (const { name: Source, path: Target } of mounted(volumes))
           mounts.set(Target, {
             Type: "volume",
             Source,

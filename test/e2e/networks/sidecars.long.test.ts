@@ -77,6 +77,19 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "nginx"], "sidecars"), ()
     await swarm.reset();
   });
 
+  test("keep the volume of a job whose container was pruned (moby/moby#3634)", { timeout: 300_000 }, async () => {
+    const assets = { ...sh("true"), image: "code:1", deploy: { mode: "replicated-job" } };
+    await deploy("site", { assets, web: { ...sh("exec sleep 1d"), volumes_from: ["assets"] } });
+    const version = async () => (await swarm.attempt("service exec site_web cat /code/version")).text;
+    await expect.poll(version, { interval: 1_000 }).toBe("v1");
+    for (const host of swarm.hosts.all) await host.docker(["container", "prune", "-f"], { to: "engine" });
+    const before = await idsOf("site_web");
+    const { code, text } = await swarm.attempt("service update --force --no-resolve-image site_web");
+    expect([code, await idsOf("site_web")], text).toEqual([0, [expect.not.stringMatching(before.join())]]);
+    await expect.poll(version, { interval: 1_000 }).toBe("v1");
+    await swarm.reset();
+  });
+
   test("rolling updates of an application behind nginx lose no request", { timeout: 900_000 }, async () => {
     const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
       .map((kind) => `${kind}_temp_path /tmp;`)
