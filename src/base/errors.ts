@@ -62,6 +62,7 @@ export type ErrorCode =
   | "stack-held"
   | "stack-busy"
   | "lock-lost"
+  | "needs-confirmation"
   | "no-leader"
   | "outcome-unknown";
 

@@ -122,6 +122,11 @@ export interface DeployEndRequest {
 export interface StackRollbackRequest {
   /** Absent: the last release that worked. */
   readonly To?: number;
+  /**
+   * No user has chosen `To`, which is also the case without it. With the defaults of 0.10, such a rollback only undoes a
+   * failed release, and otherwise fails with the code `needs-confirmation`.
+   */
+  readonly Unconfirmed?: boolean;
   /** Services that stay as they are. */
   readonly Except?: readonly string[];
   /** Also returns services to their earlier volumes, opens protected sites, or stops tasks that no node can replace. */

@@ -3,6 +3,7 @@
 
 import { describe, expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
+import { crash, startShop } from "./releases/support.js";
 import { commandLineOf } from "./support/cluster.js";
 import { startSwarm } from "./support/project-swarm.js";
 
@@ -48,6 +49,58 @@ describe.each(histories)("with %s", (_, versions, isStrict) => {
       await exitOf("--fail-on-rollback "),
       await exitOf("-d "),
     ]).toEqual([0, 1, 0]);
+  });
+
+  describe("a stack rollback without a target", () => {
+    async function afterTwoReleases() {
+      const shop = await startShop({ hosts: 1 });
+      for (const version of versions) await shop.ok(`swarm update --defaults ${version}`);
+      for (const tag of [1, 2]) await shop.release([`web: {image: 'web:${tag}'}`]);
+      return shop;
+    }
+    const refusal = (text: string) => (isStrict ? { exit: 1, err: expect.stringContaining(text) } : { exit: 0 });
+
+    test("after a deploy that failed on a wrong flag", async () => {
+      const { cluster, deploy, skep, ok, image, release } = await afterTwoReleases();
+      expect((await deploy(["web: {image: 'web:3'}"], "--wrong")).exit).not.toBe(0);
+      expect(await skep("stack rollback shop")).toMatchObject(refusal("release 2, which has not failed"));
+      expect(image("web")).toBe(isStrict ? "web:2" : "web:1");
+      if (!isStrict) return;
+      const answering = (stdin: string) =>
+        commandLineOf(cluster)("stack rollback shop", { isInteractive: true, stdin });
+      expect(await answering("")).toMatchObject({ exit: 1, err: expect.stringContaining("update service shop_web") });
+      expect([image("web"), (await answering("y")).exit, image("web")]).toEqual(["web:2", 0, "web:1"]);
+      for (const flag of ["--yes", "--to 1"]) {
+        await release(["web: {image: 'web:4'}"]);
+        await ok(`stack rollback ${flag} shop`);
+        expect(image("web")).toBe("web:1");
+      }
+    });
+
+    // One case is enough for a lowered version.
+    if (versions.length > 1) return;
+
+    test("that has waited for the lock of a deploy which then succeeds", async () => {
+      const { beginDeploy, skep, image, pass } = await afterTwoReleases();
+      const other = await beginDeploy(["web: {image: 'web:3'}"]);
+      await pass(1_000);
+      expect(await skep("stack rollback shop")).toMatchObject(refusal("release 3, which has not failed"));
+      expect([(await other.end()).exit, image("web")]).toEqual([0, isStrict ? "web:3" : "web:2"]);
+    });
+
+    // https://github.com/docker/cli/issues/595, https://github.com/fabfuel/ecs-deploy/issues/8
+    test("after two failed deploys, when it is repeated, and after a hotfix", async () => {
+      const { deploy, skep, ok, image } = await afterTwoReleases();
+      expect((await deploy(["web: {image: 'web:3'}", `api: {image: api, ${crash}}`])).exit).toBe(1);
+      // A service that rolls itself back is no manual change.
+      const rollsBack = "deploy: {update_config: {failure_action: rollback}}";
+      expect((await deploy([`web: {image: 'web:4', ${crash}, ${rollsBack}}`, "api: {image: api}"])).exit).toBe(1);
+      await ok("stack rollback shop");
+      expect([image("web"), image("api")]).toEqual(["web:2", undefined]);
+      expect(await skep("stack rollback shop")).toMatchObject(refusal("--to 1 shop"));
+      await ok("service update --env-add FIX=1 shop_web");
+      expect(await skep("stack rollback shop")).toMatchObject(refusal("changes that were made without a deploy"));
+    });
   });
 
   describe("a site that loses Traefik's middleware", () => {

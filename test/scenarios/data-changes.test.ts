@@ -124,7 +124,7 @@ async function play(seed: number, options: ServerOptions = {}, laptop?: string):
     if (story.length > 1 && random.next() < 0.3) {
       story.push("stack rollback");
       const plan = await server.skep("stack rollback --plan shop");
-      return { exit: (await server.skep("stack rollback shop")).exit, said: plan.err };
+      return { exit: (await server.skep("stack rollback --yes shop")).exit, said: plan.err };
     }
     for (let count = 1 + random.int(2); count > 0; count--)
       await pick(edits)(role, members.get(role) ?? expect.unreachable());

@@ -29,7 +29,7 @@ async function firstFault(seed: number, bugs?: PlantedBugs): Promise<string | un
     );
     steps.push(`${written.join()} ${JSON.stringify(change)}`);
     if (typeof change === "object") app = { ...app, ...change };
-    const command = change === "rollback" ? "stack rollback blog" : `service update --force ${current()}`;
+    const command = change === "rollback" ? "stack rollback --yes blog" : `service update --force ${current()}`;
     const { exit, out } = await (typeof change === "object" ? deploy(app) : skep(command));
     await cluster.advance(30_000);
     const hasSaid = /files that it wrote at \/www\b|WARNING: .*volume blog_site/.test(out);

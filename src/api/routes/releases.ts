@@ -176,14 +176,17 @@ async function checkedPlan(call: LeaderCall) {
 async function rollBack(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, rights } = call;
   const credentialId = (request.caller.kind === "remote" && request.caller.credentialId) || "";
+  const body = readBody(request, "StackRollbackRequest");
+  const options = optionsOf(call);
   const { plan, facts } = await checkedPlan(call);
   const started = await control.releases.rollBack(
     request.id,
     nameOf(call),
     {
-      ...optionsOf(call),
+      ...options,
+      isConfirmed: options.to !== undefined && !body.flag("Unconfirmed"),
       author: userOf(request.caller),
-      message: decodeText(readBody(request, "StackRollbackRequest"), "Message"),
+      message: decodeText(body, "Message"),
       token: tokenOf(call),
       caller: { rights: isDeployer(rights) ? rights : undefined, credentialId },
       wasConverged: await isWorking(call),

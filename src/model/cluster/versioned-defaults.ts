@@ -140,6 +140,12 @@ export const defaultRows = {
     override: "skep.preview.host-network",
     page: "deploys.md#previews-on-a-shared-network",
   },
+  "rollback-confirmation": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "Unless the last release has failed, `stack rollback` needs `--to` or a confirmation.",
+    override: "skep stack rollback --yes",
+    page: "deploys.md#the-target-of-a-rollback",
+  },
 } as const satisfies Readonly<Record<string, DefaultRow>>;
 
 export type SettingName = keyof typeof defaultRows;

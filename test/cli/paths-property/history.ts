@@ -85,7 +85,7 @@ class History {
     const actions: Readonly<Record<string, () => Promise<void> | void>> = {
       deploy: () => this.#deploy(),
       write: () => this.#write(),
-      rollBack: () => this.#keepingWrites("stack rollback shop"),
+      rollBack: () => this.#keepingWrites("stack rollback --yes shop"),
       restart: () => this.#keepingWrites(this.#pick(["compose restart", "service update --force shop_web"])),
       backUp: () => this.#backUp(),
       restore: () => this.#restore(),

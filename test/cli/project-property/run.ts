@@ -181,7 +181,7 @@ function lineOf(command: Command, project: string, firstBuild: string): string {
   const service = `${project}_${names[0]}`;
   const profile = command.hasProfile && "--profile tools";
   const words = (...all: readonly (string | false | undefined)[]) => all.filter(Boolean).join(" ");
-  if (verb === "rollback") return `stack rollback --allow data ${project}`;
+  if (verb === "rollback") return `stack rollback --yes --allow data ${project}`;
   if (verb === "service update") return `service update --env-add V=${n} ${service}`;
   if (verb === "service pin") return `service update --image ${firstBuild} ${service}`;
   if (verb.startsWith("service")) return `${verb} ${service}`;

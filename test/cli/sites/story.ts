@@ -245,8 +245,8 @@ const canary = { "skep.canary": "1" };
 const acts = [
   ...Array.from({ length: 8 }, () => "deploy"),
   "election",
-  "stack rollback --force --timeout 12s STACK",
-  "stack rollback --force --detach STACK",
+  "stack rollback --yes --force --timeout 12s STACK",
+  "stack rollback --yes --force --detach STACK",
   "stack rm STACK",
   "service rm SERVICE",
   "service rollback -d SERVICE",

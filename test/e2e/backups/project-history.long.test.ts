@@ -127,7 +127,7 @@ onRealHosts(
       expect(await stack("deploy --replace-changed ./www", "2")).toBe("2");
       expect(await stack("deploy", "3")).toBe("3");
       await inTask("once", "echo second > /www/settings");
-      expect(await stack("rollback")).toBe("second");
+      expect(await stack("rollback --yes")).toBe("second");
       expect(await stack("deploy --replace-changed ./www", "2")).toBe("2");
       await skep(`backup restore /srv/once/www --snapshot ${snapshot} --yes`);
       expect(await inTask("once", "cat /www/settings")).toBe("first");

@@ -96,7 +96,7 @@ onRealHosts(...needs(["git", "haproxy", "restic", "rclone"], "the life of a Comp
     await sh("RELEASE=3 skep compose up --wait --auto 4");
     runs += "x";
     await expectShop(1, "a", 3);
-    await sh("skep stack rollback shop");
+    await sh("skep stack rollback --yes shop");
     await expectShop(1, "a");
     await expect(sh("RELEASE=3 skep compose up -d --auto 5")).rejects.toThrow("Stack shop is held");
   });

@@ -89,7 +89,7 @@ onRealHosts("indexed project files", { timeout: 3 * timeoutMs }, () => {
       const { host } = await serving(3);
       await admin(`node update --availability drain --move-directories ${host.name}`);
       await serving(3, host);
-      await admin("stack rollback shop");
+      await admin("stack rollback --yes shop");
       await serving(2, host);
     });
 

@@ -133,7 +133,7 @@ onRealHosts("Prometheus with ./conf", { timeout: 2 * timeoutMs }, () => {
       const { host } = await serving("22s");
       await admin(`node update --availability drain ${host.name}`);
       await serving("22s", host);
-      expect((await fromLaptop("stack rollback mon", "22s")).code).toBe(0);
+      expect((await fromLaptop("stack rollback --yes mon", "22s")).code).toBe(0);
       await serving("11s", host);
     });
 

@@ -74,7 +74,7 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
         expect.stringContaining("did not get the project's version of /srv/npm/storage/list,"),
       ]);
       expect(await seen()).toBe("list:task pkg/a:task seed:2");
-      expect(await run("rollback")).not.toContain("did not get");
+      expect(await run("rollback --yes")).not.toContain("did not get");
       expect(await seen()).toBe("list:task old:1 pkg/a:task seed:1");
 
       await swarm.skep("backup run");
@@ -211,7 +211,7 @@ onRealHosts("the project's files on two workers", { timeout: 900_000 }, () => {
         await run("deploy", { script: script(names) });
         expect(await sh("theme_web", "ls -A /site/theme | xargs")).toBe(names);
       }
-      await run("rollback");
+      await run("rollback --yes");
       expect(await sh("theme_web", "ls -A /site/theme | xargs")).toBe("a b");
     });
 

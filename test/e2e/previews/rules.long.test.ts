@@ -99,7 +99,7 @@ onRealHosts(...needs(["haproxy", "git", "openssl", "restic", "weed"], "the rules
     await manager.exec(["sh", "-ec", `cd ${dirty}; ${commit}`]);
     const file = (tag: string) => app({ tag, replicas: 0 });
     const interventions = [
-      ["rolled it back", () => skep("stack rollback held"), "a"],
+      ["rolled it back", () => skep("stack rollback --yes held"), "a"],
       ["uncommitted changes", () => deploy("held", file("c"), manager, dirty), "c"],
       ["someone changed", () => skep("service update -d --env-add TAG=d held_web"), "d"],
       ["it is stopped", () => skep("stack stop held"), "b"],

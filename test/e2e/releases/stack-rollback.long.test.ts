@@ -121,7 +121,7 @@ onRealHosts(...needs(["docker-buildx", "git", "haproxy", "chromium", "tmux"], "t
     for (const host of hosts.all) await host.docker(["container", "prune", "--force"], { to: "engine" });
     for (const host of hosts.all) await host.docker(["image", "prune", "--all", "--force"], { to: "engine" });
     const leader = await leaderOf(hosts, hosts.host(3));
-    const command = elsewhere.command([...skepProgram, "stack", "rollback", "shop"]);
+    const command = elsewhere.command([...skepProgram, "stack", "rollback", "--yes", "shop"]);
     const cli = await hosts.host(3).start(command, joinPath(elsewhere.directory, "log"));
     await untilNewest("5 * deploying worker");
     await cli.end("SIGKILL");

@@ -52,7 +52,7 @@ onRealHosts("volumes without a name", () => {
     const named = await deploy("blog", { image: "blog:2", volumes: ["site:/www"] }, { site: {} });
     expect([await inTask("blog", "cat /www/upload; stat -c %u /www"), named.stderr]).toEqual(["photo\n33\n", ""]);
     await inTask("blog", "echo later >> /www/upload");
-    await skep("stack rollback blog");
+    await skep("stack rollback --yes blog");
     expect(await inTask("blog", "cat /www/upload")).toBe("photo\nlater\n");
     await skep("stack rm --volumes blog");
     expect(await listed()).not.toContain("blog");

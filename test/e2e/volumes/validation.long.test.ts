@@ -74,7 +74,7 @@ onRealHosts(
       await checkout("ci/1", file({ tag: 2 }));
       expect(await first.run("skep stack plan --resolve-image never shop")).toContain("at least 1 stay");
       await second.run(`${deploy} shop`);
-      expect(await second.run("skep stack rollback -q shop")).not.toContain("nginx.conf");
+      expect(await second.run("skep stack rollback --yes -q shop")).not.toContain("nginx.conf");
       expect(await second.run("skep service exec shop_web cat /etc/nginx.conf")).toBe("one");
       expect(await visit()).toContain(" 401 ");
     });

@@ -2,8 +2,9 @@
 
 import type { StackRollback, StackRollbackRequest } from "../../../docker/index.js";
 import { oneArgument, verb } from "../../command.js";
+import { confirm } from "../../confirm.js";
 import { checkStackName } from "../../deploy/read/files.js";
-import { CliError, needsNewerManagers } from "../../errors.js";
+import { CliError, hasCode, needsNewerManagers } from "../../errors.js";
 import { toggle, uint } from "../../flags/basic.js";
 import { positiveDuration } from "../../flags/quantities.js";
 import { quietProgress } from "../../flags/shared.js";
@@ -43,6 +44,7 @@ export const rollback = verb({
     quiet: quietProgress,
     timeout: positiveDuration("Maximum time to wait for the rollback", { shown: "1h" }),
     to: uint("Release to roll back to, see 'skep stack history' (default the last successful release)"),
+    yes: toggle("Do not prompt for confirmation before undoing a release that has not failed", { short: "y" }),
   },
   async run({ flags, args: [stack = ""], client, io }) {
     checkStackName(stack);
@@ -52,13 +54,22 @@ export const rollback = verb({
       Force: flags.force === true,
       Message: flags.message ?? "",
     };
-    const ask = (route: string, To: number | undefined) =>
-      client.post<StackRollback>(stackPath(stack, route), { body: { ...body, To } });
+    const ask = (route: string, To: number | undefined, Unconfirmed = false) =>
+      client.post<StackRollback>(stackPath(stack, route), { body: { ...body, To, Unconfirmed } });
     const plan = await ask("rollback-plan", flags.to).catch(needsNewerManagers("skep stack rollback"));
     if (flags.plan) return printRollback(stack, plan, io);
     const timeoutMs = flags.timeout ? flags.timeout / 1e6 : undefined;
     // The target is chosen before the wait. Otherwise two users who roll back together would go back by two releases.
-    const started = await whenUnlocked(stack, () => ask("rollback", plan.To), timeoutMs, io);
+    const start = (isUnconfirmed: boolean) =>
+      whenUnlocked(stack, () => ask("rollback", plan.To, isUnconfirmed), timeoutMs, io);
+    const started = await start(flags.to === undefined && !flags.yes).catch(async (error: unknown) => {
+      if (!hasCode(error, "needs-confirmation") || !io.stdin.isTerminal || !io.stderr.isTerminal) throw error;
+      // The stack may have changed during the wait, so the user sees a new plan.
+      const terminal = { ...io, stdout: io.stderr };
+      printRollback(stack, await ask("rollback-plan", plan.To), terminal);
+      if (await confirm("This undoes changes that have not failed. Continue?", terminal)) return start(false);
+      throw new CliError("Nothing was changed.");
+    });
     printRollback(stack, started, io);
     if (started.Holds) io.stdout.write(`Stack ${stack} is now held. ${holdText}\n`);
     if (started.Release === undefined)

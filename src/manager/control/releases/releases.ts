@@ -3,12 +3,13 @@
 import { newId, SwarmError } from "../../../base/index.js";
 import {
   type DeployedService,
+  type Release,
   ReleaseOrigin,
   type RunningRollback,
   type StackLock,
   type StartedDeploy,
 } from "../../../gen/skep/v1/releases.js";
-import { acceptFindings, lockLeaseMs, releasedServicesMax, withAllowed } from "../../../model/index.js";
+import { acceptFindings, lockLeaseMs, releasedServicesMax, settingOf, withAllowed } from "../../../model/index.js";
 import { syncedFilesOf, type Transaction, type View } from "../../../store/index.js";
 import { dropUnusedPreview, endPreview, extendPreview } from "../previews/open.js";
 import { withCurrentFiles } from "../projects/files.js";
@@ -28,6 +29,8 @@ import { forgetUnsent, recordUnsent } from "./unsent.js";
 interface RollbackRequest extends RollbackOptions {
   readonly author: string;
   readonly message: string;
+  /** A user has named the target, or has agreed to it. */
+  readonly isConfirmed: boolean;
   /** The token of the failed deploy that hands its lock over; empty for a user's own rollback. */
   readonly token: string;
   readonly caller: Omit<RunningRollback, "steps">;
@@ -168,6 +171,7 @@ export class Releases {
         throw new SwarmError("AlreadyExists", `stack ${name} was modified concurrently`, { code: "stack-locked" });
       if (!token) markRefusal(tx, name, false);
       if (steps.length === 0) return "0";
+      if (!token && !request.isConfirmed) requireFailure(stack, target);
       const services = target.services
         .filter((each) => !each.isOrphan && !stack.runsOnce(each))
         .map(({ name, after }) => ({ name, after, isPending: false }));
@@ -188,6 +192,24 @@ export class Releases {
     });
     return { ...plan, release: Number(number) };
   }
+}
+
+/**
+ * Refuses a rollback that would undo more than a failure. A deploy can fail without the swarm's knowledge, as on a wrong
+ * flag, so `deploy || rollback` would undo the deploy before it. Call it once the lock is free: its holder may succeed.
+ */
+function requireFailure(stack: Stack, target: Release): void {
+  if (settingOf("rollback-confirmation", stack.view.cluster) === "off") return;
+  const { name, lastGood, hasFailed, hasDrifted } = stack;
+  if (hasFailed && !hasDrifted && target.number === lastGood?.number) return;
+  const undone = hasDrifted
+    ? "changes that were made without a deploy"
+    : `release ${hasFailed ? lastGood?.number : stack.releases[0]?.number}, which has not failed`;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `a rollback of ${name} would undo ${undone}. Nothing was changed. To roll back anyway, run: skep stack rollback --to ${target.number} ${name}`,
+    { code: "needs-confirmation" },
+  );
 }
 
 function recordSuccess(tx: Transaction, lock: StackLock, files: DeployEnd["files"], nowMs: number): void {

@@ -44,6 +44,12 @@ export class Stack {
     return this.services.size > 0 && [...this.services.values()].every(isStopped);
   }
 
+  /** Whether the newest release has ended badly. One that a stop has interrupted may still converge. */
+  get hasFailed(): boolean {
+    const { result = "", awaitsStart } = this.releases[0] ?? {};
+    return ["failed", "rolled back", "interrupted"].includes(result) && !awaitsStart;
+  }
+
   release(number: number | undefined): Release | undefined {
     return this.releases.find((each) => each.number === number);
   }

@@ -38,7 +38,7 @@ export const operations: Readonly<Record<string, (shop: Shop) => Promise<unknown
   async rollback(shop) {
     const { release } = shop;
     await shop.push();
-    await shop.swarm.skep("stack rollback shop");
+    await shop.swarm.skep("stack rollback --yes shop");
     shop.release = release;
   },
 
