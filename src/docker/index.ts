@@ -25,6 +25,7 @@ export {
 } from "./client-version.js";
 export * from "./cluster.js";
 export type * from "./common.js";
+export * from "./compose-defaults.js";
 export type * from "./container.js";
 export * from "./convergence.js";
 export * from "./defaults.js";

@@ -103,7 +103,7 @@ function withUsableAddresses(given: readonly Published[]): readonly Published[] 
   });
 }
 
-export const isPublic = ({ HostIP }: PortConfig): boolean => !isLoopbackOnly(HostIP);
+const isPublic = ({ HostIP }: PortConfig): boolean => !isLoopbackOnly(HostIP);
 
 const isIpv6 = ({ HostIP = "" }: PortConfig): boolean => HostIP.includes(":");
 

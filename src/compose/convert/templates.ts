@@ -1,6 +1,5 @@
 // Decides whether `{{` starts a swarm template or is plain text. An invalid template gets an error with its line.
-import { definedFields } from "../../base/index.js";
-import { type Labels, type Mount, type ServiceSpec, withContainer } from "../../docker/index.js";
+import { escapeBraces, type Labels, type ServiceSpec } from "../../docker/index.js";
 import { refuse } from "../messages.js";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
@@ -42,22 +41,5 @@ const valuesOf = (tree: Tree | undefined): readonly Tree[] => entriesOf(tree).ma
 
 /** Escapes the braces of plain text, so that every node passes them on. */
 export function withLiteralBraces(spec: ServiceSpec, { defaults, literals }: Scope): ServiceSpec {
-  const escaped = (text: string): string =>
-    defaults === "compose" || literals.has(text) ? text.replaceAll("{{", '{{"{{"}}') : text;
-  const escapedValues = (map: Labels): Labels =>
-    Object.fromEntries(Object.entries(map).map(([key, value]) => [key, escaped(value)]));
-  const escapedMount = (mount: Mount): Mount => {
-    if (!mount.VolumeOptions) return mount;
-    const { Labels, DriverConfig } = mount.VolumeOptions;
-    const changes = definedFields({
-      Labels: Labels && escapedValues(Labels),
-      DriverConfig: DriverConfig?.Options && { ...DriverConfig, Options: escapedValues(DriverConfig.Options) },
-    });
-    return { ...mount, VolumeOptions: { ...mount.VolumeOptions, ...changes } };
-  };
-  const { Env, Mounts } = spec.TaskTemplate.ContainerSpec ?? {};
-  return withContainer(
-    spec,
-    definedFields({ Env: Env?.map((line) => line.replace(/(?<==).*/s, escaped)), Mounts: Mounts?.map(escapedMount) }),
-  );
+  return escapeBraces(spec, (text) => defaults === "compose" || literals.has(text));
 }

@@ -1,0 +1,110 @@
+// Where a file is silent, Docker Compose and Docker Swarm do different things. Each difference becomes an explicit
+// setting of the spec here, so the control loops and workers never need to know which command created a service.
+import { definedFields } from "../base/index.js";
+import {
+  anonymousLabel,
+  clientAddressLabel,
+  defaultsLabel,
+  dockerSocketPaths,
+  hasOneSlot,
+  hostRoutesLabel,
+  isLoopbackOnly,
+  placementGroup,
+  socketRole,
+  stoppedLabel,
+  unhealthyAction,
+} from "../model/index.js";
+import type { Labels } from "./fields.js";
+import type { Mount } from "./mount.js";
+import { modelOf } from "./service-model.js";
+import { isJob, withContainer, withTemplate } from "./service-rules.js";
+import type { ServiceSpec } from "./service-spec.js";
+
+export const applyComposeDefaults: Difference = (given, owner, fixedAddresses) =>
+  Object.values(differences).reduce((spec, apply) => apply(spec, owner, fixedAddresses), given);
+
+/** `owner`: the service that a `pre_start` step precedes, or else the service itself. */
+type Difference = (spec: ServiceSpec, owner: ServiceSpec, fixedAddresses: readonly string[]) => ServiceSpec;
+
+/** A value from the file always wins. Literal braces are apart, because they also skip the validation of templates. */
+const differences: Readonly<Record<string, Difference>> = {
+  "later deploys apply this table too": (spec) => withLabels(spec, { [defaultsLabel]: "compose" }),
+
+  "a project runs on one node": (spec, owner) =>
+    hasOwnPlacement(owner) ? spec : withLabels(spec, { [placementGroup.name]: "default" }),
+
+  "a published port sees its client": (spec) =>
+    spec.EndpointSpec?.Ports?.some(({ HostIP }) => !isLoopbackOnly(HostIP))
+      ? withLabels(spec, { [clientAddressLabel]: "strict" })
+      : spec,
+
+  // With "none", a server would not return after the loss of its host. Many servers also exit with 0 on `docker stop`.
+  "exit code 0 is final": (spec) =>
+    spec.TaskTemplate.RestartPolicy || isJob(spec)
+      ? spec
+      : withTemplate(withLabels(spec, { [stoppedLabel]: "restart" }), {
+          RestartPolicy: { Condition: "on-failure", MaxAttempts: 0 },
+        }),
+
+  // The check may come from the image. A job has no use for its result.
+  "a health check only reports": (spec) =>
+    withContainer(
+      spec,
+      isJob(spec)
+        ? { Healthcheck: { Test: ["NONE"] } }
+        : { Labels: { [unhealthyAction.name]: "serve", ...spec.TaskTemplate.ContainerSpec?.Labels } },
+    ),
+
+  // The mount gives this access anyway. Without the label it would be reported as a problem for ever.
+  "a mounted Docker socket is intended": (spec) =>
+    spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Source = "" }) => dockerSocketPaths.includes(Source))
+      ? withLabels(spec, { [socketRole.name]: "admin" })
+      : spec,
+
+  "the host's network reaches fixed addresses": (spec, _owner, fixedAddresses) =>
+    spec.TaskTemplate.Networks?.[0]?.Target === "host" && fixedAddresses.length > 0
+      ? withContainer(spec, {
+          Labels: { [hostRoutesLabel]: fixedAddresses.join(), ...spec.TaskTemplate.ContainerSpec?.Labels },
+        })
+      : spec,
+
+  // On a step, the label says that its image may fill the service's volumes after `down`.
+  "an anonymous volume outlives its container": (spec, owner) =>
+    spec.TaskTemplate.ContainerSpec?.Image === owner.TaskTemplate.ContainerSpec?.Image
+      ? withLabels(spec, { [anonymousLabel]: "retain" })
+      : spec,
+};
+
+/** Escapes `{{` in the values that are plain text, so that no node takes them for templates. */
+export function escapeBraces(spec: ServiceSpec, isLiteral: (text: string) => boolean): ServiceSpec {
+  const escaped = (text: string): string => (isLiteral(text) ? text.replaceAll("{{", '{{"{{"}}') : text);
+  const escapedValues = (map: Labels): Labels =>
+    Object.fromEntries(Object.entries(map).map(([key, value]) => [key, escaped(value)]));
+  const escapedMount = (mount: Mount): Mount => {
+    if (!mount.VolumeOptions) return mount;
+    const { Labels, DriverConfig } = mount.VolumeOptions;
+    const changes = definedFields({
+      Labels: Labels && escapedValues(Labels),
+      DriverConfig: DriverConfig?.Options && { ...DriverConfig, Options: escapedValues(DriverConfig.Options) },
+    });
+    return { ...mount, VolumeOptions: { ...mount.VolumeOptions, ...changes } };
+  };
+  const { Env, Mounts } = spec.TaskTemplate.ContainerSpec ?? {};
+  return withContainer(
+    spec,
+    definedFields({ Env: Env?.map((line) => line.replace(/(?<==).*/s, escaped)), Mounts: Mounts?.map(escapedMount) }),
+  );
+}
+
+function withLabels(spec: ServiceSpec, defaults: Labels): ServiceSpec {
+  return { ...spec, Labels: { ...defaults, ...spec.Labels } };
+}
+
+function hasOwnPlacement(spec: ServiceSpec): boolean {
+  const { Labels, TaskTemplate } = spec;
+  const { Constraints, Preferences, MaxReplicas } = TaskTemplate.Placement ?? {};
+  const hasRule = Object.keys(Labels ?? {}).some((name) =>
+    /^skep\.((anti-)?affinity|placement|group|autoscale)\b/.test(name),
+  );
+  return Boolean(!hasOneSlot(modelOf(spec)) || Constraints?.length || Preferences?.length || MaxReplicas || hasRule);
+}
