@@ -1,10 +1,12 @@
 // The defaults of 0.10 that fail a command where 0.9 only warns or guesses: whole clusters on virtual time. Each runs
 // without a version, with 0.10, with its override, and after the version is lowered again.
 
+import { text } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import { SimCluster } from "../../src/sim/cluster/index.js";
+import { specOf } from "../../src/store/index.js";
 import { crash, startShop } from "./releases/support.js";
-import { commandLineOf } from "./support/cluster.js";
+import { commandLineOf, transportOf } from "./support/cluster.js";
 import { startSwarm } from "./support/project-swarm.js";
 
 /** The versions that the swarm is given in turn, and whether the command fails then. */
@@ -166,6 +168,47 @@ describe.each(histories)("with %s", (_, versions, isStrict) => {
     if (!isStrict) await ok("service rm shop_maria");
     expect((await up("tool: {image: tool, deploy: {labels: {skep.data.writers: many}}")).exit).toBe(0);
     expect((await up("maria: {image: mariadb", " --remove-orphans")).exit).toBe(0);
+  });
+
+  test("Docker's stack deploy over a Compose project", async () => {
+    const { save, ok, cluster, running } = await startWithFiles();
+    save({ "shop/compose.yaml": "services: {db: {image: db, container_name: pg}, web: {image: web}}" });
+    await ok("compose -f shop/compose.yaml up --wait");
+    const rowOf = (key: string) => [...cluster.store.table("service").by("name", `shop_${key}`)][0];
+    const labelsOf = (key: string) => {
+      const { annotations, task } = specOf(cluster.store, rowOf(key) ?? expect.unreachable());
+      return { ...annotations?.labels, ...task?.container?.labels };
+    };
+    const send = async (key: string, labels = {}) => {
+      const row = rowOf(key);
+      const body = JSON.stringify({
+        Name: `shop_${key}`,
+        Labels: { "com.docker.stack.namespace": "shop", "com.docker.stack.image": key, ...labels },
+        TaskTemplate: { ContainerSpec: { Image: key, Env: ["A={{.Task.Slot}}"] } },
+      });
+      const path = row ? `/services/${row.id}/update?version=${row.meta?.version}` : "/services/create";
+      const request = { method: "POST", path, body, headers: { "Content-Type": "application/json" } };
+      const response = await cluster.do(transportOf(cluster, false)({ kind: "unix", path: "" }, request));
+      const answer = await text(response.body);
+      expect(response.status, answer).toBeLessThan(300);
+      await cluster.advance(20_000);
+      return answer;
+    };
+    const container = (key: string) => running().find(({ service }) => service === `shop_${key}`);
+
+    await send("added");
+    expect((await send("db")).includes("loses Compose's defaults")).toBe(!isStrict);
+    for (const key of ["added", "db"]) {
+      const before = container(key);
+      expect(before?.env).toContain(isStrict ? "A={{.Task.Slot}}" : "A=1");
+      await send(key);
+      await ok(`service restart shop_${key}`);
+      expect(container(key)?.id === before?.id).toBe(isStrict);
+    }
+    expect(labelsOf("db")["skep.stack.container-name"]).toBe(isStrict ? "pg" : undefined);
+    expect(await send("web", { "skep.stack.defaults": "swarm" })).toContain("loses Compose's defaults");
+    await send("web");
+    expect(labelsOf("web")).not.toHaveProperty(["skep.stack.defaults"]);
   });
 
   test("an external volume that a silent node may have", async () => {

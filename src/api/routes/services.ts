@@ -50,6 +50,7 @@ import { changesService, createsService, updatesService } from "../access/deploy
 import { isDeployer } from "../access/permits.js";
 import { userOf } from "../audit/record.js";
 import { type Call, type LeaderCall } from "../call.js";
+import { withProjectDefaults } from "../compose-defaults.js";
 import { readBody } from "../decode/body.js";
 import type { Query } from "../decode/query.js";
 import { decodeRegistryAuth } from "../decode/registry-auth.js";
@@ -107,7 +108,7 @@ function rowsFor({ control, rights, shared }: LeaderCall, service: Service): Row
 
 async function create(call: LeaderCall): Promise<ApiResponse> {
   const { control, request, version } = call;
-  const spec = withoutCleared(specOfRequest(request, version));
+  const spec = withProjectDefaults(control.view, withoutCleared(specOfRequest(request, version)));
   const data = await validateServiceData(call, spec);
   const found = acceptFindings(data.findings);
   const options = { deploySince: deploySinceOf(call, spec), data, isStopped: asksForStop(call, spec) };
@@ -186,7 +187,7 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const service = findService(control.view, id);
   const stored = heldSpecOf(control.view, service);
   refuseTopLevelChange(readBody(request, "ServiceSpec"), requested, stored);
-  const whole = preserveServiceFields(requested, stored, version);
+  const whole = withProjectDefaults(control.view, preserveServiceFields(requested, stored, version), stored);
   const spec = isDockerCli(request) ? withoutBlankSettings(whole, stored) : whole;
   const options = {
     ...updateOptions(query, shared.modules.clock.now()),

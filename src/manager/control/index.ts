@@ -72,7 +72,7 @@ export { previewHostWarnings } from "./previews/host-network.js";
 export { PreviewLoop } from "./previews/loop.js";
 export { buildsByTag } from "./projects/builds.js";
 export { countPath, stacksMounting, tooOldForIndexedFiles } from "./projects/project-files.js";
-export { formerProjectsOf, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
+export { formerProjectsOf, hasComposeDefaults, nextBuildsOf, type ProjectChange } from "./projects/projects.js";
 export { livingProjects } from "./projects/removed.js";
 export { currentRelease, releasesRunBy } from "./releases/history.js";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.js";

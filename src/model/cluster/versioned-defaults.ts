@@ -146,6 +146,12 @@ export const defaultRows = {
     override: "skep stack rollback --yes",
     page: "deploys.md#the-target-of-a-rollback",
   },
+  "compose-defaults": {
+    values: { "0.9": "replace", "0.10": "keep" },
+    effect: "A Compose project keeps Compose's defaults when the Docker CLI's `stack deploy` updates it.",
+    override: "skep.stack.defaults=swarm",
+    page: "compose-commands.md#the-stack-commands",
+  },
 } as const satisfies Readonly<Record<string, DefaultRow>>;
 
 export type SettingName = keyof typeof defaultRows;

@@ -202,6 +202,25 @@ onRealHosts("the containers of a Compose project", () => {
     expect(await warnings("down")).toEqual(["shop-db-1: pre_stop"]);
   });
 
+  test("the Docker CLI's stack deploy keeps Compose's defaults, also when it prunes and adds services", async () => {
+    const app = "{image: busybox, command: sleep 9999, user: root, stop_grace_period: 0s, volumes: [/anonymous]}";
+    const save = (other: string) => `echo 'services: {app: ${app}, ${other}: ${app}}' > cli.yaml`;
+    const deploy = "docker stack deploy --detach=false -q --prune --resolve-image never -c cli.yaml cli 2>&1";
+    const inTask = (key: string, script: string) => sh(`skep service exec cli_${key} sh -c '${script}'`);
+    await sh(`${save("old")}; skep compose -p cli -f cli.yaml up --wait`);
+    await inTask("app", "echo a > /anonymous/file");
+    expect(await sh(`${save("new")}; ${deploy}`)).not.toContain("loses");
+    for (const key of ["app", "new"]) {
+      await inTask(key, "echo b > /layer");
+      await sh(`${deploy}; skep service restart cli_${key}`);
+      expect(await inTask(key, "cat /layer")).toBe("b\n");
+    }
+    expect(await inTask("app", "cat /anonymous/file")).toBe("a\n");
+    await sh(`skep swarm update --defaults 0.9`);
+    expect(await sh(deploy)).toContain("cli_app loses Compose's defaults");
+    await sh("skep swarm update --defaults latest; skep stack rm cli");
+  });
+
   test("a failing post_start fails the deploy", async () => {
     await expect(sh("HOOK=false skep compose up -d")).rejects.toThrow("post_start");
   });

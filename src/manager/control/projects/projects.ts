@@ -59,9 +59,7 @@ export class Projects {
       const running = runningBuildsOf(stack);
       const mounted = stepsFirst(stack).flatMap(mountedBuildsOf);
       const used = new Map([...mounted, ...running]);
-      const hasDefaults = [...stack.allServices.values()].some(
-        (each) => stack.specOf(each).annotations?.labels[defaultsLabel] === "compose",
-      );
+      const hasDefaults = runsWithComposeDefaults(stack);
       updateProject(tx, name, (stored) => {
         const built = withChosen(keeps ? withRunning(stored, used) : stored, chosen, used);
         return {
@@ -74,6 +72,18 @@ export class Projects {
       return "";
     });
   }
+}
+
+/** Whether a new service of the stack gets Compose's defaults. They survive `down`. */
+export function hasComposeDefaults(view: View, name: string): boolean {
+  const stack = new Stack(view, name);
+  return stack.allServices.size > 0 ? runsWithComposeDefaults(stack) : projectOf(view, name).hadDefaults;
+}
+
+function runsWithComposeDefaults(stack: Stack): boolean {
+  return [...stack.allServices.values()].some(
+    (each) => stack.specOf(each).annotations?.labels[defaultsLabel] === "compose",
+  );
 }
 
 /** The build that the next `up` gives each service that runs or was removed. */

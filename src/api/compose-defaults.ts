@@ -1,0 +1,68 @@
+// Keeps the defaults of a Compose project under Docker's `stack deploy`, which replaces each spec and knows only Swarm's.
+// A refusal would come too late: that command prunes services and creates objects before it sends a spec.
+
+import {
+  applyComposeDefaults,
+  decodeService,
+  encodeServiceSpec,
+  escapeBraces,
+  parseJson,
+  Reader,
+  stackImageLabel,
+  toJson,
+  withContainer,
+} from "../docker/index.js";
+import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { hasComposeDefaults, type View } from "../manager/control/index.js";
+import {
+  composeProjectLabel,
+  composeServiceLabel,
+  containerNameLabel,
+  defaultsLabel,
+  hostRoutesLabel,
+  settingOf,
+  stackOf,
+} from "../model/index.js";
+
+/** The container labels that Docker's CLI cannot derive from the file. */
+const inheritedLabels = [composeServiceLabel, containerNameLabel, hostRoutesLabel];
+
+/** `stored`: the service's present spec, unless the request creates it. */
+export function withProjectDefaults(view: View, asked: ServiceSpec, stored?: ServiceSpec): ServiceSpec {
+  const { name = "", labels: given = {} } = asked.annotations ?? {};
+  const { [defaultsLabel]: choice, ...labels } = given;
+  const stack = stackOf(asked);
+  // A spec from Skep's CLI has labels of this kind, and so has one that a client has read, edited and sent back.
+  const isFromFile = stackImageLabel in labels && !Object.keys(labels).some((key) => key.startsWith("skep.stack."));
+  if (stack === undefined || !isFromFile) return asked;
+  // No label stands for Swarm's defaults.
+  if (choice === "swarm") return { ...asked, annotations: { name, labels } };
+  if (choice !== undefined || settingOf("compose-defaults", view.cluster) !== "keep") return asked;
+  const hadDefaults = stored
+    ? stored.annotations?.labels[defaultsLabel] === "compose"
+    : hasComposeDefaults(view, stack);
+  return hadDefaults ? asProjectService(asked, stack, stored) : asked;
+}
+
+function asProjectService(asked: ServiceSpec, stack: string, stored: ServiceSpec | undefined): ServiceSpec {
+  const { task } = asked;
+  if (!task?.container) return asked;
+  const inherited = Object.entries(stored?.task?.container?.labels ?? {}).filter(([key]) =>
+    inheritedLabels.includes(key),
+  );
+  const json = withContainer(encodeServiceSpec(asked), {
+    Labels: {
+      [composeProjectLabel]: stack,
+      [composeServiceLabel]: asked.annotations?.name.replace(`${stack}_`, "") ?? "",
+      [containerNameLabel]: "",
+      ...Object.fromEntries(inherited),
+      ...task.container.labels,
+    },
+  });
+  const converted = escapeBraces(applyComposeDefaults(json, json, []), () => true);
+  const spec = decodeService(Reader.of(parseJson(toJson(converted)), "ServiceSpec"));
+  // The JSON lacks some of the request, such as its registry login, so only the parts with defaults come from there.
+  const { labels, env, mounts, healthcheck } = spec.task?.container ?? task.container;
+  const container = { ...task.container, labels, env, mounts, healthcheck };
+  return { ...asked, annotations: spec.annotations, task: { ...task, restart: spec.task?.restart, container } };
+}
