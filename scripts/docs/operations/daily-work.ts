@@ -39,8 +39,15 @@ declare module "../operations.js" {
         Tty?: boolean;
         /** Lets the command write to data that running tasks write. */
         ShareData?: boolean;
+        /** Lets the command write to anonymous volumes whose files the service does not get. Absent: the swarm's default. */
+        PrivateWrites?: boolean;
       };
-      answer: { ID: string; ReadOnly: string[] };
+      answer: {
+        ID: string;
+        ReadOnly: string[];
+        /** Present if the command has no private writes: the paths of the anonymous volumes that it cannot write. */
+        ReadOnlyAnonymous?: string[];
+      };
       status: 201;
     };
     /** Like `run`, with the same fields, but takes the job's settings from `Spec`. The service does not change. */

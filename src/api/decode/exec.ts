@@ -24,11 +24,13 @@ export function decodeExec(request: ApiRequest, query: Query): ExecRequest["comm
 
 export function decodeRun(request: ApiRequest): OneOffCommand {
   const command = decodeCommand(request, () => ({ rows: 0, columns: 0 }));
-  const entrypoint = readBody(request, "ExecConfig").texts("Entrypoint");
+  const body = readBody(request, "ExecConfig");
+  const entrypoint = body.texts("Entrypoint");
   if (entrypoint[0] === "" || entrypoint.some((text) => text.includes("\0")))
     throw invalid("Entrypoint must name a program, without a null byte");
   if (entrypoint.length === 0 && command.argv[0] === "") throw invalid("Cmd must begin with a program");
-  return { ...command, entrypoint, sharesData: readBody(request, "ExecConfig").flag("ShareData") };
+  const writesPrivately = body.has("PrivateWrites") ? body.flag("PrivateWrites") : undefined;
+  return { ...command, entrypoint, sharesData: body.flag("ShareData"), writesPrivately };
 }
 
 /** Reads what the flags of `compose run` ask of the container. */

@@ -5,7 +5,14 @@ import { toJson, withoutCleared } from "../../docker/index.js";
 import { ExecCommand } from "../../gen/skep/v1/exec.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
-import { findService, readOnlyPathsOf, runSpecOf, specOf, validateRunData } from "../../manager/control/index.js";
+import {
+  findService,
+  readOnlyAnonymousPathsOf,
+  readOnlyPathsOf,
+  runSpecOf,
+  specOf,
+  validateRunData,
+} from "../../manager/control/index.js";
 import {
   acceptFindings,
   containerNameLabel,
@@ -63,7 +70,8 @@ async function create(call: LeaderCall, given?: ServiceSpec): Promise<ApiRespons
   if (!isAlone) acceptFindings(await withNodeFacts(call, (facts) => validateRunData(spec, command, facts)));
   const ID = await control.services.run(request.id, id, command, ownerOf(request.caller), given);
   const Name = specOf(control.view, findService(control.view, ID)).task?.container?.labels[containerNameLabel];
-  return jsonText(toJson({ ID, Name, ReadOnly: readOnlyPathsOf(control.view, ID) }), 201);
+  const ReadOnlyAnonymous = readOnlyAnonymousPathsOf(control.view, ID);
+  return jsonText(toJson({ ID, Name, ReadOnly: readOnlyPathsOf(control.view, ID), ReadOnlyAnonymous }), 201);
 }
 
 async function renew(call: LeaderCall): Promise<ApiResponse> {

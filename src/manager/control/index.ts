@@ -87,7 +87,7 @@ export { staysOnRollback, stayWarning } from "./releases/unsent.js";
 export { findNetwork, findNode, findService, findTask } from "./requests/find.js";
 export type { RequestHooks } from "./requests/hooks.js";
 export { lostLeadership, noLeaderMessage, Writes } from "./requests/write.js";
-export { readOnlyPathsOf, runSpecOf } from "./services/one-offs.js";
+export { readOnlyAnonymousPathsOf, readOnlyPathsOf, runSpecOf } from "./services/one-offs.js";
 export type { ServiceRequest, StackRequest } from "./services/services.js";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./services/status.js";
 export type { StopOptions } from "./services/stop-options.js";

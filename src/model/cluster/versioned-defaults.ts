@@ -152,6 +152,13 @@ export const defaultRows = {
     override: "skep.stack.defaults=swarm",
     page: "compose-commands.md#the-stack-commands",
   },
+  "run-volumes": {
+    values: { "0.9": "private", "0.10": "read-only" },
+    effect:
+      "Beside a running service, `service run` cannot make writes to an anonymous volume that would be set aside.",
+    override: "skep service run --private-writes",
+    page: "services.md#one-off-tasks",
+  },
 } as const satisfies Readonly<Record<string, DefaultRow>>;
 
 export type SettingName = keyof typeof defaultRows;

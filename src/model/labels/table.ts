@@ -72,6 +72,7 @@ export const internalLabels: readonly string[] = [
   "skep.stack.container-name",
   "skep.stack.renewed",
   "skep.stack.run-lifetime",
+  "skep.stack.run-read-only",
   "skep.stack.record",
   "skep.stack.members",
   "skep.stack.unpaired",

@@ -37,8 +37,13 @@ export interface OneOffCommand extends Pick<ExecCommand, "argv" | "env" | "user"
   readonly entrypoint: readonly string[];
   /** The user lets the command write beside the tasks that use the same data. */
   readonly sharesData: boolean;
+  /** The command may write to anonymous volumes whose files the service does not get. Absent: the swarm's default. */
+  readonly writesPrivately?: boolean | undefined;
   readonly container?: OneOffContainer | undefined;
 }
+
+/** On the job of a run. Its node makes the anonymous volumes read-only that the run does not share with its service. */
+export const readOnlyVolumesLabel = "skep.stack.run-read-only";
 
 /** A run is removed when its client has gone, when its command has exited, or only with its service. */
 export const oneOffLifetimes = ["client", "command", "kept"] as const;
@@ -67,12 +72,13 @@ export interface OneOffPlace {
   readonly nodeId: string | undefined;
   /** The volumes and directories that services write at present. */
   readonly busyData: ReadonlySet<string>;
+  readonly hasReadOnlyVolumes: boolean;
 }
 
 export function oneOffSpec(
   spec: ServiceSpec,
   command: OneOffCommand,
-  { jobId, serviceId, nodeId, busyData }: OneOffPlace,
+  { jobId, serviceId, nodeId, busyData, hasReadOnlyVolumes }: OneOffPlace,
 ): ServiceSpec {
   const { name = "", labels = {} } = spec.annotations ?? {};
   const { container = ContainerSpec.fromPartial({}), resources, placement, networks = [] } = spec.task ?? {};
@@ -101,6 +107,7 @@ export function oneOffSpec(
         ...only(stackLabel, pullLabel, "skep.socket", "skep.socket.certificate"),
         ...(groupKeyOf(spec) !== "" && only(placementGroup.name)),
         ...(own && { [lifetimeLabel]: own.lifetime }),
+        ...(hasReadOnlyVolumes && { [readOnlyVolumesLabel]: "true" }),
         [dataLabel]: "pin",
         ...(shares && { [dataWriters.name]: "many" }),
       },

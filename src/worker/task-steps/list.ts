@@ -29,6 +29,7 @@ import { requiredDataStep } from "./required-data.js";
 import { retainedLogsStep } from "./retained-logs.js";
 import { routedPortsStep } from "./routed-ports.js";
 import { runOverlaysStep } from "./run-overlays.js";
+import { runReadOnlyStep } from "./run-read-only.js";
 import { sidecarStep } from "./sidecar.js";
 import { apiSocketStep, roleSocketStep } from "./sockets.js";
 import { successorPullStep } from "./successor-pull.js";
@@ -64,6 +65,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   confinedMountsStep,
   // The steps above check the volume that it replaces.
   runOverlaysStep,
+  runReadOnlyStep,
   canaryStep,
   connectionDrainingStep,
   emulationStep,

@@ -1,11 +1,12 @@
 // A `service run` must not change the retained volume of a running service. But a program expects its image's VOLUME to
-// be writable, so the run gets an overlay: it reads the service's files, and its own writes are set aside.
+// be writable, so the run gets an overlay: it reads the service's files, and its own writes are set aside. With the
+// defaults of 0.10, only a run that asks for private writes gets it. See `run-read-only.ts` for the others.
 
 import { keptPathLabel, messageOf } from "../../base/index.js";
 import type { EngineMount } from "../../engine/index.js";
 import { UnnamedVolume } from "../../gen/skep/v1/objects.js";
 import { type Mount, MountType } from "../../gen/skep/v1/specs.js";
-import { cleanPath, isTerminal } from "../../model/index.js";
+import { cleanPath, isTerminal, readOnlyVolumesLabel } from "../../model/index.js";
 import { hasEnded } from "../tasks/step.js";
 import { layerNames } from "../volumes/anonymous/layers.js";
 import type { MakeTaskStep } from "./task-step.js";
@@ -14,6 +15,7 @@ export const runOverlaysStep: MakeTaskStep = (task, { engine, files, log }) => {
   const { isOneOff, container } = task.assignment.spec ?? {};
   const mounts = container?.mounts.filter(isWholeReadOnlyVolume) ?? [];
   if (!isOneOff || !files?.prepareOverlay || mounts.length === 0) return undefined;
+  if (task.assignment.serviceLabels[readOnlyVolumesLabel]) return undefined;
   const layersOf = (mount: Mount) => layerNames(task.id, mounts.indexOf(mount));
   const describe = async (name: string) => (await engine.describeVolumes(task.calls, name))[0];
   const create = async (name: string) => {

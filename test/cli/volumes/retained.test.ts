@@ -10,8 +10,8 @@ import { type App, startBlog } from "./blog.js";
 const step = (file: string, more = {}) => ({ command: "sleep 1", environment: [`TOUCH=/www/${file}`], ...more });
 const withSteps = (...files: readonly string[]): App => ({ keys: { pre_start: files.map((file) => step(file)) } });
 
-async function start(base: App = {}) {
-  const blog = await startBlog();
+async function start(base: App = {}, defaults?: "0.10") {
+  const blog = await startBlog(undefined, defaults);
   const { cluster } = blog;
   const succeeded = ({ exit, out }: { exit: number; out: string }): string => {
     expect(exit, out).toBe(0);
@@ -38,7 +38,7 @@ async function start(base: App = {}) {
         body: JSON.stringify({ Cmd: ["sh"], ...options }),
       };
       const response = await cluster.do(transportOf(cluster, false)({ kind: "unix", path: "" }, request));
-      const { ID, ReadOnly, message } = JSON.parse(await text(response.body));
+      const { ID, ReadOnly, ReadOnlyAnonymous, message } = JSON.parse(await text(response.body));
       await cluster.advance(3_000);
       const [container] = blog.containersOf(cluster.store.table("service").get(ID)?.name ?? "", "created");
       const finish = async () => {
@@ -51,7 +51,7 @@ async function start(base: App = {}) {
         await cluster.advance(3_000);
         return runStatusOf(cluster.store, cluster.store.table("service").get(ID) ?? expect.unreachable(), 0);
       };
-      return { container, ReadOnly, message, finish };
+      return { container, ReadOnly, ReadOnlyAnonymous, message, finish };
     },
   };
 }
@@ -204,6 +204,34 @@ test("a run writes to an overlay of its service's VOLUME, whose layers go with t
   expect([seen(), (await layers()).length]).toEqual([["upload"], 2]);
   await cluster.advance(90_000);
   expect(await layers()).toEqual([]);
+});
+
+// https://github.com/docker/compose/issues/1740
+test.each<[string, App, boolean, boolean]>([
+  ["is retained", {}, true, true],
+  ["is still empty", {}, false, true],
+  ["has no source", { image: "plain:1", volumes: ["/www"] }, false, true],
+  ["belongs to one of two replicas", { replicas: 2 }, true, false],
+  ["has the image's files", { image: "filled:1" }, true, false],
+])("with the defaults of 0.10, a run cannot write beside its service to a volume that %s", async (...row) => {
+  const [, app, isWritten, isRetained] = row;
+  const { cluster, deploy, deployAndWrite, run, ok, seen } = await start(app, "0.10");
+  for (const { files } of cluster.hosts) Object.assign(files ?? {}, { prepareOverlay: async () => "layers" });
+  await (isWritten ? deployAndWrite() : deploy());
+  const canWrite = async (options = {}) => {
+    const { container = expect.unreachable(), ReadOnlyAnonymous } = await run(options);
+    const isWritable = container.write("/www/import") !== undefined;
+    expect(ReadOnlyAnonymous ?? []).toEqual(isWritable ? [] : ["/www"]);
+    return isWritable;
+  };
+  expect([await canWrite(), await canWrite({ PrivateWrites: true })]).toEqual([false, true]);
+  await ok("swarm update --defaults 0.9");
+  expect([await canWrite(), await canWrite({ PrivateWrites: false })]).toEqual([true, false]);
+  await ok("swarm update --defaults 0.10");
+  expect([await canWrite({ ShareData: true }), seen().includes("import")]).toEqual([isRetained, isRetained]);
+  await cluster.advance(90_000);
+  const lists = cluster.hosts.map(({ engine }) => engine.volumes({}, new AbortController().signal));
+  expect((await cluster.do(Promise.all(lists))).flat().join()).not.toContain("skep-run.");
 });
 
 test.each([

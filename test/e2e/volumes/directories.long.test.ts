@@ -155,7 +155,7 @@ onRealHosts("directories", () => {
       const deploy = "stack deploy --resolve-image never blog";
       const skep = await blog("blog:1", 1);
       await skep(deploy);
-      expect(await skep("service run blog_app", "echo 1 > /site/lost")).toMatch(/WARNING: .* \/site/);
+      expect(await skep("service run --private-writes blog_app", "echo 1 > /site/lost")).toMatch(/WARNING: .* \/site/);
       await blog("blog:1", 2);
       await skep("service exec blog_app", "mkdir /site/media; echo photo > /site/media/a; echo late > /bin/late");
       expect(await skep(deploy)).toMatch(/WARNING: .* \/bin/);

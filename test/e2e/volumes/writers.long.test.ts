@@ -31,8 +31,9 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
     });
     await blog.run(`${deploy} blog; until skep volume ls | grep -q blog_app.data; do sleep 1; done`);
     expect(await blog.run("skep service run blog_app cat /data/rows")).toBe("1\n");
+    expect(await blog.refusal("skep service run blog_app touch /data/new")).toMatch(/Read-only.*--private-writes/s);
     const written = await blog.run(
-      "skep service run -u 1000 blog_app sh -ec 'cd /data; echo 2 >> rows; touch new; cat rows'",
+      "skep service run --private-writes -u 1000 blog_app sh -ec 'cd /data; echo 2 >> rows; touch new; cat rows'",
     );
     expect(written).toMatch(/^1\n2\nWARNING: .*\/data/);
     expect(await blog.run("skep service exec blog_app sh -c 'ls /data; cat /data/rows'")).toBe("rows\n1\n");
@@ -46,7 +47,28 @@ onRealHosts(...needs(["git"], "a task", { timeout: 900_000 }), () => {
     const { json } = await hosts.host(1).engine.http.ok("GET", `/volumes/${volume}`);
     const rows = `${(json as { Mountpoint: string }).Mountpoint}/rows`;
     const lock = `flock -F ${rows} sleep 300 >/dev/null 2>&1 & trap "kill $!" EXIT; while flock -n ${rows} true; do sleep 1; done`;
-    expect(await blog.refusal(`${lock}; skep service run blog_app touch /data/new`)).toContain("Read-only file system");
+    expect(await blog.refusal(`${lock}; skep service run --private-writes blog_app touch /data/new`)).toContain(
+      "Read-only file system",
+    );
+  });
+
+  test("of a run cannot write unnoticed to a volume that is not retained, unlike one of compose run", async () => {
+    const app = `image: ${image.name}, command: sleep 9999, stop_signal: KILL, deploy: {replicas: 2}`;
+    const pair = await project("pair", {
+      "compose.yaml": `services: {app: {${app}, volumes: [/bin, /outer, /outer/inner]}}`,
+    });
+    await pair.run("skep compose up --wait");
+    // The programs come from the volume at /bin.
+    expect(await pair.refusal("skep service run -u 0 pair_app touch /data/new")).toMatch(
+      /Read-only.* to .bin, .data, .outer.inner, because/s,
+    );
+    const nested = await pair.refusal("skep service run -u 0 pair_app touch /outer/new");
+    expect(nested).toContain("did not get all writes");
+    expect(await pair.run("skep service run --private-writes -u 0 pair_app touch /data/new")).toContain("WARNING");
+    await pair.run("skep compose run --rm -u 0 app touch /data/new");
+    const left = async () => (await hosts.host(1).docker(["volume", "ls", "-q"], { to: "engine" })).stdout;
+    await expect.poll(left, { timeout: 60_000 }).not.toContain("skep-run.");
+    await pair.run("skep compose down");
   });
 
   test("of another user writes to a directory that chmod 777 has opened in a clone under umask 000", async () => {

@@ -16,7 +16,7 @@ export async function withUnstartedContainer(
   use: (files: ContainerFiles) => Promise<void>,
 ): Promise<void> {
   // The command never runs, so the image need not have it.
-  const body = { Entrypoint: ["true"], ShareData: true };
+  const body = { Entrypoint: ["true"], ShareData: true, PrivateWrites: true };
   const loan = await loanFor(Spec.Labels?.[stackLabel] ?? "", [Spec], context);
   await withLoan(loan, context, async (lending) => {
     const { ID } = await lending.client.post<{ readonly ID: string }>(`/skep/v1/services/${serviceId}/run`, { body });

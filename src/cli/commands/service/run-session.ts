@@ -40,6 +40,8 @@ interface CreatedRun {
 }
 
 export class RunSession {
+  /** Whether the command has written files that its service did not get. */
+  hasDiscarded = false;
   readonly #run: CreatedRun;
   readonly #context: CommandContext;
   readonly #over = new AbortController();
@@ -142,6 +144,7 @@ export class RunSession {
     const startMs = io.monotonic();
     for (let waitedMs = 0; waitedMs < endWaitMaxMs; waitedMs = io.monotonic() - startMs) {
       const { State, Discarded } = await client.post<RunStatus>(`${this.#run.path}/renew`, { signal });
+      this.hasDiscarded ||= Discarded !== undefined;
       if (Discarded)
         io.stderr.write(
           `WARNING: what the command wrote to ${escapeControls(Discarded.join(", "))} did not reach the service, which does ` +

@@ -23,6 +23,9 @@ export const run = verb({
   stopAtArgument: true,
   flags: {
     entrypoint: text("Override the entrypoint of the service"),
+    "private-writes": toggle(
+      "Allow the command to write to anonymous volumes of a running service, which does not get those writes",
+    ),
     "share-data": toggle("Allow the command to write to volumes and bind mounts that running tasks also write to"),
     ...commandFlags,
   },
@@ -32,25 +35,42 @@ export const run = verb({
     const { entrypoint } = flags;
     const replaced =
       entrypoint === "" ? { Entrypoint: command.Cmd, Cmd: [] } : { Entrypoint: entrypoint && [entrypoint] };
-    const body = { ...command, ...replaced, ShareData: flags["share-data"] };
-    const { ID, ReadOnly } = await client
-      .post<{ readonly ID: string; readonly ReadOnly: readonly string[] }>(
-        `/skep/v1/services/${segment(service)}/run`,
-        { body },
-      )
+    const body = { ...command, ...replaced, ShareData: flags["share-data"], PrivateWrites: flags["private-writes"] };
+    const answer = await client
+      .post<CreatedJob>(`/skep/v1/services/${segment(service)}/run`, { body })
       .catch(needsNewerManagers("service run"));
-    if (command.Tty) io.stderr.write(readOnlyNotice(ReadOnly));
-    const created = { path: `/skep/v1/runs/${ID}`, hasInput: command.AttachStdin, hasTty: command.Tty };
-    const code = await new RunSession({ ...created, mayDiscard: true }, { client, io }).run();
-    if (code !== 0 && !command.Tty) io.stderr.write(readOnlyNotice(ReadOnly));
+    if (command.Tty) io.stderr.write(readOnlyNotice(answer));
+    const created = { path: `/skep/v1/runs/${answer.ID}`, hasInput: command.AttachStdin, hasTty: command.Tty };
+    const session = new RunSession({ ...created, mayDiscard: true }, { client, io });
+    const code = await session.run();
+    if (code !== 0 && !command.Tty) io.stderr.write(readOnlyNotice(answer));
+    // A node cannot make every volume read-only, and one that runs 0.9 makes none.
+    if (code === 0 && answer.ReadOnlyAnonymous && session.hasDiscarded)
+      throw new CliError("the service did not get all writes of the command. To accept that, use --private-writes");
     return code;
   },
 });
 
-function readOnlyNotice(paths: readonly string[]): string {
-  if (paths.length === 0) return "";
+interface CreatedJob {
+  readonly ID: string;
+  readonly ReadOnly: readonly string[];
+  /** Present if the command must not write to anonymous volumes of its own. */
+  readonly ReadOnlyAnonymous?: readonly string[];
+}
+
+function readOnlyNotice({ ReadOnly, ReadOnlyAnonymous = [] }: CreatedJob): string {
+  const notice = (paths: readonly string[], why: string): string =>
+    paths.length === 0
+      ? ""
+      : `This command has read-only access to ${escapeControls(paths.join(", "))}, because ${why}.\n`;
   return (
-    `This command has read-only access to ${escapeControls(paths.join(", "))}, because a running service ` +
-    "writes there. To write, stop that service first, or use --share-data if concurrent writes are safe.\n"
+    notice(
+      ReadOnly.filter((path) => !ReadOnlyAnonymous.includes(path)),
+      "a running service writes there. To write, stop that service first, or use --share-data if concurrent writes are safe",
+    ) +
+    notice(
+      ReadOnlyAnonymous,
+      "the running service has an anonymous volume there. To write to it, use 'skep service exec'. To write to a copy, use --private-writes",
+    )
   );
 }

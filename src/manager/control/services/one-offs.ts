@@ -4,26 +4,41 @@ import { SwarmError } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
 import {
+  allMountsOf,
   containerNameLabel,
   containerNameOf,
+  dataWriters,
+  isDisposable,
   isJob,
   isResponsive,
   isStaged,
   isStopped,
   isWanted,
+  isWithin,
   localDataOf,
   type OneOffCommand,
   oneOffSpec,
   placementConstraints,
+  readOnlyVolumesLabel,
   replicasOf,
   satisfiesAll,
+  settingOf,
   stableRevisionOf,
   stackOf,
   stagedWarning,
   withPlainSlashes,
   writtenDataOf,
 } from "../../../model/index.js";
-import { isEndedRun, revisionOf, specOf, type Transaction, taskSpecOf, type View } from "../../../store/index.js";
+import {
+  isEndedRun,
+  revisionOf,
+  specOf,
+  startedTasksOf,
+  type Transaction,
+  taskSpecOf,
+  unnamedVolumesOf,
+  type View,
+} from "../../../store/index.js";
 
 /** @limit Requests: concurrent `service run` commands */
 const oneOffsMax = 50;
@@ -44,7 +59,11 @@ export function specOfRun(
     throw new SwarmError("InvalidArgument", `Spec must have the name and the stack of service ${service.name}`);
   const spec = given ?? own;
   const nodeId = nodeWithMounts(view, service, spec);
-  return oneOffSpec(spec, command, { jobId, serviceId: service.id, nodeId, busyData: busyData(view) });
+  // Only `compose run` brings a spec. As under Compose, its anonymous volumes are writable.
+  const { writesPrivately = given !== undefined || settingOf("run-volumes", view.cluster) === "private" } = command;
+  const hasReadOnlyVolumes = !writesPrivately && isBusy(view, service);
+  const place = { jobId, serviceId: service.id, nodeId, busyData: busyData(view), hasReadOnlyVolumes };
+  return oneOffSpec(spec, command, place);
 }
 
 /** Refuses a name that a container has. A run of the same stack that has ended gives it up. */
@@ -77,14 +96,36 @@ export function readOnlyPathsOf(view: View, jobId: string): readonly string[] {
   return writable(service).filter((target) => !writable(job).includes(target));
 }
 
-/** Lists the data of the services that run or may restart. A job ends by itself, so a run waits for it instead. */
+/** The service's anonymous volumes that a run may not write, as far as tasks have reported them. Undefined: it may. */
+export function readOnlyAnonymousPathsOf(view: View, jobId: string): readonly string[] | undefined {
+  const job = view.table("service").get(jobId);
+  if (!job?.oneOffOf || !specOf(view, job).annotations?.labels[readOnlyVolumesLabel]) return undefined;
+  const sharesRetained = dataWriters.of(specOf(view, job)) === "many";
+  const paths = startedTasksOf(view, job.oneOffOf).flatMap((task) => [
+    ...(task.status?.container?.anonymousVolumes?.paths ?? []),
+    ...(sharesRetained ? [] : unnamedVolumesOf(task).map(({ path }) => path)),
+  ]);
+  // The node leaves a volume of the run's own writable if another mount lies inside it.
+  const targets = allMountsOf(specOf(view, job)).map(({ target }) => target);
+  const staysWritable = (path: string): boolean =>
+    !readOnlyPathsOf(view, jobId).includes(path) &&
+    [...paths, ...targets].some((inner) => inner !== path && isWithin(inner, path));
+  return [...new Set(paths)].filter((path) => !isDisposable(path) && !staysWritable(path));
+}
+
+/** Whether the service runs or may restart. A job ends by itself, so a run waits for it instead. */
+function isBusy(view: View, service: Service): boolean {
+  const spec = specOf(view, service);
+  return !isJob(spec) && !isStopped(service) && replicasOf(spec) !== 0;
+}
+
+/** Lists the data of the busy services. */
 function busyData(view: View): ReadonlySet<string> {
   const sources = [...view.table("service").all()].flatMap((service) => {
-    const spec = specOf(view, service);
-    if (isJob(spec) || isStopped(service) || replicasOf(spec) === 0) return [];
+    if (!isBusy(view, service)) return [];
     // Beside canaries and in a paused update, the old tasks may have other mounts.
     const tasks = [...view.table("task").by("service", service.id)].filter(isWanted);
-    const specs = new Set([spec, ...tasks.map((task) => taskSpecOf(view, task))]);
+    const specs = new Set([specOf(view, service), ...tasks.map((task) => taskSpecOf(view, task))]);
     return [...specs].flatMap((each) => writtenDataOf(each, service.id).map(({ id }) => id));
   });
   return new Set(sources.map(withPlainSlashes));
