@@ -501,7 +501,7 @@ export interface Operations {
     answer: api.StackRecord;
   };
   /** Adds builds and answers to a project's record, or prepares it for the removal of its services. */
-  "POST /stacks/{id}/record": { body: api.StackRecordRequest };
+  "POST /stacks/{id}/record": { body: api.StackRecordRequest; answer: { Warnings: string[] } };
   /** Removes the volumes of a stack on all nodes, except those that a deploy has declared external. */
   "POST /stacks/{id}/volumes/prune": { answer: api.NodeVolumesReport[] };
   /** Does the same for only the listed volumes and the anonymous ones. */

@@ -11,6 +11,13 @@ export function listSome(names: readonly string[], max: number, total = names.le
   return shown.join(", ") + (total > shown.length ? ` and ${total - shown.length} more` : "");
 }
 
+/** The first `max` messages, and then one that counts the others. `noun`: what each message is, in the plural. */
+export function firstMessages(messages: readonly string[], max: number, noun: string): readonly string[] {
+  // The count would take the place of the only message that it stands for.
+  if (messages.length <= max + 1) return messages;
+  return [...messages.slice(0, max), `${messages.length - max} more ${noun} are not shown.`];
+}
+
 /** Cuts a text to `length` UTF-16 units; the last one is then an ellipsis. */
 export function truncate(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1)}…`;

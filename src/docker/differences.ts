@@ -3,11 +3,14 @@
 import { isRecord } from "../base/index.js";
 import type { PlannedChange } from "./insight.js";
 
-/** The maximum number of fields listed: two specs written by people never differ in so many. */
-export const differencesMax = 200;
+/** @limit Services: changed fields that a plan lists; it counts the others */
+const differencesMax = 200;
 
 export function differences(before: unknown, after: unknown): readonly PlannedChange[] {
-  return walk(before, after, "").slice(0, differencesMax);
+  const all = walk(before, after, "");
+  if (all.length <= differencesMax) return all;
+  const rest = { Field: "…", New: [`${all.length - differencesMax + 1} more fields`] };
+  return [...all.slice(0, differencesMax - 1), rest];
 }
 
 function walk(before: unknown, after: unknown, path: string): readonly PlannedChange[] {

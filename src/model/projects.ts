@@ -24,6 +24,22 @@ export const projectVolumesMax = 2_000;
 /** @limit Stacks: mounted paths that a project's record holds; with more, a deploy warns that the order of starts can decide where they live */
 export const projectPathsMax = 1_000;
 
+/** @limit Stacks: dependencies that a project's record holds */
+const projectDependenciesMax = 4_000;
+
+interface DeclaredCounts {
+  readonly dependencies: number;
+  readonly volumes: number;
+  readonly externalObjects: number;
+}
+
+/** What a file has too many of for its project's record, such as `more than 2000 volumes`. */
+export function recordExcess({ dependencies, volumes, externalObjects }: DeclaredCounts): string | undefined {
+  if (dependencies > projectDependenciesMax) return `more than ${projectDependenciesMax} dependencies`;
+  if (volumes > projectVolumesMax) return `more than ${projectVolumesMax} volumes`;
+  return externalObjects > projectVolumesMax ? `more than ${projectVolumesMax} external objects` : undefined;
+}
+
 export interface ProjectLabel {
   readonly images: readonly LabelledImage[];
   readonly sent: readonly string[];

@@ -12,7 +12,7 @@ test("a network warning keeps its cause, whatever its wording and length", () =>
   warnings.set("path", [long, lookalike], new Map([[long, { lostPeer: "10.0.0.2" }]]));
   expect(networkFaultsIn(warnings.shown)).toEqual([
     { text: lookalike },
-    { text: long.slice(0, 400), lostPeer: "10.0.0.2" },
+    { text: `${long.slice(0, 399)}…`, lostPeer: "10.0.0.2" },
   ]);
 });
 

@@ -3,22 +3,20 @@
 import type { Reader } from "../../docker/index.js";
 import type { DeclaredService, ImageBuild, ProjectDeclaration } from "../../gen/skep/v1/projects.js";
 import type { ProjectChange } from "../../manager/control/index.js";
-import { projectEntriesMax, projectPathsMax, projectVolumesMax, releasedServicesMax } from "../../model/index.js";
+import { projectPathsMax, projectVolumesMax, recordExcess, releasedServicesMax } from "../../model/index.js";
 import { invalid } from "../texts.js";
 
 /** @limit Stacks: characters of a name or a path in a project's record */
 const textMax = 4_096;
-/** @limit Stacks: dependencies that a project's record holds */
-const dependenciesMax = 4_000;
 const platformsMax = 32;
 const repositoryIdsMax = 8;
 
 export function decodeProjectChange(body: Reader): ProjectChange {
   const forget = body.object("Forget");
   return {
-    chosen: body.objects("Chosen").slice(-projectEntriesMax).map(decodeBuild),
-    sent: textsOf(body, "Sent").slice(-projectEntriesMax),
-    accepted: textsOf(body, "Accepted").slice(-projectEntriesMax),
+    chosen: body.objects("Chosen").map(decodeBuild),
+    sent: textsOf(body, "Sent"),
+    accepted: textsOf(body, "Accepted"),
     keeps: body.flag("Keep"),
     forgotten: forget && {
       services: forget.has("Services") ? forget.texts("Services") : undefined,
@@ -27,7 +25,10 @@ export function decodeProjectChange(body: Reader): ProjectChange {
   };
 }
 
-/** A file that exceeds the bounds is still deployed. It counts as not described, rather than as described in part. */
+/**
+ * A file that exceeds the bounds is still deployed, and the CLI warns. It counts as not described, rather than as
+ * described in part. Only its paths are cut.
+ */
 export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration | undefined {
   if (body === undefined) return undefined;
   const services = body.objects("Services").map(decodeService);
@@ -36,13 +37,12 @@ export function decodeDeclaration(body: Reader | undefined): ProjectDeclaration 
     .map((each) => ({ name: textOf(each, "Name"), isExternal: each.flag("External") }));
   const externalObjects = textsOf(body, "ExternalObjects");
   const dependencies = services.flatMap((each) => [...each.dependsOn, ...each.awaits, ...each.restartsWith]);
-  if (
-    services.length > releasedServicesMax ||
-    dependencies.length > dependenciesMax ||
-    volumes.length > projectVolumesMax ||
-    externalObjects.length > projectVolumesMax
-  )
-    return undefined;
+  const counts = {
+    dependencies: dependencies.length,
+    volumes: volumes.length,
+    externalObjects: externalObjects.length,
+  };
+  if (services.length > releasedServicesMax || recordExcess(counts)) return undefined;
   const source = body.object("Source");
   const linked = body
     .objects("LinkedPaths")

@@ -3,12 +3,9 @@
 import type { Reader } from "../../docker/index.js";
 import type { DeployedService, ReleaseOrigin } from "../../gen/skep/v1/releases.js";
 import type { RollbackOptions } from "../../manager/control/index.js";
-import { releaseTextMax, risks } from "../../model/index.js";
+import { releasedDependenciesMax, releaseTextMax, risks } from "../../model/index.js";
 import { invalid } from "../texts.js";
 import { printable } from "./body.js";
-
-/** @limit Stacks: dependencies used to order a rollback */
-const dependenciesMax = 2_000;
 
 export function decodeName(field: string, name: string): string {
   if (/^[a-zA-Z0-9][\w.-]{0,127}$/.test(name)) return name;
@@ -31,7 +28,7 @@ export function decodeText(body: Reader, field: string): string {
 }
 
 export function decodeDeployedServices(body: Reader): readonly DeployedService[] {
-  let room = dependenciesMax;
+  let room = releasedDependenciesMax;
   return body.objects("Services").map((each) => {
     const after = each
       .texts("After")

@@ -10,7 +10,7 @@ import { readBody } from "../decode/body.js";
 import { decodeProjectChange } from "../decode/projects.js";
 import { decodeName } from "../decode/releases.js";
 import { encodeProject } from "../encode/projects.js";
-import { type ApiResponse, done, jsonText } from "../http.js";
+import { type ApiResponse, jsonText } from "../http.js";
 import { atLeader, type Route } from "../route.js";
 import { withNodeFacts } from "../volumes/validation.js";
 
@@ -64,6 +64,6 @@ function describeRemoved(stack: Stack): Pick<StackRecord, "RemovedFiles" | "Remo
 
 async function change({ control, request, id }: LeaderCall): Promise<ApiResponse> {
   const asked = decodeProjectChange(readBody(request, "StackRecordRequest"));
-  await control.projects.change(request.id, decodeName("stack", id), asked);
-  return done();
+  const Warnings = await control.projects.change(request.id, decodeName("stack", id), asked);
+  return jsonText(JSON.stringify({ Warnings }));
 }

@@ -1,7 +1,7 @@
 // A deploy from start to end: read the swarm, prepare, decide and apply. `stack deploy`, `stack plan`, and `up`,
 // `create` and `run` of `skep compose` differ only in their request. Start here, and at remove.ts for removals.
 
-import { projectPathsMax } from "../../model/index.js";
+import { projectPathsMax, recordExcess } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError } from "../errors.js";
 import { warn } from "../io.js";
@@ -55,7 +55,7 @@ export async function makePlan(
 ): Promise<{ readonly plan: ProjectPlan; readonly builds: readonly PlannedBuild[] }> {
   const first = await readSnapshot(given, request, context);
   const linked = withResolvableLinks(given, first);
-  warn([...linked.warnings, ...unrecordedPathWarnings(given)], context.io);
+  warn([...linked.warnings, ...unrecordedPathWarnings(given), ...unrecordedFileWarnings(given)], context.io);
   const file = await withInterfaceNames(await withUsableHooks(linked.file, first, context), first, context);
   const selected = select(file, request, first.members);
   accept(preflight(selected, request, first), context);
@@ -88,5 +88,22 @@ function unrecordedPathWarnings({ projectPaths, writtenPaths, linkedPaths }: Rea
   if (count <= projectPathsMax) return [];
   return [
     `the file mounts ${count} paths, and a project's record holds ${projectPathsMax}, so services that share a directory tree may start on different nodes. Mount their parent directories instead, or use placement constraints`,
+  ];
+}
+
+function unrecordedFileWarnings({ outline: { services, volumes, externalObjects } }: ReadStack): readonly string[] {
+  const dependencies = [...services.values()].flatMap((each) => [
+    ...each.dependencies,
+    ...each.awaits,
+    ...each.restartsWith,
+  ]);
+  const excess = recordExcess({
+    dependencies: dependencies.length,
+    volumes: volumes.length,
+    externalObjects: externalObjects.length,
+  });
+  if (excess === undefined) return [];
+  return [
+    `the file has ${excess}, which a project's record cannot hold, so commands without the file know neither its order of starts nor its volumes. Split the project`,
   ];
 }

@@ -18,6 +18,8 @@ import {
 } from "../../docker/index.js";
 import { projectLabel } from "../../model/index.js";
 import type { Client } from "../client.js";
+import type { CommandContext } from "../command.js";
+import { warn } from "../io.js";
 import { stackPath } from "../releases/path.js";
 import { listStackObjects } from "./read/members.js";
 
@@ -76,7 +78,7 @@ export async function readRecord(project: string, client: Client, directory?: st
 export async function changeRecord(
   project: string,
   { chosen = [], sent = [], accepted = [], keep, forget }: RecordChange,
-  client: Client,
+  { client, io }: Pick<CommandContext, "client" | "io">,
 ): Promise<void> {
   const body: StackRecordRequest = {
     Chosen: chosen.map(buildOf),
@@ -87,7 +89,9 @@ export async function changeRecord(
       Forget: { Local: forget.images === "local", ...(forget.services && { Services: forget.services }) },
     }),
   };
-  await client.post(stackPath(project, "record"), { body });
+  // The response of 0.9 is empty.
+  const answer = await client.post<{ Warnings: string[] } | undefined>(stackPath(project, "record"), { body });
+  warn(answer?.Warnings ?? [], io);
 }
 
 /** Returns a spec with the project's current build of this spec's tag. Undefined: the project has none. */

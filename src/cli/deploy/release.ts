@@ -3,7 +3,7 @@
 
 import { dirname } from "node:path";
 import { mountsOf, type StackLockRequest, type StackRollback } from "../../docker/index.js";
-import { releasedServicesMax } from "../../model/index.js";
+import { releasedDependenciesMax, releasedServicesMax } from "../../model/index.js";
 import type { CommandContext } from "../command.js";
 import { CliError, hasCode, ignoreCliError } from "../errors.js";
 import { warn } from "../io.js";
@@ -154,6 +154,8 @@ async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandConte
     })),
     ...left.flatMap(({ name, after }) => (after ? { Name: name, After: after, Pending: false } : [])),
   ];
+  if (Services.flatMap(({ After }) => After).length > releasedDependenciesMax)
+    warn([`a rollback to this release will follow only ${releasedDependenciesMax} of the stack's dependencies`], io);
   if (serviceOperations(plan).length + left.length + operationsOf(plan, "remove service").length > releasedServicesMax)
     warn(
       [`no release is recorded in the history, because the stack has more than ${releasedServicesMax} services`],

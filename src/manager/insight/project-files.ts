@@ -1,6 +1,6 @@
 // Reports the project files that did not reach a synced directory, to the deploy and as a problem.
 
-import { shellQuote } from "../../base/index.js";
+import { firstMessages, shellQuote } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { isTerminal, isWanted, stateOf } from "../../model/index.js";
 import { nodeNameById, type View } from "../../store/index.js";
@@ -29,7 +29,7 @@ export function keptFileWarnings(view: View, service: Service): readonly string[
   const texts = conflictsOf(view, service).map(
     ({ message, flags }) => `${message} To take the project's version, deploy again with ${flags}`,
   );
-  return [...new Set(texts)].slice(0, shownMax);
+  return firstMessages([...new Set(texts)], shownMax, "conflicts of project files");
 }
 
 function conflictsOf(view: View, service: Service) {

@@ -1,6 +1,6 @@
 // Explains how a migration from Docker Swarm affects a service and the swarm.
 
-import { listSome } from "../../base/index.js";
+import { firstMessages, listSome } from "../../base/index.js";
 import type { Explanation } from "../../docker/index.js";
 import { ImportedPorts, type Service } from "../../gen/skep/v1/objects.js";
 import { isStaged, stagedText } from "../../model/index.js";
@@ -55,11 +55,10 @@ export function migrationConflicts(view: View): readonly string[] {
 }
 
 function conflicts(view: View, isShown: (nodeId: string, service: string) => boolean): readonly string[] {
-  return [...view.table("node").all()]
-    .flatMap((node) =>
-      dockerConflictsOf(node)
-        .filter(({ service }) => isShown(node.id, service))
-        .map((conflict) => conflictText(node, conflict)),
-    )
-    .slice(0, listedMax);
+  const texts = [...view.table("node").all()].flatMap((node) =>
+    dockerConflictsOf(node)
+      .filter(({ service }) => isShown(node.id, service))
+      .map((conflict) => conflictText(node, conflict)),
+  );
+  return firstMessages(texts, listedMax, "conflicts");
 }

@@ -1,7 +1,7 @@
 // Faults of this node's networks that only a person can repair. They go to the log, a metric and the node's
 // description, which `node ls`, `service explain` and `top` show.
 
-import type { Gauge, Log, Metrics } from "../../base/index.js";
+import { type Gauge, type Log, type Metrics, truncate } from "../../base/index.js";
 import type { OverlayWarnings, WarningCause } from "../../gen/skep/v1/objects.js";
 import { deepEqual } from "../../model/index.js";
 
@@ -54,15 +54,18 @@ export class Warnings {
 
   /** Replaces all warnings of this kind. */
   set(kind: Kind, whole: readonly string[], causes?: ReadonlyMap<string, WarningCause>): void {
-    const texts = whole.map((text) => text.slice(0, lengthMax));
+    const texts = whole.map((text) => truncate(text, lengthMax));
     const { log, changed } = this.#modules;
     const before = this.#shown[kind];
-    const after = [...texts].sort().slice(0, shownMax);
+    // A count would change the node's description with every further warning.
+    const rest = texts.length > shownMax ? [`the node has more than ${shownMax} warnings of the kind '${kind}'`] : [];
+    const after = [...[...texts].sort().slice(0, shownMax), ...rest];
     this.#count.set(texts.length, { kind });
     if (deepEqual(before, after)) return;
     // @log See docs/guides/networks.md#node-warnings. `network warning cleared` is logged once it is resolved.
     for (const warning of after) if (!before.includes(warning)) log.warn("network warning", { warning });
-    for (const warning of before) if (!texts.includes(warning)) log.info("network warning cleared", { warning });
+    for (const warning of before)
+      if (!texts.includes(warning) && !rest.includes(warning)) log.info("network warning cleared", { warning });
     this.#shown[kind] = after;
     for (const text of before) this.#causes.delete(text);
     for (const text of after) this.#causes.set(text, causes?.get(whole[texts.indexOf(text)] ?? "") ?? {});

@@ -232,9 +232,16 @@ class UnnamedVolumes implements TaskStep {
     const isNew = this.#container === undefined;
     this.#container = observed;
     for (const { path, name, isDeclared } of this.#unwritten) this.#report({ path, name, isDeclared });
+    if (isNew) this.#warnOfUntracked(observed.anonymous);
     if (isNew) this.#watch().catch((error: unknown) => (this.#task.waits.aborted ? undefined : Promise.reject(error)));
     // Some programs first write when they stop. The next task must get that too.
     return this.searchAtEnd(signal);
+  }
+
+  #warnOfUntracked(anonymous: NonNullable<Container["anonymous"]>): void {
+    const count = anonymous.mounts.length - reportedMounts(anonymous).length;
+    // @log The task has more than 32, or their paths are too long. They get no home and no backup, so name them.
+    if (count > 0) this.#modules.log.warn("anonymous volumes are not tracked", { task: this.#task.name, count });
   }
 
   /** Searches until every volume has a write or the task has ended. The leader can ask for a search in between. */

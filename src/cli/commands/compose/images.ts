@@ -59,7 +59,7 @@ export async function pull(call: ComposeCall<typeof pullFlags>): Promise<void> {
     return [];
   };
   const pulled = await Promise.all([...services, ...standInsOf(services)].map(pullOne));
-  await changeRecord(name, { chosen: pulled.flat() }, client);
+  await changeRecord(name, { chosen: pulled.flat() }, call);
   if (failures.length > 0) throw new CliError([...new Set(failures)].join("\n"), flags["ignore-pull-failures"] ? 0 : 1);
 }
 
@@ -98,7 +98,7 @@ export async function build(call: ComposeCall<typeof imageBuildFlags>): Promise<
       ? await withBuiltImages(wanted, planned, { ...flags, quiet, namesImages: true }, { client, io })
       : wanted;
   const chosen = services.flatMap(({ isPinned, spec }) => (isPinned ? spec : []));
-  await changeRecord(stack.name, { chosen }, client);
+  await changeRecord(stack.name, { chosen }, call);
   await pushAll(pushed, call);
 }
 

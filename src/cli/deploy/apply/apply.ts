@@ -27,7 +27,7 @@ export async function applyPlan(
   lost?: AbortSignal,
 ): Promise<Applied> {
   const { name: stack } = plan;
-  for (const { change } of operationsOf(plan, "record")) await changeRecord(stack, change, context.client);
+  for (const { change } of operationsOf(plan, "record")) await changeRecord(stack, change, context);
   const payloadIds = await provideResources(plan, context);
   await removeServices(plan, context);
   const objects = operationsOf(plan, "remove object");

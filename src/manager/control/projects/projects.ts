@@ -49,7 +49,8 @@ export class Projects {
     this.#modules = modules;
   }
 
-  async change(requestId: string, name: string, change: ProjectChange): Promise<void> {
+  /** Resolves with a warning for each list of the record that the change has filled. */
+  async change(requestId: string, name: string, change: ProjectChange): Promise<readonly string[]> {
     const configId = newId(this.#modules.random);
     await this.#modules.writes.once(requestId, (tx) => {
       const stack = new Stack(tx, name);
@@ -71,7 +72,18 @@ export class Projects {
       });
       return "";
     });
+    return fullListWarnings(projectOf(this.#modules.store, name), change);
   }
+}
+
+function fullListWarnings({ id, builds, sent, accepted }: Project, change: ProjectChange): readonly string[] {
+  const isFull = (list: readonly unknown[], hasGrown: boolean) => hasGrown && list.length >= projectEntriesMax;
+  const losses = [
+    isFull(builds, change.chosen.length > 0 || change.keeps) && "images, so a service can get another build of its tag",
+    (isFull(sent, change.sent.length > 0) || isFull(accepted, change.accepted.length > 0)) &&
+      "answers, so a later deploy can need its flags again",
+  ];
+  return losses.flatMap((loss) => (loss ? `project ${id} remembers only its last ${projectEntriesMax} ${loss}` : []));
 }
 
 /** Whether a new service of the stack gets Compose's defaults. They survive `down`. */

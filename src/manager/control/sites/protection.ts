@@ -1,7 +1,7 @@
 // Writes the rows of protected routes, and tells the user what changed. Only the labels in a user's create or update
 // write a row, so no rollback and no removal opens a route.
 
-import { rpcError, type SwarmError } from "../../../base/index.js";
+import { firstMessages, rpcError, type SwarmError } from "../../../base/index.js";
 import type { Service } from "../../../gen/skep/v1/objects.js";
 import { Protection, type RouteGuard } from "../../../gen/skep/v1/protection.js";
 import { PortProtocol, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -202,7 +202,7 @@ export function routeWarnings(view: View, service: Service, before: ServiceSpec 
         : [],
     );
   });
-  return warnings.slice(0, warningsMax);
+  return firstMessages(warnings, warningsMax, "warnings about access rules");
 }
 
 /** Warns of the service's routes that are open below a protected route, although no label asks for that. */
@@ -215,7 +215,7 @@ export function openRouteWarnings(view: View, service: Service): readonly string
       .filter((route) => guard.valueIn(spec) === undefined && rows.get(routeKey(route))?.[guard.key]?.isOpen)
       .flatMap((route) => warningOf(rows, guard, route, service.name)),
   );
-  return warnings.slice(0, warningsMax);
+  return firstMessages(warnings, warningsMax, "warnings about access rules");
 }
 
 /** With `added`, it warns only of an open route below one of these routes. */

@@ -1,6 +1,6 @@
 // The rules for sites: a route belongs to one stack, and the proxy has the ports 80 and 443 to itself.
 
-import { rpcError, SwarmError } from "../../../base/index.js";
+import { firstMessages, rpcError, SwarmError } from "../../../base/index.js";
 import { type Service, UpdateState } from "../../../gen/skep/v1/objects.js";
 import {
   type CheckedSites,
@@ -136,13 +136,13 @@ export function overlapWarnings(view: View, service: Service, before: ServiceSpe
   const had = new Set(before && siteClaimsOf(before).map(routeKey));
   const gained = siteClaimsOf(specOf(view, service)).filter((claim) => !had.has(routeKey(claim)));
   if (gained.length === 0) return [];
-  return overlapsOf(sitesOf(view))
+  const warnings = overlapsOf(sitesOf(view))
     .filter(
       ({ loser, part, isAsked }) =>
         !isAsked && gained.some((each) => each.name === part.name || routeKey(each) === routeKey(loser)),
     )
-    .slice(0, overlapWarningsMax)
     .map(overlapText);
+  return firstMessages(warnings, overlapWarningsMax, "overlapping routes");
 }
 
 function inheritsLabels(asked: ServiceSpec, stored: ServiceSpec | undefined): boolean {

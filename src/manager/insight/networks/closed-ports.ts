@@ -1,6 +1,6 @@
 // Names the published ports on which the running tasks of a service do not listen.
 
-import { groupBy, listSome } from "../../../base/index.js";
+import { firstMessages, groupBy, listSome } from "../../../base/index.js";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.js";
 import { isActive, loopbackText, stateOf } from "../../../model/index.js";
 import { taskSpecOf, type View } from "../../../store/index.js";
@@ -19,12 +19,13 @@ export function closedPortHints(
     (task) => closedPortsOf(task) && isActive(task) && stateOf(task) === TaskState.RUNNING,
   );
   const groups = groupBy(tasks.sort(bySlot), (task) => JSON.stringify(closedPortsOf(task)));
-  return [...groups.values()].slice(0, listedMax).map((group) => {
+  const hints = [...groups.values()].map((group) => {
     const names = group.slice(0, listedMax).map((task) => slotName(view, service.name, task));
     const { ports = [], listening = [] } = closedPortsOf(group[0]) ?? {};
     const subject = `${listSome(names, listedMax, group.length)} ${group.length === 1 ? "does" : "do"}`;
     return `${subject} not respond on the published target port ${ports.join(", ")}. ${closedPortRemedy(ports, listening)}`;
   });
+  return firstMessages(hints, listedMax, "groups of tasks with closed ports");
 }
 
 /**

@@ -1,0 +1,76 @@
+// A bound that drops something says so.
+
+import { expect, test } from "vitest";
+import { type Log, silentLog, silentMetrics } from "../../src/base/index.js";
+import { differences } from "../../src/docker/index.js";
+import { SimCluster } from "../../src/sim/cluster/index.js";
+import { Warnings } from "../../src/worker/network/warnings.js";
+import { commandLineOf } from "./support/cluster.js";
+import { answer } from "./support/io.js";
+import { addImageVolumes } from "./volumes/image-volumes.js";
+
+const names = (count: number, prefix: string) => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+const mapOf = (keys: readonly string[], value: (key: string, at: number) => unknown) =>
+  Object.fromEntries(keys.map((key, at) => [key, value(key, at)]));
+
+async function start() {
+  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true });
+  const registry = () => answer(200, { Descriptor: { digest: `sha256:${"1".repeat(64)}` } });
+  const skep = commandLineOf(cluster, { registry });
+  return (line: string, file: object) =>
+    skep(line, { files: { "compose.yaml": JSON.stringify(file) }, isMerged: true });
+}
+
+test.each([
+  [2_000, false],
+  [2_001, true],
+])("a file with %i volumes is too large for the project's record: %s", async (count, warns) => {
+  const file = { services: { web: { image: "a" } }, volumes: mapOf(names(count, "v"), () => ({})) };
+  const { out } = await (await start())("compose -p shop --dry-run up -d", file);
+  expect(out.includes("more than 2000 volumes")).toBe(warns);
+});
+
+test("a deploy with more dependencies than a release holds", async () => {
+  const keys = names(65, "s");
+  const services = mapOf(keys, (_, at) => ({ image: "a", depends_on: keys.slice(0, at), deploy: { replicas: 0 } }));
+  expect((await (await start())("stack deploy -d shop", { services })).out).toContain("only 2000 of the stack's");
+});
+
+test.each([
+  [2, false],
+  [201, true],
+])("a pull of %i images fills the project's record: %s", async (count, warns) => {
+  const services = mapOf(names(count, "s"), (image) => ({ image }));
+  const { out, exit } = await (await start())("compose -p shop pull -q", { services });
+  expect([exit, out.includes("only its last 200 images")]).toEqual([0, warns]);
+});
+
+test("a deploy counts the overlapping routes that it does not list", async () => {
+  const skep = await start();
+  const routes = names(8, "h").map((name) => `http://${name}.a.test:80`);
+  const create = (name: string, http: string) =>
+    skep(`service create -d --no-resolve-image --name ${name} -l skep.http=${http} a`, {});
+  await create("exact", routes.join());
+  expect((await create("wide", "http://*.a.test/api:80")).out).toContain("3 more overlapping routes are not shown");
+});
+
+test("a list of changed fields counts the others", () => {
+  const changes = differences({}, mapOf(names(250, "f"), Boolean));
+  expect([changes.length, changes.at(-1)?.New]).toEqual([200, ["51 more fields"]]);
+});
+
+test("a node marks the network warnings that it cuts or leaves out", () => {
+  const warnings = new Warnings({ log: silentLog, metrics: silentMetrics, changed: () => {} });
+  warnings.set("port", ["a".repeat(500), ...names(10, "w")]);
+  const { texts = [] } = warnings.shown ?? {};
+  expect([texts[0]?.at(-1), texts.at(-1)]).toEqual(["…", expect.stringContaining("more than 10 warnings")]);
+});
+
+test("a node logs the anonymous volumes that it does not track", async () => {
+  const warnings: unknown[] = [];
+  const log: Log = { ...silentLog, with: () => log, warn: (...entry) => void warnings.push(entry) };
+  const cluster = await SimCluster.start({ hosts: 1, log });
+  await addImageVolumes(cluster, { "a:1": Object.fromEntries(names(34, "/v").map((path) => [path, []])) });
+  await commandLineOf(cluster)("service create --no-resolve-image --name app a:1");
+  expect(warnings).toContainEqual(["anonymous volumes are not tracked", expect.objectContaining({ count: 2 })]);
+});
