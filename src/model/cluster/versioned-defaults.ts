@@ -75,6 +75,12 @@ export const defaultRows = {
     page: "sites.md#the-proxy-on-each-node",
     stored: ({ spec }) => spec?.siteConnections,
   },
+  "http-retry": {
+    values: { "0.9": "off", "0.10": "on" },
+    effect: "GET and HEAD requests reuse connections to a site's tasks, and are repeated once if they get no response.",
+    override: "skep.http.retry",
+    page: "sites.md#connection-reuse-and-retries",
+  },
   "log-retention": {
     values: { "0.9": "off", "0.10": "7d" },
     effect: "Nodes keep the logs of removed containers, and the sites' failed and slow requests, on disk for 7 days.",

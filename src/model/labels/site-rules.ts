@@ -101,6 +101,20 @@ export const httpCompress = defineLabel({
     value === "true" && httpRoutes.of(spec)?.every(({ isH2c }) => isH2c) ? "needs a route without /h2c" : undefined,
 });
 
+export const httpRetry = defineLabel({
+  ...toggle,
+  name: "skep.http.retry",
+  level: 10,
+  default: "`true` with the defaults of 0.10, otherwise `false`",
+  help: "Reuse connections to tasks for GET and HEAD requests, and repeat such a request once if it gets no response",
+  check(value, spec) {
+    if (value === "false") return undefined;
+    if (httpSticky.of(spec) === "true") return `cannot be combined with ${httpSticky.name}`;
+    const isUnused = httpRoutes.of(spec)?.every(({ isH2c, speaksTls }) => isH2c || speaksTls);
+    return isUnused ? "needs a route without /h2c or /tls" : undefined;
+  },
+});
+
 export const httpStripPath = defineLabel({
   ...toggle,
   name: "skep.http.strip-path",
@@ -123,6 +137,7 @@ export const siteRuleLabels: readonly SkepLabel<unknown>[] = [
   httpPage,
   httpSticky,
   httpCompress,
+  httpRetry,
   httpStripPath,
   httpLog,
 ];

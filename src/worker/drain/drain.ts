@@ -35,7 +35,7 @@ export async function drain(task: TaskAssignment, modules: DrainModules, signal:
   const siteLimitMs = (): number => (hasOtherTasks() ? siteDrainMs : lastTaskDrainMs);
   let isReported = false;
   for (let polls = 1; ; polls++) {
-    // The proxy keeps no idle connection, so the connections to a site's ports get more time.
+    // The proxy soon closes its idle connections, so the connections to a site's ports get more time.
     const open = await count(clock.monotonic() - beganMs < drainMs ? undefined : sitePorts);
     const limitMs = sitePorts ? siteLimitMs() : drainMs;
     const passedMs = clock.monotonic() - beganMs;

@@ -11,7 +11,7 @@ export interface Build {
 }
 
 /** The parts of the configuration that rely on undocumented behaviour. Each has a safe fallback. */
-export type Feature = "filter" | "reuse" | "grpc";
+export type Feature = "filter" | "reuse" | "retry" | "grpc";
 
 export function holds({ failed = [] }: Build, feature: Feature): boolean {
   return !failed.includes(feature);
@@ -32,6 +32,11 @@ export function hasFilter(build: Build): boolean {
 /** Whether the build runs reuse.ts. Without the filter, a request that fails on a reused connection gets no response. */
 export function reusesConnections(build: Build): boolean {
   return hasFilter(build) && holds(build, "reuse");
+}
+
+/** Whether the build runs retries.ts. */
+export function canRetry(build: Build): boolean {
+  return reusesConnections(build) && holds(build, "retry");
 }
 
 /**
@@ -73,4 +78,9 @@ export function stallsDuplexStreams({ version }: Build): boolean {
  */
 export function hasUnsafeZeroCopy({ version }: Build): boolean {
   return version >= 209;
+}
+
+/** Otherwise HAProxy copies a whole buffer for each request that it may repeat, which is a sixth of the request's cost. */
+export function hasSmallBuffers({ version }: Build): boolean {
+  return version >= 304;
 }

@@ -12,10 +12,11 @@ import { compressingLines, gzipLines, offerRules } from "./compression.js";
 import { directMark, directSites } from "./direct.js";
 import { streamedRequestLines, truncationLines } from "./downloads.js";
 import { filterFile, filterLines, filterScript } from "./filter.js";
-import { afterHopLines, directLines, drawMax, handoverLines, siteLines } from "./frontend.js";
+import { afterHopLines, directLines, drawMax, handoverLines, siteLines, unboundLine } from "./frontend.js";
 import { hopSilence, reservedBytesOf, sizeLines, timeoutLines } from "./limits.js";
 import { liveFile } from "./live.js";
 import type { SiteSet } from "./proxy.js";
+import { outdatedHopLines, pooledHop, pooledMark, retriesLines, retryTuningLines, usesRetries } from "./retries.js";
 import { once } from "./reuse.js";
 import { guardLines, hasPasswords } from "./rules/checks.js";
 import { ruleParts } from "./rules/index.js";
@@ -54,6 +55,7 @@ export const controlFile = "control.sock";
 /** All processes share this directory. It has only the sockets of the inner frontends. */
 export const jailDirectory = "jail";
 export const hopFile = "hop.sock";
+const retriesFile = "retries.sock";
 export const checkerFile = "check.sock";
 /** Says which passwords and address lists the process enforces. */
 export const guardsFile = "guards";
@@ -80,14 +82,22 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   const relays = relaysUploads(facts);
   const gzip = compresses ? gzipLines : [];
   const closing = hopClosingLines(compresses && facts.version >= 208);
-  const hop = [...hopLines(facts), ...closing.hop, ...(compresses ? compressingLines : [])];
+  const hopOver = (options: string) => [...hopLines(facts, options), ...(compresses ? compressingLines : [])];
+  const hop = [...hopOver(once), ...closing.hop];
+  const retries = (route: ProxyRoute): boolean => usesRetries(route, rules.get(route.serviceId), facts);
+  const pooled = new Set(
+    sites.filter(({ name, routes: own }) => !directNames.has(name) && own.length > 0 && own.every(retries)),
+  );
+  const markOf = (site: ProxySite) => (directNames.has(site.name) ? directMark : pooled.has(site) ? pooledMark : "");
   const hasSignIn = signsIn({ sites, rules });
-  const backends = routes.flatMap((route) => backendsOf(route, rules.get(route.serviceId), facts));
+  const retriesAddress = innerAddress(facts, retriesFile);
+  const backends = routes.flatMap((route) => backendsOf(route, rules.get(route.serviceId), facts, retriesAddress));
   const truncation = truncationLines(facts, compresses);
-  // Every release closes a reused client connection silently if its last connection attempt to a task times out.
-  const filtersSites = truncation.length > 0 || direct.sites.length > 0;
+  // Every release closes a reused client connection silently if its last connection attempt to a task times out. With
+  // retries, that attempt is made by the proxy `retries`, whose client is never reused.
+  const filtersSites = truncation.length > 0 || direct.sites.some((site) => !site.routes.every(retries));
   const config = [
-    ...headLines(facts, trusted.length > 0, hasSignIn),
+    ...headLines(facts, { isBehindProxy: trusted.length > 0, hasSignIn, hasRetries: routes.some(retries) }),
     ...section("frontend sites", [
       ...bindLines(facts, facts.httpPort, ""),
       ...(hasTls
@@ -104,11 +114,14 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       ...unfilteredLines(facts),
       ...directLines({ ...direct, ...ruleParts(direct) }, filtersSites),
       ...(relays ? uploadLines : []),
+      ...(pooled.size > 0 ? [...(directNames.size > 0 ? [] : [unboundLine]), pooledHop.choice] : []),
       "default_backend hop",
     ]),
     ...section("backend hop", [...hop, ...(relays ? gzip : [])]),
     ...(relays ? section("backend uploads", [...hop, ...relayLines]) : []),
-    ...section(`backend ${checker}`, ["timeout server 62m", innerServer(facts, checkerFile)]),
+    ...(pooled.size > 0 ? section(`backend ${pooledHop.backend}`, hopOver(pooledHop.options)) : []),
+    ...section(`backend ${checker}`, onwardLines(facts, checkerFile)),
+    ...section(`backend ${pooledHop.onward}`, onwardLines(facts, hopFile)),
     ...section("frontend routes", [
       `${innerBind(facts, hopFile)} ${onThreads(facts)}`,
       `${innerBind(facts, checkerFile)} ${onThreads(facts, String(facts.threads + 1))} name ${checker}`,
@@ -116,7 +129,15 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
       // The client would get 502 from `sites`, but a failure on a reused connection would be neither counted nor logged.
       ...(reusesConnections(facts) && routes.some(({ isH2c }) => isH2c) ? filterLines : []),
       ...closing.routes,
+      unboundLine,
+      ...outdatedHopLines,
       ...afterHopLines({ sites, request: hopRequest, response: parts.response }, parts.arrival, hasPasswords(set)),
+    ]),
+    // Older processes use it too, whether or not this one does.
+    ...section("listen retries", [
+      `${innerBind(facts, retriesFile)} ${onThreads(facts)} accept-proxy`,
+      ...graceLines(facts, "0"),
+      ...retriesLines(facts.balancer, facts.source),
     ]),
     ...parts.sections,
     ...[...new Map(backends)].flatMap(([name, lines]) => section(`backend ${name}`, lines)),
@@ -130,8 +151,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     ],
     "challenges.list": sites.flatMap(({ name, passesChallenges }) => (passesChallenges ? [] : name)),
     "sites.map": sites.map(
-      ({ name, certificateId: id }) =>
-        `${name} ${name},${pemFiles.get(id) ?? "none"}${directNames.has(name) ? directMark : ""}`,
+      (site) => `${site.name} ${site.name},${pemFiles.get(site.certificateId) ?? "none"}${markOf(site)}`,
     ),
     "redirects.map": sites.flatMap(({ name, redirectTo, redirectServiceId = "" }) =>
       redirectTo === "" ? [] : `${name} ${redirectTo}|${redirectServiceId}`,
@@ -177,7 +197,9 @@ function awaitsCertificate({ certificateId, passesChallenges, routes, redirectTo
   return isTls && certificateId === "" && !passesChallenges;
 }
 
-function headLines(facts: ProxyFacts, isBehindProxy: boolean, hasSignIn: boolean): readonly string[] {
+type HeadOptions = Readonly<Record<"isBehindProxy" | "hasSignIn" | "hasRetries", boolean>>;
+
+function headLines(facts: ProxyFacts, { isBehindProxy, hasSignIn, hasRetries }: HeadOptions): readonly string[] {
   const { threads, connectionsMax, chroot } = facts;
   return [
     ...section("global", [
@@ -198,6 +220,7 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean, hasSignIn: boolean
       "ssl-default-bind-options ssl-min-ver TLSv1.2",
       ...sizeLines(hasSignIn, facts),
       ...(hasUnsafeZeroCopy(facts) ? ["tune.disable-zero-copy-forwarding"] : []),
+      ...(hasRetries ? retryTuningLines(facts) : []),
       logTarget,
       ...(hasFilter(facts) || relaysUploads(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
       ...(hasSignIn ? [`lua-load-per-thread ${signInFile}`] : []),
@@ -211,24 +234,28 @@ function headLines(facts: ProxyFacts, isBehindProxy: boolean, hasSignIn: boolean
       "option http-no-delay",
       "option clitcpka",
       "http-reuse always",
-      // Only a connection that failed is tried again, once a second.
+      // Only a connection that failed is tried again, once a second. retries.ts has the one exception.
       `retries ${holdSeconds}`,
       "option redispatch 1",
-      "timeout connect 2s",
       ...timeoutLines(isBehindProxy),
       ...graceLines(facts, "24d"),
     ]),
   ];
 }
 
-function hopLines(facts: ProxyFacts): readonly string[] {
+function hopLines(facts: ProxyFacts, options: string): readonly string[] {
   return [
     ...handoverLines,
     ...streamedRequestLines(facts),
     `timeout server ${hopSilence}`,
     `http-response set-status 200 if { status 204 } ${isGrpcStatus}`,
-    innerServer(facts, hopFile),
+    innerServer(facts, hopFile, options),
   ];
+}
+
+/** Returns the lines of a backend through which a request enters the frontend `routes` again. */
+function onwardLines(facts: ProxyFacts, file: string): readonly string[] {
+  return ["timeout server 62m", innerServer(facts, file, once)];
 }
 
 /**
@@ -241,8 +268,8 @@ function hopClosingLines(mustStayOpen: boolean): Readonly<Record<"hop" | "routes
     : { hop: ["option http-server-close"], routes: [] };
 }
 
-function innerServer(facts: ProxyFacts, file: string): string {
-  return `server routes ${innerAddress(facts, file)} ${once}`;
+function innerServer(facts: ProxyFacts, file: string, options: string): string {
+  return `server routes ${innerAddress(facts, file)} ${options}`;
 }
 
 function innerAddress({ chroot }: ProxyFacts, file: string): string {

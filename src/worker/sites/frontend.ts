@@ -33,6 +33,9 @@ export const handoverLines = [
   "http-request set-log-level silent",
 ];
 
+/** A line of a frontend. Otherwise a connection would stay with its client after the task has asked for NTLM. */
+export const unboundLine = "max-session-srv-conns 0";
+
 /** Writes the rules that need the client's connection. */
 export function siteLines({ thumbprint, hasTrusted }: SiteOptions): readonly string[] {
   const rules = [
@@ -56,8 +59,7 @@ export function directLines(routing: Routing, isFiltered: boolean): readonly str
   if (routing.sites.length === 0) return [];
   const response = routing.response.map((rule) => `${rule} ${has("received")}`);
   return [
-    // Otherwise a connection to a task would stay with its client after the task has asked for NTLM.
-    "max-session-srv-conns 0",
+    unboundLine,
     ...directConditions.map((condition) => `http-request allow unless ${condition}`),
     // The filter replaces the status of a stream that it resets.
     ...logLines(isFiltered ? "%[var(txn.status)]" : "%ST"),

@@ -22,6 +22,8 @@ const smallHostStreamsMax = 32;
 const headMs = 60_000;
 /** @limit Sites: inactivity timeout during a request; its size and total duration are unlimited */
 const silenceMs = 3_600_000;
+/** How long HAProxy waits for one connection to a task. */
+export const connectSeconds = 2;
 /** The frontend behind the hop must give up first, because only its response is safe. */
 export const hopSilence = "65m";
 /** @limit Sites: inactivity timeout of a connection to a task after its client has closed; checked at this interval */
@@ -59,6 +61,7 @@ export function sizeLines(signsIn: boolean, { requestsMax, version }: Capacity &
 /** Lines of the section `defaults`. */
 export function timeoutLines(isBehindProxy: boolean): readonly string[] {
   return [
+    `timeout connect ${connectSeconds}s`,
     `timeout http-request ${headMs}ms`,
     `timeout http-keep-alive ${isBehindProxy ? idleBehindProxyMs : idleMs}ms`,
     `timeout client ${silenceMs}ms`,

@@ -6,14 +6,15 @@ import { type Build, holds, reusesConnections, stallsDuplexStreams } from "./bui
 import { markingLines } from "./compression.js";
 import { grpcErrorLines } from "./grpc-errors.js";
 import { stickyLines } from "./live.js";
-import { isBusy, once, poolOptions } from "./reuse.js";
+import { retryLines, usesRetries } from "./retries.js";
+import { h2cTimes, isBusy, once, poolOptions } from "./reuse.js";
 import { heldPageLine } from "./rules/maintenance.js";
 import { timingLines } from "./timing.js";
 
 export interface ServerFacts extends Build {
   readonly balancer: string;
   readonly source: string;
-  /** Requests per second above which a backend reuses connections, if not the default. */
+  /** Requests per second above which an `h2c` backend reuses connections, if not the default. */
   readonly reuseRate?: number | undefined;
 }
 
@@ -45,12 +46,17 @@ function grpcLines(build: Build): readonly string[] {
 
 type Backend = readonly [name: string, lines: readonly string[]];
 
-export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, facts: ServerFacts): readonly Backend[] {
+export function backendsOf(
+  route: ProxyRoute,
+  rules: ProxyRules | undefined,
+  facts: ServerFacts,
+  retriesAddress: string,
+): readonly Backend[] {
   // Such tasks have self-signed certificates, so there is nothing to verify.
   const protocol = route.isH2c ? " proto h2" : route.speaksTls ? " ssl verify none sni var(txn.host)" : "";
   const server = (name: string, port: number | "+0", options: string): string =>
     `server ${name} ${facts.balancer}:${port} source ${facts.source}${protocol} ${options}`;
-  const pool = (port: number): string => server("reused", port, poolOptions(facts.version));
+  const pool = (port: number): string => server("reused", port, poolOptions(facts.version, h2cTimes));
   // HTTP/2 announces the end of a connection, so no request is lost on a reused one.
   const sharesStreams = route.isH2c && reusesConnections(facts);
   const common = (port: number): readonly string[] => [
@@ -60,8 +66,11 @@ export function backendsOf(route: ProxyRoute, rules: ProxyRules | undefined, fac
     ...(route.speaksTls ? [`timeout connect ${handshakeMs}ms`] : []),
     ...(sharesStreams ? [`use-server reused if ${isBusy(facts.reuseRate)}`, pool(port)] : []),
   ];
+  const servers = usesRetries(route, rules, facts)
+    ? retryLines(route.port, (name, options) => server(name, route.port, options), retriesAddress, facts)
+    : [server("once", route.port, once)];
   // The port of a task or of the canaries closes when they leave. A second try goes to the only server with a weight.
-  const stable: Backend = [stableBackend(route), [...common(route.port), server("once", route.port, once)]];
+  const stable: Backend = [stableBackend(route), [...common(route.port), ...servers]];
   if (!route.canary) return [measured(stable, route)];
   const ofCanary = [
     ...common(route.canary.port),

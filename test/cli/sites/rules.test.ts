@@ -208,6 +208,29 @@ test("a proxy follows its host's memory only while --site-connections is auto", 
   }
 });
 
+test("GETs are retried under the defaults of 0.10, unless the label decides, and no task restarts", async () => {
+  const { cluster, skep, deploy, served } = await start();
+  await deploy({});
+  const tasks = () => [...cluster.store.table("task").all()].map(({ id }) => id);
+  const before = tasks();
+  const update = "service update -d --no-resolve-image shop_web";
+  for (const [line, retriesGets] of [
+    ["service ls", undefined],
+    ["swarm update --defaults 0.10", true],
+    [`${update} --http-retry false`, undefined],
+    ["service rollback -d shop_web", true],
+    ["swarm update --defaults 0.9", undefined],
+    [`${update} --http-retry true`, true],
+  ] as const) {
+    expect(await skep(line), line).toMatchObject({ exit: 0 });
+    await cluster.advance(1_000);
+    expect(served()?.sites[0]?.routes[0]?.retriesGets, line).toBe(retriesGets);
+  }
+  expect((await skep(`${update} --http-sticky true`)).err).toContain("cannot be combined with skep.http.sticky");
+  expect((await skep(`${update} --http a.test:80/h2c`)).err).toContain("needs a route without /h2c or /tls");
+  expect(tasks()).toEqual(before);
+});
+
 test("a route with /tls is shown, reaches every proxy, and ends with a rollback", async () => {
   const { skep, deploy, served } = await start();
   await deploy({});

@@ -99,7 +99,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     const before = await proxyPids(h1);
     const [pid] = before;
     expect(await read(h1, `ps -o uid=,ni= ${pid}; ls -A /proc/${pid}/root`)).toMatch(
-      /^65529 +0\ncheck.sock\nhop.sock$/,
+      /^65529 +0\ncheck.sock\nhop.sock\nretries.sock$/,
     );
     await systemd.systemctl("stop", "skep.service");
     await visitor.get(h1, url);

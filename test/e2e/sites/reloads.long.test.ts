@@ -4,19 +4,23 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../scripts/free-ports.js";
+import { canRetry } from "../../../src/worker/sites/build.js";
 import { needs } from "../../support/programs.js";
-import { startProxy } from "../../worker/sites/host/support.js";
-import { route, site } from "../../worker/sites/support.js";
+import { installedBuild, startProxy, startTask } from "../../worker/sites/host/support.js";
+import { route, rulesOf, site } from "../../worker/sites/support.js";
 
 const requestsMin = 50_000;
 const restartsMin = 60;
 /** Each batch has one reload. */
 const batch = 850;
+const http1 = ["--h1", "-c64"];
+const http2 = ["-c16", "-m4"];
 
 interface Server {
   readonly command: (directory: string, port: number) => readonly string[];
@@ -48,7 +52,7 @@ const gunicorn: Server = {
   newWorker: /Booting worker/g,
 };
 
-async function start({ command, newWorker }: Server) {
+async function start({ command, newWorker }: Server, retriesGets: boolean, compresses: boolean) {
   const directory = mkdtempSync(join(tmpdir(), "skep-server-"));
   const [port = 0] = await freePorts(1);
   const [program = "", ...words] = command(directory, port);
@@ -58,12 +62,41 @@ async function start({ command, newWorker }: Server) {
     await once(child, "exit");
     rmSync(directory, { recursive: true });
   });
-  const { serve, get, httpPort } = await startProxy({ reuseRate: 0 });
-  await serve([site("a.test", [route(port)])]);
+  const { serve, get, httpPort } = await startProxy();
+  await serve([site("a.test", [route(port, { retriesGets })])], { rules: [rulesOf("web", { compresses })] });
   await get("a.test");
   const workers = (): number => readFileSync(join(directory, "log"), "utf8").match(newWorker)?.length ?? 0;
   return { child, httpPort, workers };
 }
+
+describe(...needs(["haproxy", "openssl"], "with retries"), () => {
+  // A drain waits for these connections. In a single pool, HAProxy 2.6 keeps some of them for as long as the load lasts.
+  test("a connection takes requests for a second, and is closed soon after", { timeout: 120_000 }, async ({ skip }) => {
+    skip(!canRetry(await installedBuild()));
+    const open = new Map<Socket, number>();
+    let second = 0;
+    let reused = 0;
+    let sent = 0;
+    const task = await startTask("", ({ socket, url = "" }, response) => {
+      const first = open.get(socket) ?? second;
+      if (open.has(socket)) reused++;
+      open.set(socket, first);
+      setTimeout(() => response.end(String(Number(url.slice(1)) - first)), 30);
+    });
+    task.server.keepAliveTimeout = 0;
+    const { serve, get } = await startProxy();
+    await serve([site("a.test", [route(task.port, { retriesGets: true })])]);
+    // Each round lasts at least a second, so a slow machine only gives the proxy more time.
+    for (; second < 20; second++) {
+      for (const endMs = Date.now() + 1_000; Date.now() < endMs; sent += 8) {
+        const answers = await Promise.all(Array.from({ length: 8 }, () => get("a.test", `/${second}`)));
+        expect(Math.max(...answers.map(({ body }) => Number(body)))).toBeLessThanOrEqual(1);
+      }
+      expect([...open].filter(([{ destroyed }, first]) => !destroyed && second - first > 3)).toHaveLength(0);
+    }
+    expect(reused).toBeGreaterThan(sent / 2);
+  });
+});
 
 describe.for([
   { name: "nginx", server: nginx },
@@ -71,10 +104,12 @@ describe.for([
 ] as const)("$name", ({ name, server }) => {
   describe(...needs(["haproxy", "openssl", "h2load", name], "fails no request while it reloads"), () => {
     test.for([
-      { protocol: "HTTP/1.1", clients: ["--h1", "-c64"] },
-      { protocol: "HTTP/2", clients: ["-c16", "-m4"] },
-    ])("over $protocol", { timeout: 900_000 }, async ({ clients }) => {
-      const { child, httpPort, workers } = await start(server);
+      { protocol: "HTTP/1.1", clients: http1, retries: false, hop: false },
+      { protocol: "HTTP/2", clients: http2, retries: false, hop: false },
+      { protocol: "HTTP/1.1", clients: http1, retries: true, hop: true },
+      { protocol: "HTTP/2", clients: http2, retries: true, hop: false },
+    ])("over $protocol, retries: $retries, hop: $hop", { timeout: 900_000 }, async ({ clients, retries, hop }) => {
+      const { child, httpPort, workers } = await start(server, retries, hop);
       const load = ["h2load", ...clients, `-n${batch}`, `--connect-to=127.0.0.1:${httpPort}`, "http://a.test/"];
       let sent = 0;
       let succeeded = 0;

@@ -1,6 +1,6 @@
 // What becomes of single requests while tasks crash and are replaced. The client enters at another host than the task's.
 
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { needs } from "../../support/programs.js";
 import { type Hosts, startHosts } from "../support/index.js";
 import { onRealHosts } from "../support/on-real-hosts.js";
@@ -82,11 +82,48 @@ onRealHosts(...needs(["haproxy", "openssl", "curl"], "requests to sites"), () =>
     }
   });
 
+  test("a GET that its task drops runs twice with skep.http.retry, and once without", long, async () => {
+    for (const [label, count] of [
+      ["true", 2],
+      ["false", 1],
+    ] as const) {
+      await skep("service", "update", "-q", "--http-retry", label, "shop");
+      // An update fails while most requests to its site do.
+      await visitor.get(hosts.host(2), "https://shop.sites.test/[1-9]");
+      const url = `https://shop.sites.test/close/${label}`;
+      expect(await visitor.get(hosts.host(2), url, "--no-fail", "-w", " %{http_code}")).toMatch(/ 502$/);
+      await expect.poll(() => runs("shop", `/close/${label}`), patient).toBe(count);
+    }
+  });
+
   test("a request waits a minute for a task, and then gets 503", long, async () => {
     const curl = [...visitor.curl(hosts.host(2), "https://idle.sites.test/"), "--no-fail", "-o", "/dev/null"];
     const { stdout } = await visitor.machine.run([...curl, "-w", "%{http_code} %{time_total}"], { timeoutMs: 200_000 });
     const [status, seconds] = stdout.split(" ").map(Number);
     expect(status).toBe(503);
     expect(seconds).toBeGreaterThan(59);
+  });
+
+  test("a GET does not wait on a kept connection to a host that is cut off", long, async () => {
+    const door = hosts.host(1);
+    await skep("service", "create", "-q", "--name=both", "--mode=global", "--http=http://both.test:80", siteImage.name);
+    await skep("service", "update", "-q", "--http-retry=true", "both");
+    const [near, far] = await Promise.all(
+      hosts.all.map(async (host) =>
+        (await host.containers(["com.docker.swarm.service.name=both"]))[0]?.id.slice(0, 12),
+      ),
+    );
+    const chain = "add table inet cut; add chain inet cut in { type filter hook prerouting priority -500; }";
+    const cut = `${chain}; add rule inet cut in ip saddr ${hosts.host(2).address} drop`;
+    // One script sends both requests and cuts the path, so that all happens while the connection is kept.
+    const script = `const target = { host: "${door.address}", headers: { host: "both.test" } };
+      const ask = () => new Promise((resolve) => http.get(target, async (res) => resolve(String(await res.toArray()))));
+      (async () => {
+        while (Date.now() % 1000 > 300 || (await ask()) !== "${far} 0") await timers.promises.setTimeout(100);
+        child_process.execFileSync("nft", ["${cut}"]);
+        console.log(await ask());
+      })();`;
+    onTestFinished(async () => void (await door.exec(["nft", "delete table inet cut"])));
+    expect((await door.exec([process.execPath, "-e", script], { timeoutMs: 60_000 })).stdout).toBe(`${near} 0\n`);
   });
 });

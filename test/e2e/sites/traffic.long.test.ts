@@ -115,6 +115,7 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
 
   // Only wrk sends 600 requests a second on a busy machine.
   test("updates and reloads lose no request of a busy site", { timeout: 600_000 }, async () => {
+    await manager.skep(["service", "update", "-q", "--http-retry=true", "shop"], slow);
     const names = join(visitor.directory, "hosts");
     writeFileSync(names, `${door.address} shop.sites.test\n`);
     await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
@@ -128,14 +129,17 @@ onRealHosts(...needs(["haproxy", "openssl", "chromium", "wrk"], "traffic to site
         return { client, log };
       }),
     );
-    const forwarded = async (): Promise<number> => {
+    const forwarded = async (kind: string): Promise<number> => {
       const { stdout } = await door.exec([process.execPath, "-e", showStat]);
       const [head = [], ...rows] = stdout.split("\n").map((line) => line.split(","));
-      const servers = rows.filter(([, server]) => server === "once");
+      const servers = rows.filter(([, server]) => server?.startsWith(kind));
       return servers.reduce((all, row) => all + Number(row[head.indexOf("stot")]), 0);
     };
     // Each reload resets the counter.
-    const untilBusy = () => expect.poll(forwarded, { timeout: 60_000, interval: 500 }).toBeGreaterThan(100);
+    const untilBusy = async () => {
+      for (const kind of ["once", "reused"])
+        await expect.poll(() => forwarded(kind), { timeout: 60_000, interval: 500 }).toBeGreaterThan(100);
+    };
     for (let update = 1; update <= Math.min(updates, 3); update++) {
       await untilBusy();
       await Promise.all([

@@ -85,16 +85,26 @@ function decode(body: Buffer, encoding: string | undefined): Buffer {
 }
 
 describe(...needs(["haproxy", "openssl"], "only a whole response looks complete"), () => {
-  test.for([
-    { name: "HTTP/1.1", download: http1, compresses: false },
-    { name: "HTTP/1.1", download: http1, compresses: true },
-    { name: "HTTP/2", download: http2, compresses: false },
-    { name: "HTTP/2", download: http2, compresses: true },
-  ])("over $name, with compression: $compresses", { timeout: 60_000 }, async ({ download, compresses }) => {
+  const cases = [false, true].flatMap((retriesGets) => [
+    { name: "HTTP/1.1", download: http1, compresses: false, retriesGets },
+    { name: "HTTP/1.1", download: http1, compresses: true, retriesGets },
+    { name: "HTTP/2", download: http2, compresses: false, retriesGets },
+    { name: "HTTP/2", download: http2, compresses: true, retriesGets },
+  ]);
+  test.for(cases)("over $name, compression: $compresses, retries: $retriesGets", { timeout: 60_000 }, async (each) => {
+    const { download, compresses, retriesGets } = each;
     const buffers = download === http2 && lacksNeededFilter(await installedBuild());
-    const task = await startTask("", (received, response) => void respond(received.resume(), response));
+    const dropped = new Set<string | undefined>();
+    let gets = 0;
+    const task = await startTask("", (received, response) => {
+      // Every second GET gets its response through the proxy `retries`.
+      if (retriesGets && received.method === "GET" && !dropped.delete(received.url) && gets++ % 2 === 0) {
+        dropped.add(received.url);
+        received.socket.destroy();
+      } else void respond(received.resume(), response);
+    });
     const { serve, httpPort: port, proxy, pids } = await startProxy();
-    await serve([site("a.test", [route(task.port)])], { rules: [rulesOf("web", { compresses })] });
+    await serve([site("a.test", [route(task.port, { retriesGets })])], { rules: [rulesOf("web", { compresses })] });
     for (const method of ["GET", "POST"]) {
       for (const stallMs of [0, 500]) {
         const wrong: string[] = [];

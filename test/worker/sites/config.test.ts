@@ -17,7 +17,7 @@ test("the folder example has the files of a shop with an API, canaries, a redire
   const sites = [
     site("shop.example.com", [web, api], { certificateId: "shop" }),
     site("www.example.com", [], { redirectTo: "https://shop.example.com" }),
-    site("*.intranet.lan", [route(61_003, { serviceId: "wiki" })]),
+    site("*.intranet.lan", [route(61_003, { serviceId: "wiki", retriesGets: true })]),
   ];
   const settings = { acmeThumbprint: "THUMBPRINT", trustedProxies: ["10.0.0.0/24"] };
   const set = { sites, certificates: [{ id: "shop", pem: "" }], settings };
@@ -59,9 +59,10 @@ test.each([
 test.each([
   ["filter", ["alpn http/1.1", "httpclose", "compression direction"]],
   ["reuse", ["lua.failures", "compression direction"]],
-  ["grpc", ["lua.failures", "server reused"]],
+  ["retry", ["lua.failures", "server reused", "compression direction"]],
+  ["grpc", ["lua.failures", "server reused", "retry-on"]],
 ] as const)("if HAProxy 2.8 fails the trial of %s, its configuration has %j", (feature, expected) => {
-  const routes = [route(61_000, { isPlain: false }), route(61_001, { path: "/rpc", isH2c: true })];
+  const routes = [route(61_000, { isPlain: false, retriesGets: true }), route(61_001, { path: "/rpc", isH2c: true })];
   const build = { version: 208, patch: 16, failed: [feature] };
   const config = proxyFiles({ sites: [site("a.test", routes)], certificates: [] }, { ...facts, ...build }).get(
     configFile,
@@ -72,9 +73,36 @@ test.each([
     "lua.failures",
     "lua.relay",
     "server reused",
+    "retry-on",
     "compression direction",
   ];
   expect(settings.filter((setting) => config?.includes(setting))).toEqual(expected);
+});
+
+test.each([
+  ["3.0.11", {}, {}, ["retry-on"]],
+  ["3.4.0", {}, {}, ["retry-on", "small"]],
+  ["2.8.16", {}, {}, ["retry-on", "filter lua"]],
+  ["2.4.27", {}, {}, []],
+  ["3.0.11", {}, { compresses: true }, ["retry-on", "filter lua", "use_backend pooled"]],
+  ["3.4.0", { retriesGets: false }, {}, ["filter lua"]],
+  ["3.4.0", { retriesGets: false }, { compresses: true }, []],
+  ["3.4.0", { speaksTls: true }, {}, ["filter lua"]],
+  ["3.4.0", { isH2c: true }, {}, ["filter lua"]],
+  ["3.4.0", {}, { isStopped: true }, ["filter lua"]],
+])("with skep.http.retry, HAProxy %s, the route %j and the rules %j give %j", (version, more, rules, expected) => {
+  const sites = [site("a.test", [route(61_000, { retriesGets: true, ...more })])];
+  const set = { sites, certificates: [], rules: [rulesOf("web", rules)] };
+  const config = proxyFiles(set, { ...facts, ...parseBuild(`HAProxy version ${version} +LUA`) }).get(configFile);
+  const settings = ["retry-on", "small", "filter lua", "use_backend pooled"];
+  expect(settings.filter((setting) => config?.includes(setting))).toEqual(expected);
+});
+
+test("a site has a pool for the hop only if all its services have skep.http.retry", () => {
+  const web = route(61_000, { retriesGets: true });
+  const sites = [site("a.test", [web]), site("b.test", [web, route(61_001, { path: "/api", serviceId: "api" })])];
+  const files = proxyFiles({ sites, certificates: [], rules: [rulesOf("web", { compresses: true })] }, facts);
+  expect(files.get("sites.map")).toBe("a.test a.test,none,pooled\nb.test b.test,none\n");
 });
 
 test("no text of a site reaches the configuration, or adds a line or a field to a map", () => {

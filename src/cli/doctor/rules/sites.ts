@@ -60,7 +60,8 @@ function outdatedBuild({ haproxyVersion = "" }: Host): readonly CheckResult[] {
 /** What the proxy does without a feature whose self-test has failed. */
 const fallbacks: ReadonlyMap<string, string> = new Map([
   ["filter", "its Lua filter, so sites are slower, and may prefer HTTP/1.1 and close each connection"],
-  ["reuse", "connection reuse, so each h2c request opens a new connection to a task"],
+  ["reuse", "connection reuse, so each request opens a new connection to a task"],
+  ["retry", "retries, so skep.http.retry has no effect, and each GET opens a new connection to a task"],
   ["grpc", "gRPC, so a response that has a Content-Length loses its trailers"],
 ]);
 

@@ -135,7 +135,11 @@ export interface ProxyRoute {
     | ProxyCanary
     | undefined;
   /** The tasks speak TLS. Their certificate is not verified. */
-  readonly speaksTls?: boolean | undefined;
+  readonly speaksTls?:
+    | boolean
+    | undefined;
+  /** A GET or HEAD without a body may be repeated once, and so may reuse a connection. An agent before 0.10 ignores it. */
+  readonly retriesGets?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -936,6 +940,7 @@ function createBaseProxyRoute(): ProxyRoute {
     isPlain: false,
     canary: undefined,
     speaksTls: undefined,
+    retriesGets: undefined,
   };
 }
 
@@ -961,6 +966,9 @@ export const ProxyRoute = {
     }
     if (message.speaksTls !== undefined) {
       writer.uint32(7200).bool(message.speaksTls);
+    }
+    if (message.retriesGets !== undefined) {
+      writer.uint32(10480).bool(message.retriesGets);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1022,6 +1030,13 @@ export const ProxyRoute = {
 
           message.speaksTls = reader.bool();
           continue;
+        case 1310:
+          if (tag !== 10480) {
+            break;
+          }
+
+          message.retriesGets = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1046,6 +1061,7 @@ export const ProxyRoute = {
       ? ProxyCanary.fromPartial(object.canary)
       : undefined;
     message.speaksTls = object.speaksTls ?? undefined;
+    message.retriesGets = object.retriesGets ?? undefined;
     return message;
   },
 };

@@ -8,7 +8,7 @@ import {
   type ProxySettings,
   type ProxySite,
 } from "../../../gen/skep/v1/sites.js";
-import { canaryWeight, deepEqual, settingOf } from "../../../model/index.js";
+import { canaryWeight, deepEqual, httpRetry, settingOf } from "../../../model/index.js";
 import {
   acmeThumbprintOf,
   certificateFor,
@@ -103,7 +103,13 @@ function routeOf(view: View, claim: ServiceClaim): ProxyRoute | undefined {
   if (hidden === undefined) return undefined;
   const share = hidden.canaryPort ? canaryShareOf(view, service) : 0;
   const canary = share > 0 ? { port: hidden.canaryPort, share } : undefined;
-  return { path, serviceId: service.id, port: hidden.port, isH2c, isPlain, canary, ...(speaksTls && { speaksTls }) };
+  const options = { ...(speaksTls && { speaksTls }), ...(retriesGets(view, service) && { retriesGets: true }) };
+  return { path, serviceId: service.id, port: hidden.port, isH2c, isPlain, canary, ...options };
+}
+
+function retriesGets(view: View, service: Service): boolean {
+  const label = httpRetry.of(specOf(view, service));
+  return settingOf("http-retry", view.cluster, label && (label === "true" ? "on" : "off")) === "on";
 }
 
 function kept<T>(value: T, before: T | undefined): T {

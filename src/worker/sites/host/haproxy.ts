@@ -20,6 +20,7 @@ import {
   placeholderFile,
   proxyFiles,
 } from "../config.js";
+import { connectSeconds } from "../limits.js";
 import { liveFile, liveLines } from "../live.js";
 import { type ConnectOutcome, type LiveState, noSites, type Proxy, type SiteFaults, type SiteSet } from "../proxy.js";
 import { alertOf, refusedOf, takenPortText } from "../refusals.js";
@@ -35,8 +36,7 @@ import { tryProgram } from "./trial.js";
 
 /** Later releases must read this file, and find the processes as program.ts does. */
 const digestFile = "digest";
-/** As long as HAProxy waits for one connection. */
-const connectMs = 2_000;
+const connectMs = connectSeconds * 1_000;
 
 export interface HaproxyOptions {
   /** The directory's path, which may not exist. */

@@ -13,7 +13,7 @@ import type { Server, Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProxyRoute } from "../../../gen/skep/v1/sites.js";
 import type { Feature } from "../build.js";
-import { reuseMs } from "../reuse.js";
+import { h2cTimes } from "../reuse.js";
 
 export interface Trial {
   readonly task: Server;
@@ -22,7 +22,7 @@ export interface Trial {
   readonly check: (open: () => Socket) => Promise<void>;
 }
 
-export const trials: Readonly<Record<Feature, () => Trial>> = { filter, reuse, grpc };
+export const trials: Readonly<Record<Feature, () => Trial>> = { filter, reuse, retry, grpc };
 
 /** Well below the time after which HAProxy purges an idle connection. */
 const busyMs = 20;
@@ -55,13 +55,38 @@ function reuse(): Trial {
     const session = sessionOn(open);
     expect("a GET", await ask(session, "GET", "/"), "200");
     const first = last;
-    for (let waitedMs = 0; waitedMs <= reuseMs + busyMs && last === first; waitedMs += busyMs) {
+    for (let waitedMs = 0; waitedMs <= h2cTimes.reuseMs + busyMs && last === first; waitedMs += busyMs) {
       await sleep(busyMs);
       await ask(session, "GET", "/");
     }
     expect("a later GET", last === first ? "an expired connection" : "a new connection", "a new connection");
   };
   return { task, route: { isH2c: true }, check };
+}
+
+function retry(): Trial {
+  let runs = 0;
+  const task = createServer(({ url, socket }, response) => {
+    runs += 1;
+    if (url === "/drop") socket.destroy();
+    else if (url === "/hints") socket.end("HTTP/1.1 103 Early Hints\r\n\r\n");
+    else response.end();
+  });
+  const check = async (open: () => Socket): Promise<void> => {
+    const session = sessionOn(open);
+    const drop = async (method: string): Promise<string> => {
+      // This leaves a connection in the pool.
+      expect("a GET", await ask(session, "GET", "/"), "200");
+      runs = 0;
+      return `${await ask(session, method, "/drop")} after ${runs} attempts`;
+    };
+    expect("a dropped GET", await drop("GET"), "502 after 2 attempts");
+    expect("a dropped POST", await drop("POST"), "502 after 1 attempts");
+    // Older releases have discarded the request by then. They may fail in any way, but must not hang or crash.
+    await ask(session, "GET", "/hints");
+    expect("the next GET", await ask(session, "GET", "/"), "200");
+  };
+  return { task, route: { retriesGets: true }, check };
 }
 
 function grpc(): Trial {

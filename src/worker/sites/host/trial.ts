@@ -14,7 +14,7 @@ import { jailDirectory, proxyFiles } from "../config.js";
 import { type Program, startInForeground, writeFiles } from "./program.js";
 import { type Trial, trials } from "./trial-cases.js";
 
-/** Has the program's stamp, and a line for each feature that has failed. `skep doctor` reads it. */
+/** Has the program's stamp with the features that were tried, and a line for each feature that has failed. `skep doctor` reads it. */
 const resultFile = "trial";
 /** A trial takes less than a second on an idle host. */
 const trialMs = 20_000;
@@ -27,7 +27,9 @@ const everything = { recursive: true, force: true } as const;
 export async function tryProgram(program: Program, root: string, signal: AbortSignal): Promise<Map<Feature, string>> {
   const file = join(root, resultFile);
   const faults = new Map<Feature, string>();
-  if ((await readFile(file, "utf8").catch(() => "")) === `${program.stamp}\n`) return faults;
+  // An upgrade of Skep may add a feature.
+  const head = [program.stamp, ...Object.keys(trials)].join(" ");
+  if ((await readFile(file, "utf8").catch(() => "")) === `${head}\n`) return faults;
   const run = async (feature: Feature, isUsed: (build: Build) => boolean, without: readonly Feature[]) => {
     const failed = [...faults.keys()];
     if (!isUsed({ ...program, failed })) return;
@@ -38,8 +40,12 @@ export async function tryProgram(program: Program, root: string, signal: AbortSi
     });
   };
   await run("filter", hasFilter, []);
-  await Promise.all([run("reuse", hasFilter, ["grpc"]), run("grpc", stallsDuplexStreams, ["reuse"])]);
-  await writeFile(file, [program.stamp, ...faults.keys(), ""].join("\n"));
+  await Promise.all([
+    run("reuse", hasFilter, ["grpc"]),
+    run("retry", hasFilter, []),
+    run("grpc", stallsDuplexStreams, ["reuse"]),
+  ]);
+  await writeFile(file, [head, ...faults.keys(), ""].join("\n"));
   return faults;
 }
 

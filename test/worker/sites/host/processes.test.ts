@@ -64,7 +64,7 @@ describe(...needs(["haproxy", "openssl"], "the proxy's processes"), () => {
     const [pid = 0] = await pids();
     if (process.geteuid?.() === 0) {
       await expect.poll(() => readFileSync(`/proc/${pid}/status`, "utf8")).toMatch(/^Uid:(\t65529){4}$/m);
-      expect(readdirSync(`/proc/${pid}/root`)).toEqual(["check.sock", "hop.sock"]);
+      expect(readdirSync(`/proc/${pid}/root`)).toEqual(["check.sock", "hop.sock", "retries.sock"]);
     }
     proxy.watch(() => {}, AbortSignal.abort());
 

@@ -36,7 +36,9 @@ exec ${path} "$@"
     }),
     startTask("web"),
   ]);
-  const sites = [site("a.test", [route(port), route(port, { path: "/rpc", serviceId: "rpc", isH2c: true })])];
+  const sites = [
+    site("a.test", [route(port, { retriesGets: true }), route(port, { path: "/rpc", serviceId: "rpc", isH2c: true })]),
+  ];
   await started.serve(sites);
   expect((await started.get("a.test")).body).toBe("web");
   return {
@@ -60,7 +62,7 @@ describe(...needs(["haproxy", "openssl"], "a new haproxy program"), () => {
   test("passes its trial, which neither a reload nor a restarted daemon repeats", async () => {
     const { failed, trials, serve, sites, newDaemon, proxy } = await serveWith("");
     const build = await installedBuild();
-    const expected = 2 * Number(hasFilter(build)) + Number(stallsDuplexStreams(build));
+    const expected = 3 * Number(hasFilter(build)) + Number(stallsDuplexStreams(build));
     expect({ failed, trials: trials() }).toEqual({ failed: [], trials: expected });
     await serve([...sites, site("b.test", [])]);
     const daemon = new AbortController();
@@ -77,6 +79,7 @@ describe(...needs(["haproxy", "openssl"], "a new haproxy program"), () => {
     ["takes a connected task for a missing one", "filter", "s/timeout() == 0/timeout() >= 0/", "lua.failures"],
     ["ends a truncated stream cleanly", "filter", "/lua.watch/d", "lua.failures"],
     ["ignores the name of a pool", "reuse", "s/pool-purge-delay.*//", "server reused"],
+    ["repeats a POST", "retry", "/disable-l7-retry/d", "retry-on"],
     ["drops trailers", "grpc", withoutTrailers, "compression algo"],
     ["rejects a deprecated keyword", "grpc", "s/compression direction/compression gone/", "compression direction"],
   ] as const)("that %s is used without %s", async ([what, feature, edit, setting], { skip }) => {
