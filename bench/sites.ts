@@ -1,25 +1,25 @@
-// Measures sites beside Traefik, Caddy and a plain HAProxy as services, a change among many sites, and a steady load.
-//   npm run bench -- sites [--only http2,compare,change,steady] [--rounds 5] [--seconds 2] [--sites 1000] [--steady-seconds 300]
-//   npm run bench -- sites --only http2,compare --beside COMMIT --haproxy PATH,PATH
+// Measures sites beside Traefik and Caddy: throughput, failures at a reload, a change among many sites, and a steady load.
+//   npm run bench -- sites [--only rates,reload,compare,change,steady] [--rounds 5] [--seconds 2] [--sites 1000] [--steady-seconds 300]
+//   npm run bench -- sites --only rates,reload --beside COMMIT --haproxy PATH,PATH
 // Needs root, and haproxy, traefik, caddy, nginx, h2load and wrk. Exits 1 when a target is missed. Meant for a quiet machine.
 
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { realHosts, startHosts } from "../test/e2e/support/index.js";
+import { nodeWeb, realHosts, startHosts } from "../test/e2e/support/index.js";
 import { has, programPath } from "../test/support/programs.js";
 import { besideOption, versionsOf } from "./support/beside.js";
 import { figureRow, isMissed } from "./support/network/figure.js";
 import { align } from "./support/report.js";
-import { change, compare, http2, steady } from "./support/sites/measures.js";
-import { peerImages, setUp, siteImages } from "./support/sites/setting.js";
+import { change, compare, rates, reload, steady } from "./support/sites/measures.js";
+import { setUp } from "./support/sites/setting.js";
 
 /** `change` comes last, because it leaves its sites behind. */
-const parts = { http2, compare, steady, change };
+const parts = { rates, reload, compare, steady, change };
 const { values: flags } = parseArgs({
   options: {
     ...besideOption,
-    only: { type: "string", default: "http2,compare,change" },
+    only: { type: "string", default: "rates,reload,compare,change" },
     haproxy: { type: "string" },
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "2" },
@@ -47,9 +47,8 @@ const builds = (flags.haproxy ?? programPath("haproxy")).split(",").map((path) =
   path: resolve(path),
   version: /version ([\d.]+)/.exec(execFileSync(path, ["-v"], { encoding: "utf8" }))?.[1] ?? "unknown",
 }));
-const hosts = await startHosts(versions.length * builds.length, { images: siteImages });
+const hosts = await startHosts(versions.length * builds.length + 1, { images: [nodeWeb] });
 try {
-  for (const image of peerImages(builds)) await hosts.host(1).importImage(image);
   const setting = await setUp(hosts, versions, builds);
   for (const [, measure] of Object.entries(parts).filter(([name]) => chosen.includes(name))) {
     const figures = await measure(setting, sizes);

@@ -2,6 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import type { Host } from "../../../test/e2e/support/index.js";
 import type { Visitor } from "../../../test/e2e/support/site-traffic/index.js";
 import { pageBytes, type Side } from "./setting.js";
 
@@ -13,30 +14,66 @@ const handshakesMs = 500;
 /** A turn begins with unmeasured requests, because the proxy has been idle during the other turns. */
 const warmUpMs = 300;
 const sliceMs = 500;
+export const reloads = 25;
+/** nginx takes 100 ms for a reload, and would merge the signals that come meanwhile. */
+const reloadSeconds = 0.15;
+const ticksPerSecond = 100;
 const methods = ["GET", "POST"];
 const turnMs = warmUpMs + methods.length * sliceMs;
 
-/** Returns the requests per second of 16 HTTP/2 clients with four streams each. */
-export async function overHttp2(
-  visitor: Visitor,
-  { url, kind }: Side,
-  method: string,
-  seconds: number,
-): Promise<number> {
+export interface Load {
+  readonly method: string;
+  /** 64 HTTP/1.1 clients, instead of 16 HTTP/2 clients with four streams each. */
+  readonly isHttp1?: boolean;
+}
+
+/** Returns the requests per second, and the CPU time that each took on the side's host. No request may fail. */
+export async function throughput(visitor: Visitor, side: Side, load: Load, seconds: number) {
+  const before = await cpuSecondsOf(side.host);
+  const { answered, failed, output } = await h2load(visitor, side, load, seconds);
+  const cpuSeconds = (await cpuSecondsOf(side.host)) - before;
+  const isCompressed = Number(/\((\d+)\) data/.exec(output)?.[1]) < (answered * pageBytes) / 2;
+  if (failed > 0 || isCompressed !== (side.kind === "gzip")) throw new Error(`${side.url}: ${output}`);
+  const rate = answered / seconds;
+  return { rate, cpuMicroseconds: (cpuSeconds * 1e6) / (rate * (seconds + warmUpMs / 1_000)) };
+}
+
+/** Sends POSTs while the side's nginx reloads. */
+export async function duringReloads(visitor: Visitor, side: Side) {
+  const docker = (...words: readonly string[]) => side.host.docker(words, { to: "engine" });
+  const id = (await docker("ps", "-q", "--filter", "name=nginx")).stdout.trim();
+  const script = `sleep 0.4; for each in $(seq ${reloads}); do kill -HUP 1; sleep ${reloadSeconds}; done`;
+  const [counts] = await Promise.all([
+    h2load(visitor, side, { method: "POST" }, reloads * reloadSeconds + 0.75),
+    docker("exec", id, "sh", "-c", script),
+  ]);
+  return counts;
+}
+
+async function h2load(visitor: Visitor, { url, kind }: Side, { method, isHttp1 }: Load, seconds: number) {
   const body = join(visitor.directory, "body");
   writeFileSync(body, "order=1");
-  const load = ["-c16", "-m4", `-D${seconds * 1_000}ms`, `--warm-up-time=${warmUpMs}ms`];
+  const clients = isHttp1 ? ["--h1", "-c64"] : ["-c16", "-m4"];
   const request = [
     ...(method === "POST" ? ["-d", body] : []),
     ...(kind === "gzip" ? ["-H", "accept-encoding: gzip"] : []),
   ];
-  const command = ["h2load", ...load, ...request, `${url}page`];
-  const { stdout } = await visitor.machine.run(command, { timeoutMs: (seconds + 60) * 1_000 });
-  const answered = Number(/(\d+) succeeded, 0 failed, 0 errored/.exec(stdout)?.[1]);
-  const isCompressed = Number(/\((\d+)\) data/.exec(stdout)?.[1]) < (answered * pageBytes) / 2;
-  if (!(answered > 0) || !stdout.includes("protocol: h2\n") || isCompressed !== (kind === "gzip"))
-    throw new Error(`${url}: ${stdout}`);
-  return answered / seconds;
+  const times = [`-D${seconds * 1_000}ms`, `--warm-up-time=${warmUpMs}ms`];
+  const command = ["h2load", ...clients, ...times, ...request, `${url}page`];
+  const { stdout: output } = await visitor.machine.run(command, { timeoutMs: (seconds + 60) * 1_000 });
+  const [, answered = 0, failed = 0] = /(\d+) succeeded, (\d+) failed/.exec(output)?.map(Number) ?? [];
+  if (answered === 0 || !output.includes(`protocol: ${isHttp1 ? "http/1.1" : "h2"}\n`))
+    throw new Error(`${url}: ${output}`);
+  return { answered, failed, output };
+}
+
+/** The user and system time of all processes of the host. */
+async function cpuSecondsOf(host: Host): Promise<number> {
+  const { stdout } = await host.exec(["sh", "-c", "cat /proc/[0-9]*/stat || :"]);
+  const ticks = [...stdout.matchAll(/\) (?:\S+ ){11}(\d+) (\d+) /g)].map(
+    ([, user, system]) => Number(user) + Number(system),
+  );
+  return ticks.reduce((sum, each) => sum + each, 0) / ticksPerSecond;
 }
 
 export async function atFullLoad(visitor: Visitor, { url }: Side, seconds: number) {

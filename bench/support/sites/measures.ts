@@ -5,7 +5,7 @@ import { getOrInsert } from "../../../src/base/index.js";
 import { eventually, type Host } from "../../../test/e2e/support/index.js";
 import { median } from "../cluster.js";
 import type { Figure } from "../network/figure.js";
-import { atFixedRate, atFullLoad, fixedRate, overHttp2, rotated } from "./load.js";
+import { atFixedRate, atFullLoad, duringReloads, fixedRate, reloads, rotated, throughput } from "./load.js";
 import { ports, type Setting, type Side, siteName } from "./setting.js";
 
 export interface Sizes {
@@ -15,40 +15,73 @@ export interface Sizes {
   readonly steadySeconds: number;
 }
 
-/** Skep should exceed the rate of the faster peer by this factor. */
-const lead = 1.2;
 const steadyRate = 2_000;
 const caddySteadySeconds = 30;
 /** The client leaves out the requests that were due during a long stall. */
 const rateShareMin = 0.99;
 
-const http2Rows = [
-  { row: "GET", method: "GET", kind: "app", atLeast: lead },
-  { row: "POST", method: "POST", kind: "app", atLeast: 1 },
-  { row: "GET with compression", method: "GET", kind: "gzip", atLeast: 1 },
-  { row: "GET behind an allowlist", method: "GET", kind: "allowlist", atLeast: 1 },
+/** `atLeast`: the aim, as a ratio to the faster peer. POSTs do not reuse connections, so that none fails at a reload. */
+const rateRows = [
+  { row: "HTTP/2 GET", method: "GET", kind: "app", atLeast: 1.3 },
+  { row: "HTTP/2 GET behind an allowlist", method: "GET", kind: "allowlist", atLeast: 1.3 },
+  { row: "HTTP/1.1 GET", method: "GET", isHttp1: true, kind: "app", atLeast: 1 },
+  { row: "HTTP/2 GET with compression", method: "GET", kind: "gzip", atLeast: 1 },
+  { row: "HTTP/2 POST", method: "POST", kind: "app", atLeast: 0.75 },
 ] as const;
 
-export async function http2({ sides, visitor }: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
-  const rows = http2Rows.map((row) => {
-    const proxies = sides.filter(({ name, kind }) => kind === row.kind && name !== "no proxy");
-    return { ...row, rates: new Map(proxies.map((side) => [side, [] as number[]])) };
+const titleOf = ({ name, build }: Side): string => (build ? `${name} (${build.version})` : name);
+
+export async function rates({ sides, visitor }: Setting, { rounds, seconds }: Sizes): Promise<readonly Figure[]> {
+  const rows = rateRows.map((row) => {
+    const proxies = sides.filter(({ kind }) => kind === row.kind);
+    return { ...row, results: proxies.map((side) => ({ side, perSecond: [] as number[], cpu: [] as number[] })) };
   });
+  // Node compiles each task's code during its first requests.
+  for (const side of new Set(rows.flatMap(({ results }) => results.map((each) => each.side))))
+    await throughput(visitor, side, { method: "GET" }, 1);
   for (let round = 0; round < rounds; round++) {
-    for (const { method, rates } of rows)
-      for (const [side, all] of rotated([...rates], round)) all.push(await overHttp2(visitor, side, method, seconds));
-    console.error(`HTTP/2: round ${round + 1} of ${rounds} is done`);
+    for (const row of rows)
+      for (const { side, perSecond, cpu } of rotated(row.results, round)) {
+        const { rate, cpuMicroseconds } = await throughput(visitor, side, row, seconds);
+        perSecond.push(rate);
+        cpu.push(cpuMicroseconds);
+      }
+    console.error(`rates: round ${round + 1} of ${rounds} is done`);
   }
-  return rows.flatMap(({ row, atLeast, rates }) => {
-    const fasterPeer = Math.max(...[...rates].flatMap(([{ build }, all]) => (build ? [] : median(all))));
-    return [...rates].map(([{ name, build }, all]) => ({
-      what: `HTTP/2 ${row}: ${name}${build ? ` (${build.version})` : ""}`,
-      value: median(all),
-      rounds: all,
-      unit: `requests/s, ${(median(all) / fasterPeer).toFixed(2)} times the faster peer`,
-      ...(name === "Skep" && { atLeast: Math.round(atLeast * fasterPeer) }),
+  return rows.flatMap(({ row, atLeast, results }) => {
+    const fasterPeer = Math.max(...results.flatMap(({ side, perSecond }) => (side.build ? [] : median(perSecond))));
+    return results.map(({ side, perSecond, cpu }) => ({
+      what: `${row}: ${titleOf(side)}`,
+      value: median(perSecond),
+      rounds: perSecond,
+      unit: `requests/s, ${(median(perSecond) / fasterPeer).toFixed(2)} times the faster peer, ${median(cpu).toFixed(0)} µs of CPU`,
+      ...(side.name === "Skep" && { atLeast: Math.round(atLeast * fasterPeer) }),
     }));
   });
+}
+
+/** Counts the POSTs that fail while nginx reloads, with the first HAProxy. */
+export async function reload({ sides, visitor }: Setting, { rounds }: Sizes): Promise<readonly Figure[]> {
+  const results = sides.flatMap((side) =>
+    side.kind === "nginx" ? { side, failed: [] as number[], sent: [] as number[] } : [],
+  );
+  for (let round = 0; round < rounds; round++)
+    for (const { side, failed, sent } of rotated(results, round)) {
+      const counts = await duringReloads(visitor, side);
+      failed.push(counts.failed);
+      sent.push(counts.failed + counts.answered);
+    }
+  return results.flatMap(({ side, failed, sent }) => [
+    {
+      what: `failed POSTs during ${reloads} reloads of nginx: ${titleOf(side)}`,
+      value: median(failed),
+      rounds: failed,
+      unit: `of ${median(sent).toFixed(0)}`,
+    },
+    ...(side.name === "Skep"
+      ? [{ what: "the same in its worst round", value: Math.max(...failed), unit: "POSTs", atMost: 0 }]
+      : []),
+  ]);
 }
 
 /** Measures HTTP/1.1, with the first HAProxy. */
@@ -62,7 +95,7 @@ export async function compare(setting: Setting, { rounds, seconds }: Sizes): Pro
     const bySide = getOrInsert(rows, row, () => new Map<string, number[]>());
     getOrInsert(bySide, name, () => []).push(value);
   };
-  const proxies = sides.filter(({ name, kind }) => kind === "app" && name !== "no proxy");
+  const proxies = sides.filter(({ kind }) => kind === "app");
   for (let round = 0; round < rounds; round++) {
     for (const side of rotated(sides, round)) {
       const { rate, p99Ms } = await atFullLoad(visitor, side, seconds);
@@ -79,7 +112,7 @@ export async function compare(setting: Setting, { rounds, seconds }: Sizes): Pro
     const peers = ["Traefik", "Caddy"].map((name) => median(bySide.get(name) ?? []));
     const isRate = row.startsWith("rate");
     const target = {
-      atLeast: isRate ? Math.round(lead * Math.max(...peers)) : undefined,
+      atLeast: isRate ? Math.round(Math.max(...peers)) : undefined,
       atMost: row.startsWith("p99") ? Number(Math.min(...peers, seconds * 1_000).toFixed(2)) : undefined,
     };
     return [...bySide].map(([name, values]) => ({
@@ -92,10 +125,12 @@ export async function compare(setting: Setting, { rounds, seconds }: Sizes): Pro
   });
 }
 
-export async function steady({ host, visitor }: Setting, { steadySeconds }: Sizes): Promise<readonly Figure[]> {
+export async function steady(setting: Setting, { steadySeconds }: Sizes): Promise<readonly Figure[]> {
+  const { visitor } = setting;
   const figures: Figure[] = [];
   for (const name of ["Skep", "Caddy"] as const) {
     const isOurs = name === "Skep";
+    const host = isOurs ? setting.host : setting.peerHost;
     const seconds = isOurs ? steadySeconds : Math.min(steadySeconds, caddySteadySeconds);
     const posts = { port: ports[name], rate: steadyRate, seconds, protocols: "http1" } as const;
     const { report } = await visitor.startPosts(host, siteName, posts);

@@ -1,21 +1,22 @@
-// One host with one application behind four proxies, and without any. All end TLS with the same certificate. All but
-// Skep have host ports, which spares them the routing mesh.
+// One Node application behind each proxy. All end TLS with the same certificate. Traefik and Caddy get their best case: a
+// host without Skep, and a plain bridge to the application.
 
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hostEnv } from "../../../test/e2e/support/daemon.js";
 import { layBusybox, layProgram } from "../../../test/e2e/support/images.js";
-import type { Host, Hosts, Image } from "../../../test/e2e/support/index.js";
+import { type Host, type Hosts, type Image, nodeWeb } from "../../../test/e2e/support/index.js";
 import { Visitor } from "../../../test/e2e/support/site-traffic/index.js";
 import { nginxImage, traefikImage } from "../../../test/e2e/support/stand-ins.js";
 import { programPath } from "../../../test/support/programs.js";
 import type { Version } from "../side.js";
 
 export const siteName = "app.sites.test";
-export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443, floors: 6443, direct: 7443 };
+export const ports = { Skep: 443, Traefik: 8443, Caddy: 9443 };
 
-const http2Kinds = ["app", "gzip", "allowlist"] as const;
-export type Kind = (typeof http2Kinds)[number] | "logged";
+/** `nginx` is the only kind of site with another server, which can be reloaded. */
+export type Kind = "app" | "gzip" | "allowlist" | "logged" | "nginx";
+const commonKinds = ["app", "gzip", "allowlist"] as const;
 
 /** A `haproxy` program. */
 export interface Build {
@@ -35,7 +36,9 @@ export interface Side {
 export interface Setting {
   readonly sides: readonly Side[];
   readonly builds: readonly Build[];
+  /** It runs the checkout with the first HAProxy. */
   readonly host: Host;
+  readonly peerHost: Host;
   readonly visitor: Visitor;
   /** A chain and its key for `*.sites.test`. */
   readonly bundle: string;
@@ -52,27 +55,7 @@ const caddyImage: Image = {
   },
 };
 
-const haproxyImage = ({ path, version }: Build): Image => ({
-  name: `plain-haproxy:${version}`,
-  changes: ['CMD ["/bin/haproxy", "-f", "/haproxy.cfg"]'],
-  recipe: `plain-haproxy-${version}-2`,
-  async fill(root) {
-    await layBusybox(root);
-    // HAProxy loads libgcc at run time, and only Debian's build lists it.
-    for (const each of [programPath("haproxy"), path]) await layProgram(root, each, "bin/haproxy");
-  },
-});
-
-export const siteImages = [nginxImage("nginx:latest")];
-
-/** Only the first host needs them. */
-export const peerImages = (builds: readonly Build[]): readonly Image[] => [
-  traefikImage("traefik:latest"),
-  caddyImage,
-  ...builds.map(haproxyImage),
-];
-
-const nginxPath = "/etc/nginx/conf.d/app.conf";
+const nginx = nginxImage("nginx:latest");
 const pem = "/run/secrets/tls";
 
 export const pageBytes = 1_024;
@@ -81,39 +64,42 @@ const page = Array.from({ length: 60 }, (_, at) => `<li>Item ${(at * 7_919) % 1_
   .slice(0, pageBytes);
 
 /** client.mjs expects the short body, and sliced.lua the header. */
-const nginxConfig = `server {
-  listen 80 backlog=4096; keepalive_requests 1000000; add_header Id $arg_id;
-  location / { return 200 "app 5"; }
-  location = /page { default_type text/html; return 200 "${page}"; }
-}`;
+const server = `http.createServer((request, response) => request.resume().on("end", () => {
+  if (request.url === "/page") response.setHeader("content-type", "text/html").end("${page}");
+  else response.setHeader("Id", request.url.slice("/?id=".length)).end("app 5");
+})).listen({ port: 80, backlog: 4096 })`;
+const app = [nodeWeb.name, "node", "-e", server];
 
-/** The same application ends TLS itself. No proxy can be faster than that. */
-const directConfig = nginxConfig.replace(
-  "80 backlog=4096;",
-  `443 ssl backlog=4096; ssl_certificate ${pem}; ssl_certificate_key ${pem};`,
-);
+const nginxPath = "/etc/nginx/conf.d/app.conf";
+const nginxConfig = `server { listen 80 backlog=4096; keepalive_requests 1000000; return 200 "${page}"; }`;
 
 /** It admits every IPv4 client, but only after a lookup. */
 const allowed = "0.0.0.0/1,128.0.0.0/1";
 
-const router = (kind: Kind, middlewares: readonly string[]) => ({
-  [kind]: { rule: `Host(\`${kind}.sites.test\`)`, service: "app", middlewares, tls: {} },
+const router = (kind: Kind, middlewares: readonly string[], service = "app") => ({
+  [kind]: { rule: `Host(\`${kind}.sites.test\`)`, service, middlewares, tls: {} },
 });
+const balancerOf = (name: string) => ({ loadBalancer: { servers: [{ url: `http://${name}:80` }] } });
 
 const traefikConfig = JSON.stringify({
   http: {
-    routers: { ...router("app", []), ...router("gzip", ["gzip"]), ...router("allowlist", ["allowlist"]) },
+    routers: {
+      ...router("app", []),
+      ...router("gzip", ["gzip"]),
+      ...router("allowlist", ["allowlist"]),
+      ...router("nginx", [], "nginx"),
+    },
     middlewares: { gzip: { compress: {} }, allowlist: { ipAllowList: { sourceRange: allowed.split(",") } } },
-    services: { app: { loadBalancer: { servers: [{ url: "http://app:80" }] } } },
+    services: { app: balancerOf("app"), nginx: balancerOf("nginx") },
   },
   tls: { certificates: [{ certFile: pem, keyFile: pem }] },
 });
 
 /** With its default of 32 idle connections, Caddy would keep opening new ones. */
-const caddySite = (kind: Kind, directives: string): string => `https://${kind}.sites.test:443 {
+const caddySite = (kind: Kind, directives: string, service = "app"): string => `https://${kind}.sites.test:443 {
   tls ${pem} ${pem}
   ${directives}
-  reverse_proxy app:80 {
+  reverse_proxy ${service}:80 {
     transport http {
       keepalive_idle_conns_per_host 200
     }
@@ -126,113 +112,93 @@ const caddyConfig = [
   caddySite("app", ""),
   caddySite("gzip", "encode gzip"),
   caddySite("allowlist", `@stranger not remote_ip ${allowed.replace(",", " ")}\n  respond @stranger 403`),
+  caddySite("nginx", "", "nginx"),
 ].join("");
 
-/**
- * The floor: it has almost no rules, but like Skep opens a new connection for each request. With the hop, a second
- * frontend sees each response before the first one compresses it.
- */
-const haproxyConfig = `global
-  maxconn 1000
-defaults
-  mode http
-  timeout connect 2s
-  timeout client 1m
-  timeout server 1m
-  default-server pool-max-conn 0 max-reuse 0
-listen app
-  bind :443 ssl crt ${pem} alpn h2,http/1.1
-  http-request deny if { hdr_beg(host) allowlist } !{ src ${allowed.replace(",", " ")} }
-  use_backend gzip if { hdr_beg(host) gzip }
-  use_backend hop if { hdr_beg(host) hop }
-  server app app:80
-backend gzip
-  compression algo gzip
-  server app app:80
-backend hop
-  compression algo gzip
-  server inner abns@inner
-listen inner
-  bind abns@inner
-  server app app:80
-`;
-
-/** The first host has the checkout, the first HAProxy and the peers. Each other pair gets a host of its own. */
+/** Each pair of a version and a HAProxy gets a host of its own. The last host has the peers. */
 export async function setUp(hosts: Hosts, versions: readonly Version[], builds: readonly Build[]): Promise<Setting> {
-  const host = hosts.host(1);
   const visitor = await Visitor.start(hosts);
   const bundle = visitor.authority.bundle(["*.sites.test"]);
-  const pairs = builds.flatMap((build) => versions.map((version) => ({ version, build })));
-  const ours = await Promise.all(pairs.map((pair, at) => startSkep(hosts.host(at + 1), pair, bundle)));
-  const sides = [...ours.flat(), ...(await startPeers(host, builds))];
+  const pairs = builds.flatMap((build, at) =>
+    versions.map(
+      (version): Pair => ({ version, build, kinds: at === 0 ? [...commonKinds, "logged", "nginx"] : commonKinds }),
+    ),
+  );
+  const peerHost = hosts.host(pairs.length + 1);
+  const ours = pairs.map((pair, at) => startSkep(hosts.host(at + 1), pair, bundle));
+  const sides = (await Promise.all([...ours, startPeers(peerHost, bundle)])).flat();
   // wrk and h2load take the name for TLS from their URL.
   const names = join(visitor.directory, "hosts");
   writeFileSync(names, sides.map((side) => `${side.host.address} ${new URL(side.url).hostname}\n`).join(""));
   await visitor.machine.run(["mount", "--bind", names, "/etc/hosts"]);
   for (const side of sides) await visitor.untilServed(side.host, side.url);
-  return { sides, builds, host, visitor, bundle };
+  return { sides, builds, host: hosts.host(1), peerHost, visitor, bundle };
 }
 
-/** Makes the host a swarm that serves the application once for each kind of site. */
-async function startSkep(host: Host, { version, build }: { version: Version; build: Build }, bundle: string) {
+interface Pair {
+  readonly version: Version;
+  readonly build: Build;
+  readonly kinds: readonly Kind[];
+}
+
+/** Makes the host a swarm with one service for each kind of site. The checkout's swarm gets the newest defaults. */
+async function startSkep(host: Host, { version, build, kinds }: Pair, bundle: string): Promise<readonly Side[]> {
+  const isCheckout = version.name === "skep";
+  if (kinds.includes("nginx")) await host.importImage(nginx);
   host.daemon.program = ["env", `PATH=${dirname(build.path)}:${hostEnv["PATH"]}`, ...version.program];
   await host.startDaemon();
-  await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "20s"]);
+  const defaults = isCheckout ? ["--defaults", "latest"] : [];
+  await host.skep(["swarm", "init", "--advertise-addr", host.address, "--dispatcher-heartbeat", "20s", ...defaults]);
   await host.skep(["network", "create", "-d", "overlay", "web"]);
   await host.skep(["secret", "create", "tls", "-"], { input: bundle });
-  const more = { app: [], logged: [], gzip: ["skep.http.compress=true"], allowlist: [`skep.http.allow=${allowed}`] };
-  const start = async (kind: Kind): Promise<Side> => {
-    const site = `${kind}${host.number === 1 ? "" : `-${host.number}`}.sites.test`;
-    const labels = [`skep.http=${site}:80`, "skep.http.certificate=tls", `skep.http.log=${kind === "logged"}`];
-    const flags = ["--replicas=2", ...[...labels, ...more[kind]].map((label) => `--label=${label}`)];
-    await create(host, kind, { path: nginxPath, text: nginxConfig }, [...flags, "nginx"]);
-    return { name: version.name === "skep" ? "Skep" : version.name, kind, build, host, url: `https://${site}/` };
+  await host.skep(["config", "create", "nginx", "-"], { input: nginxConfig });
+  const more = {
+    app,
+    logged: app,
+    gzip: ["--label=skep.http.compress=true", ...app],
+    allowlist: [`--label=skep.http.allow=${allowed}`, ...app],
+    nginx: [`--config=source=nginx,target=${nginxPath}`, nginx.name],
   };
-  return await Promise.all([...http2Kinds, "logged" as const].map(start));
+  const start = async (kind: Kind): Promise<Side> => {
+    const site = `${kind}-${host.number}.sites.test`;
+    const routes = host.number === 1 && kind === "app" ? `${site}:80,${siteName}:80` : `${site}:80`;
+    const labels = [`skep.http=${routes}`, "skep.http.certificate=tls", `skep.http.log=${kind === "logged"}`];
+    const flags = ["--name", kind, "--network=web", ...labels.map((label) => `--label=${label}`)];
+    await host.skep(["service", "create", "-d", ...flags, ...more[kind]]);
+    return { name: isCheckout ? "Skep" : version.name, kind, build, host, url: `https://${site}/` };
+  };
+  return await Promise.all(kinds.map(start));
 }
 
-async function startPeers(host: Host, builds: readonly Build[]): Promise<readonly Side[]> {
-  const start = async (
-    name: string,
-    port: number,
-    kinds: readonly Kind[],
-    config: Config,
-    words: readonly string[],
-  ) => {
-    const flags = ["--secret", "tls", "-p", `mode=host,published=${port},target=443`];
-    await create(host, `peer-${port}`, config, [...flags, ...words]);
-    const urlOf = (kind: Kind): string => `https://${kind === "logged" ? "app" : kind}.sites.test:${port}/`;
+async function startPeers(host: Host, bundle: string): Promise<readonly Side[]> {
+  for (const image of [nginx, traefikImage("traefik:latest"), caddyImage]) await host.importImage(image);
+  await host.docker(["network", "create", "web"], { to: "engine" });
+  const run = async (name: string, files: Readonly<Record<string, string>>, words: readonly string[]) => {
+    const mounts = Object.entries(files).map(([target, text], at) => {
+      const source = join(host.directory, `${name}-${at}`);
+      writeFileSync(source, text);
+      return `--volume=${source}:${target}:ro`;
+    });
+    await host.docker(["run", "-d", "--name", name, "--network=web", ...mounts, ...words], { to: "engine" });
+  };
+  await run("app", {}, app);
+  await run("nginx", { [nginxPath]: nginxConfig }, [nginx.name]);
+  const start = async (name: "Traefik" | "Caddy", isLogged: boolean, files: object, words: readonly string[]) => {
+    const port = ports[name] + Number(isLogged);
+    await run(`peer-${port}`, { [pem]: bundle, ...files }, [`--publish=${port}:443`, ...words]);
+    const urlOf = (kind: Kind): string => `https://${isLogged ? "app" : kind}.sites.test:${port}/`;
+    const kinds: readonly Kind[] = isLogged ? ["logged"] : [...commonKinds, "nginx"];
     return kinds.map((kind): Side => ({ name, kind, host, url: urlOf(kind) }));
   };
-  const startFloor = async (build: Build, at: number) => {
-    const config = { path: "/haproxy.cfg", text: haproxyConfig };
-    const sides = await start("plain HAProxy", ports.floors + at, http2Kinds, config, [haproxyImage(build).name]);
-    const url = `https://hop.sites.test:${ports.floors + at}/`;
-    const withHop: Side = { name: "plain HAProxy with a hop", kind: "gzip", host, url };
-    return [...sides, withHop].map((side) => ({ ...side, build }));
-  };
   const traefik = ["traefik", "--entrypoints.tls.address=:443", "--providers.file.filename=/sites.yaml"];
-  const traefikFile = { path: "/sites.yaml", text: traefikConfig };
+  const traefikFile = { "/sites.yaml": traefikConfig };
   const loggingCaddy = caddyConfig.replace("  tls", "  log {\n output file /access.log\n }\n  tls");
   // The access logs go to a file, which spares the peers the engine's log.
   const started = await Promise.all([
-    start("Traefik", ports.Traefik, http2Kinds, traefikFile, traefik),
-    start("Traefik", ports.Traefik + 1, ["logged"], traefikFile, [...traefik, "--accesslog.filepath=/access.log"]),
-    start("Caddy", ports.Caddy, http2Kinds, { path: "/Caddyfile", text: caddyConfig }, ["caddy"]),
-    start("Caddy", ports.Caddy + 1, ["logged"], { path: "/Caddyfile", text: loggingCaddy }, ["caddy"]),
-    ...builds.map(startFloor),
-    start("no proxy", ports.direct, ["app"], { path: nginxPath, text: directConfig }, ["nginx"]),
+    start("Traefik", false, traefikFile, traefik),
+    start("Traefik", true, traefikFile, [...traefik, "--accesslog.filepath=/access.log"]),
+    start("Caddy", false, { "/Caddyfile": caddyConfig }, ["caddy"]),
+    start("Caddy", true, { "/Caddyfile": loggingCaddy }, ["caddy"]),
   ]);
   return started.flat();
-}
-
-interface Config {
-  readonly path: string;
-  readonly text: string;
-}
-
-async function create(host: Host, name: string, { path, text }: Config, words: readonly string[]): Promise<void> {
-  await host.skep(["config", "create", name, "-"], { input: text });
-  const common = ["--name", name, "--network", "web", "--config", `source=${name},target=${path}`];
-  await host.skep(["service", "create", "-d", ...common, ...words]);
 }
