@@ -83,6 +83,7 @@ export const additions = {
   "node.status.isTooOld": 7,
   "node.status.isShuttingDown": 10,
   "node.status.hasInterruptedTasks": 10,
+  "node.status.resuming": 10,
   "node.description.overlay.warnings.causes": 7,
   "service.endpoint.spec.ports.hostIp": 2,
   "service.endpoint.ports.hostIp": 2,

@@ -4,6 +4,9 @@
 // An engine without live restore stops its containers when it restarts. They count as interrupted from its silence
 // until they are ready again.
 //
+// After a reboot, the leader still has the tasks as running. The node names them in its session's first message, so the
+// write that makes it Ready also keeps them out of the balancers. Each one returns as soon as it is ready.
+//
 // When the host shuts down, the order matters:
 // 1. The proxy closes its ports, so clients go to another address. It finishes its requests while all tasks still serve.
 // 2. The balancers take the tasks out, and the tasks finish their connections.
@@ -12,6 +15,7 @@
 import { type Environment, settledWithin, sleep, Wake } from "../base/index.js";
 import type { Engine } from "../engine/index.js";
 import { EndpointState, type EngineHealth, type TaskAssignment } from "../gen/skep/v1/dispatcher.js";
+import { deepEqual } from "../model/index.js";
 import { clusterLabel } from "./container/names.js";
 import { type CountConnections, drain } from "./drain/drain.js";
 import type { EngineWatch } from "./engine-watch.js";
@@ -34,7 +38,7 @@ export interface AvailabilityModules extends Pick<Environment, "clock"> {
   readonly engine: Pick<Engine, "list">;
   readonly connections?: CountConnections | undefined;
   readonly engineWatch: Pick<EngineWatch, "health" | "info" | "isUnresponsive">;
-  readonly tasks: Pick<Tasks, "running" | "find">;
+  readonly tasks: Pick<Tasks, "running" | "resumingIds" | "find">;
   readonly networks: Pick<Networks, "rows">;
   readonly sites: Pick<Sites, "close">;
   /** Sends `health` to the leader. */
@@ -44,8 +48,10 @@ export interface AvailabilityModules extends Pick<Environment, "clock"> {
 export class Availability {
   readonly #modules: AvailabilityModules;
   readonly #engineChanged = new Wake();
+  readonly #tasksChanged = new Wake();
   #isShuttingDown = false;
   #hasInterruptedTasks = false;
+  #resumingIds: readonly string[] = [];
 
   constructor(modules: AvailabilityModules) {
     this.#modules = modules;
@@ -56,6 +62,7 @@ export class Availability {
       ...this.#modules.engineWatch.health,
       ...(this.#isShuttingDown && { isShuttingDown: true }),
       ...(this.#hasInterruptedTasks && { hasInterruptedTasks: true }),
+      ...(this.#resumingIds.length > 0 && { resuming: { taskIds: this.#resumingIds } }),
     };
   }
 
@@ -68,7 +75,31 @@ export class Availability {
     report();
   }
 
+  /** A task has become idle or ready, or was told to stop. */
+  tasksChanged(): void {
+    this.#tasksChanged.notify();
+  }
+
+  /** Call it after the tasks are restored, and before the agent runs. */
   async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#followTasks(signal), this.#followEngine(signal)]);
+  }
+
+  async #followTasks(signal: AbortSignal): Promise<never> {
+    const { clock, tasks, report } = this.#modules;
+    for (;;) {
+      const taskIds = tasks.resumingIds;
+      if (!deepEqual(taskIds, this.#resumingIds)) {
+        this.#resumingIds = taskIds;
+        report();
+        // Each report makes the leader write the node's row, so tasks that start together share one.
+        await sleep(clock, resumePollMs, signal);
+      }
+      await this.#tasksChanged.wait(signal);
+    }
+  }
+
+  async #followEngine(signal: AbortSignal): Promise<never> {
     const { clock, engineWatch, report } = this.#modules;
     for (;;) {
       await this.#engineChanged.wait(signal);

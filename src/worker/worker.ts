@@ -131,7 +131,10 @@ export class Worker {
         isServed: (serviceId) => this.#networks.isServed(serviceId),
         visitors,
         lateAddress: () => this.#networks.kernelProbed.then(() => lostAddressIn(this.#networks.ability)),
-        setIdle: (task, isIdle) => this.#networks.setIdle(task, isIdle),
+        setIdle: (task, isIdle) => {
+          this.#networks.setIdle(task, isIdle);
+          this.#availability.tasksChanged();
+        },
         deriveMacs: (...args) => this.#attachments.deriveMacs(...args),
         publishPorts: (container, signal) => this.#attachments.publishPorts(container, signal),
         joining: async (task, signal) => {
@@ -251,6 +254,7 @@ export class Worker {
       assigned: (assignments) => {
         this.#tasks.apply(assignments);
         this.#networks.setTasks(this.#tasks.currentAssignments);
+        this.#availability.tasksChanged();
         if (assignments.firstSetComplete) this.#networks.confirm();
       },
       removed: (message) => this.#removed(message),

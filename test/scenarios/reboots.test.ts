@@ -107,6 +107,48 @@ describe("without a drain", () => {
     expect(cluster.host(home).isDaemonUp).toBe(false);
   });
 
+  // https://github.com/moby/moby/issues/33952
+  test("after a power failure, no task gets traffic before it runs again, however long that takes", async () => {
+    const pinned = { constraints: ["node.hostname==w1"] };
+    const site = { name: "site", labels: { "skep.http": "http://a.test:80" }, ...pinned };
+    const { cluster, skep, home, endpoints } = await start([{ ...web, mode: "global" }, site]);
+    const host = cluster.host(home);
+    const states = () => endpoints().sort().join();
+    // The site is served from a sidecar, which starts after its owner.
+    const created = await skep("service create -q --no-resolve-image --name slow --sidecar site:network app:1");
+    expect(created).toMatchObject({ exit: 0 });
+    const [slow] = cluster.tasks("slow");
+    host.powerOff();
+    await cluster.eventually("the node is Down", () => !cluster.isReady(home));
+    host.powerOn();
+    const startContainer = host.engine.start.bind(host.engine);
+    vi.spyOn(host.engine, "start").mockImplementation(async (id, ...rest) => {
+      const delayMs = id === slow?.status?.container?.containerId ? 90_000 : 3_000;
+      await new Promise<void>((resolve) => cluster.clock.after(delayMs, resolve));
+      return startContainer(id, ...rest);
+    });
+    await cluster.eventually("the node is Ready", () => cluster.isReady(home));
+    await cluster.throughout("both tasks are out", () => states() === "last resort,none", 2_000);
+    await cluster.eventually("the fast task serves", () => states() === "none,serving", 5_000);
+    await cluster.throughout("the slow task stays out", () => states() === "none,serving", 80_000);
+    await cluster.eventually("both tasks serve", () => states() === "serving,serving", 15_000);
+    expect(cluster.node(home).status?.resuming).toBeUndefined();
+  });
+
+  test("a node that reconnects, or whose daemon restarts, keeps its traffic", async () => {
+    const { cluster, home, endpoints } = await start([{ ...web, mode: "global" }]);
+    const host = cluster.host(home);
+    const serves = () => endpoints().join() === "serving";
+    await cluster.do(host.stopDaemon("restarting"));
+    host.startDaemon();
+    await cluster.throughout("the task serves", serves, 5_000);
+    host.cutLine();
+    await cluster.eventually("the node is Down", () => !cluster.isReady(home));
+    host.healLine();
+    await cluster.eventually("the node is Ready", () => cluster.isReady(home));
+    await cluster.throughout("the task serves", serves, 5_000);
+  });
+
   test("after a restart of the engine, its tasks are a last resort and pending until they run again", async () => {
     const { cluster, home, endpoints, hostsOf } = await start([web], { hosts: 2, engine: { startMs: 3_000 } });
     const pending = () => summarizeTasks(cluster.tasks("web"), [], [cluster.node(home)]).Pending;

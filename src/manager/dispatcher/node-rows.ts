@@ -87,7 +87,10 @@ export class NodeRows {
   #status(view: View, node: Node, condition: NodeCondition | undefined, { addr }: NodeReport): NodeStatus | undefined {
     const now = wallTime(this.#modules.clock.now());
     // A field that the store omits would leave the row stale for ever.
-    const omitted = !mayWrite(view, "node.status.hasInterruptedTasks") && { hasInterruptedTasks: undefined };
+    const omitted = {
+      ...(!mayWrite(view, "node.status.hasInterruptedTasks") && { hasInterruptedTasks: undefined }),
+      ...(!mayWrite(view, "node.status.resuming") && { resuming: undefined }),
+    };
     const evaluated = condition ? withCondition(node.status, { ...condition, ...omitted }, now) : node.status;
     const offsetMs = this.#modules.liveness.clocks.of(node.id);
     const timed = evaluated && offsetMs !== undefined ? withClockOffset(evaluated, offsetMs, now) : evaluated;

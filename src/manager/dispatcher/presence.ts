@@ -2,7 +2,7 @@
 
 import { millis, truncate, type WallTime } from "../../base/index.js";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.js";
-import { type DiskFault, NodeState, type NodeStatus } from "../../gen/skep/v1/objects.js";
+import { type DiskFault, NodeState, type NodeStatus, type ResumingTasks } from "../../gen/skep/v1/objects.js";
 import { deepEqual, slackMsOf } from "../../model/index.js";
 import { tooOldText } from "../../store/index.js";
 
@@ -22,6 +22,8 @@ export const heartbeatFailure = "heartbeat failure";
 const leftMessage = "node is shutting down or leaving the swarm";
 const shutdownMessage = "host is shutting down";
 const faultLengthMax = 1_000;
+/** @limit Nodes: tasks of a rebooted node that get traffic again one by one; any more wait for each other */
+const resumingTasksMax = 1_000;
 
 /** All times are monotonic milliseconds of this leader. */
 export type Presence =
@@ -77,6 +79,7 @@ export interface NodeCondition {
   readonly isRestarting?: true;
   readonly isShuttingDown?: true;
   readonly hasInterruptedTasks?: true | undefined;
+  readonly resuming?: ResumingTasks | undefined;
   readonly isTooOld?: true;
 }
 
@@ -203,7 +206,14 @@ function engineCondition({ downAtMs, error }: EngineOutage, nowMs: number): Node
 export function withTasksEnding(condition: NodeCondition, health: EngineHealth | undefined): NodeCondition {
   if (condition.state !== NodeState.READY) return condition;
   if (health?.isShuttingDown) return { ...ready(shutdownMessage), suspended: true, isShuttingDown: true };
-  return health?.hasInterruptedTasks ? { ...condition, hasInterruptedTasks: true } : condition;
+  const taskIds = health?.resuming?.taskIds ?? [];
+  // A list that is too long for the node's row makes all its tasks count as interrupted.
+  const isInterrupted = health?.hasInterruptedTasks || taskIds.length > resumingTasksMax;
+  return {
+    ...condition,
+    ...(isInterrupted && { hasInterruptedTasks: true }),
+    ...(taskIds.length > 0 && { resuming: { taskIds: taskIds.slice(0, resumingTasksMax) } }),
+  };
 }
 
 /** Adds a disk's fault to a condition. A node that cannot use a disk keeps its tasks, and gets no new tasks. */
@@ -225,10 +235,13 @@ function ready(message: string): NodeCondition {
  * last.
  */
 export function withCondition(status: NodeStatus | undefined, condition: NodeCondition, now: WallTime): NodeStatus {
-  const { state, message, suspended, diskFault, hasInterruptedTasks } = condition;
+  const { state, message, suspended, diskFault, hasInterruptedTasks, resuming } = condition;
   if (status?.state === state && status.message === message && status.suspended === suspended) {
-    const isSame = deepEqual(status.diskFault, diskFault) && status.hasInterruptedTasks === hasInterruptedTasks;
-    return isSame ? status : { ...status, diskFault, hasInterruptedTasks };
+    const isSame =
+      deepEqual(status.diskFault, diskFault) &&
+      status.hasInterruptedTasks === hasInterruptedTasks &&
+      deepEqual(status.resuming, resuming);
+    return isSame ? status : { ...status, diskFault, hasInterruptedTasks, resuming };
   }
   return {
     ...condition,

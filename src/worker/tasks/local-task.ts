@@ -66,6 +66,8 @@ export class LocalTask {
   readonly #end = { isInterrupted: false, wasUnhealthy: false, hadOomEvent: false, hadKillEvent: false };
   #startedMs: number | undefined;
   #isIdle = false;
+  /** Whether the task comes from the local state, and this process has yet to see it take connections. */
+  #isUnproven: boolean;
 
   constructor(options: LocalTaskOptions, modules: TaskModules) {
     const { assignment, status, order } = options;
@@ -78,6 +80,7 @@ export class LocalTask {
     this.#status = status;
     this.#memo = options.memo ?? {};
     this.#standing = options.isConfirmed ? "confirmed" : "stored";
+    this.#isUnproven = !options.isConfirmed;
     const id = status.container?.containerId || undefined;
     const isRun = assignment.spec?.isOneOff === true;
     // A run that shares the service's data, as every `compose run` does, deletes its own volumes like `docker run --rm`.
@@ -146,6 +149,11 @@ export class LocalTask {
   /** Whether the task is out of this node's balancer and names. */
   get isIdle(): boolean {
     return this.#isIdle;
+  }
+
+  /** Whether the leader may count the task as ready, although it has been idle since this process started. */
+  get isResuming(): boolean {
+    return this.#isUnproven && this.#isIdle && !this.isRemoved && this.#assignment.desiredState === TaskState.RUNNING;
   }
 
   /** The time since this process started the container; infinite if it did not. */
@@ -241,8 +249,9 @@ export class LocalTask {
 
   /** Takes the task out of this node's balancer and names, or puts it back, as its container's state demands. */
   updateIdle(): void {
-    const idle = isIdle(this.#status, this.container.observed, this.isInterrupted) ?? this.#isIdle;
-    if (idle === this.#isIdle) return;
+    const idle = isIdle(this.#status, this.container.observed, this.isInterrupted);
+    if (idle === false) this.#isUnproven = false;
+    if (idle === undefined || idle === this.#isIdle) return;
     this.#isIdle = idle;
     this.#modules.setIdle(this.#assignment, idle);
   }

@@ -198,6 +198,10 @@ export class Tasks {
     return [...this.#runs.values()].flatMap((run) => (skips(run) ? [] : (run.asRunningTask ?? [])));
   }
 
+  get resumingIds(): readonly string[] {
+    return [...this.#runs.values()].flatMap(({ task }) => (task.isResuming ? task.id : []));
+  }
+
   get assignments(): readonly TaskAssignment[] {
     return [...this.#runs.values()].map(({ task }) => task.assignment);
   }

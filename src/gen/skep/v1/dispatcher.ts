@@ -20,6 +20,7 @@ import {
   Node,
   NodeDescription,
   RestartRecord,
+  ResumingTasks,
   StopOverride,
   TaskState,
   TaskStatus,
@@ -335,6 +336,7 @@ export interface EngineHealth {
   /** As in NodeStatus. */
   readonly isShuttingDown?: boolean | undefined;
   readonly hasInterruptedTasks?: boolean | undefined;
+  readonly resuming?: ResumingTasks | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -3079,6 +3081,7 @@ function createBaseEngineHealth(): EngineHealth {
     error: "",
     isShuttingDown: undefined,
     hasInterruptedTasks: undefined,
+    resuming: undefined,
   };
 }
 
@@ -3095,6 +3098,9 @@ export const EngineHealth = {
     }
     if (message.hasInterruptedTasks !== undefined) {
       writer.uint32(10408).bool(message.hasInterruptedTasks);
+    }
+    if (message.resuming !== undefined) {
+      ResumingTasks.encode(message.resuming, writer.uint32(10418).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3135,6 +3141,13 @@ export const EngineHealth = {
 
           message.hasInterruptedTasks = reader.bool();
           continue;
+        case 1302:
+          if (tag !== 10418) {
+            break;
+          }
+
+          message.resuming = ResumingTasks.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3156,6 +3169,9 @@ export const EngineHealth = {
     message.error = object.error ?? "";
     message.isShuttingDown = object.isShuttingDown ?? undefined;
     message.hasInterruptedTasks = object.hasInterruptedTasks ?? undefined;
+    message.resuming = (object.resuming !== undefined && object.resuming !== null)
+      ? ResumingTasks.fromPartial(object.resuming)
+      : undefined;
     return message;
   },
 };

@@ -400,7 +400,20 @@ export interface NodeStatus {
     | boolean
     | undefined;
   /** The engine has stopped the containers, or may have, and some are not ready again. Balancers prefer other tasks. */
-  readonly hasInterruptedTasks?: boolean | undefined;
+  readonly hasInterruptedTasks?:
+    | boolean
+    | undefined;
+  /** Absent: there are none. */
+  readonly resuming?: ResumingTasks | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/**
+ * Tasks whose state is RUNNING, but which have not been ready since their daemon started, as after a reboot. A task's
+ * state never goes back, so it cannot say that. Balancers prefer other tasks.
+ */
+export interface ResumingTasks {
+  readonly taskIds: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2908,6 +2921,7 @@ function createBaseNodeStatus(): NodeStatus {
     isTooOld: undefined,
     isShuttingDown: undefined,
     hasInterruptedTasks: undefined,
+    resuming: undefined,
   };
 }
 
@@ -2957,6 +2971,9 @@ export const NodeStatus = {
     }
     if (message.hasInterruptedTasks !== undefined) {
       writer.uint32(10408).bool(message.hasInterruptedTasks);
+    }
+    if (message.resuming !== undefined) {
+      ResumingTasks.encode(message.resuming, writer.uint32(10418).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -3074,6 +3091,13 @@ export const NodeStatus = {
 
           message.hasInterruptedTasks = reader.bool();
           continue;
+        case 1302:
+          if (tag !== 10418) {
+            break;
+          }
+
+          message.resuming = ResumingTasks.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3114,6 +3138,56 @@ export const NodeStatus = {
     message.isTooOld = object.isTooOld ?? undefined;
     message.isShuttingDown = object.isShuttingDown ?? undefined;
     message.hasInterruptedTasks = object.hasInterruptedTasks ?? undefined;
+    message.resuming = (object.resuming !== undefined && object.resuming !== null)
+      ? ResumingTasks.fromPartial(object.resuming)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseResumingTasks(): ResumingTasks {
+  return { taskIds: [] };
+}
+
+export const ResumingTasks = {
+  encode(message: ResumingTasks, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.taskIds) {
+      writer.uint32(10).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ResumingTasks {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseResumingTasks() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.taskIds.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ResumingTasks>): ResumingTasks {
+    return ResumingTasks.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumingTasks>): ResumingTasks {
+    const message = createBaseResumingTasks() as any;
+    copyUnknown(object, message);
+    message.taskIds = object.taskIds?.map((e) => e) || [];
     return message;
   },
 };

@@ -217,6 +217,7 @@ function nodeEndpointChanged(node: Node | undefined, previous: Node | undefined)
     return true;
   if (node?.status?.isShuttingDown !== previous?.status?.isShuttingDown) return true;
   if (node?.status?.hasInterruptedTasks !== previous?.status?.hasInterruptedTasks) return true;
+  if (!deepEqual(node?.status?.resuming, previous?.status?.resuming)) return true;
   if (now?.overlay?.wireguardKey !== before?.overlay?.wireguardKey) return true;
   if (!deepEqual(now?.overlay?.legacyBridges, before?.overlay?.legacyBridges)) return true;
   if (node && previous && zoneOf(node) !== zoneOf(previous)) return true;

@@ -4,7 +4,8 @@
 //
 // - `SERVING`: it gets new connections. A task serves while it is ready and wanted, and its pod is complete.
 // - `IDLE`: it is reachable, but gets no new connections through its service. That includes a task on a node that is
-//   shutting down, or whose tasks were interrupted. `isFallback` marks those that are still better than no task at all.
+//   shutting down, and one that a restart of its engine or host has interrupted. `isFallback` marks those that are still
+//   better than no task at all.
 // - `LOST`: its node is Down. `presumedState` is its state if that node is only cut off from the managers.
 // - `ENDED`: its owner is gone, and the address is in quarantine.
 //
@@ -55,8 +56,10 @@ import {
 } from "../../../model/index.js";
 import {
   isIncompletePod,
+  networkOwnerOf,
   openPortsOf,
   previewOf,
+  sidecarTasksOf,
   specOf,
   taskSpecOf,
   type View,
@@ -130,6 +133,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
   const host = node ? overlayHostOf(node) : "";
   if (owner === undefined || owner.$case === "serviceId" || node === undefined || host === "") return undefined;
   if (owner.$case === "taskId" && !endedAt && (task === undefined || !isPlaced(task))) return undefined;
+  const isPodUnready = task && !endedAt && (isIncompletePod(view, task) || isResuming(view, node, task));
   return {
     ip: ipOf(address),
     host,
@@ -138,7 +142,7 @@ function endpointOf(view: View, address: Address): NetworkEndpoint | undefined {
     ...returnPathOf(view, address, node, task),
     ...routesOf(view, address, task),
     ...(task && !endedAt && trafficSettingsOf(view, address, node, task)),
-    ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task, task && isIncompletePod(view, task))),
+    ...(endedAt ? { state: EndpointState.ENDED } : endpointState(node, task, isPodUnready)),
     taskId: owner.$case === "taskId" ? owner.value : "",
     // The row of an ended address must not depend on its task, whose row may be deleted at any time.
     serviceId: endedAt ? "" : (task?.serviceId ?? ""),
@@ -215,7 +219,9 @@ function trafficSettingsOf(
   // The proxy holds a site's requests until a task is ready, which is better than an error from a starting task.
   const isSite = spec.sites !== undefined && isIngress(view, networkId);
   // An engine that only hangs has not stopped its containers, so even a site's last task must keep its requests.
-  const mayStillServe = node.status?.hasInterruptedTasks || (node.status?.isShuttingDown && !isSite);
+  // Other services keep their last task, so that their names resolve.
+  const isOut = node.status?.isShuttingDown || isResuming(view, node, task);
+  const mayStillServe = isOut ? !isSite : node.status?.hasInterruptedTasks;
   const isFallback = isServing(task)
     ? mayStillServe && !isIncompletePod(view, task)
     : isUnready(task) && servesUnhealthy(spec.task?.container) && !isSite;
@@ -266,6 +272,14 @@ export function isServing(task: Task): boolean {
   return isReady(task) && isWanted(task);
 }
 
+/** Whether the task, or a sidecar that serves at its addresses, counts as ready although it is starting again. */
+function isResuming(view: View, { status }: Node, task: Task): boolean {
+  const taskIds = status?.resuming?.taskIds;
+  if (taskIds === undefined) return false;
+  const sidecars = sidecarTasksOf(view, task).filter((each) => networkOwnerOf(view, each).id === task.id);
+  return [task, ...sidecars].some((each) => isServing(each) && taskIds.includes(each.id));
+}
+
 /** Whether a wanted task has been started, but is not healthy. */
 export function isUnready(task: Task): boolean {
   return (
@@ -281,9 +295,9 @@ export function ipOf({ id, networkId }: Address): string {
 function endpointState(
   { status }: Node,
   task: Task | undefined,
-  isIncomplete = false,
+  isPodUnready = false,
 ): Pick<NetworkEndpoint, "state" | "presumedState"> {
-  const isAvoided = isIncomplete || status?.isShuttingDown || status?.hasInterruptedTasks;
+  const isAvoided = isPodUnready || status?.isShuttingDown || status?.hasInterruptedTasks;
   const state = task === undefined || (isServing(task) && !isAvoided) ? EndpointState.SERVING : EndpointState.IDLE;
   if (status?.state !== NodeState.DOWN) return { state };
   const isGone = status.hasLeft || (task !== undefined && !isWanted(task));
