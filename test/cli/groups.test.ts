@@ -281,12 +281,37 @@ describe("a group", () => {
     web: { volumes: ["media:/d"], ...after("db") },
     saver: { volumes: ["rows:/a:ro", "media:/b:ro"], ...after("web"), ...saver },
   });
+  const port = { target: 80, published: 8080, mode: "host" };
+  const reserving = (reservations: object) => ({ deploy: { resources: { reservations } } });
   const member = { deploy: { labels: { "skep.group": "g" }, update_config: { order: "start-first" } } };
 
   test.each(["w1", "w3"])("starts on %s if its last member needs that node", async (host) => {
     const { deploy, hosts } = await start();
     await deploy(chain(on(host)));
     expect(hosts("db", "web", "saver")).toEqual([host, host, host]);
+  });
+
+  // https://github.com/kubernetes/kubernetes/issues/24995
+  test.each([
+    ["host port", { ports: [{ ...port, protocol: "udp" }], deploy: {} }],
+    ["memory", reserving({ memory: "5G" })],
+    ["GPU", reserving({ generic_resources: [{ discrete_resource_spec: { kind: "gpu", value: 1 } }] })],
+  ])("starts on the only node that has the %s for its last member", async (_, need) => {
+    const genericResources = [{ kind: "gpu", discrete: 1 }];
+    const { deploy, hosts } = await start({ engine: { memoryBytes: 8 * 1024 ** 3, genericResources } });
+    const pinned = (host: string) => ({ ...need, deploy: { ...need.deploy, ...on(host).deploy } });
+    // The busiest node is the scheduler's last choice.
+    const others = { a: pinned("w1"), b: pinned("w2"), c: on("w3"), d: on("w3") };
+    await deploy(others);
+    await deploy({ ...others, ...chain(need) });
+    expect(hosts("db", "web", "saver")).toEqual(["w3", "w3", "w3"]);
+  });
+
+  test("starts although a host port becomes free only later in the deploy", async () => {
+    const { deploy, hosts } = await start({ hosts: 1 });
+    await deploy({ old: { ports: [port] } });
+    await deploy({ old: after("db"), ...chain({ ports: [port] }) });
+    expect(hosts("db", "saver", "old")).toEqual(["w1", "w1", "w1"]);
   });
 
   test("names the member that does not fit, and starts once the file is corrected", async () => {

@@ -19,6 +19,12 @@ import {
 } from "../../model/index.js";
 import type { StackService } from "./service.js";
 
+/**
+ * A range of ports must not make the other members' specs too large.
+ * @limit Stacks: host ports of a group's member that count before a deploy has created it
+ */
+const expectedPortsMax = 64;
+
 /** `projectDirectories`: the sources of the bind mounts that belong to the project. */
 export function withGroups(
   services: readonly StackService[],
@@ -69,16 +75,18 @@ export function hasOneTask(spec: ServiceSpec): boolean {
 export function areKeptApart(specs: readonly ServiceSpec[]): boolean {
   const differ = (valueIn: (spec: ServiceSpec) => string | undefined) =>
     new Set(specs.map(valueIn).filter(Boolean)).size > 1;
-  const hostPorts = specs.flatMap(({ EndpointSpec }) =>
-    (EndpointSpec?.Ports ?? []).flatMap(({ PublishMode, PublishedPort, Protocol }) =>
-      PublishMode === "host" && PublishedPort ? `${PublishedPort}/${Protocol}` : [],
-    ),
-  );
+  const hostPorts = specs.flatMap(hostPortsOf);
   return (
     specs.some((spec) => optsOut(spec) || spec.Labels?.[antiAffinity.name] !== undefined) ||
     differ(({ TaskTemplate }) => TaskTemplate.Placement?.Constraints?.join()) ||
     differ(({ Labels }) => Labels?.[placementGroup.name]) ||
     new Set(hostPorts).size < hostPorts.length
+  );
+}
+
+function hostPortsOf({ EndpointSpec }: ServiceSpec): readonly string[] {
+  return (EndpointSpec?.Ports ?? []).flatMap(({ PublishMode, PublishedPort, Protocol = "tcp" }) =>
+    PublishMode === "host" && PublishedPort ? `${PublishedPort}/${Protocol}` : [],
   );
 }
 
@@ -154,13 +162,22 @@ function groupNames(ties: readonly (readonly StackService[])[]): ReadonlyMap<Sta
 /** Undefined: any node suits the service. */
 function needsOf(service: StackService): ExpectedMember | undefined {
   const { Placement, Resources } = service.spec.TaskTemplate;
-  const { NanoCPUs: cpus = 0, MemoryBytes: memory = 0 } =
-    (isJob(service.spec) ? undefined : Resources?.Reservations) ?? {};
+  // A job needs its resources only while it runs.
+  const reserved = isJob(service.spec) ? undefined : Resources?.Reservations;
+  const { NanoCPUs: cpus = 0, MemoryBytes: memory = 0 } = reserved ?? {};
+  const generic = (reserved?.GenericResources ?? []).map(({ DiscreteResourceSpec }) => ({
+    kind: DiscreteResourceSpec?.Kind ?? "",
+    count: DiscreteResourceSpec?.Value ?? 0,
+  }));
+  const hostPorts = isJob(service.spec) ? [] : hostPortsOf(service.spec).slice(0, expectedPortsMax);
   const constraints = Placement?.Constraints ?? [];
   const allowances = allowancesOf(modelOf(service.spec));
   const isSidecar = ownerOf(service) !== undefined || sourcesOf(service).length > 0;
-  const hasNeeds = isSidecar || cpus + memory + constraints.length + allowances.length > 0;
-  return hasNeeds ? { name: service.name, isSidecar, cpus, memory, constraints, allowances } : undefined;
+  const hasNeeds =
+    isSidecar || cpus + memory > 0 || [constraints, allowances, hostPorts, generic].some(({ length }) => length > 0);
+  if (!hasNeeds) return undefined;
+  const optional = { ...(hostPorts.length > 0 && { hostPorts }), ...(generic.length > 0 && { generic }) };
+  return { name: service.name, isSidecar, cpus, memory, constraints, allowances, ...optional };
 }
 
 const labelOf = ({ spec }: StackService): string | undefined => spec.Labels?.[placementGroup.name];

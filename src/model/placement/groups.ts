@@ -25,6 +25,10 @@ export interface ExpectedMember {
   readonly memory: number;
   readonly constraints: readonly string[];
   readonly allowances: readonly string[];
+  /** Such as "8080/tcp". Absent: none. */
+  readonly hostPorts?: readonly string[];
+  /** The reserved amount of each generic resource. Absent: none. */
+  readonly generic?: readonly { readonly kind: string; readonly count: number }[];
   /** The ID of the node that had this member's data at the time of the deploy. The group tries it first. */
   readonly dataNode?: string;
 }
@@ -45,13 +49,24 @@ export function parseExpectedMembers(text = "[]"): readonly ExpectedMember[] {
 
 function isExpectedMember(value: Partial<Record<keyof ExpectedMember, unknown>> | null): value is ExpectedMember {
   const { name, isSidecar, cpus, memory, constraints, allowances, dataNode = "" } = value ?? {};
+  const { hostPorts = [], generic = [] } = value ?? {};
   return (
     typeof name === "string" &&
     typeof dataNode === "string" &&
     typeof isSidecar === "boolean" &&
     [cpus, memory].every((amount) => typeof amount === "number" && amount >= 0) &&
-    [constraints, allowances].every((list) => Array.isArray(list) && list.every((each) => typeof each === "string"))
+    [constraints, allowances, hostPorts].every((list) => isListOf(list, (each) => typeof each === "string")) &&
+    isListOf(generic, isGenericAmount)
   );
+}
+
+function isGenericAmount(value: unknown): boolean {
+  const { kind, count } = (value ?? {}) as { readonly kind?: unknown; readonly count?: unknown };
+  return typeof kind === "string" && Number.isSafeInteger(count) && Number(count) >= 0;
+}
+
+function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
+  return Array.isArray(list) && list.every(isItem);
 }
 
 /** Whether a sidecar's label moves to the owner of its network, which has the addresses. */

@@ -76,6 +76,8 @@ export interface MemberRequest extends PlacementRequest {
   readonly name: string;
   /** True: it has one task beside each task of the placed service. False: it has one task in all. */
   readonly isInPod: boolean;
+  /** Of a member that a deploy has yet to create: its needs, with those that count only if some node meets them. */
+  readonly preferred?: Needs;
 }
 
 export interface Plugin {

@@ -1,6 +1,6 @@
 // What the rest of its group requires of a task's node.
 
-import { ServiceSpec } from "../../gen/skep/v1/specs.js";
+import { PortProtocol, PublishMode, ServiceSpec } from "../../gen/skep/v1/specs.js";
 import {
   allowances,
   type ExpectedMember,
@@ -20,6 +20,11 @@ import type { Census } from "../affinity/census.js";
 import { ruleIndexOf } from "../affinity/rule-index.js";
 import { type GroupNeeds, type MemberRequest, needsOf } from "../decide/needs.js";
 import { needsWithNetworks } from "../networks.js";
+
+const protocols = new Map<string | undefined, PortProtocol>([
+  ["udp", PortProtocol.UDP],
+  ["sctp", PortProtocol.SCTP],
+]);
 
 interface Subject {
   readonly serviceId: string;
@@ -97,5 +102,19 @@ function expectedRequest(member: ExpectedMember, isInPod: boolean): MemberReques
   const container = { labels: isSidecar ? { [sidecarLabel.name]: name } : {} };
   const needs = needsOf(ServiceSpec.fromPartial({ task: { container, placement: { constraints } } }));
   const needed = allowances.filter((each) => member.allowances.includes(each));
-  return { name, serviceId: name, isInPod, needs: { ...needs, cpus, memory, allowances: needed } };
+  const request = { name, serviceId: name, isInPod, needs: { ...needs, cpus, memory, allowances: needed } };
+  if (!member.hostPorts && !member.generic) return request;
+  const { hostPorts, generic } = needsOf(specWithClaimsOf(member));
+  return { ...request, preferred: { ...request.needs, hostPorts, generic } };
+}
+
+/** A spec that has only the member's host ports and generic resources. */
+function specWithClaimsOf({ hostPorts = [], generic = [] }: ExpectedMember): ServiceSpec {
+  const ports = hostPorts.map((text) => ({
+    publishMode: PublishMode.HOST,
+    publishedPort: Number.parseInt(text, 10),
+    protocol: protocols.get(text.split("/")[1]) ?? PortProtocol.TCP,
+  }));
+  const amounts = generic.map(({ kind, count }) => ({ kind, amount: { $case: "discrete", value: count } as const }));
+  return ServiceSpec.fromPartial({ endpoint: { ports }, task: { resources: { reservations: { generic: amounts } } } });
 }

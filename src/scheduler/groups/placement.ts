@@ -185,11 +185,24 @@ class GroupDecision {
   /** If no node fits the group, a task that has run before still restarts. Only the member that does not fit waits. */
   #anywhere(): DataPlacement {
     const { view, task } = this.#context;
-    const whole = this.#search({});
+    const whole = this.#searchPreferred() ?? this.#search({});
     if (whole.kind !== "wait" || whole.wait.cause !== "group" || !replacedIdOf(task)) return whole;
     const isReachable = ({ nodeId }: Task) => isResponsive(view.table("node").get(nodeId));
     const mayFreeRoom = this.#tasks(({ isInPod }) => isInPod).some((each) => isOnNode(each) && isReachable(each));
     return mayFreeRoom ? whole : this.#search({ others: [] });
+  }
+
+  /**
+   * A node that also has the host ports and generic resources of the members to come. The task does not wait for one,
+   * because a later step of the same deploy may free them.
+   */
+  #searchPreferred(): DataPlacement | undefined {
+    const { others } = this.#needs;
+    if (!others.some(({ preferred }) => preferred)) return undefined;
+    const placement = this.#search({
+      others: others.map((each) => ({ ...each, needs: each.preferred ?? each.needs })),
+    });
+    return placement.kind === "node" ? placement : undefined;
   }
 
   /** Joins the group on its node, or leads the group to another node if it no longer fits there. */
