@@ -76,6 +76,7 @@ export async function openHostModules(
         { open: () => Promise.resolve(`${dataDir}/${directories.restic}`), isMemory: false },
         { open: inMemory("skep-restic-cache-"), isMemory: true },
       ],
+      records: { disk: openDisk(dataDir), path: directories.resticCalls },
     }),
     accessPki,
     askCredentialHelper: credentialHelpers(systemClock),

@@ -6,7 +6,7 @@ import type { Membership } from "../gen/skep/raft/v1/raft.js";
 import type { Quorum } from "../model/index.js";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.js";
 import { clusterLevel, isLeadershipLost, oldestRunningLevel, Store, type Writer } from "../store/index.js";
-import { claimWaitMs, dataHoldOf } from "./backups/index.js";
+import { claimWaitMs, dataHoldOf, removeDeadLocks } from "./backups/index.js";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.js";
 import type { KeyPair, Pki } from "./ca/index.js";
 import { type Control, fillProtection, type ManagerStatuses } from "./control/index.js";
@@ -264,6 +264,8 @@ export class Manager {
     this.#copyingImages = this.images?.run(this.#lifetime.signal).catch((error: unknown) => {
       if (!this.#lifetime.signal.aborted) this.#options.onFatal(asError(error));
     });
+    const caughtUpStore = () => this.caughtUpStore;
+    removeDeadLocks({ ...this.#modules, caughtUpStore }, this.#lifetime.signal).catch(() => undefined);
     void watchProblems(
       { ...this.#modules, ...source, turns: this.store.turns, isLeading: () => this.leading !== undefined },
       this.#lifetime.signal,

@@ -63,6 +63,12 @@ export class MemoryRestic implements Restic {
 
   async requireUsable(): Promise<void> {}
 
+  async interruptedRepositories(): Promise<readonly string[]> {
+    return [];
+  }
+
+  async removeDeadLocks(): Promise<void> {}
+
   nodePassword(recoveryKey: string, name: string): string {
     const sum = Buffer.from(recoveryKey).reduce((hash, byte) => (hash * 31 + byte) >>> 0, 0);
     return `${name}-${sum}`;

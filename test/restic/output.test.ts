@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { managerRepository } from "../../src/model/index.js";
 import { failureOf, parseComplaint } from "../../src/restic/failures.js";
+import { type Lock, unlockMethod } from "../../src/restic/locks.js";
 import { parseSnapshots } from "../../src/restic/tags.js";
 import { type AbortReason, usualPatience, Watchdog } from "../../src/restic/watchdog.js";
 import { SeededRandom } from "../../src/sim/index.js";
@@ -102,4 +103,19 @@ test.each([
   const watchdog = new Watchdog(usualPatience);
   watchdog.complained(parseComplaint(`${request} returned error, retrying after 1s: ${reason}`));
   expect([watch(watchdog, 599, 0), watch(watchdog, 1, 0)]).toEqual([undefined, "failing"]);
+});
+
+const dead: Lock = { hostname: "h1", pid: 70, isExclusive: true };
+const alive: Lock = { ...dead, pid: 71 };
+
+test.each([
+  ["its PID is free", [dead, alive], undefined, "plain"],
+  ["another program has its PID", [dead, { ...alive, hostname: "h2" }], "nginx", "isolated"],
+  ["a new restic has its PID", [dead], "restic", undefined],
+  ["the host has another lock", [dead, alive], "nginx", undefined],
+  ["another lock is unreadable", [dead, undefined], "nginx", undefined],
+  ["others can still take a lock", [{ ...dead, isExclusive: false }], "nginx", undefined],
+  ["the locks are those of other processes", [alive, { ...dead, hostname: "h2" }], undefined, undefined],
+])("only the lock of a call from before the boot is removed, if %s", (_, locks, program, method) => {
+  expect(unlockMethod(locks, { hostname: "h1", pids: new Map([[dead.pid, program]]) })).toBe(method);
 });

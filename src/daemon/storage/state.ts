@@ -86,6 +86,8 @@ export const directories = {
   retainedLogs: "retained-logs",
   transfers: "transfers",
   restic: "restic",
+  /** The restic processes that may hold a lock. */
+  resticCalls: "restic-calls",
   /** The processes of running dumps. */
   dumps: "dumps",
   /** The node's WireGuard key, and what it knows of its peers. */
@@ -102,6 +104,7 @@ const workerDirectories: readonly string[] = [
   directories.retainedLogs,
   directories.transfers,
   directories.restic,
+  directories.resticCalls,
   directories.dumps,
   directories.wireguard,
 ];

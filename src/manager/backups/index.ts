@@ -17,6 +17,7 @@
  */
 
 export { ClaimCheck, claimWaitMs, dataHoldOf } from "./claim-check.js";
+export { removeDeadLocks } from "./dead-locks.js";
 export { ImageRestorer } from "./images.js";
 export { KeptBackups } from "./kept.js";
 export { BackupLoop } from "./loop.js";

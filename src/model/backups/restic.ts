@@ -73,6 +73,10 @@ export interface Restic {
   forget(repository: Repository, snapshotIds: readonly string[], signal: AbortSignal): Promise<void>;
   /** Frees the space of forgotten snapshots and of drafts. No snapshot can be saved meanwhile. */
   prune(repository: Repository, signal: AbortSignal): Promise<void>;
+  /** The repositories that this host may have locked before its last boot, until those locks are gone or stale. */
+  interruptedRepositories(): Promise<readonly string[]>;
+  /** Removes those locks, and never that of a process that may be alive. Throws if one remains. */
+  removeDeadLocks(repository: Repository, signal: AbortSignal): Promise<void>;
   /** Checks the structure, and reads part `part` (from 1) of the data, if any. Must not run beside `forget` or `prune`. */
   check(
     repository: Repository,

@@ -25,6 +25,8 @@ export interface Invocation {
   readonly wrapper?: readonly string[];
   /** restic may go on without a file. The call then fails only at its end, as `incomplete`. */
   readonly maySkipFiles?: boolean;
+  /** Gets restic's PID, and returns a function that is called at its end. */
+  readonly onStart?: (pid: number) => ((hasSucceeded: boolean) => void) | undefined;
   readonly cwd?: string;
   readonly input?: string;
   /** The output of `sourceCommand`. It is read only after restic has opened the repository. */
@@ -66,11 +68,15 @@ export async function* runRestic(
   patience: Patience,
 ): AsyncGenerator<Buffer, void, void> {
   const directory = join(memoryDirectory, `skep-restic-${randomUUID()}`);
-  const run = new Run(await start(program, invocation, directory), invocation, patience);
+  const child = await start(program, invocation, directory);
+  const run = new Run(child, invocation, patience);
+  const onEnd = child.pid === undefined ? undefined : invocation.onStart?.(child.pid);
   try {
     yield* run.output(join(directory, sshLogName));
   } finally {
-    if (await run.end()) await rm(directory, { recursive: true, force: true });
+    const isClean = await run.end();
+    onEnd?.(child.exitCode === 0);
+    if (isClean) await rm(directory, { recursive: true, force: true });
   }
 }
 

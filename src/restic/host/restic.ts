@@ -5,7 +5,7 @@ import { lstat, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { StringDecoder } from "node:string_decoder";
 import { findPrograms, makeDirectories, systemClock } from "../../base/host/index.js";
-import { childController, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
+import { childController, getOrInsert, isKind, onAbort, SwarmError, sleep, tryParseJson } from "../../base/index.js";
 import type { Repository, UploadedSnapshot } from "../../gen/skep/v1/transfer.js";
 import {
   attachmentBytesMax,
@@ -28,6 +28,7 @@ import {
 } from "../../model/index.js";
 import { hasFailedWith, ResticFailure } from "../failures.js";
 import { attachmentName, parseSavedFile, snapshotPathOf, treeName } from "../files.js";
+import { type Lock, mayBeInterrupted, parseLock, unlockMethod } from "../locks.js";
 import {
   countOf,
   draftTag,
@@ -40,6 +41,7 @@ import {
   tagsOf,
 } from "../tags.js";
 import { type Patience, usualPatience } from "../watchdog.js";
+import { CallRecords, type CallRecordsPlace, lockOwnerOf } from "./call-records.js";
 import { requireMounted } from "./directory-target.js";
 import { restoreHoles } from "./holes.js";
 import { withLiveDirectory } from "./live-directory.js";
@@ -50,6 +52,9 @@ import { Scratch, type ScratchPlace } from "./scratch.js";
 /** @limit Backups: timeout for a repository that another restic process has locked */
 const lockMsMax = 60_000;
 const lockRetryMs = 5_000;
+/** Any further locks of a repository count as unreadable. */
+const locksReadMax = 20;
+const inNewPidNamespace = ["unshare", "--pid", "--fork", "--kill-child"];
 /** @limit Backups: size of one repository's snapshot list */
 const outputBytesMax = 64 * 1024 * 1024;
 const idsPerCall = 1_000;
@@ -67,16 +72,22 @@ export interface HostResticOptions extends Partial<Patience> {
   readonly lockMs?: number;
   /** Where restic may keep its cache during a call. */
   readonly scratch?: readonly ScratchPlace[];
+  /** Where to record the calls that take a lock. Absent: a lock outlasts a reboot. */
+  readonly records?: CallRecordsPlace;
 }
 
 export class HostRestic implements Restic {
-  readonly #options: Required<HostResticOptions>;
+  readonly #options: Required<Omit<HostResticOptions, "records">>;
   readonly #scratch: Scratch;
+  readonly #records: CallRecords | undefined;
+  /** The running `removeDeadLocks` of each repository. A second one could remove a lock that was taken in between. */
+  readonly #removals = new Map<string, Promise<void>>();
   #program: string | undefined;
 
   constructor(options: HostResticOptions = {}) {
     this.#options = { ...usualPatience, directories: usualDirectories(), lockMs: lockMsMax, scratch: [], ...options };
     this.#scratch = new Scratch(this.#options.scratch);
+    this.#records = options.records && new CallRecords(options.records);
   }
 
   async requireUsable(target: BackupTarget & { readonly name?: string }, signal: AbortSignal): Promise<void> {
@@ -257,6 +268,35 @@ export class HostRestic implements Restic {
     await this.#text({ repository, args, isReadOnly: true, signal });
   }
 
+  async interruptedRepositories(): Promise<readonly string[]> {
+    return [...new Set((await this.#records?.interrupted())?.map(({ repository }) => repository))];
+  }
+
+  removeDeadLocks(repository: Repository, signal: AbortSignal): Promise<void> {
+    return getOrInsert(this.#removals, repository.name, () =>
+      this.#removeDeadLocks(repository, signal).finally(() => this.#removals.delete(repository.name)),
+    );
+  }
+
+  /** locks.ts has the rules. */
+  async #removeDeadLocks(repository: Repository, signal: AbortSignal): Promise<void> {
+    const calls = (await this.#records?.interrupted())?.filter((call) => call.repository === repository.name) ?? [];
+    if (calls.length === 0) return;
+    const read = (...args: string[]) => this.#text({ repository, args, isReadOnly: true, signal });
+    const lockIds = async (): Promise<string[]> => (await read("list", "locks")).split("\n").filter(isSnapshotId);
+    const locks = new Map<string, Lock | undefined>();
+    for (const id of await lockIds())
+      locks.set(id, locks.size < locksReadMax ? parseLock(await read("cat", "lock", id).catch(() => "")) : undefined);
+    const owner = await lockOwnerOf(calls);
+    const method = unlockMethod([...locks.values()], owner);
+    if (method)
+      await this.#text({ repository, args: ["unlock"], wrapper: method === "plain" ? [] : inNewPidNamespace, signal });
+    const left = method ? await lockIds() : [...locks.keys()];
+    if (left.some((id) => locks.has(id) && mayBeInterrupted(locks.get(id), owner)))
+      throw new ResticFailure("locked", repository);
+    for (const { file } of calls) await this.#records?.remove(file);
+  }
+
   #list(repository: Repository, signal: AbortSignal): Promise<string> {
     return this.#text({ repository, args: ["snapshots", "--json"], isReadOnly: true, signal });
   }
@@ -325,13 +365,16 @@ export class HostRestic implements Restic {
     }
   }
 
-  /** Removes only the locks that restic finds stale. A user's own restic may be pruning. */
+  /** Removes only the locks that restic finds stale, or that a reboot has left. A user's own restic may be pruning. */
   async #unlocked<T>(invocation: Invocation, work: (invocation: Invocation) => Promise<T>): Promise<T> {
     const { repository, signal } = invocation;
+    // A worker has the credentials only now. If the lock stays, `work` reports that.
+    await this.removeDeadLocks(repository, signal).catch(() => undefined);
+    const onStart = (pid: number) => this.#records?.add(repository.name, pid);
     const endMs = systemClock.monotonic() + this.#options.lockMs;
     for (let count = 0; ; count++) {
       try {
-        return await work(invocation);
+        return await work({ ...invocation, onStart });
       } catch (error) {
         if (!hasFailedWith(error, "locked") || (count > 0 && systemClock.monotonic() >= endMs)) throw error;
       }
