@@ -18,6 +18,7 @@ export const firstLevels = {
   checkoutBackups: 9,
   emulation: 9,
   snapshotPaths: 10,
+  targetChecks: 10,
   usageCopies: 10,
   retainedLogs: 10,
 } as const;

@@ -112,11 +112,16 @@ export interface BackupTargetUse {
   readonly LastWrite?: { readonly At: string; readonly Hostname: string };
 }
 
+export interface BackupSetupResult extends Partial<BackupTargetUse> {
+  /** The nodes that cannot use the target, with the reasons. A dry run has none. */
+  readonly Warnings?: readonly string[];
+}
+
 /** The step repeats while it lasts. The last line has the result or the error. */
 export type BackupSetupLine =
   | { readonly Step: SetupStep }
   | { readonly Error: string }
-  | { readonly Result: Partial<BackupTargetUse> };
+  | { readonly Result: BackupSetupResult };
 
 export interface BackupRunRequest {
   /** Empty: the state, and each volume with a schedule. */

@@ -29,6 +29,7 @@ import { decide, type Work } from "./due.js";
 import { runJob } from "./job.js";
 import { exposeBackups } from "./metrics.js";
 import type { BackupModules } from "./modules.js";
+import { checkNodes } from "./node-checks.js";
 import { Pacing } from "./pacing.js";
 import { addRequests, change, recordFailure, requestedPlans, upToDate } from "./records.js";
 import { probeBackupTarget, setUp } from "./setup.js";
@@ -71,12 +72,18 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     return { use, hasKey, ...(lastWrite && { lastWrite }) };
   }
 
-  async setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void> {
+  async setUp(
+    request: SetupRequest,
+    onStep: (step: SetupStep) => void,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
     if (this.#isSettingUp) throw new SwarmError("FailedPrecondition", "another 'skep backup init' is in progress");
     this.#isSettingUp = true;
     await setUp(request, onStep, this.modules, signal).finally(() => {
       this.#isSettingUp = false;
     });
+    // One node's fault must not leave the other nodes without backups.
+    return checkNodes(request.target.url, this.modules, signal);
   }
 
   async update(requestId: string, { verify, savesCheckouts }: BackupChoices): Promise<void> {

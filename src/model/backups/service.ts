@@ -6,8 +6,8 @@ import type { VerifyMode } from "./verify.js";
 export interface ScheduledBackups {
   /** Writes nothing. */
   probeBackupTarget(request: SetupRequest, signal: AbortSignal): Promise<TargetProbe>;
-  /** Stores the settings after the target has taken a snapshot and given it back. */
-  setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<void>;
+  /** Stores the settings after the target has taken a snapshot and given it back. Resolves with warnings. */
+  setUp(request: SetupRequest, onStep: (step: SetupStep) => void, signal: AbortSignal): Promise<readonly string[]>;
   update(requestId: string, choices: BackupChoices): Promise<void>;
   turnOff(requestId: string): Promise<void>;
   /** Resolves with the number of each record's request. The runs outlive the caller and the leader. */

@@ -126,7 +126,7 @@ function setUp(call: LeaderCall): ApiResponse {
     };
     const work = isTrial
       ? backups.probeBackupTarget(asked, lifetime.signal).then(encodeUse)
-      : backups.setUp(asked, onStep, lifetime.signal).then(() => ({}));
+      : backups.setUp(asked, onStep, lifetime.signal).then((Warnings) => (Warnings.length > 0 ? { Warnings } : {}));
     const outcome = work.then(
       (Result): BackupSetupLine => ({ Result }),
       (error: unknown): BackupSetupLine => ({ Error: messageOf(error) }),

@@ -4,7 +4,13 @@
 // backups whose key nobody has seen.
 
 import { messageOf } from "../../../base/index.js";
-import type { BackupList, BackupSetup, BackupSetupLine, BackupTargetUse } from "../../../docker/index.js";
+import type {
+  BackupList,
+  BackupSetup,
+  BackupSetupLine,
+  BackupSetupResult,
+  BackupTargetUse,
+} from "../../../docker/index.js";
 import { parseBackupTarget, recoveryKeyBytes, recoveryKeyText, type SetupStep } from "../../../model/index.js";
 import { splitLines } from "../../board/lines.js";
 import { type CommandContext, noArguments, oneArgument, verb } from "../../command.js";
@@ -75,7 +81,8 @@ export const init = verb({
     const isNewKey = isFileMissing || (key === undefined && !found.HasKey);
     if (isNewKey) key = await handOutKey(key, file, io);
 
-    await send({ ...(key && { RecoveryKey: key }), TakeOver: found.Use === "taken" }, false).catch((error: unknown) => {
+    const choices = { ...(key && { RecoveryKey: key }), TakeOver: found.Use === "taken" };
+    const { Warnings = [] } = await send(choices, false).catch((error: unknown) => {
       throw isNewKey
         ? new CliError(`${messageOf(error)}\nKeep the recovery key: you may need it when you retry.`)
         : error;
@@ -85,6 +92,7 @@ export const init = verb({
         "The first backup has started. " +
         "Run 'skep backup ls' to see its progress and any data that is not backed up.\n",
     );
+    warn(Warnings, io);
   },
 });
 
@@ -146,7 +154,7 @@ async function setUp(
   dryRun: boolean,
   bar: ByteProgress,
   { client }: CommandContext,
-): Promise<Partial<BackupTargetUse>> {
+): Promise<BackupSetupResult> {
   const answer = await client
     .stream("/skep/v1/backups/init", { body, query: { dryRun } }, "POST")
     .catch(needsNewerManagers("backup init"));

@@ -74,6 +74,8 @@ export const TransferStep = {
   SAVE_PATHS: 40,
   /** RESTORE_PATHS - Fills those paths that have no files from such a snapshot. */
   RESTORE_PATHS: 41,
+  /** CHECK_TARGET - Fails unless the node has the programs for the repository, and mounts its directory. It concerns no volume. */
+  CHECK_TARGET: 42,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -104,6 +106,7 @@ export namespace TransferStep {
   export type SET_ASIDE = typeof TransferStep.SET_ASIDE;
   export type SAVE_PATHS = typeof TransferStep.SAVE_PATHS;
   export type RESTORE_PATHS = typeof TransferStep.RESTORE_PATHS;
+  export type CHECK_TARGET = typeof TransferStep.CHECK_TARGET;
 }
 
 export const SendScope = {

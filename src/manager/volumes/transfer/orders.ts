@@ -9,6 +9,7 @@ export type TransferKey = Pick<TransferOrder, "volume" | "moveId">;
 
 export type StepOrder =
   | Step<TransferStep.CHECK, never, "isFinal" | "repository" | "agesAtMs">
+  | Step<TransferStep.CHECK_TARGET, "repository">
   | Step<TransferStep.SCAN, never, "isFinal" | "pass" | "base" | "parents">
   | Step<TransferStep.SEND, "pass" | "run", "isFinal">
   | Step<TransferStep.DIGEST, "isFinal">

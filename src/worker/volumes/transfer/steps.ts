@@ -141,6 +141,8 @@ export class TransferSteps {
     switch (order.step) {
       case TransferStep.CHECK:
         return this.#check(step);
+      case TransferStep.CHECK_TARGET:
+        return this.#backups.check(step).then(() => ({}));
       case TransferStep.SCAN:
         return files.scan(await this.#volumes.source(step), step);
       case TransferStep.SEND:
