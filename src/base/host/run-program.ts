@@ -50,7 +50,9 @@ export async function runProgram(
   const stdout = collect(child.stdout);
   const stderr = collect(child.stderr);
   // A program may end before it has read its input. Its exit code then tells what happened.
-  pipeline(Readable.from(readInput()), child.stdin, () => {});
+  // A pipeline would add a third to what a short program costs this process.
+  if (typeof input === "string") child.stdin.on("error", () => {}).end(input);
+  else pipeline(Readable.from(readInput(input)), child.stdin, () => {});
   try {
     return { ...(await promise), stdout: stdout(), stderr: stderr() };
   } finally {
@@ -72,9 +74,9 @@ export async function runProgram(
     return () => Buffer.concat(chunks).toString(options.encoding);
   }
 
-  async function* readInput(): AsyncGenerator<Uint8Array | string> {
+  async function* readInput(chunks: AsyncIterable<Uint8Array | string>): AsyncGenerator<Uint8Array | string> {
     try {
-      yield* typeof input === "string" ? [input] : input;
+      yield* chunks;
     } catch (error) {
       if (!child.stdin.destroyed) reject(error);
     }

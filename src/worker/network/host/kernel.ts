@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { SwarmError } from "../../../base/index.js";
 import type { OverlayAbility } from "../../../gen/skep/v1/objects.js";
 import { abilityOf, type HostNetwork, isContainerDevice, unable } from "../ability.js";
-import { type Batch, inBalancer, optional, type Plan } from "../batch.js";
+import { type Batch, listInBalancer, optional, type Plan } from "../batch.js";
 import { planOf } from "../commands.js";
 import { ipv6ListCommands, isIpv6Intact } from "../gateway/ipv6.js";
 import { parseList } from "../iproute.js";
@@ -99,8 +99,8 @@ export class HostKernel implements Kernel {
 
   async countFlows(): Promise<{ readonly count: number; readonly max: number }> {
     const paths = ["count", "max"].map((name) => `/proc/sys/net/netfilter/nf_conntrack_${name}`);
-    const { stdout } = await execute(inBalancer({ command: ["cat", ...paths] }));
-    const [count = 0, max = 0] = stdout.split("\n").map(Number);
+    const counts = await this.call(optional(listInBalancer("cat", ...paths)));
+    const [count = 0, max = 0] = (counts ?? "").split("\n").map(Number);
     return { count, max };
   }
 

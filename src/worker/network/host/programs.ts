@@ -47,7 +47,8 @@ async function run({ command, input = "" }: Batch, after?: Promise<unknown>): Pr
     await Promise.allSettled([after]);
     yield input;
   }
-  const { code, stdout, stderr, fault } = await runProgram(command, { timeoutMs: commandMs, input: delayed() });
+  const options = { timeoutMs: commandMs, input: after ? delayed() : input };
+  const { code, stdout, stderr, fault } = await runProgram(command, options);
   const reason = fault?.kind === "killed" ? stderr || fault.text : (fault?.text ?? stderr);
   return { code, stdout, stderr: reason || (code === 0 ? "" : `exit code ${code}`) };
 }
