@@ -1,16 +1,17 @@
 // Measures the memory that three managers and a worker take from their hosts at rest. It measures Docker's own swarm
 // mode on the same hosts afterwards. Each swarm has run and removed one task on each node, and then rests for SECONDS.
 //   sudo npm run bench -- rest [SECONDS] [--rounds 5] [--alone] [--beside COMMIT]
-// `--alone` measures a swarm of one host instead. Its rounds run side by side.
+// `--alone` compares one host that serves a site instead, and counts shared pages once (support/one-host.ts).
 // Each round has new hosts, and a figure is the median of the rounds. Exits 1 when a target is missed.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { eventually, type Host, type Hosts, startHosts } from "../test/e2e/support/index.js";
+import { type Host, type Hosts, startHosts } from "../test/e2e/support/index.js";
 import { nameServerPid } from "../test/e2e/support/names/index.js";
 import { besideOption, versionsOf } from "./support/beside.js";
 import { BenchCluster, median } from "./support/cluster.js";
 import { type Figure, figureRow, isMissed } from "./support/network/figure.js";
+import { launcherOf, measureOneHost } from "./support/one-host.js";
 import { treeMemory } from "./support/process-tree.js";
 import { align } from "./support/report.js";
 import { docker, type Side, skep, type Version } from "./support/side.js";
@@ -22,23 +23,24 @@ const { values: flags, positionals } = parseArgs({
 if (!/^[1-9]\d*$/.test(flags.rounds)) throw new Error(`--rounds takes a whole number above 0, not '${flags.rounds}'`);
 const restMs = 1000 * Number(positionals[0] ?? 60);
 if (!(restMs >= 1000 && restMs <= 3_600_000)) throw new Error("SECONDS must be a number from 1 to 3600");
-const hostCount = flags.alone ? 1 : 4;
+const hostCount = 4;
 const roles = [
   { name: "leader", host: 1, atMost: 100 },
   { name: "follower", host: 2, atMost: 100 },
   { name: "worker", host: 4, atMost: 70 },
-].filter(({ host }) => host <= hostCount);
+];
 
-for (const version of versionsOf(flags.beside)) {
+const versions = versionsOf(flags.beside);
+if (flags.alone) console.log(await measureOneHost(versions, Number(flags.rounds), restMs));
+for (const version of flags.alone ? [] : versions) {
   const figures = await measureRounds(version);
   console.log(`${version.name}\n${align(figures.map(figureRow))}\n`);
   if (version.name === skep.name && figures.some(isMissed)) process.exitCode = 1;
 }
 
 async function measureRounds(version: Version): Promise<readonly Figure[]> {
-  const length = Number(flags.rounds);
-  const rounds = flags.alone ? await Promise.all(Array.from({ length }, () => measureRound(version))) : [];
-  while (rounds.length < length) rounds.push(await measureRound(version));
+  const rounds: (readonly Figure[])[] = [];
+  while (rounds.length < Number(flags.rounds)) rounds.push(await measureRound(version));
   return (rounds[0] ?? []).map((figure, at) => {
     const all = rounds.map((round) => round[at] ?? figure).sort((a, b) => a.value - b.value);
     const values = all.map(({ value }) => value);
@@ -47,27 +49,19 @@ async function measureRounds(version: Version): Promise<readonly Figure[]> {
   });
 }
 
-async function measureRound({ name, program }: Version): Promise<readonly Figure[]> {
+async function measureRound(version: Version): Promise<readonly Figure[]> {
   await using hosts = await startHosts(hostCount);
-  // Starts Skep as on a user's host. Node would keep the extra certificates of a build machine in memory.
-  const launcher = (program.at(-1) ?? "").replace(/\.js$/, "");
-  for (const host of hosts.all)
-    host.daemon.program = ["env", "-u", "NODE_EXTRA_CA_CERTS", "-u", "SSL_CERT_FILE", launcher];
+  for (const host of hosts.all) host.daemon.program = launcherOf(version);
   const engines = (subject: string) => measure(hosts, subject, ({ engine }) => engine.pid);
   const before = engines("engine alone");
   const parts = await inSwarm(hosts, skep, async (cluster) => [
     ...engines("engine beside Skep"),
     ...measure(hosts, "Skep", ({ daemon }) => daemon.pid, { hasTargets: true }),
     await measureNameServer(hosts, cluster),
-    ...(flags.alone ? [await measureProxy(hosts.host(1))] : []),
   ]);
-  const total = { what: "overhead with a network and a site", value: sumOf(parts) - sumOf(before), unit: "MiB" };
-  const baseline = name === skep.name ? await inSwarm(hosts, docker, async () => engines("engine in swarm mode")) : [];
-  return [...before, ...parts, ...(flags.alone ? [total] : []), ...baseline];
-}
-
-function sumOf(figures: readonly Figure[]): number {
-  return figures.reduce((sum, { value }) => sum + value, 0);
+  const baseline =
+    version.name === skep.name ? await inSwarm(hosts, docker, async () => engines("engine in swarm mode")) : [];
+  return [...before, ...parts, ...baseline];
 }
 
 async function inSwarm(
@@ -92,18 +86,6 @@ async function measureNameServer(hosts: Hosts, cluster: BenchCluster): Promise<F
   const { stdout: kib } = await node.exec(["ps", "-o", "rss=", "-p", await nameServerPid(node)]);
   await cluster.remove(id, hosts.all.length);
   return { what: "skep-names, node with an overlay network", value: Number(kib) / 1024, unit: "MiB" };
-}
-
-/** A node runs HAProxy only while the swarm has a site. */
-async function measureProxy(host: Host): Promise<Figure> {
-  const site = ["--label", "skep.http=http://rest.test:80", "--replicas", "0"];
-  await host.skep(["service", "create", "--detach", "--no-resolve-image", ...site, "busybox"]);
-  const isServing = async () =>
-    (await host.exec(["curl", "-s", "--noproxy", "*", "127.0.0.1"], { mayFail: true })).code === 0;
-  await eventually(isServing, { what: "the proxy answers", withinMs: 60_000 });
-  const { stdout } = await host.exec(["ps", "-o", "rss=", "-C", "haproxy"]);
-  const kib = (stdout.match(/\d+/g) ?? []).reduce((sum, each) => sum + Number(each), 0);
-  return { what: "HAProxy, node with a site", value: kib / 1024, unit: "MiB" };
 }
 
 function measure(

@@ -6,8 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 export function treeMemory(pid: number | string, field: string): number {
   const read = (path: string): string => readFileSync(`/proc/${pid}/${path}`, "latin1");
   let mib = Number(new RegExp(`${field}:\\s+(\\d+)`).exec(read("status"))?.[1] ?? 0) / 1024;
-  const children = readdirSync(`/proc/${pid}/task`).flatMap((id) => read(`task/${id}/children`).match(/\d+/g) ?? []);
-  for (const child of children) {
+  for (const child of childrenOf(pid)) {
     try {
       mib += treeMemory(child, field);
     } catch {
@@ -15,4 +14,10 @@ export function treeMemory(pid: number | string, field: string): number {
     }
   }
   return mib;
+}
+
+/** The children of all its threads. */
+export function childrenOf(pid: number | string): readonly string[] {
+  const ofThread = (id: string) => readFileSync(`/proc/${pid}/task/${id}/children`, "latin1").match(/\d+/g) ?? [];
+  return readdirSync(`/proc/${pid}/task`).flatMap(ofThread);
 }
