@@ -20,6 +20,7 @@ function newNode() {
   const directories = new HostSyncedDirectories(join(top, "records"), silentLog);
   const at = (name: string) => join(top, "srv/shop", name);
   writeTree(top, { "app/files/index": "1", "app/files/sql/init": "2", "init/files": "2" });
+  writeTree(top, { "sql/files/init": "2", "sql/files/key": "3" });
   const modes = {
     "app/files": 0o775,
     "app/files/index": 0o644,
@@ -92,6 +93,15 @@ describe.runIf(process.platform === "linux")("nested mounts", () => {
       }
     });
     await fc.assert(property, { numRuns: 18 });
+  });
+
+  test("give the inner writer a file that only its own mount has", async () => {
+    const { at, sync } = newNode();
+    const reader: User = { ...(isRoot ? { uid: 100, gid: 100 } : owner), service: "r", role: "reader", seniority: "0" };
+    await sync("app", "app", reader);
+    await sync("sql", "app/sql", { ...web, seniority: "1" });
+    const uids = ["app/index", "app/sql/init", "app/sql/key"].map((name) => fs.statSync(at(name)).uid);
+    expect(uids).toEqual([reader.uid, web.uid, web.uid]);
   });
 
   test.each([

@@ -1,13 +1,14 @@
 // Nested synced directories share files, and whichever sync comes first writes them. This gives each shared file to the
 // non-root user with the highest rank.
 
-import { sentRootName, withParents } from "../../../model/index.js";
+import { isWithin, sentRootName, withParents } from "../../../model/index.js";
 import { isSameOwner, outranks, type User } from "../ownership.js";
 import { createdMode } from "./created.js";
 import { birthOf, type PathRecords, type SyncRecord } from "./records.js";
 import { Tree } from "./tree.js";
 
 interface Synced {
+  readonly path: string;
   readonly owner: User;
   /** The absolute paths of its project files. */
   readonly files: ReadonlySet<string>;
@@ -35,9 +36,10 @@ export async function settleNestedOwners(
   );
   for (const [at, winner] of ranked.entries()) {
     await using tree = new Tree(path, winner.owner, () => createdMode);
-    const isWon = (file: string) => own.files.has(file) && ranked.find(({ files }) => files.has(file)) === winner;
+    const won = [...own.files].filter((file) => ranked.find(({ files }) => files.has(file)) === winner);
+    // A new file gets the owner of its directory, so a loser can own files that its own sync never had.
     for (const loser of ranked.slice(at + 1).filter((each) => !isSameOwner(each.owner, winner.owner)))
-      for (const file of [...loser.files].filter(isWon))
+      for (const file of won.filter((each) => isWithin(each, loser.path)))
         await tree.takeFrom(loser.owner, sentRootName + file.slice(path.length));
     await tree.flush();
   }
@@ -49,6 +51,7 @@ async function readAll(records: PathRecords<SyncRecord>, paths: readonly string[
     const record = await records.read(path);
     if (!record?.owner || !isRanked(record.owner) || record.birth !== (await birthOf(path))) continue;
     found.push({
+      path,
       owner: record.owner,
       files: new Set(record.base.map(([name]) => path + name.slice(sentRootName.length))),
     });
