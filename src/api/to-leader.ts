@@ -10,8 +10,8 @@
 // lost connection or lost leadership is retried. If no leader responds in that time:
 //
 // - A read is answered from this manager's own store, with its age in `Skep-Stale`, unless it must be linearizable.
-// - A write fails as `outcome-unknown` if its last attempt may have had an effect. Otherwise it fails as `no-leader`,
-//   or with that attempt's error if a leader is known.
+// - A write fails as `outcome-unknown` if any of its attempts may have had an effect. Otherwise it fails as
+//   `no-leader`, or with the last attempt's error if a leader is known.
 //
 // For example, a follower forwards `service create` to A, which commits it and dies before it responds:
 //
@@ -57,6 +57,8 @@ interface FailedAttempt {
   /** When the same leader may be asked again. */
   readonly retryAtMs: number;
   readonly count: number;
+  /** What became of a write that this attempt or an earlier one may have made. Undefined: none had an effect. */
+  readonly doubt: string | undefined;
 }
 
 /** Resolves with the leader's response, or with this manager's own to a read that no leader has answered. */
@@ -80,7 +82,7 @@ export async function callLeader(call: Call, route: LeaderRoute): Promise<Handle
       if (!isTransportError(error, reached)) throw error;
       // Time spent on the first leader does not count as waiting for one.
       if (failure === undefined) deadlineMs = clock.monotonic() + leaderWaitMs;
-      failure = failedAttempt(reached, error, failure, clock.monotonic());
+      failure = failedAttempt(call, reached, error, failure);
     }
   }
 }
@@ -120,7 +122,7 @@ async function nextLeader(
   const { node, clock } = call.shared.modules;
   const check = (): LeaderTarget | undefined => {
     const reached = currentLeader(node);
-    if (reached === undefined && !isStarting(node)) refuseNonManager(node, failure?.error);
+    if (reached === undefined && !isStarting(node)) refuseNonManager(node, failure);
     const isSilent =
       reached && failure && isSameLeader(reached, failure.reached) && clock.monotonic() < failure.retryAtMs;
     return isSilent ? undefined : reached;
@@ -138,11 +140,13 @@ function isStarting(node: SwarmNode): boolean {
 }
 
 /** `failure`: an earlier failure of the same call. */
-export function refuseNonManager(node: SwarmNode, failure?: SwarmError): void {
+export function refuseNonManager(node: SwarmNode, failure?: FailedAttempt): void {
   const text = nonManagerError(node);
   if (text === undefined) return;
   // If the manager stopped during a write, the error names the cause, such as a full disk.
-  if (failure !== undefined && lostLeadership(failure) === "unknown") throw failure;
+  if (failure !== undefined && lostLeadership(failure.error) === "unknown") throw failure.error;
+  if (failure?.doubt !== undefined)
+    throw new SwarmError("Unavailable", `${failure.doubt}\n${text}`, { code: "outcome-unknown" });
   throw new SwarmError("Unavailable", text, node.quorum()?.hasLeader === false ? { code: "no-leader" } : {});
 }
 
@@ -274,14 +278,16 @@ function isTransportError(error: unknown, { at }: LeaderTarget): error is SwarmE
 }
 
 function failedAttempt(
+  { request, shared }: Call,
   reached: LeaderTarget,
   error: SwarmError,
   before: FailedAttempt | undefined,
-  nowMs: number,
 ): FailedAttempt {
+  const nowMs = shared.modules.clock.monotonic();
   const count = (before?.count ?? 0) + 1;
   const retryAtMs = nowMs + exponentialMs({ firstMs: retryFirstMs, maxMs: retryMaxMs }, count);
-  return { reached, error, retryAtMs, count };
+  const doubt = isReadOnly(request) ? undefined : (outcomeText(reached, error) ?? before?.doubt);
+  return { reached, error, retryAtMs, count, doubt };
 }
 
 /** Answers a read from this manager's own store, and says how old that may be. Refuses a write, and says what to do. */
@@ -296,8 +302,7 @@ async function answerWithoutLeader(
   // The first manager of a new swarm has no rows until it leads.
   if (control?.view.cluster !== undefined) return answerFromOwnStore({ ...call, control }, route);
   if (failure === undefined) refuseNonManager(node);
-  // Present: the request is a write that may have happened.
-  const outcome = failure === undefined || isReadOnly(call.request) ? undefined : outcomeText(failure);
+  const outcome = failure?.doubt;
   // A leader that is known and does not answer is a different problem from having none.
   if (failure !== undefined && currentLeader(node) !== undefined) {
     throw outcome === undefined ? failure.error : new SwarmError("Unavailable", outcome, { code: "outcome-unknown" });
@@ -324,7 +329,7 @@ async function answerFromOwnStore(call: LeaderCall, route: LeaderRoute): Promise
 }
 
 /** For a write that may have reached a leader; undefined if it certainly had no effect. */
-function outcomeText({ reached, error }: FailedAttempt): string | undefined {
+function outcomeText(reached: LeaderTarget, error: SwarmError): string | undefined {
   if (reached.at === "elsewhere") return `${error.message}: the change may or may not have happened.`;
   return lostLeadership(error) === "unknown" ? `${error.message}.` : undefined;
 }

@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import type { ForwardedRequest } from "../../src/api/index.js";
 import { SwarmError } from "../../src/base/index.js";
-import { UnknownOutcome } from "../../src/store/index.js";
+import { NotLeader, UnknownOutcome } from "../../src/store/index.js";
 import { type LinkOutcome, Managers } from "./managers.js";
 
 const noLeaderMessage =
@@ -181,6 +181,28 @@ describe("without a leader", () => {
     expect(message(reply)).toContain("the connection is gone: the change may or may not have happened.");
     expect(message(reply)).toContain("The swarm does not have a leader.");
     expect(reply.tookMs).toBeLessThanOrEqual(3_020);
+  });
+
+  test.each([
+    [new UnknownOutcome(), "outcome-unknown"],
+    [new NotLeader(), "no-leader"],
+  ])("a write whose first attempt ends in %s, and whose last is refused, fails as %s", async (first, code) => {
+    const refusals = Array.from({ length: 20 }, () => new NotLeader());
+    swarm.writeOutcomes.push(...[first, ...refusals].map((fail) => ({ isApplied: false, fail })));
+    swarm.clock.after(200, () => swarm.depose());
+    expect((await swarm.create(0, "web")).headers["Skep-Error"]).toBe(code);
+    expect(swarm.writeOutcomes.length).toBeLessThan(refusals.length);
+  });
+
+  test("a forwarded write is in doubt if its manager stops before the next attempt", async () => {
+    swarm.linkOutcomes.push("answer lost");
+    swarm.clock.after(1, () => {
+      swarm.depose();
+      const [, node] = swarm.nodes;
+      if (node) node.current = { local: "error", nodeId: "h1", nodeAddr: "10.0.0.1", error: "disk" };
+    });
+    const reply = await swarm.create(1, "web");
+    expect([swarm.serviceNames, reply.headers["Skep-Error"]]).toEqual([["web"], "outcome-unknown"]);
   });
 
   test("a write held by a lost leader fails after three seconds", async () => {
