@@ -2,6 +2,7 @@
 
 import type { Node } from "../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../gen/skep/v1/specs.js";
+import { probeOf } from "../model/index.js";
 import { nodeLevel } from "./format.js";
 
 /** A release runs beside the two before it. It still opens the data of every level. */
@@ -21,6 +22,7 @@ export const firstLevels = {
   targetChecks: 10,
   usageCopies: 10,
   retainedLogs: 10,
+  tlsProbes: 10,
 } as const;
 
 export type AgentFeature = keyof typeof firstLevels;
@@ -46,6 +48,7 @@ export function agentRequirementOf(
   speaksTls = false,
   hasMountedBuild = false,
 ): AgentRequirement | undefined {
+  if (probeOf(spec.task?.container)?.speaksTls) return { feature: "tlsProbes", part: "a probe with TLS" };
   if (speaksTls) return { feature: "tlsToTasks", part: "a route with /tls" };
   if (hasMountedBuild) return { feature: "mountedBuilds", part: "a mount of a built image" };
   return requirements.findLast(({ isUsed }) => isUsed(spec));

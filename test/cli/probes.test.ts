@@ -28,9 +28,9 @@ async function start() {
 }
 
 test.each([
-  ["--probe http://db:80/", "must be http://:PORT/PATH or tcp://:PORT, without a host"],
-  ["--probe tcp://:70000", "must be http://:PORT/PATH"],
-  ["--probe tcp://:80/path", "must be http://:PORT/PATH"],
+  ["--probe http://db:80/", "must be http[s]://:PORT/PATH or tcp://:PORT[/tls], without a host"],
+  ["--probe tcp://:70000", "must be http[s]://:PORT/PATH"],
+  ["--probe tcp://:80/path", "must be http[s]://:PORT/PATH"],
   ["--probe tcp://:80 --health-cmd true", "cannot be combined with a health check command"],
   ["--probe tcp://:80 --mode replicated-job", "needs the mode"],
   ["--unhealthy stay", "must be"],
@@ -48,6 +48,14 @@ test("no accepted probe can add a word or a line to its request", () => {
   const accepted = texts.flatMap((text) => probeTarget.parse(text) ?? []);
   expect(accepted.length).toBeGreaterThan(50);
   for (const { port, path } of accepted) expect(`${port} ${path}`).toMatch(/^\d{1,5} \/[!-~]*$/);
+});
+
+test.each([
+  ["https://:443", { port: 443, path: "/", speaksTls: true }],
+  ["tcp://:993/tls", { port: 993, speaksTls: true }],
+  ["http://:80/tls", { port: 80, path: "/tls" }],
+])("reads %s", (text, target) => {
+  expect(probeTarget.parse(text)).toEqual(target);
 });
 
 test("a task runs once its probe passes, and is replaced when the probe fails", async () => {

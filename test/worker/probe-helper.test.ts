@@ -6,6 +6,7 @@ import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createServer as createTlsServer, type TLSSocket, type TlsOptions } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Prober } from "../../src/worker/probe/host/prober.js";
 import type { ProbeRequest } from "../../src/worker/probe/probe.js";
@@ -34,6 +35,20 @@ async function serve(handle: (socket: Socket) => void, host = "127.0.0.1"): Prom
   await once(server.listen(0, host), "listening");
   onTestFinished(() => void server.close());
   return (server.address() as AddressInfo).port;
+}
+
+function selfSigned(): { cert: string; key: string } {
+  const directory = mkdtempSync(join(tmpdir(), "skep-tls-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const { certificate: cert, key } = opensslCertificate(directory, "a");
+  return { cert, key };
+}
+
+function serveTls(options: TlsOptions, handle: (socket: TLSSocket) => void): Promise<number> {
+  const server = createTlsServer({ ...selfSigned(), ...options }, (socket) =>
+    handle(socket.on("error", () => undefined)),
+  );
+  return serve((socket) => server.emit("connection", socket));
 }
 
 const [title, options] = needs(["perl", "openssl"], "the helper for probes");
@@ -94,11 +109,46 @@ describe.runIf(process.getuid?.() === 0)(title, options, () => {
     );
 
   test.each(["TLSv1.2", "TLSv1.3"] as const)("finds a server that speaks only %s or newer", async (minVersion) => {
-    const directory = mkdtempSync(join(tmpdir(), "skep-tls-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
-    const { certificate: cert, key } = opensslCertificate(directory, "a");
-    const server = createHttpsServer({ cert, key, minVersion });
+    const server = createHttpsServer({ ...selfSigned(), minVersion });
     expect(await isTlsOnly(await serve((socket) => server.emit("connection", socket)))).toBe(true);
+  });
+
+  const https = { path: "/health", speaksTls: true } as const;
+
+  // https://github.com/podman-container-tools/podman/issues/17510: a self-signed certificate must not fail the probe.
+  test.each([
+    ["TLSv1.2", "HTTP/1.1 200 OK\r\n\r\n", passed],
+    ["TLSv1.3", `HTTP/1.1 200 OK\r\n\r\n${"x".repeat(200_000)}`, passed],
+    ["TLSv1.3", "HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\nHTTP/1.1 503 No\r\n\r\n", failed("with status 503")],
+    ["TLSv1.3", "* OK IMAP4rev1 ready\r\n", refusesHttp("does not answer with HTTP")],
+    ["TLSv1.3", "", refusesHttp("closes the connection without an answer")],
+  ] as const)("evaluates an answer over %s: %#", async (maxVersion, answer, result) => {
+    let request = "";
+    const port = await serveTls({ maxVersion }, (socket) =>
+      socket.once("data", (data) => {
+        request = `${socket.servername} ${String(data)}`;
+        socket.end(answer);
+      }),
+    );
+    expect(await probe(port, https)).toEqual(result);
+    expect(request).toContain(`localhost GET /health HTTP/1.1\r\nHost: localhost:${port}\r\n`);
+  });
+
+  test("a silent TLS server passes only the probe of its handshake, and sees that connection closed", async () => {
+    let ends = 0;
+    const port = await serveTls({}, (socket) => socket.on("end", () => ends++).resume());
+    expect(await probe(port, { speaksTls: true })).toEqual(passed);
+    await expect.poll(() => ends, { timeout: 20_000 }).toBe(1);
+    expect(await probe(port, { ...https, timeoutMs: 200 })).toEqual(failed("gives no answer"));
+  });
+
+  test("a probe with TLS names a plain port, and a server that wants a client certificate", async () => {
+    for (const answer of ["HTTP/1.1 400 Bad Request\r\n\r\n", ""]) {
+      const plain = await serve((socket) => socket.once("data", () => socket.end(answer)));
+      expect(await probe(plain, { speaksTls: true })).toEqual(failed("does not complete a TLS handshake"));
+    }
+    const strict = await serveTls({ requestCert: true, rejectUnauthorized: true }, () => undefined);
+    expect(await probe(strict, https)).toEqual(failed("requires a client certificate"));
   });
 
   test.each([

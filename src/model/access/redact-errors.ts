@@ -11,7 +11,7 @@ const phrases = [
   String.raw`task: non-zero exit \(\d{1,3}\)`,
   String.raw`exit code \d{1,3}`,
   "OOM killed",
-  String.raw`port \d{1,5} (?:refuses connections|belongs to another program|gives no answer within [\d.]+ s|closes the connection without an answer|does not answer with HTTP|answers with status \d{3})`,
+  String.raw`port \d{1,5} (?:refuses connections|belongs to another program|gives no answer within [\d.]+ s|closes the connection without an answer|does not answer with HTTP|does not complete a TLS handshake|requires a client certificate|answers with status \d{3})`,
   "dockerexec: (?:unhealthy container|container destroyed|image required)",
   "task: the container was not started",
   engineCrashedTwiceError,

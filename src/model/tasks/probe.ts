@@ -9,6 +9,8 @@ export interface ProbeTarget {
   readonly port: number;
   /** Absent: the probe only connects. */
   readonly path?: string;
+  /** As with a route's `/tls`, the task's certificate is not verified. */
+  readonly speaksTls?: true;
 }
 
 export interface Probe extends ProbeTarget {
@@ -36,15 +38,17 @@ export const probeTarget = defineLabel<ProbeTarget>({
   grant: "none",
   on: "container",
   modes: ["replicated", "global"],
-  values: "http://:PORT/PATH or tcp://:PORT, without a host",
+  values: "http[s]://:PORT/PATH or tcp://:PORT[/tls], without a host",
   placeholder: "string",
   default: "the health check command",
-  help: "Health check to run from outside the container (http://:PORT/PATH or tcp://:PORT)",
+  help: "Health check to run from outside the container (http[s]://:PORT/PATH or tcp://:PORT[/tls])",
   parse(text) {
-    const [, scheme, digits, path] = /^(http|tcp):\/\/:([1-9]\d{0,4})(\/[!"$-~]*)?$/.exec(text) ?? [];
+    const [, scheme, digits, path] = /^(https?|tcp):\/\/:([1-9]\d{0,4})(\/[!"$-~]*)?$/.exec(text) ?? [];
     const port = Number(digits);
     if (!(port <= 65_535) || (path?.length ?? 0) > pathLengthMax) return undefined;
     if (scheme === "http") return { port, path: path ?? "/" };
+    if (scheme === "https") return { port, path: path ?? "/", speaksTls: true };
+    if (path === "/tls") return { port, speaksTls: true };
     return path === undefined ? { port } : undefined;
   },
   check(_, { task }) {

@@ -95,11 +95,12 @@ class Probing implements TaskStep {
 
   async #ask({ pid }: Watch, { id: containerId, endpoints }: Container): Promise<ProbeResult> {
     const { runProbe, countProbe } = this.#modules;
-    const { port, path, timeoutMs } = this.#probe;
+    const { port, path, speaksTls, timeoutMs } = this.#probe;
+    const target = { port, ...(path !== undefined && { path }), ...(speaksTls && { speaksTls }) };
     const addresses = ["127.0.0.1", ...endpoints.map(({ ip }) => ip), "::1"];
     const shared = this.#task.assignment.networks.includes("host") && { sharesNetwork: true };
     const result: ProbeResult = runProbe
-      ? await runProbe({ containerId, pid, addresses, port, timeoutMs, ...shared, ...(path !== undefined && { path }) })
+      ? await runProbe({ containerId, pid, addresses, timeoutMs, ...shared, ...target })
       : { kind: "unknown", reason: "the daemon cannot access the containers of this node's engine" };
     countProbe(result.kind);
     return result;

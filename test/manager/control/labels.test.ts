@@ -1,4 +1,5 @@
 // The table of `skep.` labels, and the notes of features.
+
 import { beforeEach, expect, test } from "vitest";
 import { toSwarmEvent } from "../../../src/api/events/swarm.js";
 import { wallTime } from "../../../src/base/index.js";
@@ -9,6 +10,7 @@ import { ServiceSpec } from "../../../src/gen/skep/v1/specs.js";
 import { findService } from "../../../src/manager/control/index.js";
 import { explain } from "../../../src/manager/insight/explain/explain.js";
 import { labelWarnings, skepLabels, withNote, withoutNote } from "../../../src/model/index.js";
+import { agentRequirementOf } from "../../../src/store/index.js";
 import { aServiceSpec, putRevision } from "../../support/memory.js";
 import { type Controlled, controlled, plain } from "./support.js";
 
@@ -58,6 +60,14 @@ test("a stored wrong value cannot be changed to another wrong value", async () =
 
 test("a label that version 0.6 does not know names its level", () => {
   expect(skepLabels.filter(({ level }) => level <= 6)).toHaveLength(53);
+});
+
+test("a probe with TLS needs every manager, and its task's node, to run 0.10", async () => {
+  const secure = labelled({}, { "skep.probe": "https://:443" });
+  expect(agentRequirementOf(secure, true)).toMatchObject({ feature: "tlsProbes" });
+  await setLevel(9);
+  await expect(create(secure)).rejects.toThrow("a probe with TLS needs a newer Skep version on every manager");
+  await create(labelled({}, { "skep.probe": "http://:80/tls" }));
 });
 
 test("while an older manager remains, only the labels that it knows are accepted", async () => {

@@ -2,7 +2,7 @@
 
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { httpRoutes, newerLabels, validateLabels } from "../../../model/index.js";
+import { httpRoutes, newerLabels, probeOf, validateLabels } from "../../../model/index.js";
 import {
   clusterLevel,
   heldSpecOf,
@@ -30,6 +30,7 @@ function requireValidLabels(view: View, asked: ServiceSpec): void {
   const stored = service && heldSpecOf(view, service);
   validateLabels(asked, stored);
   if (httpRoutes.of(asked)?.some(({ speaksTls }) => speaksTls)) requireLevel(view, 9, "a route with /tls");
+  if (probeOf(asked.task?.container)?.speaksTls) requireLevel(view, 10, "a probe with TLS");
   for (const label of newerLabels(asked, clusterLevel(view.cluster))) {
     if (stored && label.textIn(stored) === label.textIn(asked)) continue;
     requireLevel(view, label.level, `the label ${label.name}`);

@@ -1,8 +1,12 @@
 # Runs all probes of a node. It is written in Perl because Node cannot enter a network namespace, and one process per
 # probe would be too expensive. It needs only the modules in perl-base.
 #
-# A request is the line `ID PID CONTAINER PORT TIMEOUT_MS ADDRESS,ADDRESS [PATH HOST | tls]`, and its response is
+# A request is the line `ID PID CONTAINER PORT TIMEOUT_MS ADDRESS,ADDRESS [PATH HOST | tls | relay]`, and its response is
 # `ID WORD [DETAIL]`. An empty line is echoed. The arguments are the number of the setns system call, and two limits.
+#
+# perl-base has no TLS, so the daemon speaks it through a `relay`. The helper prints `ID data HEX`, first without data
+# once it has connected. It then stops reading and stops the probe's clock until the daemon replies with `> ID HEX`,
+# which it sends to the container. `> ID done` gives the container one more second to close the connection.
 
 use strict;
 use Socket qw(:DEFAULT inet_pton pack_sockaddr_in6 AF_INET6);
@@ -16,11 +20,19 @@ my ($setns, $head_bytes_max, $response_bytes_max) = map { 0 + $_ } @ARGV;
 my $client_hello = pack("H*", "160301002f0100002b0303" . "00" x 32 . "000004c02bc02f0100");
 open(my $home, "<", "/proc/self/ns/net") or die "no network namespace: $!\n";
 my $tickMs = 1000 / POSIX::sysconf(POSIX::_SC_CLK_TCK());
-my ($input, $output, $now, $ticks, %open) = ("", "", 0, (POSIX::times())[0]);
+my ($input, $output, $now, $ticks, %open, %relays) = ("", "", 0, (POSIX::times())[0]);
 
 sub answer { my ($p, $text) = @_; $output .= "$p->{id} $text\n" unless $p->{answered}++; }
-sub hang_up { my $s = delete $_[0]{socket} or return; delete $open{fileno $s}; close $s; }
+sub hang_up { my $s = delete $_[0]{socket} or return; delete $open{fileno $s}; delete $relays{$_[0]{id}}; close $s; }
 sub finish { answer(@_); hang_up($_[0]); }
+sub relay_in { my ($p, $data) = @_; $p->{paused} = 1; $output .= "$p->{id} data " . unpack("H*", $data) . "\n"; }
+
+sub relay_out {
+  my ($id, $text) = @_;
+  my $p = $relays{$id} or return;
+  $p->{paused} = 0;
+  if ($text eq "done") { $p->{end} = $now + 1000 } else { syswrite($p->{socket}, pack("H*", $text)) }
+}
 
 sub begin {
   my %p;
@@ -71,6 +83,7 @@ sub connected {
   @$p{qw(connected head bytes look)} = (1, "", 0, $now + 500);
   return shutdown($s, 1) unless defined $p->{path};
   return syswrite($s, $client_hello) if $p->{path} eq "tls";
+  return relay_in($relays{$p->{id}} = $p, "") if $p->{path} eq "relay";
   syswrite($s, "GET $p->{path} HTTP/1.1\r\nHost: $p->{host}\r\nUser-Agent: skep-probe\r\n"
     . "Accept: */*\r\nConnection: close\r\n\r\n");
 }
@@ -82,7 +95,9 @@ sub readable {
   return finish($p, "passed") unless defined $p->{path};
   return finish($p, "closed") unless $count;
   return finish($p, $data =~ /\A[\x15\x16]\x03/ ? "passed" : "garbled") if $p->{path} eq "tls";
+  return finish($p, "garbled") if $p->{path} eq "relay" && $p->{bytes} >= $response_bytes_max;
   $p->{bytes} += $count;
+  return relay_in($p, $data) if $p->{path} eq "relay";
   # The rest of the answer is read, because servers log a connection that is reset.
   if ($p->{answered}) { hang_up($p) if $p->{bytes} >= $response_bytes_max; return; }
   $p->{head} .= $data;
@@ -109,15 +124,17 @@ sub is_accepted {
 while (1) {
   my ($reads, $writes) = ("", "");
   vec($reads, 0, 1) = 1;
-  vec($open{$_}{connected} ? $reads : $writes, $_, 1) = 1 for keys %open;
+  vec($open{$_}{connected} ? $reads : $writes, $_, 1) = 1 for grep { !$open{$_}{paused} } keys %open;
   my @waiting = map { [$_, $open{$_}] } keys %open;
   next if select($reads, $writes, undef, @waiting ? 0.1 : undef) < 0;
   # Only the time in which this process runs counts, so a stalled machine fails no probe.
   my $passed = -$ticks + ($ticks = (POSIX::times())[0]);
   $passed *= $tickMs;
-  $now += $passed < 0 ? 0 : $passed > 200 ? 200 : $passed;
+  $passed = $passed < 0 ? 0 : $passed > 200 ? 200 : $passed;
+  $now += $passed;
   for (@waiting) {
     my ($fd, $p) = @$_;
+    if ($p->{paused}) { $p->{end} += $passed; next; }
     if (vec($writes, $fd, 1)) { connected($p); next; }
     if (vec($reads, $fd, 1)) { readable($p); next unless $p->{socket} && $now > $p->{end} + 1000; }
     my $is_late = $now > $p->{end};
@@ -129,7 +146,10 @@ while (1) {
   }
   if (vec($reads, 0, 1)) {
     sysread(STDIN, $input, 65536, length $input) or exit;
-    while ($input =~ s/\A(.*)\n//) { my $line = $1; if ($line eq "") { $output .= "\n" } else { begin($line) } }
+    while ($input =~ s/\A(.*)\n//) {
+      my $line = $1;
+      if ($line eq "") { $output .= "\n" } elsif ($line =~ /\A> (\d+) (\w*)\z/) { relay_out($1, $2) } else { begin($line) }
+    }
   }
   substr($output, 0, syswrite(STDOUT, $output) || exit, "") while length $output;
 }

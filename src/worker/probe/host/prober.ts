@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { program } from "../../../gen/perl/prober.js";
 import type { ProbeRequest, ProbeResult } from "../probe.js";
 import { PortOwners } from "./port-owner.js";
+import { TlsProbe } from "./tls-probe.js";
 
 /** @limit Services: bytes of a response in which a probe looks for the HTTP status */
 const headBytesMax = 8_192;
@@ -34,6 +35,8 @@ const restartMs = 1_000;
 interface Pending {
   readonly request: ProbeRequest;
   readonly resolve: (result: ProbeResult) => void;
+  /** Set once a probe with TLS has connected. It stays pending after its result, until the connection has ended. */
+  tls?: TlsProbe;
 }
 
 export class Prober {
@@ -62,8 +65,8 @@ export class Prober {
     if (performance.now() - this.#lastEnd.atMs >= restartMs) this.#helper ??= this.#start();
     const input = this.#helper?.stdin;
     if (!input) return Promise.resolve({ kind: "unknown", reason: this.#lastEnd.reason });
-    const { pid, containerId, port, timeoutMs, addresses, path, host = "", expectsTls } = request;
-    const asked = expectsTls ? "tls" : path && [path, /^[\w.-]+$/.test(host) ? host : `localhost:${port}`];
+    const { pid, containerId, port, timeoutMs, addresses, path, expectsTls, speaksTls } = request;
+    const asked = speaksTls ? "relay" : expectsTls ? "tls" : path && [path, hostOf(request)];
     const id = String(++this.#count);
     input.write(`${[id, pid, containerId, port, timeoutMs, addresses.join(), asked ?? []].flat().join(" ")}\n`);
     return new Promise((resolve) => this.#pending.set(id, { request, resolve }));
@@ -111,16 +114,46 @@ export class Prober {
   #take(line: string): void {
     const [id = "", word = "", ...detail] = line.split(" ");
     const pending = this.#pending.get(id);
+    if (!pending) return;
+    if (word === "data") {
+      pending.tls ??= this.#startTls(id, pending);
+      pending.tls.receive(Buffer.from(detail.join(""), "hex"));
+      return;
+    }
     this.#pending.delete(id);
-    pending?.resolve(resultOf(word, detail.join(" "), pending.request));
+    if (pending.tls) pending.tls.end(word, detail.join(" "));
+    else pending.resolve(resultOf(word, detail.join(" "), pending.request));
+  }
+
+  #startTls(id: string, { request, resolve }: Pending): TlsProbe {
+    const tell = (text: string): void => {
+      if (this.#pending.has(id)) this.#helper?.stdin?.write(`> ${id} ${text}\n`);
+    };
+    const headers = `Host: ${hostOf(request)}\r\nUser-Agent: skep-probe\r\nAccept: */*\r\nConnection: close\r\n`;
+    return new TlsProbe({
+      request: request.path && `GET ${request.path} HTTP/1.1\r\n${headers}\r\n`,
+      headBytesMax,
+      send: (data) => tell(data.toString("hex")),
+      decide(word, detail = "") {
+        tell("done");
+        resolve(resultOf(word, detail, request));
+      },
+    });
   }
 
   #ended(reason: string): undefined {
     this.#helper = undefined;
     this.#lastEnd = { atMs: performance.now(), reason };
-    for (const { resolve } of this.#pending.values()) resolve({ kind: "unknown", reason });
+    for (const { resolve, tls } of this.#pending.values()) {
+      resolve({ kind: "unknown", reason });
+      tls?.end("unknown", reason);
+    }
     this.#pending.clear();
   }
+}
+
+function hostOf({ host = "", port }: ProbeRequest): string {
+  return /^[\w.-]+$/.test(host) ? host : `localhost:${port}`;
 }
 
 function startFault({ code, message }: NodeJS.ErrnoException): string {
@@ -136,6 +169,8 @@ function resultOf(word: string, detail: string, { port, timeoutMs }: ProbeReques
     timeout: `gives no answer within ${timeoutMs / 1000} s`,
     closed: "closes the connection without an answer",
     garbled: "does not answer with HTTP",
+    "no-tls": "does not complete a TLS handshake",
+    "no-certificate": "requires a client certificate",
     status: `answers with status ${detail}`,
   };
   const fault = faults[word];
