@@ -442,6 +442,7 @@ export class Networks {
       sendProbes,
       local: () => this.#paths.local,
       tunnelled: () => this.#paths.tunnelled,
+      narrowPathTo: (host) => this.#paths.narrowPathTo(host),
       networks: () => [...this.rows.values()].filter((network) => this.#reconciler.hasInterface(network)),
       changed: () => {
         this.#paths.invalidate();

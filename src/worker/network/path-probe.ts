@@ -10,7 +10,9 @@ import type { NetworkHead } from "../../gen/skep/v1/dispatcher.js";
 import { isEncrypted, lostPathWarning } from "../../model/index.js";
 import type { NetworkRows } from "./rows.js";
 import { defaultUdpPort } from "./tables.js";
-import { searchMtus } from "./tunnel/mtu-search.js";
+import { searchLargerMtu, searchMtus } from "./tunnel/mtu-search.js";
+import type { TunnelWay } from "./tunnel/probe-frame.js";
+import { vxlanBytes } from "./tunnel/tables.js";
 import type { Warnings } from "./warnings.js";
 
 /** Time between two rounds while all paths work, and otherwise. */
@@ -34,6 +36,8 @@ const pathsMax = 256;
 const errorsMax = 10;
 /** An MTU search starts after `streak` probes lost only their large packets. It takes about 50 sockets for each path. */
 const search = { streak: 2, pathsMax: 4, againMs: 30_000 };
+/** @limit Networks: time between two tests whether a tunnel path with a lowered MTU has widened */
+const widenMs = 60_000;
 
 export interface PathProbeTarget {
   /** The address of another node's balancer. */
@@ -42,6 +46,15 @@ export interface PathProbeTarget {
   readonly vni: number;
   /** Asks for a lower bound of the round trip too. */
   readonly isTimed?: true;
+  /** The large packets take this way, which bypasses the MTU of the peer's route. */
+  readonly via?: TunnelWay;
+}
+
+/** A tunnel path whose MTU is below that of the tunnel's device. */
+export interface NarrowPath {
+  readonly mtu: number;
+  readonly deviceMtu: number;
+  readonly via: TunnelWay;
 }
 
 /** The packets that got an answer. */
@@ -58,6 +71,8 @@ export interface PathHealth {
   readonly state: Answered | undefined;
   /** The largest VXLAN packet that passes the tunnel, if the latest round has searched for it. */
   readonly tunnelMtu?: number;
+  /** Set if the latest round has found that larger packets pass again. Infinity: all that fit the device. */
+  readonly widenedMtu?: number;
   /** Of the latest probe, if it was answered. */
   readonly roundTripMs?: number | undefined;
 }
@@ -70,6 +85,7 @@ export interface PathProbeModules {
   readonly local: () => string;
   /** The names of the peers whose frames all go through the tunnel, by host. */
   readonly tunnelled?: () => ReadonlyMap<string, string>;
+  readonly narrowPathTo?: (host: string) => NarrowPath | undefined;
   /** The rows got other unreachable peers, or a search has found an MTU. */
   readonly changed: () => void;
   readonly warnings: Pick<Warnings, "set">;
@@ -106,6 +122,8 @@ export class PathProbe {
   #down: ReadonlySet<string> = new Set();
   /** When each path was last searched for its MTU. */
   readonly #searchedMs = new Map<string, number>();
+  /** When each narrow path is next tested for a larger MTU. */
+  #widenAtMs = new Map<string, number>();
   #errors = 0;
   #lastError = "";
 
@@ -128,6 +146,7 @@ export class PathProbe {
       this.#noteDown(paths);
       await this.#probe(this.#due(paths).slice(0, pathsMax));
       await this.#searchMtus(paths);
+      await this.#widen(paths);
       signal.throwIfAborted();
       this.#report(paths);
       isBusy = this.#due(paths).some(([key]) => !this.#isGivenUp(key));
@@ -195,6 +214,29 @@ export class PathProbe {
       if (tunnelMtu) this.#health.set(key, { ...health, tunnelMtu, streak: 0 });
     }
     if (found?.size) changed();
+  }
+
+  /** Tests one working path in each round, the one that has waited longest. */
+  async #widen(paths: ReadonlyMap<string, Path>): Promise<void> {
+    const { sendProbes, narrowPathTo, clock, changed } = this.#modules;
+    const nowMs = clock.monotonic();
+    const narrow = [...paths].flatMap(([key, { host, targets }]) => {
+      const path = key === keyOf(host, true) && narrowPathTo?.(host);
+      const atMs = this.#widenAtMs.get(key) ?? nowMs + widenMs;
+      return path ? { ...path, key, atMs, target: targets[0], health: this.#health.get(key) } : [];
+    });
+    this.#widenAtMs = new Map(narrow.map(({ key, atMs }) => [key, atMs]));
+    const [next] = narrow
+      .filter(({ atMs, health }) => atMs <= nowMs && health?.latest === "all")
+      .sort((a, b) => a.atMs - b.atMs);
+    if (!next?.target || !next.health) return;
+    const { key, target, health, via, deviceMtu } = next;
+    this.#widenAtMs.set(key, nowMs + widenMs);
+    const largest = { ...target, via, mtu: Math.min(target.mtu, deviceMtu - vxlanBytes) };
+    const mtu = await searchLargerMtu(largest, next.mtu, sendProbes).catch(() => undefined);
+    if (mtu === undefined) return;
+    this.#health.set(key, { ...health, widenedMtu: mtu < deviceMtu ? mtu : Number.POSITIVE_INFINITY });
+    changed();
   }
 
   #report(paths: ReadonlyMap<string, Path>): void {

@@ -51,7 +51,20 @@ async function untilMtu(mtu: number): Promise<void> {
       .toContain(`mtu ${mtu}`);
 }
 
-onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
+/** Pings the database from the host's web task, ten times a second. The result stops that, and counts the gaps. */
+async function pingFrom(host: Host, flags = ""): Promise<() => Promise<number>> {
+  const exec = async (...words: string[]) => (await host.docker(["exec", "-u", "0", ...words], { to: "skep" })).stdout;
+  const task = await taskOn(host, "shop_web");
+  await exec("-d", task, "sh", "-c", `echo $$ > /tmp/ping.pid; exec ping -i 0.1 -w 450 ${flags} tasks.db > /tmp/ping`);
+  return async () => {
+    const text = await exec(task, "sh", "-c", "kill -INT $(cat /tmp/ping.pid); sleep 1; cat /tmp/ping");
+    const numbers = new Set(Array.from(text.matchAll(/seq=(\d+)/g), ([, number]) => Number(number)));
+    expect(numbers.size).toBeGreaterThan(50);
+    return Math.max(...numbers) + 1 - numbers.size;
+  };
+}
+
+onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "perl"], "the tunnel"), () => {
   describe("between public hosts", () => {
     useTopology({ kind: "public" }, { kind: "public" });
 
@@ -99,6 +112,58 @@ onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
       await untilMtu(1_232);
       await order(topology, h1);
       expect(h2.daemon.log(1_000).match(/lowered the tunnel's MTU/g)).toHaveLength(2);
+    });
+
+    test("the MTU follows a path that widens, and large packets pass all the while", async () => {
+      const lost = await pingFrom(h2, "-s 1150");
+      await topology.internet.narrow(h2, 1_400);
+      await untilMtu(1_328);
+      await topology.internet.narrow(h2, 1_500);
+      for (const host of topology.all)
+        await expect
+          .poll(() => shell(host, "ip route show table all dev skw0"), { interval: 1_000, timeout: 120_000 })
+          .not.toMatch(/mtu 1[23][0-8]/);
+      expect(await lost()).toBe(0);
+      await order(topology, h1, h2);
+    });
+  });
+
+  describe("between hosts with a private network and two public addresses", () => {
+    const place = { kind: "public", hasPrivateNetwork: true, hasIpv6: true } as const;
+    useTopology(place, place);
+
+    test("a session returns to each better address, and loses nothing while that works in one direction", async () => {
+      const untilAt = async (first: string, second: string): Promise<void> => {
+        await untilPaths(topology, h1, [`h2 at ${second}:4790, encrypted`]);
+        await untilPaths(topology, h2, [`h1 at ${first}:4790, encrypted`]);
+      };
+      const drop = (match: string) => `udp dport 4790 ${match} counter drop;`;
+      const filter = (host: Host, rule: string) =>
+        shell(
+          host,
+          `nft 'table ip own; delete table ip own; table ip own { chain c { type filter hook input priority 0; ${rule} }; }'`,
+        );
+      for (const host of topology.all) await filter(host, drop(""));
+      await formSwarm(topology, h1.address, { heartbeat: "10s" });
+      await deployShop(topology, { web: h2, db: h1 });
+      await untilAt("[2001:db8:1::1]", "[2001:db8:2::1]");
+      await order(topology, h1);
+      const lost = await pingFrom(h2);
+
+      // Only h2's packets arrive over the private network.
+      await filter(h1, "");
+      await filter(h2, drop('iifname "eth1"'));
+      await untilAt(h1.address, h2.address);
+      await within("both have tested the private network", async () => {
+        expect(Number(/packets (\d+)/.exec(await shell(h2, "nft list table ip own"))?.[1])).toBeGreaterThan(1);
+      });
+      await filter(h2, "");
+      await untilAt(topology.internet.privateAddress(h1), topology.internet.privateAddress(h2));
+      expect(await lost()).toBe(0);
+      await within("the scout is gone", async () =>
+        expect((await shell(h1, "wg show skw0 peers")).trim()).toHaveLength(44),
+      );
+      expect(h1.daemon.log(1_000)).not.toContain("repairing overlay networks");
     });
   });
 

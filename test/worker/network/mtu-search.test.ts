@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { searchMtus } from "../../../src/worker/network/tunnel/mtu-search.js";
+import { searchLargerMtu, searchMtus } from "../../../src/worker/network/tunnel/mtu-search.js";
 
 /** Whether a VXLAN packet of this size passes in this round. */
 type Passes = (size: number, round: number) => boolean;
@@ -18,4 +18,20 @@ test.each<[string, Passes, number | undefined]>([
     return probes.map((probe) => (passes(probe.mtu + 50, round) ? "all" : "small"));
   });
   expect(found.get(target)).toBe(mtu);
+});
+
+test.each<[string, Passes, number | undefined, number]>([
+  ["has not changed", (size) => size <= 1_240, undefined, 1],
+  ["has widened", (size) => size <= 1_340, 1_328, 17],
+  ["is no longer narrow", () => true, 1_390, 21],
+  ["widens for a moment", (_, round) => round < 3, undefined, 21],
+])("the larger MTU of a path that %s", async (_, passes, mtu, probeCount) => {
+  let round = 0;
+  let sent = 0;
+  const found = await searchLargerMtu({ mtu: 1_340 }, 1_232, async (probes) => {
+    round += 1;
+    sent += probes.length;
+    return probes.map((probe) => (passes(probe.mtu + 50, round) ? "all" : "small"));
+  });
+  expect([found, sent]).toEqual([mtu, probeCount]);
 });

@@ -10,6 +10,7 @@ import type { Answered } from "../../../src/worker/network/path-probe.js";
 import { NetworkRows } from "../../../src/worker/network/rows.js";
 import { wantedTables } from "../../../src/worker/network/tables.js";
 import { addDevice, setTunnel } from "../../../src/worker/network/tunnel/commands.js";
+import { scoutKeyOf } from "../../../src/worker/network/tunnel/handshake.js";
 import type { SavedPairs } from "../../../src/worker/network/tunnel/pair.js";
 import { Paths } from "../../../src/worker/network/tunnel/paths.js";
 import type { Tunnel } from "../../../src/worker/network/tunnel/tables.js";
@@ -52,17 +53,25 @@ async function start(
     received: 0,
     isHeardBeforeTurns: false,
     resets: 0,
-    measured: {} as { tunnelMtu?: number },
+    measured: {} as { tunnelMtu?: number; widenedMtu?: number },
+    alsoAt: "",
+    scouted: [] as string[],
     reported: [] as readonly string[],
   };
   const call = async ({ command }: Batch): Promise<string | undefined> => {
     if (command[0] === "ip") return disk.isRebooted ? undefined : "skw0";
+    if (command.includes(scoutKeyOf(key(1)))) return "";
+    if (command[0] === "perl") {
+      fixture.scouted.push(command[2] ?? "");
+      return `${command[2]}:${command[3]}` === fixture.alsoAt ? "02" : "";
+    }
     if (command.includes("remove")) Object.assign(fixture, { resets: fixture.resets + 1, received: 0 });
     if (command[1] === "set" && fixture.isHeardBeforeTurns) fixture.received += 1;
-    if (command[1] === "set") fixture.endpoint = command.at(-1) ?? "";
+    if (command[1] === "set") fixture.endpoint = command[command.indexOf("endpoint") + 1] ?? "";
     const peer = paths.plan.tunnel?.peers.get(key(2));
     fixture.endpoint ||= peer?.endpoint ?? "";
-    if (fixture.endpoint === fixture.answersAt) fixture.received += 1;
+    if (fixture.endpoint === fixture.answersAt || (fixture.alsoAt && fixture.endpoint === fixture.alsoAt))
+      fixture.received += 1;
     return peer
       ? `own\n${[key(2), "", fixture.endpoint, peer.allowed, fixture.received, fixture.received].join("\t")}`
       : "";
@@ -71,6 +80,8 @@ async function start(
     clock,
     call,
     log: silentLog,
+    // The real one runs against WireGuard in test/e2e/networks/tunnel-faults.long.test.ts.
+    startHandshake: () => ({ initiation: Buffer.of(), index: Buffer.of(), isResponse: ({ length }) => length > 0 }),
     nodeId: "n1",
     changed: () => {},
     readableChanged: () => void (fixture.reported = paths.readable),
@@ -358,6 +369,28 @@ test("a measured MTU outlasts a restart of the daemon, and is measured again aft
   await after(1_000);
   expect(mtusOf(await start([public1, public2], disk))).toEqual([1328, 1328]);
   expect(mtusOf(await start([public1, public2], { ...disk, isRebooted: true }))).toEqual([1390, undefined]);
+});
+
+test("a path that has widened gets its larger MTU, or that of the device", async () => {
+  const { fixture, after, paths } = await start([public1, public2]);
+  fixture.answersAt = "203.0.113.2:4790";
+  const mtus: unknown[] = [];
+  for (const measured of [{ tunnelMtu: 1232 }, { widenedMtu: 1328 }, {}, { widenedMtu: Number.POSITIVE_INFINITY }]) {
+    fixture.measured = measured;
+    await after(10_000);
+    mtus.push(paths.narrowPathTo("203.0.113.2")?.mtu);
+  }
+  expect(mtus).toEqual([1232, 1328, 1328, undefined]);
+});
+
+test("a session stays on its fallback while the better address is dead, and then returns", async () => {
+  const { after, fixture } = await start([cloud1, cloud2]);
+  fixture.answersAt = "203.0.113.2:4790";
+  await after(900_000);
+  expect([fixture.endpoint, fixture.scouted]).toEqual([fixture.answersAt, Array(6).fill("172.31.0.2")]);
+  fixture.alsoAt = "172.31.0.2:4790";
+  await after(900_000);
+  expect([fixture.endpoint, fixture.scouted.length]).toEqual([fixture.alsoAt, 8]);
 });
 
 test("the tunnel keeps an address that it has learnt, and tries it first after a boot", async () => {

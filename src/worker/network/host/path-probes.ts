@@ -2,10 +2,11 @@
 // sockets in the balancer and hands them over. They are kept, so a round starts no process.
 
 import { spawn } from "node:child_process";
-import type { Socket } from "node:dgram";
+import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { inBalancer } from "../batch.js";
 import type { Answered, OnRoundTrip, PathProbeTarget } from "../path-probe.js";
+import { probeFrame, type TunnelWay } from "../tunnel/probe-frame.js";
 import { balancerNamespace } from "../uplink.js";
 import { namespaceId } from "./name-server/sockets.js";
 import { watchSilence } from "./silence.js";
@@ -80,7 +81,7 @@ export class PathProbeSockets {
 }
 
 function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip | undefined): Promise<Answered> {
-  const { ip, mtu } = target;
+  const { ip, mtu, vni, via } = target;
   const tries = ["all", "all", "small", "small"] as const;
   return new Promise((resolve) => {
     let sent = 0;
@@ -106,7 +107,11 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
       if (isOver) return;
       if (sent === tries.length) return end("none");
       sentAtMs = performance.now();
-      socket.send(Buffer.alloc(tries[sent++] === "all" ? mtu - headerBytes : 1), onError);
+      const isLarge = tries[sent++] === "all";
+      if (isLarge && via) {
+        const { address, port } = socket.address();
+        sendFromHost(probeFrame(vni, mtu, { ip: address, port }, { ip, port: discardPort }), via);
+      } else socket.send(Buffer.alloc(isLarge ? mtu - headerBytes : 1), onError);
       // After a pause of the process, timers run before sockets are read. An answer that waits must count.
       timer = setTimeout(() => setImmediate(sendNext), answerMs).unref();
     };
@@ -121,4 +126,11 @@ function probe(socket: Socket, target: PathProbeTarget, onRoundTrip: OnRoundTrip
         );
     });
   });
+}
+
+/** The response still reaches the balancer's socket. A packet that cannot be sent counts as lost. */
+function sendFromHost(frame: Buffer, { from, to, udpPort }: TunnelWay): void {
+  const socket = createSocket("udp4").unref();
+  socket.once("error", () => socket.close());
+  socket.bind(0, from, () => socket.send(frame, udpPort, to, () => socket.close()));
 }

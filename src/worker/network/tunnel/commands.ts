@@ -16,6 +16,7 @@ import {
   tableText,
 } from "../nft.js";
 import { setSysctls } from "../sysctls.js";
+import { scoutKeyOf } from "./handshake.js";
 import { mtusIn, removeMtuRule, setMtuRoutes } from "./mtu-routes.js";
 import { isSameDevice, type Tunnel, tunnelName } from "./tables.js";
 
@@ -113,6 +114,18 @@ export function retryPeers(retries: readonly Retry[]): readonly Batch[] {
   return [...setPeers(removed), ...setPeers(changed)].map(optional);
 }
 
+/** Turning the keepalive on sends a packet at once, from which the peer learns this end's address too. */
+export function movePeer(key: string, endpoint: string): Batch {
+  const keepalive = (seconds: string): readonly string[] => ["peer", key, "persistent-keepalive", seconds];
+  const words = [...keepalive("off"), "endpoint", endpoint, ...keepalive(keepaliveSeconds)];
+  return optional({ command: ["wg", "set", tunnelName, ...words] });
+}
+
+/** Removes the peer that scout.ts describes, and adds a fresh one if it is wanted. */
+export function setScout(key: string, isWanted: boolean): readonly Batch[] {
+  return [...setPeers([["peer", key, "remove"]]), ...setPeers(isWanted ? [["peer", key]] : [])].map(optional);
+}
+
 function peerWords(key: string, allowed: string, endpoint: string | undefined): readonly string[] {
   const at = endpoint ? ["endpoint", endpoint] : [];
   return ["peer", key, "allowed-ips", allowed, "persistent-keepalive", keepaliveSeconds, ...at];
@@ -191,6 +204,7 @@ export function tunnelOf(
   const [, ownKey, port = "0"] = dump.split("\t");
   const mtuOf = mtusIn(mtuRoutes);
   const peers = new Map(Array.from(sessionsIn(dump), ([key, { allowed }]) => [key, { allowed, mtu: mtuOf(allowed) }]));
+  peers.delete(scoutKeyOf(publicKey));
   if (rules === "" && peers.size === 0 && !filter.includes(chain)) return undefined;
   const objects = parseListed(rules);
   const listed = rulesIn(objects);

@@ -35,6 +35,24 @@ export async function searchMtus<Target extends { readonly mtu: number }>(
   return passed;
 }
 
+/**
+ * Returns the largest VXLAN packet above `mtuInUse` that passes twice, up to the target's own size. A path that has not
+ * changed costs a single probe. The probes must bypass the MTU in use.
+ */
+export async function searchLargerMtu<Target extends { readonly mtu: number }>(
+  target: Target,
+  mtuInUse: number,
+  sendProbes: (targets: readonly Target[]) => Promise<readonly ("all" | "small" | "none")[]>,
+): Promise<number | undefined> {
+  const passing = async (sizes: readonly number[]): Promise<readonly number[]> => {
+    const answers = await sendProbes(sizes.map((size) => ({ ...target, mtu: size - vxlanBytes })));
+    return sizes.filter((_, at) => answers[at] === "all");
+  };
+  const larger = sizesOf(target.mtu).filter((size) => size > mtuInUse);
+  if ((await passing(larger.slice(0, 1))).length === 0) return undefined;
+  return (await passing(await passing(larger))).at(-1);
+}
+
 /** In ascending order. The last is the target's own size. */
 function sizesOf(mtu: number): readonly number[] {
   const steps = Array.from({ length: (mtuMax - mtuMin) / stepBytes + 1 }, (_, at) => mtuMin + at * stepBytes);

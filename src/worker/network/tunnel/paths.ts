@@ -3,15 +3,17 @@
 
 import { type Clock, type Log, messageOf, Wake } from "../../../base/index.js";
 import type { NodePath } from "../../../gen/skep/v1/dispatcher.js";
-import { deepEqual } from "../../../model/index.js";
+import { deepEqual, isEncrypted } from "../../../model/index.js";
 import { type Batch, optional } from "../batch.js";
-import type { PathHealth } from "../path-probe.js";
+import type { NarrowPath, PathHealth } from "../path-probe.js";
 import type { KnownNetwork } from "../rows.js";
 import { defaultUdpPort } from "../tables.js";
 import { listPeers, retryPeers, type Session, sessionsIn, showDevice } from "./commands.js";
 import { isReadable, isTunnelled, ownHostOf, type SavedPairs } from "./pair.js";
 import { hostOfEndpoint, peersOf } from "./peers.js";
+import { Scout, type ScoutModules } from "./scout.js";
 import { afterRetries, initialState, type PathsState, type Step, step } from "./step.js";
+import { vxlanBytes } from "./tables.js";
 import type { PathPlan } from "./wanted.js";
 
 /** Unencrypted paths that one node reports. */
@@ -23,7 +25,7 @@ export interface PairFile {
   save(pairs: SavedPairs): Promise<void>;
 }
 
-export interface PathsModules {
+export interface PathsModules extends Pick<ScoutModules, "startHandshake"> {
   readonly nodeId?: string | undefined;
   readonly networks: () => Iterable<KnownNetwork>;
   /** "": this node takes no part in overlay networks, or not yet. */
@@ -59,7 +61,7 @@ export class Paths {
   async recall(): Promise<void> {
     const { pairFile, call } = this.#modules;
     const pairs = Object.entries((await pairFile?.load()) ?? {});
-    // A probe cannot exceed the MTU in use. So paths are measured again after a boot, when no connection is open.
+    // The host may have moved, so paths are measured again after a boot.
     const isMeasured = pairs.some(([, { mtu }]) => mtu !== undefined);
     const keepsMtus = isMeasured && (await call?.(optional(showDevice)).catch(() => undefined)) !== undefined;
     this.#state = initialState(
@@ -116,11 +118,20 @@ export class Paths {
   get list(): readonly NodePath[] {
     const { links, udpPort } = this.#state;
     return links.map(({ peer: { host, isUp }, pair, watch }) => {
-      const isEncrypted = isTunnelled(pair);
-      const { state, roundTripMs } = this.#modules.healthOf(host, isEncrypted) ?? {};
-      const addr = isEncrypted ? (watch?.session?.endpoint ?? "") : `${host}:${udpPort}`;
-      return { host, addr, isEncrypted, isLost: !isUp || state === "none", roundTripMs };
+      const isInTunnel = isTunnelled(pair);
+      const { state, roundTripMs } = this.#modules.healthOf(host, isInTunnel) ?? {};
+      const addr = isInTunnel ? (watch?.session?.endpoint ?? "") : `${host}:${udpPort}`;
+      return { host, addr, isEncrypted: isInTunnel, isLost: !isUp || state === "none", roundTripMs };
     });
+  }
+
+  narrowPathTo(host: string): NarrowPath | undefined {
+    const { plan, links, udpPort } = this.#state;
+    const { peer, pair } = links.find((link) => link.pair.mtu !== undefined && link.peer.host === host) ?? {};
+    if (!plan.tunnel?.inner || !peer?.facts || pair?.mtu === undefined) return undefined;
+    const encrypted = [...this.#modules.networks()].filter(({ head }) => isEncrypted(head));
+    const deviceMtu = Math.max(plan.tunnel.mtu, ...encrypted.map(({ head }) => head.mtu + vxlanBytes));
+    return { mtu: pair.mtu, deviceMtu, via: { from: this.local, to: peer.facts.innerAddr, udpPort } };
   }
 
   /** The hosts at which the tunnel has reached this node. */
@@ -132,9 +143,10 @@ export class Paths {
   async run(signal: AbortSignal): Promise<void> {
     const { call, clock, log, changed, readableChanged } = this.#modules;
     if (!call) return;
+    const scout = new Scout({ ...this.#modules, call });
     for (let plan = this.plan, readable = this.readable; ; [plan, readable] = [this.plan, this.readable]) {
       await this.#wake.waitAtMost(clock, this.#state.pollMs, signal);
-      const isAltered = await this.#poll(call).catch((error: unknown) => {
+      const isAltered = await this.#poll(call, scout).catch((error: unknown) => {
         log.debug("cannot read the sessions of the tunnel", { error: messageOf(error) });
         this.#step();
         return false;
@@ -144,18 +156,22 @@ export class Paths {
     }
   }
 
-  /** Takes a step with the current sessions, and retries the silent peers. True: a session has vanished. */
-  async #poll(call: NonNullable<PathsModules["call"]>): Promise<boolean> {
+  /** Takes a step with the current sessions, retries the silent peers, and scouts. True: a session has vanished. */
+  async #poll(call: NonNullable<PathsModules["call"]>, scout: Scout): Promise<boolean> {
     const { plan, pausedUntilMs, enforced, links } = this.#state;
     const isSwitching = enforced !== undefined && links.some(({ pair }) => pair.state === "plain");
     // Nothing else depends on time.
     if (!plan.tunnel && pausedUntilMs === undefined && !isSwitching) return false;
     const read = async () => sessionsIn((await call(listPeers)) ?? "");
-    const { retries = [], isAltered = false } = this.#step(plan.tunnel && (await read())) ?? {};
-    if (retries.length === 0) return isAltered;
-    for (const batch of retryPeers(retries)) await call(batch);
-    const sessions = await read();
-    this.#state = afterRetries(this.#state, retries, sessions);
+    const sessions = plan.tunnel && (await read());
+    const { retries = [], detours = [], isAltered = false } = this.#step(sessions) ?? {};
+    if (retries.length > 0) {
+      for (const batch of retryPeers(retries)) await call(batch);
+      const retried = await read();
+      this.#state = afterRetries(this.#state, retries, retried);
+    }
+    const { own, udpPort } = this.#state;
+    if (sessions && own?.key) await scout.follow(detours, { key: own.key, port: udpPort + 1 }, sessions);
     return isAltered;
   }
 
@@ -178,12 +194,17 @@ export class Paths {
       healthOf,
       managerHosts,
     });
-    const { state, encrypted, narrowed } = result;
+    const { state, encrypted, narrowed, widened } = result;
     this.#state = state;
     for (const { peer, watch } of encrypted)
       log.info("traffic to a node is encrypted", { node: peer.facts?.name, address: watch?.heard });
     for (const { peer, pair } of narrowed)
       log.info("lowered the tunnel's MTU for a node", { node: peer.facts?.name, mtu: pair.mtu });
+    for (const { peer, pair } of widened)
+      log.info("raised the tunnel's MTU for a node", {
+        node: peer.facts?.name,
+        mtu: pair.mtu ?? state.plan.tunnel?.mtu,
+      });
     if (state.own) void pairFile?.save(state.pairs);
     if (state.plan !== before.plan || presenceOf(state) !== presenceOf(before)) this.#wake.notify();
     return result;

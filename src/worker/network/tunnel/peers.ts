@@ -72,6 +72,27 @@ export function candidatesOf(own: Peer, peer: Peer, port: number, worked: readon
   return [...new Set([...worked.filter(isNear), ...worked, ...listed])];
 }
 
+/**
+ * The peer's addresses with port that are worth leaving `endpoint` for: a new pair would try them first, and they are of
+ * a better kind. Both ends agree on the kinds, so they cannot pull a session back and forth.
+ */
+export function betterThan(endpoint: string, own: Peer, peer: Peer, port: number): readonly string[] {
+  const current = hostOfEndpoint(endpoint);
+  // The last candidate may be a private address in a range that this node has no part in.
+  const ranges = (own.facts?.ownAddrs ?? [own.host]).map(privateRangeOf);
+  const isInReach = (host: string): boolean => !isPrivateAddress(host) || ranges.includes(privateRangeOf(host));
+  const listed = candidatesOf(own, peer, port, []).filter((each) => isInReach(hostOfEndpoint(each)));
+  const at = listed.findIndex((each) => hostOfEndpoint(each) === current);
+  return (at < 0 ? listed : listed.slice(0, at)).filter((each) => rankOf(hostOfEndpoint(each)) < rankOf(current));
+}
+
+/** The best first: the VPN that the user chose, a private network, the internet over IPv4, and IPv6. */
+function rankOf(address: string): number {
+  if (privateRangeOf(address) === vpnRange) return 0;
+  if (isPrivateAddress(address)) return 1;
+  return isIpv6(address) ? 3 : 2;
+}
+
 export function hostOfEndpoint(endpoint: string): string {
   return splitHostPort(endpoint, 0)?.host ?? "";
 }

@@ -6,8 +6,9 @@ import type { PathHealth } from "../path-probe.js";
 import { defaultUdpPort } from "../tables.js";
 import type { Retry, Session } from "./commands.js";
 import { enforcedModeOf, fixedStateOf, mayShareNetwork, nextPair, type SavedPair, type SavedPairs } from "./pair.js";
-import { candidatesOf, hostOfEndpoint, type Peer } from "./peers.js";
+import { betterThan, candidatesOf, hostOfEndpoint, type Peer } from "./peers.js";
 import { isSamePlan, type Link, planOf } from "./plan.js";
+import type { Detour } from "./scout.js";
 import { type PathPlan, plainPaths } from "./wanted.js";
 import { handshakeMs, hasHadTime, isSilent, needsReset, newWatch, turned, type Watch, withSession } from "./watch.js";
 
@@ -61,11 +62,14 @@ export interface Step {
   readonly state: PathsState;
   /** Only a step with `sessions` has any. */
   readonly retries: readonly Retry[];
+  /** The same holds for these. */
+  readonly detours: readonly Detour[];
   /** Whether a session has vanished from the kernel. */
   readonly isAltered: boolean;
-  /** The links that this step has encrypted, and those whose MTU it has lowered. */
+  /** The links that this step has encrypted, and those whose MTU it has lowered or raised. */
   readonly encrypted: readonly Link[];
   readonly narrowed: readonly Link[];
+  readonly widened: readonly Link[];
 }
 
 export function initialState(pairs: SavedPairs): PathsState {
@@ -83,6 +87,7 @@ export function step(before: PathsState, seen: Observations): Step {
   const { links, retries } = own ? nextLinks(before, { ...seen, own, isSwitching }) : { links: [], retries: [] };
   const plan = own ? planOf(own, links, nowMs) : planWithoutOwnRow(nodes, seen.dataPathAddr);
   const saved = ({ peer }: Link): SavedPair | undefined => savedPairOf(before, peer);
+  const mtuOf = (pair: SavedPair | undefined): number => pair?.mtu ?? Number.POSITIVE_INFINITY;
   return {
     state: {
       own,
@@ -95,9 +100,11 @@ export function step(before: PathsState, seen: Observations): Step {
       pollMs: pollMsOf(links, seen),
     },
     retries,
+    detours: own && sessions ? detoursOf(own, links, seen) : [],
     isAltered: before.links.some(({ peer, watch }) => watch?.session && sessions && !sessions.has(peer.key ?? "")),
     encrypted: links.filter((link) => link.pair.state === "encrypted" && saved(link)?.state !== "encrypted"),
-    narrowed: links.filter((link) => link.pair.mtu !== saved(link)?.mtu),
+    narrowed: links.filter((link) => mtuOf(link.pair) < mtuOf(saved(link))),
+    widened: links.filter((link) => mtuOf(link.pair) > mtuOf(saved(link))),
   };
 }
 
@@ -196,8 +203,9 @@ function nextLink(peer: Peer, before: SavedPair | undefined, watch: Watch | unde
     isSwitching,
   });
   const worked = [...new Set([...(heard ? [heard] : []), ...(before?.worked ?? [])])].slice(0, workedMax);
-  const mtus = [before?.mtu, healthOf(peer.host, true)?.tunnelMtu].filter((mtu) => mtu !== undefined);
-  const pair = { ...next, worked, ...(mtus.length > 0 && { mtu: Math.min(...mtus) }) };
+  const { tunnelMtu = Number.POSITIVE_INFINITY, widenedMtu } = healthOf(peer.host, true) ?? {};
+  const mtu = widenedMtu ?? Math.min(before?.mtu ?? tunnelMtu, tunnelMtu);
+  const pair = { ...next, worked, mtu: Number.isFinite(mtu) ? mtu : undefined };
   const isChangingOver = pair.state === "encrypted" && (before?.state === "plain" || before?.state === "private");
   return {
     peer,
@@ -213,14 +221,27 @@ function isOverdue(peer: Peer, pair: SavedPair, watch: Watch, context: Context):
 }
 
 function endpointsOf(peer: Peer, pair: SavedPair | undefined, context: Context): readonly string[] {
-  const { own, healthOf, managerHosts } = context;
+  const { own, healthOf } = context;
   const port = context.udpPort + 1;
   // Two nodes that use their private network must not move to the internet.
   const isPlainHere = pair?.state === "plain" && healthOf(peer.host, false)?.state !== "none";
   if (pair?.state === "private" || (isPlainHere && mayShareNetwork(own, peer))) return [`${peer.host}:${port}`];
+  return candidatesOf(own, withDialled(peer, context), port, pair?.worked ?? []);
+}
+
+function withDialled(peer: Peer, { managerHosts }: Observations): Peer {
   const dialled = (peer.facts && managerHosts?.(peer.facts.nodeId)) ?? [];
-  const facts = peer.facts && { ...peer.facts, outsideAddrs: [...peer.facts.outsideAddrs, ...dialled] };
-  return candidatesOf(own, { ...peer, facts }, port, pair?.worked ?? []);
+  return { ...peer, facts: peer.facts && { ...peer.facts, outsideAddrs: [...peer.facts.outsideAddrs, ...dialled] } };
+}
+
+/** The working sessions that use a worse address than their peer has. */
+function detoursOf(own: Peer, links: readonly Link[], seen: Observations): readonly Detour[] {
+  return links.flatMap(({ peer, pair, watch }) => {
+    if (pair.state !== "encrypted" || !peer.key || !watch?.session) return [];
+    if (isSilent(watch, isLost(peer, seen), seen.nowMs)) return [];
+    const better = betterThan(watch.session.endpoint, own, withDialled(peer, seen), seen.udpPort + 1);
+    return better.length > 0 ? { key: peer.key, name: peer.facts?.name, better } : [];
+  });
 }
 
 function pollMsOf(links: readonly Link[], seen: Observations): number {

@@ -1,0 +1,150 @@
+// The first two messages of WireGuard's handshake, as https://www.wireguard.com/protocol/ defines them. A valid response
+// proves that the holder of a key listens at an address. No session follows, so no data depends on this code.
+
+import {
+  createCipheriv,
+  createHash,
+  createHmac,
+  createPrivateKey,
+  createPublicKey,
+  diffieHellman,
+  type KeyObject,
+  randomBytes,
+} from "node:crypto";
+
+export interface Handshake {
+  readonly initiation: Buffer;
+  /** The response has these four bytes at offset 8. */
+  readonly index: Buffer;
+  isResponse(message: Buffer): boolean;
+}
+
+/** The key under which any node greets the holder of `publicKey`. It is no secret, because that peer may send nothing. */
+function scoutSecretOf(publicKey: string): KeyObject {
+  return privateKeyOf(hash("skep scout", publicKey));
+}
+
+export function scoutKeyOf(publicKey: string): string {
+  return publicBytesOf(scoutSecretOf(publicKey)).toString("base64");
+}
+
+export function scoutHandshake(publicKey: string, nowMs: number): Handshake {
+  const peer = Buffer.from(publicKey, "base64");
+  const own = scoutSecretOf(publicKey);
+  const ephemeral = privateKeyOf(randomBytes(32));
+  const ephemeralBytes = publicBytesOf(ephemeral);
+  const index = randomBytes(4);
+
+  let chain = hash("Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s");
+  let transcript = hash(hash(hash(chain, "WireGuard v1 zx2c4 Jason@zx2c4.com"), peer), ephemeralBytes);
+  [chain] = derive(chain, ephemeralBytes);
+  const sealWith = (secret: KeyObject, plain: Buffer): Buffer => {
+    const [next, key] = derive(chain, agree(secret, peer));
+    const sealed = seal(key, plain, transcript);
+    chain = next;
+    transcript = hash(transcript, sealed);
+    return sealed;
+  };
+  const fields = [ephemeralBytes, sealWith(ephemeral, publicBytesOf(own)), sealWith(own, tai64n(nowMs))];
+  const body = Buffer.concat([Buffer.of(1, 0, 0, 0), index, ...fields]);
+
+  const isResponse = (message: Buffer): boolean => {
+    if (message.length !== 92 || message[0] !== 2) return false;
+    const theirs = message.subarray(12, 44);
+    const mixed = [theirs, agree(ephemeral, theirs), agree(own, theirs)].reduce((key, it) => derive(key, it)[0], chain);
+    const noPresharedKey = Buffer.alloc(32);
+    const [, salt, key] = derive(mixed, noPresharedKey);
+    return seal(key, Buffer.alloc(0), hash(hash(transcript, theirs), salt)).equals(message.subarray(44, 60));
+  };
+  return { index, isResponse, initiation: Buffer.concat([body, mac(hash("mac1----", peer), body), Buffer.alloc(16)]) };
+}
+
+function hash(...parts: readonly (Buffer | string)[]): Buffer {
+  return parts.reduce((state, part) => state.update(part), createHash("blake2s256")).digest();
+}
+
+function derive(key: Buffer, input: Buffer): readonly [Buffer, Buffer, Buffer] {
+  const hmac = (secret: Buffer, ...parts: Buffer[]): Buffer =>
+    createHmac("blake2s256", secret).update(Buffer.concat(parts)).digest();
+  const root = hmac(key, input);
+  const first = hmac(root, Buffer.of(1));
+  const second = hmac(root, first, Buffer.of(2));
+  return [first, second, hmac(root, second, Buffer.of(3))];
+}
+
+function seal(key: Buffer, plain: Buffer, transcript: Buffer): Buffer {
+  const cipher = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
+  cipher.setAAD(transcript, { plaintextLength: plain.length });
+  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+}
+
+/** The DER encodings of an X25519 key start with these bytes. */
+const derPrefixes = { private: "302e020100300506032b656e04220420", public: "302a300506032b656e032100" };
+
+function privateKeyOf(bytes: Buffer): KeyObject {
+  const key = Buffer.concat([Buffer.from(derPrefixes.private, "hex"), bytes]);
+  return createPrivateKey({ key, format: "der", type: "pkcs8" });
+}
+
+function publicBytesOf(secret: KeyObject): Buffer {
+  return createPublicKey(secret).export({ format: "der", type: "spki" }).subarray(-32);
+}
+
+/** Throws for a public key of low order. */
+function agree(privateKey: KeyObject, publicBytes: Buffer): Buffer {
+  const key = Buffer.concat([Buffer.from(derPrefixes.public, "hex"), publicBytes]);
+  return diffieHellman({ privateKey, publicKey: createPublicKey({ key, format: "der", type: "spki" }) });
+}
+
+function tai64n(ms: number): Buffer {
+  const bytes = Buffer.alloc(12);
+  bytes.writeBigUInt64BE(0x4000_0000_0000_000an + BigInt(Math.floor(ms / 1_000)));
+  bytes.writeUInt32BE(Math.floor(ms % 1_000) * 1_000_000, 8);
+  return bytes;
+}
+
+/** BLAKE2s with a key and 16 bytes of output (RFC 7693). Node has only the plain hash. */
+function mac(key: Buffer, message: Buffer): Buffer {
+  const length = 64 + message.length;
+  const input = Buffer.alloc(Math.ceil(length / 64) * 64);
+  input.set(key);
+  input.set(message, 64);
+  const state = Uint32Array.from(blakeIv, (word, at) => (at === 0 ? word ^ 0x0101_0010 ^ (key.length << 8) : word));
+  for (let start = 0; start < length; start += 64)
+    compress(state, input.subarray(start), Math.min(length, start + 64), start + 64 >= length);
+  const output = Buffer.alloc(16);
+  for (const [at, word] of state.subarray(0, 4).entries()) output.writeUInt32LE(word, at * 4);
+  return output;
+}
+
+const blakeIv = [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
+const digitsOf = (text: string): number[] => Array.from(text, (digit) => Number.parseInt(digit, 16));
+/** The order in which each round reads the words of a block. */
+const blakeRounds = `0123456789abcdef ea489fd61c02b753 b8c052fdae367194 7931dcbe265a40f8 905724afe1bc683d
+  2c6a0b834d75fe19 c51fed4a0763928b db7ec13950f4862a 6fe9b308c2d714a5 a2847615fb9e3cd0`
+  .split(/\s+/)
+  .map(digitsOf);
+/** The columns, and then the diagonals. */
+const blakeLanes = "048c 159d 26ae 37bf 05af 16bc 278d 349e".split(" ").map(digitsOf);
+
+function compress(state: Uint32Array, block: Buffer, byteCount: number, isLast: boolean): void {
+  const words = Uint32Array.of(...state, ...blakeIv);
+  const get = (at: number): number => words[at] ?? 0;
+  const mix = (sum: number, addend: number, rotated: number, bits: number, input = 0): void => {
+    words[sum] = get(sum) + get(addend) + input;
+    const mixed = get(rotated) ^ get(sum);
+    words[rotated] = (mixed >>> bits) | (mixed << (32 - bits));
+  };
+  words[12] = get(12) ^ byteCount;
+  if (isLast) words[14] = ~get(14);
+  for (const order of blakeRounds) {
+    const input = order.map((at) => block.readUInt32LE(at * 4));
+    for (const [lane, [a = 0, b = 0, c = 0, d = 0]] of blakeLanes.entries()) {
+      mix(a, b, d, 16, input[lane * 2]);
+      mix(c, d, b, 12);
+      mix(a, b, d, 8, input[lane * 2 + 1]);
+      mix(c, d, b, 7);
+    }
+  }
+  state.set(state.map((word, at) => word ^ get(at) ^ get(at + 8)));
+}
