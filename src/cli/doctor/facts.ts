@@ -33,6 +33,23 @@ export interface TaskProbe {
   readonly outcome: string;
 }
 
+/** A published port, and where the host's NAT rules send its packets. */
+export interface Translation {
+  /** Such as `8080/tcp`. */
+  readonly port: string;
+  readonly toAddress: string;
+  readonly toPort: number;
+}
+
+/** What a client on the IPv6 internet meets. */
+export interface Ipv6Facts {
+  /** The host's first public address, and its device. */
+  readonly address: string;
+  readonly device: string;
+  /** Ports that a socket holds on all addresses or on a public one. */
+  readonly boundPorts: ReadonlySet<string>;
+}
+
 /** The facts that a shell finds. A field is undefined if its program is missing, or needs root. */
 export interface SystemFacts {
   readonly hostname: string;
@@ -66,6 +83,14 @@ export interface SystemFacts {
   readonly isIptablesLegacy: boolean;
   /** The output of `nft -j -t list ruleset`. */
   readonly nft: string | undefined;
+  /** The output of `nft -j list` for each named set and map of the user. That of a large one is cut off. */
+  readonly nftSets?: readonly string[];
+  /** The filter tables of both variants of ip6tables. */
+  readonly ip6tables?: readonly string[];
+  /** Those of Skep come before those of the engine, as in the kernel. */
+  readonly translations?: readonly Translation[];
+  /** Absent: the host has no public IPv6 address. */
+  readonly ipv6?: Ipv6Facts | undefined;
   /** The firewall's files that hold tables of the fast path. */
   readonly savedFastPaths: readonly string[];
   /** Skep's firewall lets only these peers send to this UDP port. */

@@ -2,10 +2,17 @@
 import { parseOutput, shellQuote } from "../../base/index.js";
 import { program as taskProbe } from "../../gen/perl/task-probe.js";
 import { firstHiddenPort } from "../../model/index.js";
-import type { Disk, Link, Route, SystemFacts } from "./facts.js";
+import { contains, isEngineBridge, isSkepDevice } from "./addresses.js";
+import type { Disk, Ipv6Facts, Link, Route, SystemFacts, Translation } from "./facts.js";
 
 const programNames =
   "ip bridge nft iptables iptables-restore nsenter conntrack rsync haproxy wg perl tar find apt-get dnf";
+
+/** @limit Nodes: named nftables sets that `skep doctor` reads */
+const setsMax = 50;
+/** @limit Nodes: bytes of JSON in a named nftables set that `skep doctor` reads */
+const setBytesMax = 32_768;
+const balancerAddress = "169.254.202.2";
 
 /**
  * Its arguments are the socket of a containerd with images or "", the data directory, and other directories whose disks
@@ -19,7 +26,21 @@ part() { name=$1; shift; out=$("$@" 2>/dev/null </dev/null) && printf '@@%s\n%s\
 trial() { printf '@@trial %s\n' "$1"; shift; unshare -n "$@" 2>&1 </dev/null >/dev/null || echo " "; }
 has() { command -v "$1" >/dev/null; }
 briefly() { if has timeout; then timeout 15 "$@"; else "$@"; fi; }
-legacy_filter() { ! grep -qs filter /proc/net/ip_tables_names || "$1" -w 5 -S; }
+legacy_list() { ! grep -qs "$3" "/proc/net/$1_tables_names" || "$2" -w 5 -t "$3" -S $4; }
+engine_ports() {
+  for family in ip ip6; do
+    legacy_list $family "$family"tables-legacy nat DOCKER
+    "$family"tables-nft -t nat -S DOCKER
+  done
+  true
+}
+named_sets() {
+  nft -t list ruleset |
+    awk '$1 == "table" { table = $2 " " $3 } ($1 == "set" || $1 == "map") && $3 == "{" && table !~ / (skep|docker-bridges)/ { print $1, table, $2 }' |
+    head -n ${setsMax} | while read -r kind family table name; do
+      briefly nft -j list "$kind" "$family" "$table" "$name" </dev/null | head -c ${setBytesMax}; echo
+    done
+}
 containerd_directory() {
   inode=$(grep -E " 00010000 .* (/var)?$1$" /proc/net/unix | awk '{ print $7; exit }')
   for comm in $(grep -lsx containerd /proc/[0-9]*/comm); do
@@ -53,6 +74,7 @@ part nft-version nft --version
 part conntrack cat /proc/sys/net/netfilter/nf_conntrack_count /proc/sys/net/netfilter/nf_conntrack_max
 part ipv6-forwarding cat /proc/sys/net/ipv6/conf/all/forwarding /proc/sys/net/ipv6/conf/default/forwarding
 part links ip -j -4 addr show
+part links6 ip -j -6 addr show scope global
 part routes ip -j -4 route show table main
 part routes6 ip -j -6 route show table main
 part proxy sh -c "cat /proc/[0-9]*/cmdline | tr '\0' '\n' | grep -q '/skep-proxy-[0-9a-f]*/[0-9]*/haproxy.cfg$'"
@@ -61,23 +83,32 @@ part haproxy-trials failed_trials
 echo @@ports
 cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) [0-9A-F:]* 0A .*/\1 tcp/p' | sort -u
 cat /proc/net/udp /proc/net/udp6 2>/dev/null | sed -n 's/^ *[0-9]*: [0-9A-F]*:\(....\) .*/\1 udp/p' | sort -u
+echo @@ports6
+sed -En 's/^ *[0-9]+: (0{32}|.{6}[23].{25}):(....) [0-9A-F:]+ 0A .*/\2 tcp/p' /proc/net/tcp6 2>/dev/null | sort -u
+sed -En 's/^ *[0-9]+: (0{32}|.{6}[23].{25}):(....) .*/\2 udp/p' /proc/net/udp6 2>/dev/null | sort -u
 if [ "$(id -u)" = 0 ]; then
   if iptables --version 2>/dev/null | grep -q nf_tables; then
     part iptables iptables -w 5 -S
-    part other-iptables legacy_filter iptables-legacy
+    part other-iptables legacy_list ip iptables-legacy filter
   elif has iptables; then
     echo @@legacy
-    part iptables legacy_filter iptables
+    part iptables legacy_list ip iptables filter
     part other-iptables iptables-nft -S
   fi
+  part ip6tables-nft ip6tables-nft -S
+  part ip6tables-legacy legacy_list ip6 "$(command -v ip6tables-legacy || echo ip6tables)" filter
   part nft nft -j -t list ruleset
+  part nft-sets named_sets
+  part mesh-ports nft list set ip skep ports
+  part host-ports nft list map inet skep_ports ports
+  part engine-ports engine_ports
   [ -e /etc/systemd/system/nftables.service.d/skep.conf ] && briefly systemctl -q is-enabled nftables 2>/dev/null ||
     part saved-fast-path sh -c "grep -Rls '^table netdev skep-fast-' /etc/nftables.conf /etc/nftables /etc/nftables.d /etc/sysconfig/nftables.conf; true"
   part guard nft list chain ip skep c_guard
   part peers nft list set ip skep peers
   part sealed nft list set inet skep sealed
   [ ! -e /run/netns/skep-lb ] ||
-    part task-probes briefly perl -e ${shellQuote(taskProbe)} skep0 169.254.202.2 $(task_ports 2>/dev/null </dev/null)
+    part task-probes briefly perl -e ${shellQuote(taskProbe)} skep0 ${balancerAddress} $(task_ports 2>/dev/null </dev/null)
   if has ip && has unshare; then
     trial namespaces true
     trial vxlan ip link add trial type vxlan id 1 dstport 4789
@@ -139,7 +170,7 @@ export function readSystem({ stdout, directories, startedMs, endedMs }: SystemRu
     isIpv6ForwardingOff: linesOf(text("ipv6-forwarding")).includes("0"),
     links: objectsIn<IpLink>(text("links"))?.flatMap(linkOf) ?? [],
     routes: objectsIn<IpRoute>(text("routes"))?.flatMap(routeOf).concat(routes6.flatMap(routeOf)),
-    boundPorts: new Set(linesOf(text("ports")).map((line) => `${Number.parseInt(line, 16)}/${line.slice(-3)}`)),
+    boundPorts: portsIn(text("ports")),
     hasProxy: parts.has("proxy"),
     haproxyVersion: text("haproxy"),
     failedProxyTrials: linesOf(text("haproxy-trials")),
@@ -147,6 +178,10 @@ export function readSystem({ stdout, directories, startedMs, endedMs }: SystemRu
     otherIptables: text("other-iptables") ?? "",
     isIptablesLegacy: parts.has("legacy"),
     nft: text("nft"),
+    nftSets: linesOf(text("nft-sets")),
+    ip6tables: ["nft", "legacy"].flatMap((variant) => text(`ip6tables-${variant}`) ?? []),
+    translations: translationsIn(text("mesh-ports"), text("host-ports"), text("engine-ports")),
+    ipv6: ipv6Of(objectsIn<IpLink>(text("links6"))?.flatMap(linkOf) ?? [], portsIn(text("ports6"))),
     savedFastPaths: linesOf(text("saved-fast-path")),
     guard: guardedPort === undefined ? undefined : { port: Number(guardedPort), peers },
     tunnelPeers: text("sealed")?.match(/\d+(\.\d+){3}/g) ?? [],
@@ -170,6 +205,33 @@ function partsOf(stdout: string): ReadonlyMap<string, string> {
 
 function linesOf(text = ""): readonly string[] {
   return text.split("\n").filter((line) => line !== "");
+}
+
+function portsIn(text: string | undefined): ReadonlySet<string> {
+  return new Set(linesOf(text).map((line) => `${Number.parseInt(line, 16)}/${line.slice(-3)}`));
+}
+
+function ipv6Of(links: readonly Link[], boundPorts: ReadonlySet<string>): Ipv6Facts | undefined {
+  return links
+    .filter(({ name }) => !isSkepDevice(name) && !isEngineBridge(name))
+    .flatMap(({ name, addresses }) => addresses.map((address) => ({ address, device: name, boundPorts })))
+    .find(({ address }) => contains("2000::/3", address));
+}
+
+/** Leaves out the ports that are published on a single address. */
+function translationsIn(mesh = "", hostPorts = "", engine = ""): readonly Translation[] {
+  const matches = [
+    ...mesh.matchAll(/(tcp|udp) \. (\d+)/g),
+    ...hostPorts.matchAll(/(tcp|udp) \. (\d+) : ([\d.]+) \. (\d+)/g),
+    ...engine.matchAll(
+      /^-A DOCKER (?!-d ).*-p (tcp|udp) .*--dport (\d+) .*--to-destination \[?([\da-f.:]+)\]?:(\d+)$/gm,
+    ),
+  ];
+  return matches.map(([, protocol, port, toAddress = balancerAddress, toPort = port]) => ({
+    port: `${port}/${protocol}`,
+    toAddress,
+    toPort: Number(toPort),
+  }));
 }
 
 /** The error in a trial's output. A failed trial ends with a line of one blank, whatever it said before. */

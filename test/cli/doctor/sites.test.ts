@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Host } from "../../../src/cli/doctor/facts.js";
 import { chainsThatDrop } from "../../../src/cli/doctor/rules/inbound.js";
-import { faultsOf, goodHost } from "./support.js";
+import { faultsOf, goodHost, skepWith } from "./support.js";
 
 const withSites = JSON.stringify({ nftables: [{ table: { family: "inet", name: "skep_sites" } }] });
 const packet = { port: 443, device: "eth0" };
@@ -88,4 +88,58 @@ test.for([
   const chain = { ...table, name: "input", hook: "input", policy: "drop" };
   const nft = JSON.stringify({ nftables: [{ chain }, { rule: { ...table, chain: "input", expr } }] });
   expect(chainsThatDrop({ iptables: "", nft }, packet)).toEqual(isClosed ? ["the nft chain inet filter input"] : []);
+});
+
+const dualStack: Partial<Host> = {
+  hasCertificates: true,
+  skep: skepWith(),
+  ipv6: { address: "2001:db8::1", device: "eth0", boundPorts: new Set(["8080/tcp", "2377/tcp"]) },
+  translations: [{ port: "8080/tcp", toAddress: "169.254.202.2", toPort: 8080 }],
+};
+const forward = "-A FORWARD -j DOCKER-USER\n-A FORWARD -o skep0 -j ACCEPT\n-A DOCKER-USER";
+
+test.for([
+  [`${forward} -p tcp -m tcp --dport 8080 -j DROP`, "", ["8080/tcp"]],
+  [`${forward} -i eth0 -m set ! --match-set office src -j DROP`, "", ["8080/tcp"]],
+  [`${forward} -s 192.0.2.7/32 -j DROP`, "", []],
+  [`${forward} -m set --match-set banned src -j DROP`, "", []],
+  [`${forward} -m limit --limit 5/sec -j RETURN\n-A DOCKER-USER -j DROP`, "", []],
+  [`${forward} -m geoip --source-country DE -j RETURN\n-A DOCKER-USER -j DROP`, "", []],
+  [`${forward} -j DROP`, "-P INPUT DROP\n-A INPUT -p ipv6-icmp -j ACCEPT", []],
+  [`${forward} -j DROP`, "-A INPUT -p tcp -m tcp --tcp-flags FIN,SYN,RST,ACK SYN -j REJECT", []],
+  [`${forward} -j DROP`, "-A FORWARD -j DROP", ["8080/tcp"]],
+  ["-P INPUT DROP\n-A INPUT -s 10.30.0.0/24 -p tcp -m tcp --dport 2377 -j ACCEPT", "", ["2377/tcp"]],
+] as const)(
+  "with the rules %j and the IPv6 rules %j, these ports are open only over IPv6: %j",
+  ([iptables, six, ports]) => {
+    const exposed = (changes: Partial<Host>) =>
+      faultsOf([goodHost(1, { ...dualStack, iptables, ip6tables: [six], ...changes })]).filter((it) =>
+        it.includes("ipv6"),
+      );
+    expect(exposed({})).toEqual(
+      ports.map((port) => expect.stringContaining(`warning ipv6-open: The firewall restricts ${port}`)),
+    );
+    expect(exposed({ ipv6: undefined })).toEqual([]);
+  },
+);
+
+test("a named set that closes a site's port is a warning, unless its listing was cut off", () => {
+  const table = { family: "inet", table: "filter" };
+  const chain = { ...table, name: "input", hook: "input", policy: "drop" };
+  const rule = { ...table, chain: "input", expr: [{ match: { op: "==", left: dport, right: "@ports" } }, accept] };
+  const nft = JSON.stringify({ nftables: [{ table: { name: "skep_sites" } }, { chain }, { rule }] });
+  const set = JSON.stringify({ nftables: [{ set: { ...table, name: "ports", elem: [22, { elem: { val: 80 } }] } }] });
+  const programs = new Set([...goodHost(1).programs, "haproxy"]);
+  expect(faultsOf([goodHost(1, { programs, nft, nftSets: [set] })])).toEqual([
+    expect.stringContaining("warning tcp-blocked: The reverse proxy needs port 443/tcp"),
+  ]);
+  expect(faultsOf([goodHost(1, { programs, nft, nftSets: [set.slice(0, -9)] })])).toEqual([]);
+});
+
+test("an IPv6 rule for the addresses of an overlay network is a warning, until it has a successor", () => {
+  const stale = "-A FORWARD -s fd00:5::/64 -j DROP";
+  const faults = (six: string) =>
+    faultsOf([goodHost(1, { ip6tables: [six] })], { overlays: [{ name: "app", subnet: "fd00:5::/64" }] });
+  expect(faults(stale)).toEqual([expect.stringMatching(/warning rule-names-overlay: .*-s fd73:6b65:7000::2/)]);
+  expect(faults(`${stale}\n-A FORWARD -s fd73:6b65:7000::2/128 -j DROP`)).toEqual([]);
 });

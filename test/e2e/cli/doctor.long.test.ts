@@ -149,6 +149,61 @@ onRealHosts(...needs(["ssh", "sshd", "perl", "ufw", "libfaketime", "restic"], "s
     expect((await local(h1)).faults).toEqual([]);
   });
 
+  test("warns exactly when a port that is closed over IPv4 answers over IPv6", async () => {
+    for (const { number } of [h1, h3])
+      await sh(hosts.host(number), `ip addr add 2001:db8::${number}/64 dev eth0 nodad`);
+    const ports = "-p 8080:80 -p mode=host,published=8081,target=80 --constraint node.hostname==h1";
+    await h1.skep(`service create -q --name open --network app ${ports} busybox httpd -f`.split(" "));
+    const answers = async (address: string, port: number) =>
+      (await h3.exec(["curl", "-sg", "--noproxy", "*", "-m", "2", `http://${address}:${port}`], { mayFail: true }))
+        .code === 0;
+    const expectExposed = async (script: string, exposed: readonly number[]): Promise<void> => {
+      await sh(h1, script);
+      const isExposed = async (port: number) =>
+        !(await answers(h1.address, port)) && (await answers("[2001:db8::1]", port));
+      const real = async () =>
+        (await Promise.all([8080, 8081].map(async (port) => ((await isExposed(port)) ? [port] : [])))).flat();
+      await expect.poll(real, { ...patiently, message: script }).toEqual(exposed);
+      const { code, faults, text } = await local(h1);
+      const named =
+        text("h1", "ipv6-open")
+          .match(/(?<=restricts )\d+/g)
+          ?.map(Number) ?? [];
+      expect({ code, faults, named }, script).toEqual({
+        code: 0,
+        faults: exposed.map(() => "h1 warning ipv6-open"),
+        named: exposed,
+      });
+    };
+    await sh(h1, "iptables -F DOCKER-USER; nft delete table inet mine || true");
+    await expect.poll(() => answers(h1.address, 8081), patiently).toBe(true);
+    await expectExposed("true", []);
+    await expectExposed("iptables -I DOCKER-USER -i eth0 ! -s 192.0.2.0/24 -p tcp --dport 8080 -j DROP", [8080]);
+    await expectExposed(
+      "iptables -I DOCKER-USER -p tcp -m conntrack --ctorigdstport 8081 --ctdir ORIGINAL -j DROP",
+      [8080, 8081],
+    );
+    const remedies = (await local(h1)).text("h1", "ipv6-open").match(/ip6tables -I .*/g) ?? [];
+    await expectExposed(remedies.join("\n"), []);
+    const table = `table inet mine {
+      set closed { type inet_service; elements = { 8080 comment "admin", 8081 }; }
+      set office { type ipv4_addr; flags interval; elements = { 192.0.2.0/24 }; }
+      chain early { type filter hook prerouting priority -300; fib daddr type local tcp dport @closed ip saddr != @office drop; }
+    }`;
+    await expectExposed(`iptables -F DOCKER-USER; ip6tables -F INPUT; nft '${table}'`, [8080, 8081]);
+    await expectExposed("nft add rule inet mine early tcp dport 8080 ip6 saddr != 2001:db8:7::/48 drop", [8081]);
+    await expectExposed("nft add rule inet mine early meta nfproto ipv6 tcp dport @closed drop", []);
+    await sh(h1, "nft delete table inet mine");
+    await startUfw(h1, ["22/tcp", "2377/tcp", "4800/udp", "8080/tcp"]);
+    await expectExposed(
+      "iptables -I DOCKER-USER -p tcp -m conntrack --ctstate NEW --ctorigdstport 8080:8081 -j DROP",
+      [8080],
+    );
+    await expectExposed("ufw delete allow 8080/tcp", []);
+    await sh(h1, "ufw --force disable; iptables -F DOCKER-USER");
+    await h1.skep(["service", "rm", "open"]);
+  });
+
   test("shows without ssh what the daemons know: a lost path, and a node that is down", async () => {
     await sh(h2, "nft 'add table ip mine; add chain ip mine i { type filter hook input priority -5; }'");
     await sh(h2, "nft add rule ip mine i udp dport 4800 drop");

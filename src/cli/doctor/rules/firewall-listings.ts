@@ -13,7 +13,7 @@ export interface FirewallRule {
   readonly destination: readonly string[];
   readonly inDevice: readonly string[];
   readonly outDevice: readonly string[];
-  /** It matches the addresses of a named set, which the listings leave out. */
+  /** It matches the addresses of a named set, whose elements are unknown. */
   readonly usesSet: boolean;
 }
 
@@ -57,12 +57,13 @@ interface NftObject {
 }
 
 /** Leaves out the chains of iptables-nft, which `iptablesRules` reads. Throws if the listing is no JSON. */
-export function nftRules(listing: string): readonly FirewallRule[] {
+export function nftRules(listing: string, family: "ip" | "ip6" = "ip"): readonly FirewallRule[] {
   const objects = (parseOutput("nft", listing) as { nftables?: readonly NftObject[] } | undefined)?.nftables ?? [];
   const bases = objects.flatMap(({ chain }) => {
     const table = `${chain?.family} ${chain?.table}`;
-    const isOfIptables = table === "ip filter" && /^[A-Z]+$/.test(chain?.name ?? "");
-    const counts = /^(ip|inet) /.test(table) && !/^\S+ (skep|docker-bridges)/.test(table) && !isOfIptables;
+    const isOfIptables = table === `${family} filter` && /^[A-Z]+$/.test(chain?.name ?? "");
+    const counts =
+      [family, "inet"].includes(chain?.family ?? "") && !/^\S+ (skep|docker-bridges)/.test(table) && !isOfIptables;
     return chain?.hook !== undefined && counts ? [[`${table} ${chain.name}`, chain.hook] as const] : [];
   });
   const listed = objects.flatMap(({ rule }): Listed[] => {
@@ -71,7 +72,7 @@ export function nftRules(listing: string): readonly FirewallRule[] {
     const statements = (rule.expr ?? []).filter(isRecord);
     const matches = statements.map(({ match }) => match).filter(isRecord);
     const values = (...keys: readonly string[]): string[] =>
-      matches.flatMap(({ op, left, right }) => (op !== "!=" && keys.includes(keyOf(left)) ? textsOf(right) : []));
+      matches.flatMap(({ op, left, right }) => (op !== "!=" && keys.includes(keyOf(left)) ? rangesOf(right) : []));
     const jump = statements.map((each) => each["jump"] ?? each["goto"]).find(isRecord);
     const has = (verdict: string): boolean => statements.some((each) => verdict in each);
     const verdict = has("drop") || has("reject") ? "drop" : has("accept") ? "accept" : "";
@@ -81,11 +82,11 @@ export function nftRules(listing: string): readonly FirewallRule[] {
         chain: `${table} ${rule.chain}`,
         target: jump === undefined ? verdict : `${table} ${String(jump["target"])}`,
         isUnconditional: matches.length === 0,
-        source: values("ip saddr"),
-        destination: values("ip daddr"),
+        source: values(`${family} saddr`),
+        destination: values(`${family} daddr`),
         inDevice: values("iifname", "iif"),
         outDevice: values("oifname", "oif"),
-        usesSet: values("ip saddr", "ip daddr").some((each) => each.startsWith("@")),
+        usesSet: values(`${family} saddr`, `${family} daddr`).some((each) => each.startsWith("@")),
       },
     ];
   });
@@ -99,10 +100,10 @@ function keyOf(left: unknown): string {
 }
 
 /** A range counts as the smallest subnet around it. A named set is not read. */
-function textsOf(right: unknown): string[] {
+export function rangesOf(right: unknown): string[] {
   if (typeof right === "string") return [right];
   const { set, prefix, range } = isRecord(right) ? right : ({} as Record<string, unknown>);
-  if (Array.isArray(set)) return set.flatMap(textsOf);
+  if (Array.isArray(set)) return set.flatMap(rangesOf);
   if (isRecord(prefix)) return [`${String(prefix["addr"])}/${String(prefix["len"])}`];
   const [first, last] = Array.isArray(range) ? range.map((each) => parseIpv4(String(each))) : [];
   return first === undefined || last === undefined ? [] : [`${ipv4Text(first)}/${Math.clz32(first ^ last)}`];

@@ -6,17 +6,24 @@ import { type CheckResult, failure, orOk, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
 import { iptablesRules, isUsersTable, nftRules } from "./firewall-listings.js";
 import { chainsThatDrop } from "./inbound.js";
+import { ipv6Exposure } from "./ipv6.js";
 import { hostPortSubnet, overlayRules, uplinkSubnet } from "./overlay-rules.js";
 
 export function firewall(host: Host, context: Context): readonly CheckResult[] {
   if (!host.isRoot) return [];
   const problems: CheckResult[] = [];
   const rules = [...iptablesRules(host.iptables ?? "")];
+  const rules6 = (host.ip6tables ?? []).flatMap(iptablesRules);
+  let ipv6Note = "";
   if (host.iptables === undefined) problems.push(unread("iptables -S"));
   try {
     if (host.nft === undefined) problems.push(unread("nft list ruleset"));
     rules.push(...nftRules(host.nft ?? ""));
     problems.push(...closedChains(host.nft ?? ""), ...closedToTunnel(host, context));
+    rules6.push(...nftRules(host.nft ?? "", "ip6"));
+    const exposure = ipv6Exposure(host, context);
+    problems.push(...exposure.problems);
+    ipv6Note = exposure.note;
   } catch {
     problems.push(unread("nft -j list ruleset"));
   }
@@ -26,14 +33,18 @@ export function firewall(host: Host, context: Context): readonly CheckResult[] {
     const remedy = `Use the same iptables backend for Docker and your rules, then run: iptables-${other} -P FORWARD ACCEPT`;
     problems.push(failure("iptables-variants", message, remedy));
   }
-  problems.push(...host.savedFastPaths.map(savedFastPath), ...overlayRules(rules, host, context), ...taskPath(host));
-  const sets = rules.filter(({ usesSet }) => usesSet).length;
+  problems.push(
+    ...host.savedFastPaths.map(savedFastPath),
+    ...overlayRules({ ip: rules, ip6: rules6 }, host, context),
+    ...taskPath(host),
+  );
+  const sets = [...rules, ...rules6].filter(({ usesSet }) => usesSet).length;
   const unchecked = sets > 0 ? `. Not checked: the named sets of ${plural(sets, "rule")}` : "";
   const isReached = host.taskProbes?.some(({ outcome }) => outcome === "connected");
   const reached = isReached ? ". The host reaches a task" : "";
   return orOk(
     problems,
-    `No forward chain drops Skep's traffic, and no rule refers to an overlay address${reached}${unchecked}`,
+    `No forward chain drops Skep's traffic, and no rule refers to an overlay address${reached}${unchecked}${ipv6Note}`,
   );
 }
 

@@ -1,13 +1,28 @@
 // Follows a stranger's first packet through the input chains of a host. A probe cannot do that on a single host.
 // Where a rule is not understood, the packet gets the benefit of the doubt.
 import { getOrInsert, isRecord, parseOutput } from "../../../base/index.js";
+import { contains } from "../addresses.js";
+import { rangesOf } from "./firewall-listings.js";
 
 export interface Packet {
   /** TCP when absent. */
   readonly protocol?: "tcp" | "udp";
   readonly port: number;
   readonly device: string;
+  /** Absent: an IPv4 packet for the host, from any client and to any of its addresses. */
+  readonly stranger?: Stranger;
 }
+
+/** The rest of a packet from a client on the internet that no rule and no set names. */
+export interface Stranger {
+  readonly family: "ip" | "ip6";
+  readonly destination: string;
+  /** Set once NAT has translated the packet. `port` is the one that the client used. */
+  readonly forwarded?: { readonly port: number; readonly outDevice: string };
+}
+
+/** The sources that include a stranger. */
+const everyone = ["0.0.0.0/0", "::/0", "2000::/3"];
 
 /** Undefined: the condition is not understood. */
 type Holds = boolean | undefined;
@@ -22,7 +37,7 @@ interface Rule {
   readonly isGoto?: boolean;
 }
 
-type Chains = ReadonlyMap<string, readonly Rule[]>;
+export type Chains = ReadonlyMap<string, readonly Rule[]>;
 
 const depthMax = 30;
 const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17 };
@@ -58,9 +73,18 @@ const iptablesTargets: Readonly<Record<string, string>> = {
 };
 
 function iptablesDrops(listing: string, packet: Packet): readonly string[] {
+  const verdict = verdictOf(iptablesChains(listing, packet), "INPUT") ?? iptablesPolicy(listing, "INPUT");
+  return verdict === "drop" ? ["the iptables chain INPUT"] : [];
+}
+
+export function iptablesPolicy(listing: string, chain: string): string {
+  return listing.split("\n").includes(`-P ${chain} DROP`) ? "drop" : "accept";
+}
+
+export function iptablesChains(listing: string, packet: Packet): Chains {
   const chains = new Map<string, Rule[]>();
   for (const [, chain = "", text = ""] of listing.matchAll(/^-A (\S+) (.*)$/gm)) {
-    const rest = text.replace(/"(\\.|[^"\\])*"/g, "text");
+    const rest = text.replace(/"(\\.|[^"\\])*"/g, "text").replace(/(--tcp-flags|--match-set) (\S+) /g, "$1 $2/");
     const [, matches = "", jump, target = ""] = /^(.*?)-([jg]) (\S+)/.exec(rest) ?? [];
     const options = [...matches.matchAll(/(! )?(--?[a-z][\w-]*)(?: ([^-! ]\S*))?/g)];
     const has = (...flags: readonly string[]): boolean => options.some(([, , flag = ""]) => flags.includes(flag));
@@ -72,38 +96,86 @@ function iptablesDrops(listing: string, packet: Packet): readonly string[] {
       isGoto: jump === "g",
     });
   }
-  const policy = /^-P INPUT DROP$/m.test(listing) ? "drop" : "accept";
-  return (verdictOf(chains, "INPUT") ?? policy) === "drop" ? ["the iptables chain INPUT"] : [];
+  return chains;
 }
 
-function optionHolds(flag: string, value: string, { protocol = "tcp", port, device }: Packet): Holds {
+function optionHolds(flag: string, value: string, packet: Packet): Holds {
+  const { protocol = "tcp", port, device, stranger } = packet;
+  const known = stranger && strangerOptionHolds(flag, value, port, stranger);
+  if (known !== undefined) return known;
   const values = value.split(",");
   if (["-m", "--comment", "-s", "--syn"].includes(flag)) return flag === "-s" ? undefined : true;
   if (flag === "-p") return value === protocol || Number(value) === protocolNumbers[protocol];
-  if (flag === "-i") return value.endsWith("+") ? device.startsWith(value.slice(0, -1)) : value === device;
+  if (flag === "-i") return includes(value.replace(/\+$/, "*"), device);
   if (flag === "--ctstate" || flag === "--state") return values.includes("NEW");
   if (flag === "--dst-type") return values.includes("LOCAL");
-  if (flag !== "--dport" && flag !== "--dports") return undefined;
-  return values.map((each) => each.split(":").map(Number)).some(([from = 0, to = from]) => from <= port && port <= to);
+  return flag === "--dport" || flag === "--dports" ? listsPort(value, port) : undefined;
+}
+
+/** An option with two values has them as `FIRST/SECOND`. */
+function strangerOptionHolds(flag: string, value: string, port: number, { destination, forwarded }: Stranger): Holds {
+  switch (flag) {
+    case "-s":
+    case "--src-range":
+      return everyone.includes(value);
+    case "--match-set":
+      return value.endsWith("/src") ? false : undefined;
+    case "-d":
+      return contains(value, destination);
+    case "-o":
+      return includes(value.replace(/\+$/, "*"), forwarded?.outDevice ?? "");
+    case "--ctorigdstport":
+      return listsPort(value, forwarded?.port ?? port);
+    case "--dst-type":
+      return value.includes(forwarded ? "UNICAST" : "LOCAL");
+    case "--ctdir":
+      return value === "ORIGINAL";
+    case "--ctstate":
+      return forwarded && value.includes("DNAT") ? true : undefined;
+    case "--tcp-flags":
+      return /SYN.*\/SYN$/.test(value) || /^(?!.*SYN).*\/NONE$/.test(value);
+    // A first packet is within every rate limit.
+    case "--limit":
+    case "--limit-burst":
+      return true;
+    default:
+      return undefined;
+  }
+}
+
+function listsPort(list: string, port: number): boolean {
+  const ranges = list.split(",").map((each) => each.split(":").map(Number));
+  return ranges.some(([from = 0, to = from]) => from <= port && port <= to);
 }
 
 function negated(holds: Holds, isNegated: boolean): Holds {
   return holds === undefined ? undefined : holds !== isNegated;
 }
 
-interface NftObject {
-  readonly chain?: { family: string; table: string; name: string; hook?: string; policy?: string };
+export interface NftObject {
+  readonly chain?: { family: string; table: string; name: string; hook?: string; prio?: number; policy?: string };
   readonly rule?: { family: string; table: string; chain: string; expr?: readonly unknown[] };
 }
 
-function nftDrops(listing: string, packet: Packet): readonly string[] {
-  const objects = (parseOutput("nft", listing) as { nftables?: readonly NftObject[] } | undefined)?.nftables ?? [];
+/** Throws if the listing is no JSON. */
+export function nftObjects(listing: string): readonly NftObject[] {
+  return (parseOutput("nft", listing) as { nftables?: readonly NftObject[] } | undefined)?.nftables ?? [];
+}
+
+/** By family, table and name. */
+export function nftChains(objects: readonly NftObject[], packet: Packet): Chains {
   const chains = new Map<string, Rule[]>();
   for (const { rule } of objects) {
     if (!rule) continue;
     const table = `${rule.family} ${rule.table}`;
     getOrInsert(chains, `${table} ${rule.chain}`, () => []).push(...nftRulesOf(table, rule.expr ?? [], packet));
   }
+  return chains;
+}
+
+function nftDrops(listing: string, packet: Packet): readonly string[] {
+  const objects = nftObjects(listing);
+  const chains = nftChains(objects, packet);
   return objects.flatMap(({ chain }) => {
     const name = `${chain?.family} ${chain?.table} ${chain?.name}`;
     // The listing of iptables has the chains of iptables-nft.
@@ -118,7 +190,8 @@ function nftRulesOf(table: string, expr: readonly unknown[], packet: Packet): re
   const vmap = statements.map((each) => each["vmap"]).find(isRecord);
   if (vmap) {
     const entries = fieldsOf(vmap["data"])["set"];
-    if (!Array.isArray(entries)) return [{ conditions: [], namesSource: false, namesPort: false, target: "accept" }];
+    if (!Array.isArray(entries))
+      return [{ conditions: [undefined], namesSource: false, namesPort: false, target: "accept" }];
     const others = statements.filter((each) => !("vmap" in each));
     return entries.flatMap(([right, verdict]) =>
       nftRulesOf(table, [...others, { match: { left: vmap["key"], right } }, verdict], packet),
@@ -129,10 +202,18 @@ function nftRulesOf(table: string, expr: readonly unknown[], packet: Packet): re
   const has = (name: string): boolean => statements.some((each) => name in each);
   const jump = statements.map((each) => each["jump"] ?? each["goto"]).find(isRecord);
   const verdict = has("reject") ? "drop" : (["accept", "drop", "return"].find(has) ?? "");
-  const conditions = matches.map(({ op, left, right }) => negated(matchHolds(keyOf(left), right, packet), op === "!="));
+  const conditions = matches.map(({ op, left, right }) =>
+    packet.stranger && !hasHeader(keyOf(left), packet)
+      ? false
+      : negated(matchHolds(keyOf(left), right, packet), op === "!="),
+  );
+  // A first packet is within every rate limit.
+  const limits = statements.map(({ limit }) => limit).filter(isRecord);
+  const isWithin = limits.map(({ inv }) => packet.stranger && inv !== true);
+  const opaque = has("xt") ? [undefined] : [];
   return [
     {
-      conditions: has("limit") || has("xt") ? [...conditions, undefined] : conditions,
+      conditions: [...conditions, ...isWithin, ...opaque],
       namesSource: keys.includes("ip saddr"),
       namesPort: keys.some((key) => key.endsWith(" dport")),
       target: jump ? `${table} ${String(jump["target"])}` : verdict,
@@ -141,8 +222,20 @@ function nftRulesOf(table: string, expr: readonly unknown[], packet: Packet): re
   ];
 }
 
-function matchHolds(key: string, right: unknown, { protocol = "tcp", port, device }: Packet): Holds {
-  if (/^(tcp|udp|sctp|icmp|icmpv6|igmp|ip6) /.test(key) && !key.startsWith(protocol)) return false;
+/** Whether the packet has the header that a match needs. Without it, the match fails even if it is negated. */
+function hasHeader(key: string, { protocol = "tcp", stranger }: Packet): boolean {
+  const [header = ""] = /^(tcp|udp|sctp|icmp|icmpv6|igmp|ip|ip6)(?= )/.exec(key) ?? [];
+  return ["", protocol, stranger?.family ?? "ip"].includes(header);
+}
+
+function matchHolds(key: string, right: unknown, packet: Packet): Holds {
+  const { protocol = "tcp", port, device, stranger } = packet;
+  if (!hasHeader(key, packet)) return false;
+  if (stranger && /^(ip6?|ct ip6?) saddr$/.test(key)) return rangesOf(right).some((range) => everyone.includes(range));
+  // The listing leaves out the elements of named sets.
+  if (String(right).startsWith("@")) return undefined;
+  if (stranger && /^ip6? daddr$/.test(key))
+    return rangesOf(right).some((range) => contains(range, stranger.destination));
   const values: Readonly<Record<string, string | number>> = {
     [`${protocol} dport`]: port,
     "th dport": port,
@@ -150,13 +243,20 @@ function matchHolds(key: string, right: unknown, { protocol = "tcp", port, devic
     "meta iif": device,
     "meta l4proto": protocol,
     "ip protocol": protocol,
-    "meta nfproto": "ipv4",
+    "ip6 nexthdr": protocol,
+    "meta nfproto": stranger?.family === "ip6" ? "ipv6" : "ipv4",
     "ct state": "new",
-    "ct status": "",
+    "ct status": stranger?.forwarded ? "dnat" : "",
+    ...(stranger && {
+      "meta oifname": stranger.forwarded?.outDevice ?? "",
+      "meta oif": stranger.forwarded?.outDevice ?? "",
+      "fib daddr type": stranger.forwarded ? "unicast" : "local",
+      "ct direction": "original",
+      "ct proto-dst": stranger.forwarded?.port ?? port,
+    }),
   };
   const value = values[key];
-  // The listing leaves out the elements of named sets.
-  return value === undefined || String(right).startsWith("@") ? undefined : includes(right, value);
+  return value === undefined ? undefined : includes(right, value);
 }
 
 function includes(right: unknown, value: string | number): boolean {
@@ -168,7 +268,8 @@ function includes(right: unknown, value: string | number): boolean {
 }
 
 function keyOf(left: unknown): string {
-  const { payload, meta, ct } = fieldsOf(left);
+  const { payload, meta, ct, fib } = fieldsOf(left);
+  if (isRecord(fib)) return `fib ${String(fib["flags"])} ${String(fib["result"])}`;
   if (isRecord(payload)) return `${String(payload["protocol"])} ${String(payload["field"])}`;
   return isRecord(meta) ? `meta ${String(meta["key"])}` : `ct ${String(fieldsOf(ct)["key"])}`;
 }

@@ -15,10 +15,18 @@ const sides = [
   { side: "destination", other: "source", device: "outDevice", seen: hostPortSubnet, flag: "-d" },
 ] as const;
 
+/** A host port keeps its container's IPv6 address, so only a source can be stale. */
+const ipv6Source = { ...sides[0], seen: "fd73:6b65:7000::2" } as const;
+
 const rulesShownMax = 20;
 
-export function overlayRules(rules: readonly FirewallRule[], host: Host, context: Context): readonly CheckResult[] {
-  const results = sides.flatMap((side) => {
+export function overlayRules(
+  listed: { readonly ip: readonly FirewallRule[]; readonly ip6: readonly FirewallRule[] },
+  host: Host,
+  context: Context,
+): readonly CheckResult[] {
+  const results = [...sides, ipv6Source].flatMap((side) => {
+    const rules = side === ipv6Source ? listed.ip6 : listed.ip;
     const successors = rules.filter((rule) => seesTasks(rule, side));
     return rules.flatMap((rule) =>
       successors.some((successor) => replaces(successor, rule, side)) ? [] : staleRule(rule, side, host, context),
@@ -35,7 +43,7 @@ export function overlayRules(rules: readonly FirewallRule[], host: Host, context
   return [...worstFirst.slice(0, rulesShownMax), rest];
 }
 
-type Side = (typeof sides)[number];
+type Side = (typeof sides)[number] | typeof ipv6Source;
 
 function seesTasks(rule: FirewallRule, { side, device, seen }: Side): boolean {
   return rule[side].length === 0 ? rule[device].includes("skep0") : rule[side].some((each) => overlaps(each, seen));
@@ -81,7 +89,9 @@ function staleRule(
         ? "-o skep0 -m conntrack --ctorigdstport PUBLISHED-PORT --ctdir ORIGINAL"
         : `${flag} ${seen}${rule.blocks ? " -m conntrack --ctstate NEW" : ""}`;
     const remedy = `Add a copy of the rule with '${match}' instead of '${flag} ${range}'`;
-    return [(rule.blocks && network && !isLegacy ? failure : warning)("rule-names-overlay", message, remedy)];
+    // A finding about IPv6 is never a failure, which would change the exit code for a host that has always passed.
+    const isFailure = rule.blocks && network && !isLegacy && seen !== ipv6Source.seen;
+    return [(isFailure ? failure : warning)("rule-names-overlay", message, remedy)];
   }
   return [];
 }

@@ -4,6 +4,7 @@ import { type CheckResult, type Diagnostic, failure, warning } from "../diagnost
 import { type Context, type Host, type SkepFacts, skepOf } from "../facts.js";
 import { firewall } from "./firewall.js";
 import { clock, disk, engine, kernel, programs } from "./host.js";
+import { withNamedSets } from "./named-sets.js";
 import { mtu, ports } from "./ports.js";
 import { routes } from "./routes.js";
 import { sites } from "./sites.js";
@@ -18,8 +19,8 @@ const rules = {
   kernel,
   ports,
   mtu,
-  firewall,
-  sites,
+  firewall: withNamedSets(firewall),
+  sites: withNamedSets(sites),
   clock,
   disk,
   routes,

@@ -4,10 +4,11 @@ import { type CheckResult, failure, ok, orOk, warning } from "../diagnostic.js";
 import type { Context, Host } from "../facts.js";
 import { openPortText } from "./firewall.js";
 import { installAllText } from "./host.js";
-import { chainsThatDrop } from "./inbound.js";
+import { chainsThatDrop, nftObjects } from "./inbound.js";
+import { accessTo } from "./ipv6.js";
 
 /** The daemon counts the clients that a firewall drops, so it warns of what this rule cannot read. */
-const openText = "no firewall rule blocks 80/tcp or 443/tcp. Not checked: IPv6 and named sets";
+const openText = "no firewall rule blocks 80/tcp or 443/tcp";
 
 export function sites(host: Host, { joinsSites }: Context): readonly CheckResult[] {
   if (!host.isRoot) return [];
@@ -15,13 +16,28 @@ export function sites(host: Host, { joinsSites }: Context): readonly CheckResult
   const hasSites = /"name": ?"skep_sites"/.test(host.nft ?? "");
   const ports = proxyPorts.flatMap((port) => [...taken(host, port), ...closed(host, port)]);
   const gaps = [...program(host), ...ports];
-  if (hasSites) return orOk(gaps, `haproxy is installed, and ${openText}`);
+  if (hasSites) return orOk(gaps, `haproxy is installed, and ${openText}${ipv6Note(host)}`);
   // A host whose ports are in other use may join, and then get the label skep.http=off.
   if (joinsSites && gaps.length > 0)
     return [...program(host), ...ports.map(({ Code, Message, Remedy = "" }) => warning(Code, Message, Remedy))];
   const state =
     gaps.map(({ Message }) => Message).join(". ") || "haproxy is installed, and 80/tcp and 443/tcp are free";
   return [ok(`No site is served here. ${state}`)];
+}
+
+/** That is no fault, because the sites may have no AAAA records. */
+function ipv6Note(host: Host): string {
+  if (!host.ipv6) return "";
+  try {
+    const objects = nftObjects(host.nft ?? "");
+    const ports = proxyPorts
+      .map((port) => `${port}/tcp`)
+      .filter((port) => accessTo(host, port, "ip6", objects) === "closed");
+    return ports.length > 0 ? ` over IPv4. Over IPv6, the firewall restricts ${ports.join(" and ")}` : "";
+  } catch {
+    // The rule for the firewall reports a listing that cannot be read.
+    return "";
+  }
 }
 
 function program(host: Host): readonly CheckResult[] {
