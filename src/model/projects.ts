@@ -17,9 +17,9 @@ export function projectConfigName(project: string): string {
   return `${project.slice(0, configNameMax - end.length)}${end}`;
 }
 
-/** @limit Stacks: images, hostnames, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
+/** @limit Stacks: images, and answers of each kind, that a Compose project remembers; the oldest is dropped first */
 export const projectEntriesMax = 200;
-/** @limit Stacks: named volumes that a project's record holds, and as many other external objects */
+/** @limit Stacks: named volumes of a file that a project's record describes, and as many other external objects */
 export const projectVolumesMax = 2_000;
 /** @limit Stacks: mounted paths that a project's record holds; with more, a deploy warns that the order of starts can decide where they live */
 export const projectPathsMax = 1_000;

@@ -53,7 +53,8 @@ function chosenBuildOf({ tag, image, platforms, replaces }: LabelledImage): Chos
 export function keptHostnameOf(view: View, task: Task): string | undefined {
   const spec = taskSpecOf(view, task);
   const { hostnames = [] } = view.table("project").get(stackOf(spec) ?? "") ?? {};
-  return hostnames.find(({ replica }) => replica === replicaNameOf({ task, spec }))?.hostname;
+  const name = replicaNameOf({ task, spec });
+  return hostnames.find(({ replica }) => replica === name)?.hostname;
 }
 
 export function isExternalVolume({ externalVolumes }: Project, name: string): boolean {

@@ -87,7 +87,7 @@ function unrecordedPathWarnings({ projectPaths, writtenPaths, linkedPaths }: Rea
   const count = Math.max(projectPaths.size, writtenPaths.size, linkedPaths.flat().length);
   if (count <= projectPathsMax) return [];
   return [
-    `the file mounts ${count} paths, and a project's record holds ${projectPathsMax}, so services that share a directory tree may start on different nodes. Mount their parent directories instead, or use placement constraints`,
+    `the file mounts ${count} paths, and a project's record holds ${projectPathsMax}, so services that share a directory tree may start on different nodes, and a rollback may not restore all project files. Mount their parent directories instead, or use placement constraints`,
   ];
 }
 

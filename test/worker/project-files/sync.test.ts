@@ -9,7 +9,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../../../src/base/index.js";
 import { HostSyncedDirectories } from "../../../src/worker/host/index.js";
 import { decodeNames, encodeNames, shortenNames } from "../../../src/worker/project-files/host/name-list.js";
-import { isNote, ownerNote } from "../../../src/worker/project-files/host/notes.js";
+import { isNote, ownerIn, ownerNote } from "../../../src/worker/project-files/host/notes.js";
 import { PathRecords, type SyncRecord } from "../../../src/worker/project-files/host/records.js";
 import { Tree } from "../../../src/worker/project-files/host/tree.js";
 import type { SyncRequest } from "../../../src/worker/project-files/storage.js";
@@ -206,6 +206,16 @@ describe.runIf(process.platform === "linux")("syncing files", () => {
     expect(shortenNames((await node.directories.exportState(node.path)) ?? "")).toBe("[]");
     expect(await node.sync({ page: "1" })).toEqual([]);
     expect((await new PathRecords<SyncRecord>(node.records).read(node.path))?.owner?.uid).not.toBe(-1);
+  });
+
+  test("a move carries every nested owner, and a label that is too long keeps the first ones", async () => {
+    const node = newNode();
+    node.write({ page: "1" });
+    const owners = Array.from({ length: 2_000 }, (_, at) => ownerNote(`files/${at}`, user));
+    await node.directories.importState(node.path, node.path, JSON.stringify([...owners, "files/setup"]));
+    const list = (await node.directories.exportState(node.path)) ?? "";
+    expect(ownerIn(decodeNames(list), "files/1999")).toEqual(user);
+    expect(decodeNames(shortenNames(list))).toEqual(["files/setup", ...owners.slice(0, 32)]);
   });
 
   test("thousands of deletions fit into the label, and beyond that their directories do", () => {

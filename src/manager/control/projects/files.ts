@@ -9,7 +9,10 @@ import { syncedFilesOf } from "../../../store/index.js";
 
 /** The tasks of a still older failed deploy get the last good version. */
 const pendingPerPathMax = 4;
-/** @limit Stacks: versions of synced directories that a project's record holds */
+/**
+ * Twice `projectPathsMax`, so each path has room for its current version and its newest. A deploy with more paths warns.
+ * @limit Stacks: versions of synced directories that a project's record holds; those of older failed deploys are dropped first
+ */
 const filesMax = 2_000;
 
 /** The new tasks claim these versions, but the old tasks do not until the release has converged. */
@@ -26,7 +29,7 @@ export function withSentFiles(project: Project, sent: ReadonlyMap<string, string
       { path, version, order, isPending: true },
     ]);
   }
-  return { ...project, files: [...byPath.values()].flat().slice(-filesMax) };
+  return { ...project, files: withinLimit([...byPath.values()].flat()) };
 }
 
 /** All tasks get these versions now. A path without a version has no deployed files any more. */
@@ -41,7 +44,7 @@ export function withCurrentFiles(
     [...current].filter(([path, version]) => newest.get(path)?.isPending || newest.get(path)?.version !== version),
   );
   const added = [...changed].flatMap(([path, version]) => (version ? { path, version, order, isPending: false } : []));
-  return { ...project, files: [...project.files.filter(({ path }) => !changed.has(path)), ...added].slice(-filesMax) };
+  return { ...project, files: withinLimit([...project.files.filter(({ path }) => !changed.has(path)), ...added]) };
 }
 
 /** pending → current, once the stack works with these specs. A `pre_start` step has its files only while it runs. */
@@ -54,6 +57,15 @@ export function withSettledFiles(project: Project, specs: readonly ServiceSpec[]
     versionsAt.get(path)?.some(([, each]) => !isPending || each === version) ?? false;
   const newest = new Map(project.files.filter(isLive).map((each) => [each.path, { ...each, isPending: false }]));
   return { ...project, files: [...newest.values()] };
+}
+
+/** First drops the pending versions that a later deploy has replaced, the oldest first. */
+function withinLimit(files: readonly DeployedFiles[]): readonly DeployedFiles[] {
+  if (files.length <= filesMax) return files;
+  const newest = new Map(files.map((each) => [each.path, each]));
+  const replaced = files.filter((each) => each.isPending && newest.get(each.path) !== each);
+  const dropped = new Set(replaced.sort((a, b) => a.order - b.order).slice(0, files.length - filesMax));
+  return files.filter((each) => !dropped.has(each)).slice(-filesMax);
 }
 
 /** Higher than every earlier order, even if the clock has gone back. */

@@ -108,6 +108,7 @@ export function recordRemoval(tx: Transaction, service: Service, isDown: boolean
   });
 }
 
+/** None is dropped for room, because a program may find its data only under that name. */
 function withHostnamesOf(view: View, service: Service, kept: readonly KeptHostname[]): readonly KeptHostname[] {
   if (!keepsContainers(specOf(view, service))) return kept;
   const tasks = [...view.table("task").by("service", service.id)].sort((a, b) => createdAtMs(a) - createdAtMs(b));
@@ -115,7 +116,7 @@ function withHostnamesOf(view: View, service: Service, kept: readonly KeptHostna
     const task = containerHolder(slot);
     return (task && hostnameToKeep({ task, spec: taskSpecOf(view, task) })) ?? [];
   });
-  return [...new Map([...kept, ...added].map((each) => [each.replica, each])).values()].slice(-projectEntriesMax);
+  return [...new Map([...kept, ...added].map((each) => [each.replica, each])).values()];
 }
 
 /** The stack's lock and, during a rollback, its release and the versions of the files that it returns to. */

@@ -3,7 +3,7 @@
 
 import type { Project, ProjectDeclaration } from "../../../gen/skep/v1/projects.js";
 import { MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { projectVolumesMax, stackIn, stackOf } from "../../../model/index.js";
+import { stackIn, stackOf } from "../../../model/index.js";
 
 /** `declared` is undefined for a client that does not describe its file, whose deploy outdates the last description. */
 export function withDeclaration(project: Project, declared: ProjectDeclaration | undefined): Project {
@@ -14,12 +14,12 @@ export function withDeclaration(project: Project, declared: ProjectDeclaration |
   return withVolumes({ ...project, declared: declared && { ...declared, source } }, namesOf(false), namesOf(true));
 }
 
-/** A name in both lists is external. */
+/** A name in both lists is external. None is dropped for room, because a removal could then delete that volume. */
 export function withVolumes(project: Project, own: readonly string[], external: readonly string[]): Project {
   const declared = (project.declared?.volumes ?? []).flatMap(({ name, isExternal }) => (isExternal ? name : []));
   const owned = new Set(own);
   const names = new Set([...project.externalVolumes.filter((name) => !owned.has(name)), ...declared, ...external]);
-  return { ...project, externalVolumes: [...names].sort().slice(-projectVolumesMax) };
+  return { ...project, externalVolumes: [...names].sort() };
 }
 
 /** Every client gives the mounts of a stack's own volumes the stack's label, and those of external volumes none. */

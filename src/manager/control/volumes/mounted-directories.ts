@@ -18,8 +18,6 @@ import { makeRoom } from "../services/make-room.js";
 
 /** @limit Volumes: removed services whose directories Skep remembers */
 const servicesMax = 1_000;
-/** @limit Volumes: directories that Skep remembers of a removed service */
-const directoriesMax = 20;
 /** @limit Volumes: directories whose first mount time Skep remembers */
 const mountedMax = 5_000;
 
@@ -92,9 +90,9 @@ export function recordLastChange(tx: Transaction, path: string, changedMs: numbe
   if (isChanged !== (row.isChanged ?? false)) tx.put("mountedFolder", { ...row, isChanged });
 }
 
-/** Notes the directories that a removed service wrote. */
+/** Notes the directories that a removed service wrote. The limit on its mounts bounds them. */
 export function recordLeftDirectories(tx: Transaction, name: string, spec: ServiceSpec): void {
-  const directories = [...writtenBy(spec)].filter((paths) => paths.every(isDirectoryPath)).slice(0, directoriesMax);
+  const directories = [...writtenBy(spec)].filter((paths) => paths.every(isDirectoryPath));
   if (directories.length === 0 || !hasOneSlot(spec)) return;
   makeRoom(tx, "leftFolders", servicesMax);
   tx.put("leftFolders", { id: name, meta: undefined, targets: Object.fromEntries(directories), stack: stackOf(spec) });

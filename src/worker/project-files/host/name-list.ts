@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { tryParseJson } from "../../../base/index.js";
 import { attachmentBytesMax } from "../../../model/index.js";
-import { isNote } from "./notes.js";
+import { isNote, labelNotes } from "./notes.js";
 
 const plainBytesMax = 4_096;
 /** A stored label becomes an argument of tar and a tag of each snapshot. It fits about 2,000 names. */
@@ -31,7 +31,7 @@ export function shortenNames(list: string): string {
   const entries = decodeNames(list);
   return encodeNames(
     entries.filter((each) => !isNote(each)),
-    entries.filter(isNote),
+    labelNotes(entries.filter(isNote)),
     labelBytesMax,
   );
 }

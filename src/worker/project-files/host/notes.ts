@@ -1,13 +1,13 @@
 // The entries of a carried list that are not deleted names. Release 0.8 takes them for names that match no file. Pure.
 
 import { hash } from "node:crypto";
-import { tryParseJson } from "../../../base/index.js";
+import { groupBy, tryParseJson } from "../../../base/index.js";
 import { isUser, type User } from "../ownership.js";
 
 /** @limit Stacks: modified project files that a move or a backup records; a further one may be reported as a conflict */
 const editsMax = 500;
-/** @limit Stacks: nested synced mounts whose owner a move or a backup records */
-const ownersMax = 32;
+/** Owners in a label that was shortened. The backup's attachment has them all. */
+const labelOwnersMax = 32;
 
 /** Says that the file was this version of the project before it was modified. */
 export const editNote = (name: string, content: string): string => `edit:${shortHash(`${name}\0${content}`)}`;
@@ -22,14 +22,18 @@ export function ownerIn(notes: readonly string[], name: string): User | undefine
 
 export const isNote = (entry: string): boolean => /^(edit|owner):/.test(entry);
 
-/** Keeps the first notes of each kind, and only the first owner of each name. */
+/** Keeps the first owner of each name, and the first edits. */
 export function withinLimits(notes: readonly string[]): readonly string[] {
-  const owners = notes.filter((each) => each.startsWith("owner:"));
-  const isFirst = (note: string) =>
-    owners.find((each) => each.startsWith(note.slice(0, ownerPrefix("").length))) === note;
+  const owners = groupBy(notes.filter(isOwnerNote), (note) => note.slice(0, ownerPrefix("").length));
   const edits = notes.filter((each) => each.startsWith("edit:"));
-  return [...[...new Set(owners.filter(isFirst))].slice(0, ownersMax), ...[...new Set(edits)].slice(0, editsMax)];
+  return [...[...owners.values()].flatMap(([first]) => first ?? []), ...[...new Set(edits)].slice(0, editsMax)];
 }
 
+/** The notes that fit into a stored label, and leave room for the deleted names. */
+export function labelNotes(notes: readonly string[]): readonly string[] {
+  return [...notes.filter(isOwnerNote).slice(0, labelOwnersMax), ...notes.filter((each) => !isOwnerNote(each))];
+}
+
+const isOwnerNote = (entry: string): boolean => entry.startsWith("owner:");
 const ownerPrefix = (name: string): string => `owner:${shortHash(name)}:`;
 const shortHash = (text: string): string => hash("sha256", text).slice(0, 12);
