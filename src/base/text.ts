@@ -11,6 +11,11 @@ export function listSome(names: readonly string[], max: number, total = names.le
   return shown.join(", ") + (total > shown.length ? ` and ${total - shown.length} more` : "");
 }
 
+/** `a; b; and 7 more`, for texts that may have commas. */
+export function listSomeClauses(clauses: readonly string[], max: number): string {
+  return [...clauses.slice(0, max), ...(clauses.length > max ? [`and ${clauses.length - max} more`] : [])].join("; ");
+}
+
 /** The first `max` messages, and then one that counts the others. `noun`: what each message is, in the plural. */
 export function firstMessages(messages: readonly string[], max: number, noun: string): readonly string[] {
   // The count would take the place of the only message that it stands for.

@@ -34,9 +34,9 @@ export interface Explanation {
   readonly Data?: ExplainedData;
   /** Whether tasks see the real client, in whole sentences. Absent: the service does not ask for that. */
   readonly ClientAddress?: string;
-  /** Absent: no node in the overlay networks of the service has a warning. */
   /** Sentences about a migration from Docker's swarm mode: the staging, the ports, and conflicts with that swarm. */
   readonly Move?: { readonly Notes: readonly string[]; readonly Conflicts: readonly string[] };
+  /** Absent: no node in the overlay networks of the service has a warning. */
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** What features did last, and why they do not act. Absent: there are no notes. */
   readonly Notes?: readonly ExplainedNote[];
@@ -49,7 +49,7 @@ export interface Explanation {
   /** Absent: the service has no routes. */
   readonly Sites?: readonly SiteRoute[];
   /** How much was left out of the lists above. */
-  readonly LeftOut: { readonly Waits: number; readonly Failures: number };
+  readonly LeftOut: { readonly Waits: number; readonly Failures: number; readonly NetworkWarnings?: number };
   /** Commands and instructions, the most promising first. */
   readonly WouldHelp: readonly string[];
   /** Only with `?output=true`: the last output of a few tasks that fail or do not become healthy. */

@@ -20,6 +20,8 @@ export interface SiteRoute {
   readonly PathRedirects?: readonly { readonly From: string; readonly To: string }[];
   /** Up to 10 parts of this route whose requests go elsewhere. Without a service, they get 404. Absent: there is none. */
   readonly Exceptions?: readonly { readonly URL: string; readonly ServiceName?: string }[];
+  /** How many further parts go elsewhere. Absent: `Exceptions` has them all. */
+  readonly ExceptionsLeftOut?: number;
   /** `degraded`: some nodes or some requests fail. `stopped`: visitors get the maintenance page. */
   readonly State: "ready" | "pending" | "degraded" | "failed" | "stopped";
   /** What keeps visitors out. Absent: nothing does. */

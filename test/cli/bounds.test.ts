@@ -54,6 +54,35 @@ test("a deploy counts the overlapping routes that it does not list", async () =>
   expect((await create("wide", "http://*.a.test/api:80")).out).toContain("3 more overlapping routes are not shown");
 });
 
+test("a route counts the exceptions that it does not list", async () => {
+  const skep = await start();
+  const routes = names(13, "p").map((path) => `http://a.test/${path}:80`);
+  await skep(`service create -d --no-resolve-image --name paths -l skep.http=${routes.join()} a`, {});
+  const { out } = await skep("service create --no-resolve-image --name root -l skep.http=http://a.test:80 a", {});
+  expect(out).toMatch(/does not get all of its requests: (\S+ goes to paths,? ){3}and 10 more/);
+});
+
+test("a deploy counts the warnings about access rules that it does not list", async () => {
+  const skep = await start();
+  const routes = names(13, "p").map((path) => `http://a.test/${path}:80`);
+  const create = (rest: string) => skep(`service create -d --no-resolve-image --name ${rest} a`, {});
+  await create("root -l skep.http=http://a.test:80 -l skep.http.allow=10.0.0.0/8");
+  expect((await create(`paths -l skep.http=${routes.join()}`)).out).toContain("3 more warnings about access rules");
+});
+
+test("a project warns when its answers fill its record", async () => {
+  const cluster = await SimCluster.start({ hosts: 0, isSilent: true });
+  const { projects } = cluster.leading?.control ?? expect.unreachable();
+  const add = (id: string, kind: "sent" | "accepted", count: number) => {
+    const change = { chosen: [], sent: [], accepted: [], keeps: false, forgotten: undefined };
+    return cluster.do(projects.change(id, kind, { ...change, [kind]: names(count, id) }));
+  };
+  for (const kind of ["sent", "accepted"] as const) {
+    expect(await add(`${kind}1`, kind, 199)).toEqual([]);
+    expect(await add(`${kind}2`, kind, 2)).toEqual([expect.stringContaining("only its last 200 answers")]);
+  }
+});
+
 test("a list of changed fields counts the others", () => {
   const changes = differences({}, mapOf(names(250, "f"), Boolean));
   expect([changes.length, changes.at(-1)?.New]).toEqual([200, ["51 more fields"]]);

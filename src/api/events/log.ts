@@ -11,7 +11,7 @@ import { type SwarmEvent, toSwarmEvent } from "./swarm.js";
  * @limit Logs and dashboards: past events for `docker events --since`
  */
 const historyMax = 256;
-/** The maximum number of events that wait for a slow reader; then it loses the oldest. */
+/** @limit Logs and dashboards: events that wait for a slow reader of `docker events`; it then loses the oldest */
 const backlogMax = 10_000;
 
 export class SwarmEvents {

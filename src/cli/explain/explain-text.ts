@@ -55,6 +55,7 @@ export function explanationText(answer: Explanation, paint: Paint): string {
     ...(explanation.Data === undefined ? [] : dataLines(explanation.Data)),
     ...(explanation.ClientAddress === undefined ? [] : [explanation.ClientAddress]),
     ...(explanation.NetworkWarnings ?? []).map(({ Node, Warnings }) => networkWarningLine(Node, Warnings)),
+    ...moreLine(LeftOut.NetworkWarnings ?? 0, "node has network warnings", "nodes have network warnings"),
     ...Hints.filter((hint) => !isProblem(hint)).map((hint) => `Hint: ${hint}`),
   ];
   return `${[...lines, ...problemLines(explanation, lines, nowMs), ...helpLines(WouldHelp)].join("\n")}\n`;

@@ -94,11 +94,16 @@ export function readyLine(route: SiteRoute): string {
 }
 
 /** Names the parts of a route that go elsewhere, unless the command has printed a line for them anyway. */
-function exceptionLine({ URL, Exceptions = [] }: SiteRoute, all: readonly SiteRoute[]): string | [] {
+function exceptionLine(
+  { URL, Exceptions = [], ExceptionsLeftOut = 0 }: SiteRoute,
+  all: readonly SiteRoute[],
+): string | [] {
   const parts = Exceptions.filter((part) => !all.some((each) => each.URL === part.URL)).map(
     (part) => `${part.URL} ${part.ServiceName ? `goes to ${part.ServiceName}` : "returns 404"}`,
   );
-  return parts.length > 0 ? `${URL} does not get all of its requests: ${listSome(parts, urlsMax)}` : [];
+  return parts.length > 0
+    ? `${URL} does not get all of its requests: ${listSome(parts, urlsMax, parts.length + ExceptionsLeftOut)}`
+    : [];
 }
 
 function faultLine({ URL, Fault }: SiteRoute): string {

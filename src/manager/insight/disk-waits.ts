@@ -1,5 +1,6 @@
 // Names the nodes whose disks affect a change: an unusable disk keeps a task at its old spec, and a nearly full one ranks last.
 
+import { firstMessages } from "../../base/index.js";
 import type { Service } from "../../gen/skep/v1/objects.js";
 import { diskPressureOf, isJob, isWanted } from "../../model/index.js";
 import { specOf, type View } from "../../store/index.js";
@@ -16,9 +17,10 @@ export function diskWaitWarnings(view: View, service: Service, draft = view): re
   const kept = [...view.table("task").by("service", service.id)].filter(
     (task) => isWanted(task) && waits(task) && !isUpToDate(draft, task),
   );
-  return [...new Set(kept.map(({ nodeId }) => hostname(view, nodeId)))]
-    .slice(0, namesMax)
-    .map((node) => `${service.name} keeps its old spec on ${node} until that node's disk is usable again.`);
+  const warnings = [...new Set(kept.map(({ nodeId }) => hostname(view, nodeId)))].map(
+    (node) => `${service.name} keeps its old spec on ${node} until that node's disk is usable again.`,
+  );
+  return firstMessages(warnings, namesMax, "nodes with an unusable disk");
 }
 
 /** For the nodes that have the service's tasks, whose replacements may go elsewhere. */
@@ -26,11 +28,10 @@ export function diskPressureWarnings(view: View, service: Service): readonly str
   const nodeIds = new Set(
     [...view.table("task").by("service", service.id)].filter(isWanted).map(({ nodeId }) => nodeId),
   );
-  return [...nodeIds]
-    .flatMap((id) => {
-      const node = view.table("node").get(id);
-      const pressure = node && diskPressureOf(node);
-      return pressure ? `${hostname(view, id)} has the lowest priority for new tasks, because ${pressure}.` : [];
-    })
-    .slice(0, namesMax);
+  const warnings = [...nodeIds].flatMap((id) => {
+    const node = view.table("node").get(id);
+    const pressure = node && diskPressureOf(node);
+    return pressure ? `${hostname(view, id)} has the lowest priority for new tasks, because ${pressure}.` : [];
+  });
+  return firstMessages(warnings, namesMax, "nodes with a nearly full disk");
 }

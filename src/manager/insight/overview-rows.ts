@@ -97,6 +97,7 @@ function shortExplanation(view: View, service: Service, nowMs: number): ServiceO
     Waits: Waits.slice(0, listedMax).map(shortWait),
     Failures: Failures.slice(0, listedMax),
     LeftOut: {
+      ...LeftOut,
       Waits: Waits.slice(listedMax).reduce((sum, { TaskCount }) => sum + TaskCount, LeftOut.Waits),
       Failures: LeftOut.Failures + Failures.slice(listedMax).length,
     },

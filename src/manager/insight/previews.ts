@@ -1,6 +1,6 @@
 // The problem of a preview that does not go away, and the problems that belong to previews.
 
-import { listSome, millis } from "../../base/index.js";
+import { listSome, listSomeClauses, millis } from "../../base/index.js";
 import type { Problem } from "../../docker/index.js";
 import type { Cluster } from "../../gen/skep/v1/objects.js";
 import { stackOf } from "../../model/index.js";
@@ -17,7 +17,7 @@ export const previewKinds = {
       const blockers = new Set(stuck.map(({ obstacle: blocker }) => blocker));
       return {
         severity: "warning",
-        message: `The removal of ${listSome(names, 3)} is blocked: ${[...blockers].slice(0, 3).join("; ")}. A preview's name cannot be reused until it is removed.`,
+        message: `The removal of ${listSome(names, 3)} is blocked: ${listSomeClauses([...blockers], 3)}. A preview's name cannot be reused until it is removed.`,
         remedies: [
           "bring any down node back online, or run 'skep node rm NODE'",
           "remove references to the preview's resources from other services",

@@ -1,5 +1,6 @@
 // Decides when a problem has begun or ended. The marks list the open problems, so a new leader continues with them.
 
+import type { Log } from "../../base/index.js";
 import type { Problem } from "../../docker/index.js";
 import { JournalMark } from "../../gen/skep/v1/journal.js";
 import { addToJournal, type Happening, journalEventOf, type Transaction, type View } from "../../store/index.js";
@@ -14,7 +15,7 @@ export const lookEveryMs = 15_000;
 const missesMax = 4;
 /** A problem that reports an earlier start has an old cause, such as the date of a certificate. */
 const startAgeMaxMs = 10 * 60_000;
-/** @limit History: open problems that the journal follows */
+/** @limit History: open problems that the journal follows; the leader logs a warning if there are more */
 const openMax = 500;
 
 export type Write = (tx: Transaction, nowMs: number) => void;
@@ -22,6 +23,12 @@ export type Write = (tx: Transaction, nowMs: number) => void;
 export class ProblemLooks {
   #seen: ReadonlySet<string> = new Set();
   #missed: ReadonlyMap<string, { readonly sinceMs: number; readonly count: number }> = new Map();
+  #isFull = false;
+  readonly #log: Log;
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
 
   /** The writes after one look. They may be lost or repeated. */
   next(view: View, problems: readonly Problem[], nowMs: number): readonly Write[] {
@@ -29,7 +36,12 @@ export class ProblemLooks {
     const open = [...marks.by("isProblem", "yes")];
     const isNews = (problem: Problem): boolean =>
       this.#seen.has(markId(problem)) && !problem.PartOf && isNew(view, problem);
-    const begun = problems.filter(isNews).slice(0, Math.max(0, openMax - open.length));
+    const news = problems.filter(isNews);
+    const begun = news.slice(0, Math.max(0, openMax - open.length));
+    const count = news.length - begun.length;
+    // @log More than 500 problems are open. `skep system history` gets the others when some have ended, if they still last.
+    if (count > 0 && !this.#isFull) this.#log.warn("the journal does not follow all open problems", { count });
+    this.#isFull = count > 0;
     this.#seen = new Set(problems.map(markId));
     this.#missed = new Map(
       open

@@ -39,7 +39,7 @@ export interface JournalModules extends LoopModules {
 
 export class JournalRecorder extends LeaderLoop<JournalModules> {
   readonly tables = [...new Set(subjectList.map(([, { table }]) => table))];
-  readonly #looks = new ProblemLooks();
+  readonly #looks = new ProblemLooks(this.modules.log);
   #writes: Write[] = [];
   #nextLookMs = this.modules.clock.monotonic() + lookEveryMs;
   /** Changes were dropped, because a manager could not have read their events. */

@@ -1,6 +1,6 @@
 // Finds the wrong values and the unknown names among the `skep.` labels of a spec.
 
-import { nearest, rpcError, truncate } from "../../base/index.js";
+import { nearest, plural, rpcError, truncate } from "../../base/index.js";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { fitsMode, type SkepLabel } from "./label.js";
 import { httpRoutes, internalLabels, skepLabels } from "./table.js";
@@ -72,13 +72,16 @@ function faultOf(label: SkepLabel<unknown>, spec: ServiceSpec): string | undefin
   return label.check?.(value, spec);
 }
 
-function unknownNames(labels: Readonly<Record<string, string>> | undefined, on: "container" | undefined): string[] {
+function unknownNames(
+  labels: Readonly<Record<string, string>> | undefined,
+  on: "container" | undefined,
+): readonly string[] {
   const isKnown = (name: string): boolean =>
     internalLabels.includes(name) || skepLabels.some((label) => label.name === name && label.on === on);
-  return Object.keys(labels ?? {})
-    .filter((name) => /^skep\./i.test(name) && !isKnown(name))
-    .slice(0, unknownNamesMax)
-    .map((name) => unknownWarning(name, on));
+  const names = Object.keys(labels ?? {}).filter((name) => /^skep\./i.test(name) && !isKnown(name));
+  const warnings = names.slice(0, unknownNamesMax).map((name) => unknownWarning(name, on));
+  const rest = names.length - warnings.length;
+  return rest > 0 ? [...warnings, `The same applies to ${plural(rest, "more label")}.`] : warnings;
 }
 
 function unknownWarning(name: string, on: "container" | undefined): string {

@@ -4,7 +4,7 @@
 import { portMax, truncate } from "../../base/index.js";
 
 /** @limit Sites: routes, and redirecting domain names, per service */
-const listMax = 100;
+export const routesMax = 100;
 /** @limit Sites: characters in the path of a route */
 const pathLengthMax = 200;
 const nameLengthMax = 253;
@@ -89,7 +89,7 @@ function parseList<T extends object>(
 ): readonly T[] | string {
   const written = text.split(/[,\s]+/).filter((item) => item !== "");
   if (written.length === 0) return `must have at least one ${noun}`;
-  if (written.length > listMax) return `has ${written.length} ${noun}s, but the limit is ${listMax}`;
+  if (written.length > routesMax) return `has ${written.length} ${noun}s, but the limit is ${routesMax}`;
   const items = new Map<string, T>();
   for (const each of written) {
     const item = parse(each);

@@ -1,13 +1,14 @@
 // What the labels of Traefik mean for a service. Traefik asks for the addresses of a service's tasks only every 15 s.
 // Until then it sends requests to tasks that an update has stopped.
 
-import { listSome, truncate } from "../../base/index.js";
+import { listSome, plural, truncate } from "../../base/index.js";
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.js";
 import { httpRoutes } from "../labels/sites.js";
 import { defaultsLabel } from "../services/compose-defaults.js";
 import { isJob } from "../services/policy.js";
 import { drainMsOf } from "../tasks/connection-draining.js";
 import { siteGuards } from "./protection.js";
+import { routesMax } from "./routes.js";
 import { proxyPorts } from "./sites.js";
 import { translateRouters } from "./traefik-routes.js";
 
@@ -81,8 +82,10 @@ function translationHint({ annotations }: ServiceSpec, labels: ReadonlyMap<strin
   return [
     `${traefikHintPhrase} of ${annotations?.name}.`,
     routes.length > 0
-      ? `To serve it, add this under deploy.labels: 'skep.http: ${routes.slice(0, 100).join(", ")}'.`
+      ? `To serve it, add this under deploy.labels: 'skep.http: ${routes.slice(0, routesMax).join(", ")}'.`
       : "To serve it, add skep.http under deploy.labels.",
+    routes.length > routesMax &&
+      `That leaves out ${plural(routes.length - routesMax, "route")}, because a service can have ${routesMax}.`,
     middlewares.length > 0 && `First replace these middlewares: ${names(middlewares)}.`,
     untranslated.length > 0 && `These routers have no direct equivalent: ${names(untranslated)}.`,
     "Traefik's own files may restrict access too: see 'Switch from Traefik to sites' in docs/guides/traefik.md.",

@@ -20,6 +20,7 @@
 // pending. Under `prefer`, the obstacle is noted in `inputs.blocker` and a later rule chooses a node. record.ts turns
 // that note into the row's warning.
 
+import { listSome } from "../../base/index.js";
 import { NodeState, type Task } from "../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../gen/skep/v1/specs.js";
 import { type Volume } from "../../gen/skep/v1/volume.js";
@@ -225,7 +226,7 @@ class Decision {
     const isSlow = location?.isFinal === false && location.silent.length === view.table("node").size;
     if (location?.isFinal === false && !isSlow) {
       const names = location.silent.slice(0, listedNodesMax).map((id) => nodeNameById(view, id));
-      const text = `${dataName(data.id)} may be on a node that has not responded: ${names.join(", ")}`;
+      const text = `${dataName(data.id)} may be on a node that has not responded: ${listSome(names, listedNodesMax, location.silent.length)}`;
       return waiting("unanswered", data.id, text);
     }
     if (location === undefined || isSlow || row?.isUnverified)

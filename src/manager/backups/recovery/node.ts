@@ -1,6 +1,6 @@
 // Chooses the node on which a volume is restored. Pure.
 
-import { listSome, SwarmError } from "../../../base/index.js";
+import { listSome, listSomeClauses, SwarmError } from "../../../base/index.js";
 import type { Node } from "../../../gen/skep/v1/objects.js";
 import { NodeAvailability } from "../../../gen/skep/v1/specs.js";
 import { Volume } from "../../../gen/skep/v1/volume.js";
@@ -53,7 +53,7 @@ export function chooseNode(view: View, query: NodeQuery): Node {
     if (reason === undefined) return node;
     reasons.push(`${nodeName(node)}: ${reason}`);
   }
-  const text = reasons.length === 0 ? "all are down" : reasons.slice(0, reasonsMax).join("; ");
+  const text = reasons.length === 0 ? "all are down" : listSomeClauses(reasons, reasonsMax);
   throw new SwarmError("FailedPrecondition", `no node can store volume ${query.volume} (${text})`);
 }
 

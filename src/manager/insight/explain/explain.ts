@@ -31,7 +31,7 @@ import { dataStartOf, startProgressOf } from "../slow-starts.js";
 import { explainData } from "../volumes/data.js";
 import { failedTaskOfUpdate } from "./failed-update.js";
 import { failuresOf, recreateCommand } from "./failures.js";
-import { hintsMax, typoHints } from "./help.js";
+import { firstHints, typoHints } from "./help.js";
 import { lackingNodes } from "./lacking.js";
 import { explainUpdate } from "./update.js";
 import { waitsOf } from "./waits.js";
@@ -53,7 +53,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
   const { failures, leftOut: failuresLeftOut } = failuresOf(view, service, groupBy(tasks, slotKeyOf).values(), nowMs);
   const { State, Reason } = convergenceOf(view, service, nowMs);
   const Move = explainMigration(view, service);
-  const NetworkWarnings = explainNetworkWarnings(view, spec);
+  const { NetworkWarnings, nodesLeftOut } = explainNetworkWarnings(view, spec);
   const Notes = explainNotes(view, service);
   const FailedTask = update && failedTaskOfUpdate(view, service, tasks);
   const pullHints = loginHints(view, [
@@ -92,8 +92,8 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...(NetworkWarnings.length > 0 && { NetworkWarnings }),
     ...(Notes.length > 0 && { Notes }),
     ...(Hints.length > 0 && { Hints }),
-    LeftOut: { Waits: leftOut, Failures: failuresLeftOut },
-    WouldHelp: [
+    LeftOut: { Waits: leftOut, Failures: failuresLeftOut, ...(nodesLeftOut > 0 && { NetworkWarnings: nodesLeftOut }) },
+    WouldHelp: firstHints([
       ...new Set([
         ...excessHints(service, spec),
         ...globalHints(view, service, spec),
@@ -101,7 +101,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
         ...hints,
         ...dataHints,
       ]),
-    ].slice(0, hintsMax),
+    ]),
   };
 }
 

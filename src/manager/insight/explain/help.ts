@@ -11,8 +11,8 @@ import { serviceOfTask } from "../names.js";
 import type { EvaluatedNode } from "./nodes.js";
 import { typoIn } from "./typos.js";
 
-/** Hints for one cause, the best first. */
-export const hintsMax = 5;
+/** @limit Services: possible fixes that an explanation or a plan lists; with more, the last entry counts the others */
+const hintsMax = 5;
 
 /** The task that waits, with the names that go into commands. */
 export interface HintSubject {
@@ -42,7 +42,14 @@ export function placementHints(
     .filter(({ refused }) => refused > 0 && refused === least)
     .flatMap((node) => hintsFor({ view, request, subject, node }));
   const texts = hints.sort((a, b) => a.rank - b.rank).map(({ text }) => text);
-  return [...new Set(nodes.length === 0 ? [noNodes] : [...typos.texts, ...texts])].slice(0, hintsMax);
+  return [...new Set(nodes.length === 0 ? [noNodes] : [...typos.texts, ...texts])];
+}
+
+/** The first few alternatives, and then one that counts the others. */
+export function firstHints(hints: readonly string[]): readonly string[] {
+  if (hints.length <= hintsMax) return hints;
+  const shown = hints.slice(0, hintsMax - 1);
+  return [...shown, `one of ${hints.length - shown.length} more fixes that are not shown`];
 }
 
 /** The most constraints that are checked for typing errors. */

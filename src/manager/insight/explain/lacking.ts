@@ -1,6 +1,6 @@
 // For a global service: the nodes without a task of it, and the reasons.
 
-import { append } from "../../../base/index.js";
+import { append, plural } from "../../../base/index.js";
 import type { LackingNodes } from "../../../docker/index.js";
 import type { Service, Task } from "../../../gen/skep/v1/objects.js";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.js";
@@ -15,7 +15,7 @@ import {
 import type { View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
-/** The maximum number of nodes named for each reason, and the most reasons. */
+/** The maximum number of nodes named for each reason, and the most reasons. Further reasons share one entry. */
 export const lackingNamesMax = 20;
 const reasonsMax = 20;
 
@@ -36,7 +36,10 @@ export function lackingNodes(
       "its task was not created yet, or has exited and will not be restarted";
     append(byReason, reason, nodeName(node));
   }
-  return [...byReason].slice(0, reasonsMax).map(([reason, names]) => ({
+  const listed = [...byReason];
+  const others = listed.splice(reasonsMax);
+  if (others.length > 0) listed.push([plural(others.length, "other reason"), others.flatMap(([, names]) => names)]);
+  return listed.map(([reason, names]) => ({
     Reason: reason,
     Nodes: names.sort(compareNatural).slice(0, lackingNamesMax),
     NodeCount: names.length,

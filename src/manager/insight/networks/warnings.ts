@@ -8,23 +8,23 @@ import { networkFaults, nodeName } from "../../../model/index.js";
 import { networkIdsOf, type View } from "../../../store/index.js";
 import { compareNatural } from "../names.js";
 
-/**
- * Nodes with network warnings in one explanation.
- * The maximum number of nodes in one explanation.
- */
+/** Nodes with network warnings in one explanation. */
 const nodesMax = 10;
 
 /** Lists network warnings. Nodes with the most come first, as a node that is cut off has one for each peer. */
-export function explainNetworkWarnings(view: View, spec: ServiceSpec): readonly ExplainedNetworkWarning[] {
+export function explainNetworkWarnings(
+  view: View,
+  spec: ServiceSpec,
+): { readonly NetworkWarnings: readonly ExplainedNetworkWarning[]; readonly nodesLeftOut: number } {
   const addresses = view.table("address");
   const networkIds = new Set(networkIdsOf(view, spec));
-  if (networkIds.size === 0) return [];
-  return [...view.table("node").all()]
+  if (networkIds.size === 0) return { NetworkWarnings: [], nodesLeftOut: 0 };
+  const all = [...view.table("node").all()]
     .filter((node) => sharedWarnings(node).length > 0)
     .filter(({ id }) => [...addresses.by("owner", id)].some(({ networkId }) => networkIds.has(networkId)))
     .map((node) => ({ Node: nodeName(node), Warnings: sharedWarnings(node) }))
-    .sort((a, b) => b.Warnings.length - a.Warnings.length || compareNatural(a.Node, b.Node))
-    .slice(0, nodesMax);
+    .sort((a, b) => b.Warnings.length - a.Warnings.length || compareNatural(a.Node, b.Node));
+  return { NetworkWarnings: all.slice(0, nodesMax), nodesLeftOut: Math.max(0, all.length - nodesMax) };
 }
 
 /** A port conflict concerns only the port's service, whose explanation has it as a problem. */

@@ -9,7 +9,7 @@ import { type NodeSet, type PlannedPlacement, placementRequest, withGroup } from
 import { networkIdsOf, type Transaction, type View } from "../../../store/index.js";
 import { isRollingBack } from "../../orchestrator/index.js";
 import type { MoveFacts } from "../../volumes/mover/index.js";
-import { placementHints } from "../explain/help.js";
+import { firstHints, placementHints } from "../explain/help.js";
 import { evaluateNodes, explainNode, rejectionsByFilter } from "../explain/nodes.js";
 import { namesMax } from "../explain/waits.js";
 import { compareNatural, hostname, timeText } from "../names.js";
@@ -143,7 +143,10 @@ function explainUnplaced(
       Refused: rejectionsByFilter(nodes),
     },
     help: [
-      ...new Set([...(data ? dataHelp(view, data, nowMs) : []), ...placementHints(view, request, subject, nodes)]),
+      ...new Set([
+        ...(data ? dataHelp(view, data, nowMs) : []),
+        ...firstHints(placementHints(view, request, subject, nodes)),
+      ]),
     ],
   };
 }

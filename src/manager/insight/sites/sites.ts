@@ -115,7 +115,8 @@ export class SiteEvaluator {
       .filter(({ from }) => routeFor(site.claims, from) === claim)
       .map(({ from, to }) => ({ From: from, To: to }));
     this.#overlaps ??= groupBy(overlapsOf([...this.#allSites.values()]), ({ loser }) => loser);
-    const Exceptions = (this.#overlaps.get(claim) ?? [])
+    const overlaps = this.#overlaps.get(claim) ?? [];
+    const Exceptions = overlaps
       .toSorted((a, b) => Number(a.isAsked) - Number(b.isAsked))
       .slice(0, exceptionsMax)
       .map(({ part, winner }) => ({
@@ -149,6 +150,7 @@ export class SiteEvaluator {
       ...(claim.speaksTls && redirectTo === undefined && { TLS: true }),
       ...(redirectTo === undefined && PathRedirects.length > 0 && { PathRedirects }),
       ...(Exceptions.length > 0 && { Exceptions }),
+      ...(overlaps.length > exceptionsMax && { ExceptionsLeftOut: overlaps.length - exceptionsMax }),
       ...(redirectTo !== undefined && { RedirectTo: redirectTo }),
       ...(worst ?? (guards.Guards?.includes("maintenance") ? maintenanceAssessment(name) : { State: "ready" })),
       ...guards,

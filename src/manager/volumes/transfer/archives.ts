@@ -3,7 +3,7 @@
 // A snapshot is a staging copy on the volume's own node. A restore is PREPARE, UNPACK, COMMIT and
 // INSTALL. Closing the answer ends the work.
 
-import { childController, newId, SwarmError, Upload, type UploadPiece } from "../../../base/index.js";
+import { childController, listSome, newId, SwarmError, Upload, type UploadPiece } from "../../../base/index.js";
 import { NodeState } from "../../../gen/skep/v1/objects.js";
 import {
   type ArchiveEvent,
@@ -182,7 +182,7 @@ export class Archives implements VolumeArchives {
     if (only === undefined) throw new SwarmError("NotFound", `no reachable node has a volume ${volume}`);
     const isSure = answers.every(({ copies }) => copies) && !store.table("volume").get(volume);
     if (others.length === 0 && isSure) return only.id;
-    const names = nodes.map(nodeName).toSorted().slice(0, 10).join(", ");
+    const names = listSome(nodes.map(nodeName).toSorted(), 10);
     throw new SwarmError("InvalidArgument", `volume ${volume} has no home: specify a --node that has it (${names})`);
   }
 

@@ -1,6 +1,6 @@
 // `skep move finish`: Docker's swarm is dissolved, after a copy of its state has been made on each node.
 
-import { escapeControls, listSome, mapAtMost, plural } from "../../../base/index.js";
+import { escapeControls, firstMessages, listSome, mapAtMost, plural } from "../../../base/index.js";
 import type { Client } from "../../../cli/client.js";
 import { verb } from "../../../cli/command.js";
 import { confirm } from "../../../cli/confirm.js";
@@ -135,7 +135,7 @@ export async function refuseLosses(
     "run 'skep move start', or add --force to delete them",
   );
   // This comes last, because --force also skips the refusals above.
-  const conflicts = conflictsOf(migration).slice(0, namesMax);
+  const conflicts = firstMessages(conflictsOf(migration), namesMax, "conflicts");
   if (conflicts.length > 0)
     throw new CliError(
       `${conflicts.join("\n")}\nFinishing the migration clears these conflict reports: ` +
