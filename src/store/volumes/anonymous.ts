@@ -93,7 +93,7 @@ export function rowsWithAnonymousPaths(view: View, task: Task): readonly Volume[
   });
 }
 
-/** Anonymous volumes that are remembered below one volume. */
+/** @limit Volumes: anonymous volumes below one volume that are remembered without a task; the oldest is dropped first */
 const rememberedMax = 32;
 
 /** The tasks that run know best. Without one, the ended tasks of the same image and the rows tell. */

@@ -5,7 +5,7 @@ import type { OverlayAbility } from "../../gen/skep/v1/objects.js";
 import { ownAddressesMax, privateRangeOf, subnet6Text } from "../../model/index.js";
 import type { DataPath } from "./kernel.js";
 
-/** The maximum number of routes that a host reports. A host with more routes is a router. */
+/** @limit Networks: routes of a host that new subnets avoid */
 const routesMax = 256;
 
 /** The output of `ip -j`. */

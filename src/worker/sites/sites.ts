@@ -1,6 +1,6 @@
 // Keeps the proxy of this node running with the leader's sites, and reports its state and its requests.
 
-import { backoffMs, type Environment, messageOf, ProblemLog, sleep, Wake } from "../../base/index.js";
+import { backoffMs, type Environment, messageOf, ProblemLog, sleep, truncate, Wake } from "../../base/index.js";
 import type { ReachedLimit, SiteChange, SiteReport, SiteRequests } from "../../gen/skep/v1/sites.js";
 import { deepEqual, unsealRules, unsealSite } from "../../model/index.js";
 import type { IngressState } from "../network/index.js";
@@ -21,9 +21,10 @@ const ingressMs = 30_000;
 const ingressPollMs = 100;
 /** @limit Sites: time for which a node reports that its clients reached the limit of `--site-connections auto` */
 const reachedLimitMs = 10 * 60_000;
-/** A report must fit one message. */
-const siteFaultsMax = 100;
+/** A report must fit one message, but name every site that has failed. So all but the first faults get a short text. */
+const longFaultsMax = 100;
 const faultLengthMax = 400;
+const shortFaultLength = 60;
 
 export interface SitesModules
   extends Omit<Environment, "metrics">,
@@ -222,12 +223,14 @@ export class Sites {
   }
 
   #report(fault: string, counts?: { requests: readonly SiteRequests[]; periodMs: number }): void {
-    const siteFaults = Object.entries(this.#siteFaults).slice(0, siteFaultsMax);
+    const siteFaults = Object.entries(this.#siteFaults).map(
+      ([name, text], at) => [name, truncate(text, at < longFaultsMax ? faultLengthMax : shortFaultLength)] as const,
+    );
     const { limit, untilMs = 0 } = this.#reached ?? {};
     const state = {
       applied: this.#session.applied,
-      fault: fault.slice(0, faultLengthMax),
-      siteFaults: Object.fromEntries(siteFaults.map(([name, text]) => [name, text.slice(0, faultLengthMax)])),
+      fault: truncate(fault, faultLengthMax),
+      siteFaults: Object.fromEntries(siteFaults),
       ...this.#reach.report,
       ...(this.#isStarted && this.#modules.clock.monotonic() < untilMs && { reachedLimit: limit }),
     };

@@ -115,3 +115,12 @@ test("a half-closed connection is ended only if it is the proxy's, silent, fully
   }
   expect(closed).toEqual([["1"]]);
 });
+
+test("a report names every site that has failed, however many they are", async () => {
+  const { send, proxy } = await start();
+  const names = Array.from({ length: 1_000 }, (_, at) => `s${at}.test`);
+  proxy.serve = async () => Object.fromEntries(names.map((name) => [name, "refused ".repeat(100)]));
+  const { siteFaults = {} } = (await send({ number: 1, whole: true, sites: [a] })) ?? {};
+  expect(Object.keys(siteFaults)).toEqual(names);
+  expect(JSON.stringify(siteFaults).length).toBeLessThan(128 * 1024);
+});

@@ -4,7 +4,7 @@
 import { isStoredImage, shortestImageName } from "../../../base/index.js";
 import type { ChosenBuild, ImageBuild, Project } from "../../../gen/skep/v1/projects.js";
 import { MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.js";
-import { projectEntriesMax } from "../../../model/index.js";
+import { projectEntriesMax, releasedServicesMax } from "../../../model/index.js";
 
 /** By the service's name. */
 export type Builds = ReadonlyMap<string, ImageBuild>;
@@ -84,7 +84,7 @@ export function withRunning(project: Project, running: Builds): Project {
 export function withDeclined(project: Project, name: string, { tag, image }: ImageBuild): Project {
   const builds = project.builds.map((each) =>
     each.build?.tag === tag && each.build.image !== image && each.replaces.includes(image)
-      ? { ...each, declinedBy: [...new Set([...each.declinedBy, name])].slice(-projectEntriesMax) }
+      ? { ...each, declinedBy: [...new Set([...each.declinedBy, name])].slice(-releasedServicesMax) }
       : each,
   );
   return { ...project, builds };

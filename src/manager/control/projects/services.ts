@@ -9,7 +9,6 @@ import {
   createdAtMs,
   hostnameToKeep,
   keepsContainers,
-  projectEntriesMax,
   releasedServicesMax,
   replicasOf,
   stackIn,
@@ -145,7 +144,7 @@ function releasedNetworks(view: View, { id: stack, removedNetworks }: Project): 
     .flatMap(({ services }) => services)
     .map(({ serviceId, revision }) => revisionOf(view, serviceId, revision).spec);
   const ids = new Set(specs.flatMap(({ task }) => task?.networks.map(({ target }) => target) ?? []));
-  const networks = [...ids].sort().flatMap((id) => {
+  return [...ids].sort().flatMap((id) => {
     const row = view.table("network").get(id);
     if (row === undefined) return removedNetworks.filter((each) => each.id === id);
     const { name, driver, labels, nodeLocal, spec = nodeLocal?.spec ?? NetworkSpec.fromPartial({}) } = row;
@@ -153,5 +152,4 @@ function releasedNetworks(view: View, { id: stack, removedNetworks }: Project): 
     const settings = isOwn ? { labels, spec } : { labels: {}, spec: undefined };
     return row.predefined ? [] : { id, name, driver, configFrom: nodeLocal?.configFrom ?? "", ...settings };
   });
-  return networks.slice(0, projectEntriesMax);
 }
