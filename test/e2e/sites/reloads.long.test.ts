@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../scripts/free-ports.js";
@@ -81,7 +82,7 @@ describe(...needs(["haproxy", "openssl"], "with retries"), () => {
       const first = open.get(socket) ?? second;
       if (open.has(socket)) reused++;
       open.set(socket, first);
-      setTimeout(() => response.end(String(Number(url.slice(1)) - first)), 30);
+      setTimeout(() => response.end(String(Number(url.slice(1)) - first)), 2);
     });
     task.server.keepAliveTimeout = 0;
     const { serve, get } = await startProxy();
@@ -91,6 +92,8 @@ describe(...needs(["haproxy", "openssl"], "with retries"), () => {
       for (const endMs = Date.now() + 1_000; Date.now() < endMs; sent += 8) {
         const answers = await Promise.all(Array.from({ length: 8 }, () => get("a.test", `/${second}`)));
         expect(Math.max(...answers.map(({ body }) => Number(body)))).toBeLessThanOrEqual(1);
+        // HAProxy must find new and expired connections idle together.
+        await sleep(50);
       }
       expect([...open].filter(([{ destroyed }, first]) => !destroyed && second - first > 3)).toHaveLength(0);
     }
