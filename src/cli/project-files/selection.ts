@@ -122,14 +122,14 @@ export class Selection implements Checkout {
     const previous = had && { ...given, entries: this.#withoutCache(this.#withoutMetadata(had)) };
     const shared = this.#sharedNames(previous);
     const merged = await this.#merge(previous, shared);
-    if (given === undefined) return merged;
+    if (given === undefined || had === undefined) return merged;
     // 0.7 took every write permission for the umask's.
     const postponed = given.hasSetModes ? [] : [...shared].filter((name) => !this.#hadSameMode(name, given));
     const plain =
       postponed.length === 0
         ? merged
         : await this.#merge(previous, new Set([...shared].filter((name) => this.#hadSameMode(name, given))));
-    return isSameEntries(plain.entries, previous?.entries) ? { ...plain, entries: given.entries, postponed } : merged;
+    return isSameEntries(plain.entries, previous?.entries) ? { ...plain, entries: had, postponed } : merged;
   }
 
   async #merge(previous: Contents | undefined, shared: ReadonlySet<string>): Promise<Selected> {

@@ -293,3 +293,13 @@ test("read-only files follow their service to a new user, also after a one-off t
   await swarm.must("compose up -d");
   expect(swarm.seen()["web /www"]?.tree["/index"]?.uid).toBe(process.getuid?.() || 82);
 });
+
+test("a read-only copy that becomes a synced directory brings none of its files into a tool's data", async () => {
+  const services = { web: service(["./data:/data:ro"]), db: service(["./data/pg:/pg"], { profiles: ["tools"] }) };
+  const tracked = { "data/README": "1", "data/pg/.gitkeep": "" };
+  const { must, textsAt } = await start("laptop", { services }, tracked, { "data/pg/local": "the laptop's rows" });
+  await must("compose up -d");
+  await must("compose run --rm --interactive=false --skip-unsent db");
+  expect(await must("compose up -d --skip-unsent")).toContain("to synced bind mount");
+  expect(textsAt("web /data")).toEqual({ "/README": "1", "/pg/by-db": "rows" });
+});
