@@ -11,6 +11,7 @@ import {
   type KeyObject,
   randomBytes,
 } from "node:crypto";
+import { blake2s } from "@noble/hashes/blake2.js";
 
 export interface Handshake {
   readonly initiation: Buffer;
@@ -103,48 +104,7 @@ function tai64n(ms: number): Buffer {
   return bytes;
 }
 
-/** BLAKE2s with a key and 16 bytes of output (RFC 7693). Node has only the plain hash. */
-function mac(key: Buffer, message: Buffer): Buffer {
-  const length = 64 + message.length;
-  const input = Buffer.alloc(Math.ceil(length / 64) * 64);
-  input.set(key);
-  input.set(message, 64);
-  const state = Uint32Array.from(blakeIv, (word, at) => (at === 0 ? word ^ 0x0101_0010 ^ (key.length << 8) : word));
-  for (let start = 0; start < length; start += 64)
-    compress(state, input.subarray(start), Math.min(length, start + 64), start + 64 >= length);
-  const output = Buffer.alloc(16);
-  for (const [at, word] of state.subarray(0, 4).entries()) output.writeUInt32LE(word, at * 4);
-  return output;
-}
-
-const blakeIv = [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
-const digitsOf = (text: string): number[] => Array.from(text, (digit) => Number.parseInt(digit, 16));
-/** The order in which each round reads the words of a block. */
-const blakeRounds = `0123456789abcdef ea489fd61c02b753 b8c052fdae367194 7931dcbe265a40f8 905724afe1bc683d
-  2c6a0b834d75fe19 c51fed4a0763928b db7ec13950f4862a 6fe9b308c2d714a5 a2847615fb9e3cd0`
-  .split(/\s+/)
-  .map(digitsOf);
-/** The columns, and then the diagonals. */
-const blakeLanes = "048c 159d 26ae 37bf 05af 16bc 278d 349e".split(" ").map(digitsOf);
-
-function compress(state: Uint32Array, block: Buffer, byteCount: number, isLast: boolean): void {
-  const words = Uint32Array.of(...state, ...blakeIv);
-  const get = (at: number): number => words[at] ?? 0;
-  const mix = (sum: number, addend: number, rotated: number, bits: number, input = 0): void => {
-    words[sum] = get(sum) + get(addend) + input;
-    const mixed = get(rotated) ^ get(sum);
-    words[rotated] = (mixed >>> bits) | (mixed << (32 - bits));
-  };
-  words[12] = get(12) ^ byteCount;
-  if (isLast) words[14] = ~get(14);
-  for (const order of blakeRounds) {
-    const input = order.map((at) => block.readUInt32LE(at * 4));
-    for (const [lane, [a = 0, b = 0, c = 0, d = 0]] of blakeLanes.entries()) {
-      mix(a, b, d, 16, input[lane * 2]);
-      mix(c, d, b, 12);
-      mix(a, b, d, 8, input[lane * 2 + 1]);
-      mix(c, d, b, 7);
-    }
-  }
-  state.set(state.map((word, at) => word ^ get(at) ^ get(at + 8)));
+/** Node has BLAKE2s only without a key. */
+function mac(key: Buffer, message: Buffer): Uint8Array {
+  return blake2s(message, { key, dkLen: 16 });
 }
