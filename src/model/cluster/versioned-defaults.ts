@@ -138,7 +138,7 @@ export const defaultRows = {
     values: { "0.9": "warn", "0.10": "refuse" },
     effect: "`stack deploy` does not create an external volume while a node that may have it is not responding.",
     override: "docker volume create NAME",
-    page: "known-limits.md#limits-that-can-lose-data",
+    page: "known-limits.md#limits-with-older-defaults",
   },
   "preview-host-network": {
     values: { "0.9": "warn", "0.10": "refuse" },
