@@ -1,183 +1,261 @@
-// Compares `port-forward` and `exec` with ssh through the manager. A laptop with a credential reaches a task on a worker.
-// On the long link, the manager has a round trip of 100 ms to both. A `volume move` and an image also cross it, beside
-// rsync over ssh. The column `bare` has three Node processes that only pipe TLS, which is the floor for a forward.
-//   npm run bench -- streams [--only near,far,image,move] [--rounds 5] [--megabytes 1000]
-// The long link gets a tenth of the bytes. Exits 1 when a bar is missed. Meant for a quiet machine.
+// Compares `port-forward` with `ssh -L`, and `exec` with `docker exec` over ssh. A laptop with a credential reaches a task
+// on a worker, through the manager. An image and a `volume move` are compared with rsync over ssh. The column `bare` has
+// three Node processes that only pipe TLS. A row's CPU time is that of all processes on all hosts.
+//   npm run bench -- streams [--only near,queries,copies,far,image,move] [--rounds 5] [--megabytes 1000] [--beside COMMIT]
+// `far`, `image` and `move` use a long link, where the manager has a round trip of 100 ms to both other hosts. That link
+// gets a tenth of the bytes, and `copies` half. Exits 1 when a bar is missed. Meant for a quiet machine.
 
 import { randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { createCredential } from "../test/e2e/support/credentials.js";
-import { skepProgram } from "../test/e2e/support/daemon.js";
 import { busybox, eventually, type Host, realHosts, startHosts } from "../test/e2e/support/index.js";
 import { join as joinSwarm } from "../test/e2e/support/swarm.js";
-import { useOf } from "./support/process-use.js";
+import { besideOption, type Version, versionsOf } from "./support/beside.js";
+import { descendantsCpuSeconds, useOf } from "./support/process-use.js";
 import { align, type Bars, type Measured, missed, note, table } from "./support/report.js";
 import { startSsh } from "./support/ssh.js";
 
 const { values: flags } = parseArgs({
   options: {
-    only: { type: "string", default: "near,far,image,move" },
+    only: { type: "string", default: "near,queries,copies,far,image,move" },
     rounds: { type: "string", default: "5" },
     megabytes: { type: "string", default: "1000" },
+    ...besideOption,
   },
 });
 const timeoutMs = 600_000;
 const sides = ["ssh", "skep"] as const;
+const ports = { task: 7000, ssh: 7001, bare: 7002, firstSwarm: 7003 } as const;
 const peer = `${process.execPath} ${resolve("bench/support/stream-peer.mjs")}`;
+const timeBar = { atMost: 1.43 };
 const measured: Measured = new Map();
 const bars: Record<string, Bars[string]> = {};
+
+interface Swarm {
+  readonly name: string;
+  readonly manager: Host;
+  readonly worker: Host;
+  /** The start of a shell command that runs this version's CLI with a credential. */
+  readonly skep: string;
+  /** The laptop's port that leads to the task. */
+  readonly port: number;
+}
+
+interface Sample {
+  readonly ms: number;
+  readonly cpuMs: number;
+  readonly stdout: string;
+}
+
+type Work = () => Promise<Sample>;
 
 const found = realHosts();
 if (!found.ok) {
   console.error(`no real hosts: ${found.why}`);
   process.exit(2);
 }
-await using hosts = await startHosts(3);
-const manager = hosts.host(1);
-const worker = hosts.host(2);
-const laptop = hosts.host(3);
-for (const host of [manager, worker]) await host.startDaemon();
-await manager.skep(["swarm", "init", "--advertise-addr", manager.address]);
-await joinSwarm(worker, manager, "worker");
-const { variable } = await createCredential(manager, "laptop", ["--role", "admin"], laptop);
-const skep = `env SKEP_ACCESS=${variable} ${skepProgram.join(" ")}`;
-const toManager = await startSsh(manager);
-const toWorker = await startSsh(worker);
-const throughManager = toWorker.replace(" ", ` -o 'ProxyCommand=${toManager} -W %h:%p' `);
-await serve();
+const versions = versionsOf(flags.beside);
+await using hosts = await startHosts(1 + 2 * versions.length);
+const laptop = hosts.host(1);
+const swarms = await Promise.all(versions.map(startSwarm));
+const [checkout] = swarms as [Swarm];
+const toManager = await startSsh(checkout.manager);
+const toWorker = await startSsh(checkout.worker);
+await startOtherForwards(checkout);
 
+const has = (part: string): boolean => flags.only.split(",").includes(part);
+const size = Number(flags.megabytes);
 const memory = [["peak memory in MiB", "manager", "worker"]];
 notePeaks("before");
-if (flags.only.includes("near")) {
-  await streams("", Number(flags.megabytes));
-  await compare("1,000 queries", forwarded("ask", 1_000), { atMost: 1.5 });
-  await fourAtOnce(Number(flags.megabytes));
+if (has("near")) {
+  await streams("", size);
+  await fourAtOnce(size);
 }
-if (/far|image|move/.test(flags.only)) await manager.network.delay(manager.number, 50, manager.directory);
-if (flags.only.includes("far")) await streams(", 100 ms", Number(flags.megabytes) / 10);
-if (/image|move/.test(flags.only)) await copies(Number(flags.megabytes) / 10);
+if (has("queries")) await compare("1,000 queries", forwarded("ask", 1_000), { time: { atMost: 1.5 } });
+if (has("copies")) for (const copy of [image, move]) await copy("", size / 2);
+if (["far", "image", "move"].some(has))
+  for (const { manager } of swarms) await manager.network.delay(manager.number, 50, manager.directory);
+if (has("far")) await streams(", 100 ms", size / 10);
+if (has("image")) await image(", 100 ms", size / 10);
+if (has("move")) await move(", 100 ms", size / 10);
 notePeaks("after");
-console.log(`\n${table(measured, sides, bars, ["bare"])}\n\n${align(memory)}`);
+const others = [...(flags.beside ? [flags.beside] : []), "bare"];
+console.log(`\n${table(measured, sides, bars, others)}\n\n${align(memory)}`);
 process.exitCode = missed(measured, sides, bars).length > 0 ? 1 : 0;
 
-/** Port 7000 of the task and of its host have the same server. The laptop reaches them on 7001 to 7003. */
-async function serve(): Promise<void> {
+async function startSwarm({ name, program }: Version, index: number): Promise<Swarm> {
+  const manager = hosts.host(2 + 2 * index);
+  const worker = hosts.host(3 + 2 * index);
+  for (const host of [manager, worker]) {
+    host.daemon.program = [...program.slice(0, 1), "--trace-gc", ...program.slice(1)];
+    await host.startDaemon();
+  }
+  await manager.skep(["swarm", "init", "--advertise-addr", manager.address]);
+  await joinSwarm(worker, manager, "worker");
+  const { variable } = await createCredential(manager, `laptop-${index}`, ["--role", "admin"], laptop);
+  const skep = `env SKEP_ACCESS=${variable} ${program.join(" ")}`;
+  const port = ports.firstSwarm + index;
   await manager.skep(create("app", "--constraint node.role==worker"));
-  const [task] = await worker.containers();
-  const { json } = await worker.engine.http.ok("GET", `/containers/${task?.id}/json`);
-  const start = (host: Host, line: string) =>
-    host.start(["sh", "-c", `exec ${line}`], join(host.directory, "streams.log"));
-  await start(worker, `nsenter -n -t ${(json as { State: { Pid: number } }).State.Pid} ${peer} serve 7000`);
-  await start(worker, `${peer} serve 7000`);
-  await start(laptop, `${skep} service port-forward app 7001:7000`);
-  await start(laptop, `${toManager} -N -L 7002:${worker.address}:7000`);
-  await start(worker, `${peer} relay 7003 tls tcp 127.0.0.1 7000`);
-  await start(manager, `${peer} relay 7003 tls tls ${worker.address} 7003`);
-  await start(laptop, `${peer} relay 7003 tcp tls ${manager.address} 7003`);
-  for (const ask of forwarded("ask", 1)) await eventually(ask, { what: "the forward works", withinMs: 60_000 });
+  const { json } = await worker.engine.http.ok("GET", `/containers/${await taskOn(worker)}/json`);
+  await start(worker, `nsenter -n -t ${(json as { State: { Pid: number } }).State.Pid} ${peer} serve ${ports.task}`);
+  await start(laptop, `${skep} service port-forward app ${port}:${ports.task}`);
+  return { name, manager, worker, skep, port };
+}
+
+/** The worker's host has the same server as its task. */
+async function startOtherForwards({ manager, worker }: Swarm): Promise<void> {
+  await start(worker, `${peer} serve ${ports.task}`);
+  await start(laptop, `${toManager} -N -L ${ports.ssh}:${worker.address}:${ports.task}`);
+  await start(worker, `${peer} relay ${ports.bare} tls tcp 127.0.0.1 ${ports.task}`);
+  await start(manager, `${peer} relay ${ports.bare} tls tls ${worker.address} ${ports.bare}`);
+  await start(laptop, `${peer} relay ${ports.bare} tcp tls ${manager.address} ${ports.bare}`);
+  for (const ask of Object.values(forwarded("ask", 1)))
+    await eventually(ask, { what: "the forward works", withinMs: 60_000 });
 }
 
 async function streams(suffix: string, megabytes: number): Promise<void> {
   const bytes = megabytes * 1e6;
   const dd = `dd if=/dev/zero bs=1000000 count=${megabytes}`;
-  const inTask = (line: (run: string) => string): readonly [Work, Work] => [
-    () => timed(laptop, `test "$(${line(`${throughManager} busybox`)})" = ${bytes}`),
-    () => timed(laptop, `test "$(${line(`${skep} service exec app`)})" = ${bytes}`),
-  ];
-  // busybox's wc is slower than either tunnel.
-  const counted = (run: string) =>
-    `${dd} | ${run} dd of=/dev/null bs=1000000 iflag=fullblock 2>&1 | sed -n 's/+0 records in/000000/p'`;
-  for (const way of ["down", "up"]) {
-    const [theirs, ours, bare] = forwarded(way, bytes);
-    await compare(`port-forward, ${way}${suffix}`, suffix ? [theirs, ours] : [theirs, ours, bare]);
+  const { worker } = checkout;
+  const throughManager = toWorker.replace(" ", ` -o 'ProxyCommand=${toManager} -W %h:%p' `);
+  const docker = (await worker.exec(["sh", "-c", "command -v docker"])).stdout.trim();
+  const dockerExec = `${docker} -H unix://${worker.engine.socketPath} exec -i ${await taskOn(worker)}`;
+  const inTask = (line: (run: string) => string): Record<string, Work> => {
+    const checked = (run: string) => timed(laptop, `test "$(${line(run)})" = ${bytes}`);
+    return {
+      ssh: () => checked(`${throughManager} ${dockerExec}`),
+      ...inEachSwarm(({ skep }) => checked(`${skep} service exec app`)),
+    };
+  };
+  const scripts = {
+    down: (run: string) => `${run} ${dd} </dev/null | wc -c`,
+    // busybox's wc is slower than either tunnel.
+    up: (run: string) =>
+      `${dd} | ${run} dd of=/dev/null bs=1000000 iflag=fullblock 2>&1 | sed -n 's/+0 records in/000000/p'`,
+  };
+  const barsWith = (atMost: number) => ({ time: timeBar, ...(suffix === "" && { cpu: { atMost } }) });
+  for (const way of Object.keys(scripts)) {
+    const { bare, ...works } = forwarded(way, bytes);
+    await compare(`port-forward, ${way}${suffix}`, suffix ? works : { ...works, bare }, barsWith(1.5));
   }
-  await compare(
-    `exec, down${suffix}`,
-    inTask((run) => `${run} ${dd} </dev/null | wc -c`),
-  );
-  await compare(`exec, up${suffix}`, inTask(counted));
+  for (const [way, script] of Object.entries(scripts))
+    await compare(`exec, ${way}${suffix}`, inTask(script), barsWith(1));
 }
 
 /** Fails if a node goes Down meanwhile. */
 async function fourAtOnce(megabytes: number): Promise<void> {
-  const versions = async () => (await manager.skep(["node", "inspect", "-f", "{{.Version.Index}}", "h1", "h2"])).stdout;
-  const before = await versions();
-  await Promise.all(["down", "up", "down", "up"].map((way) => forwarded(way, megabytes * 1e6)[1]()));
-  if ((await versions()) !== before) throw new Error("a node changed its state during four streams");
-  console.log("four streams at once: no node went Down");
-}
-
-async function copies(megabytes: number): Promise<void> {
-  const rsync = (from: Host, ssh: string, file: string) => {
-    const [target = "", ...shell] = ssh.split(" ").reverse();
-    const copy = join(hosts.run.path, "copy");
-    return timed(from, `rm -f ${copy}; rsync -e '${shell.reverse().join(" ")}' ${file} ${target}:${copy}`);
-  };
-  const file = join(laptop.directory, "layer");
-  const push = async () => {
-    writeFileSync(file, randomBytes(megabytes * 1e6));
-    const docker = `env DOCKER_HOST=unix://${laptop.engine.socketPath}`;
-    await timed(laptop, `tar -C ${laptop.directory} -c layer | ${docker} docker import - big:1`);
-    return timed(laptop, `${docker} ${skep} image push -q big:1`);
-  };
-  writeFileSync(file, randomBytes(megabytes * 1e6));
-  if (flags.only.includes("image")) await compare("image, 100 ms", [() => rsync(laptop, toManager, file), push]);
-  if (!flags.only.includes("move")) return;
-  await manager.skep(create("db", "--mount src=data,dst=/data --stop-signal KILL"));
-  await manager.skep([
-    "service",
-    "exec",
-    "db",
-    "dd",
-    "if=/dev/urandom",
-    "of=/data/f",
-    "bs=1000000",
-    `count=${megabytes}`,
-  ]);
-  const move = async () => {
-    const other = (await worker.containers()).some(({ name }) => name.includes("db.")) ? manager : worker;
-    const ms = await timed(laptop, `${skep} volume move data ${other.name}`);
-    await manager.skep(["volume", "dismiss", "data"], { mayFail: true });
-    return ms;
-  };
-  await compare("volume move, 100 ms", [() => rsync(manager, toWorker, file), move]);
-}
-
-/** Resolves with its milliseconds. */
-type Work = () => Promise<number>;
-
-async function compare(
-  name: string,
-  [theirs, ours, bare]: readonly [Work, Work, Work?],
-  bar: Bars[string] = { atMost: 1.43 },
-): Promise<void> {
-  bars[name] = bar;
-  for (let round = 1; round <= Number(flags.rounds); round++) {
-    const theirMs = await theirs();
-    const before = processorSeconds();
-    const times = [theirMs, await ours()];
-    for (const [at, side] of sides.entries()) note(measured, name, side, times[at] ?? 0);
-    const used = processorSeconds().map((seconds, at) => (seconds - (before[at] ?? 0)).toFixed(2));
-    if (bare) note(measured, name, "bare", await bare());
-    const took = times.map((ms) => (ms / 1000).toFixed(2));
-    console.log(
-      `${name}, round ${round}: ${took.join(" s and ")} s; processor of the daemons: ${used.join(" s and ")} s`,
-    );
+  for (const { name, manager, worker, port } of swarms) {
+    const inspect = ["node", "inspect", "-f", "{{.Version.Index}}", manager.name, worker.name];
+    const before = (await manager.skep(inspect)).stdout;
+    await Promise.all(["down", "up", "down", "up"].map((way) => throughPort(port, way, megabytes * 1e6)));
+    if ((await manager.skep(inspect)).stdout !== before)
+      throw new Error("a node changed its state during four streams");
+    console.log(`four streams at once, ${name}: no node went Down`);
   }
 }
 
-function forwarded(mode: string, amount: number): readonly [Work, Work, Work] {
-  const at = (port: number) => async () =>
-    Number((await laptop.exec(["sh", "-c", `${peer} ${mode} ${port} ${amount}`], { timeoutMs })).stdout);
-  return [at(7002), at(7001), at(7003)];
+async function image(suffix: string, megabytes: number): Promise<void> {
+  const docker = `env DOCKER_HOST=unix://${laptop.engine.socketPath}`;
+  const push = async ({ skep }: Swarm) => {
+    randomFile(megabytes);
+    await timed(laptop, `tar -C ${laptop.directory} -c layer | ${docker} docker import - big:1`);
+    const sample = await timed(laptop, `${docker} ${skep} image push -q big:1`);
+    await timed(laptop, `${docker} docker image rm big:1`);
+    return sample;
+  };
+  const works = { ssh: () => rsync(laptop, toManager, randomFile(megabytes)), ...inEachSwarm(push) };
+  await compare(`image${suffix}`, works, suffix ? { time: timeBar } : {});
 }
 
-async function timed(host: Host, script: string): Promise<number> {
+async function move(suffix: string, megabytes: number): Promise<void> {
+  const name = suffix ? "far" : "near";
+  for (const { manager } of swarms) {
+    await manager.skep(create(name, `--mount src=${name},dst=/data --stop-signal KILL`));
+    await manager.skep(`service exec ${name} dd if=/dev/urandom of=/data/f bs=1000000 count=${megabytes}`.split(" "));
+  }
+  const moveOnce = async ({ manager, worker, skep }: Swarm) => {
+    const other = (await taskOn(worker, name)) ? manager : worker;
+    const sample = await timed(laptop, `${skep} volume move ${name} ${other.name}`);
+    await manager.skep(["volume", "dismiss", name], { mayFail: true });
+    return sample;
+  };
+  const file = randomFile(megabytes);
+  const works = { ssh: () => rsync(checkout.manager, toWorker, file), ...inEachSwarm(moveOnce) };
+  await compare(`volume move${suffix}`, works, suffix ? { time: timeBar } : {});
+}
+
+function randomFile(megabytes: number): string {
+  const file = join(laptop.directory, "layer");
+  writeFileSync(file, randomBytes(megabytes * 1e6));
+  return file;
+}
+
+function rsync(from: Host, ssh: string, file: string): Promise<Sample> {
+  const [target = "", ...shell] = ssh.split(" ").reverse();
+  const copy = join(hosts.run.path, "copy");
+  return timed(from, `rm -f ${copy}; rsync -e '${shell.reverse().join(" ")}' ${file} ${target}:${copy}`);
+}
+
+/** Runs the sides in turns. */
+async function compare(name: string, works: Record<string, Work>, { time, cpu }: Partial<Bars>): Promise<void> {
+  if (time) bars[name] = time;
+  if (cpu) bars[`${name}: CPU`] = cpu;
+  for (let round = 1; round <= Number(flags.rounds); round++) {
+    for (const [side, work] of Object.entries(works)) {
+      const swarm = swarms.find((each) => each.name === side);
+      const daemons = swarm ? [swarm.manager, swarm.worker].map(watchDaemon) : [];
+      const { ms, cpuMs } = await work();
+      note(measured, name, side, ms);
+      note(measured, `${name}: CPU`, side, cpuMs);
+      const totals = `${(ms / 1000).toFixed(2)} s, CPU ${(cpuMs / 1000).toFixed(2)} s`;
+      console.log([`${name}, round ${round}, ${side}: ${totals}`, ...daemons.map((used) => used())].join("; "));
+    }
+  }
+}
+
+/** Returns a function that describes what the daemon has used since this call. */
+function watchDaemon(host: Host): () => string {
+  const seconds = () => useOf(host.daemon.pid ?? 0).cpuSeconds;
+  const collections = () => readFileSync(join(host.directory, "skep.log"), "latin1").split(": Mark-").length;
+  const before = { seconds: seconds(), collections: collections() };
+  return () =>
+    `${host.number % 2 === 0 ? "manager" : "worker"} ${(seconds() - before.seconds).toFixed(2)} s, ${collections() - before.collections} full collections`;
+}
+
+function inEachSwarm(work: (swarm: Swarm) => Promise<Sample>): Record<string, Work> {
+  return Object.fromEntries(swarms.map((swarm) => [swarm.name, () => work(swarm)]));
+}
+
+function forwarded(mode: string, amount: number) {
+  return {
+    ssh: () => throughPort(ports.ssh, mode, amount),
+    ...inEachSwarm(({ port }) => throughPort(port, mode, amount)),
+    bare: () => throughPort(ports.bare, mode, amount),
+  };
+}
+
+/** The client's own time leaves out its start. */
+async function throughPort(port: number, mode: string, amount: number): Promise<Sample> {
+  const sample = await timed(laptop, `${peer} ${mode} ${port} ${amount}`);
+  return { ...sample, ms: Number(sample.stdout) };
+}
+
+async function timed(host: Host, script: string): Promise<Sample> {
+  const cpuSeconds = descendantsCpuSeconds(process.pid);
   const startMs = performance.now();
-  await host.exec(["sh", "-ec", script], { timeoutMs });
-  return performance.now() - startMs;
+  const { stdout } = await host.exec(["sh", "-ec", script], { timeoutMs });
+  const ms = performance.now() - startMs;
+  return { ms, cpuMs: (descendantsCpuSeconds(process.pid) - cpuSeconds) * 1000, stdout };
+}
+
+function start(host: Host, line: string): Promise<unknown> {
+  return host.start(["sh", "-c", `exec ${line}`], join(host.directory, "streams.log"));
+}
+
+async function taskOn(host: Host, service = "app"): Promise<string | undefined> {
+  return (await host.containers([`com.docker.swarm.service.name=${service}`]))[0]?.id;
 }
 
 /** A move would otherwise end with 5 s in which it only watches the new task. */
@@ -187,10 +265,10 @@ function create(name: string, flags: string): readonly string[] {
   );
 }
 
-function processorSeconds(): readonly number[] {
-  return [manager, worker].map(({ daemon }) => useOf(daemon.pid ?? 0).cpuSeconds);
-}
-
-function notePeaks(name: string): void {
-  memory.push([name, ...[manager, worker].map(({ daemon }) => useOf(daemon.pid ?? 0).peakMiB.toFixed(0))]);
+function notePeaks(when: string): void {
+  for (const { name, manager, worker } of swarms)
+    memory.push([
+      `${name}, ${when}`,
+      ...[manager, worker].map(({ daemon }) => useOf(daemon.pid ?? 0).peakMiB.toFixed(0)),
+    ]);
 }
