@@ -2,6 +2,7 @@
 //   node stream-peer.mjs serve PORT
 //   node stream-peer.mjs down|up PORT BYTES     prints the milliseconds
 //   node stream-peer.mjs ask PORT COUNT         the same for small questions, one after the other
+//   node stream-peer.mjs echo PORT 0            sends its input, and prints what comes back
 //   node stream-peer.mjs relay PORT tcp|tls tcp|tls HOST PORT     pipes each connection to that port
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -18,8 +19,8 @@ else {
   const socket = connect({ host: "127.0.0.1", port, noDelay: true, allowHalfOpen: true });
   socket.write(`${mode} ${amount}\n`);
   await once(socket, "data");
-  await { ask, up, down }[mode](socket);
-  console.log(performance.now() - startMs);
+  await { ask, up, down, echo }[mode](socket);
+  if (mode !== "echo") console.log(performance.now() - startMs);
   socket.destroy();
 }
 
@@ -44,6 +45,11 @@ async function ask(socket) {
   }
 }
 
+async function echo(socket) {
+  process.stdin.pipe(socket).pipe(process.stdout);
+  await once(socket, "end");
+}
+
 async function up(socket) {
   const [[answer]] = await Promise.all([once(socket, "data"), send(socket, amount)]);
   if (Number(answer) !== amount) throw new Error("bytes are missing");
@@ -62,7 +68,7 @@ async function serve(socket) {
   socket.on("error", () => socket.destroy());
   const [asked, bytes] = String((await once(socket, "data"))[0]).split(" ");
   socket.write("ready");
-  if (asked === "ask") socket.pipe(socket);
+  if (asked === "ask" || asked === "echo") socket.pipe(socket);
   else if (asked === "up") socket.end(String(await count(socket)));
   else await once(socket, "data").then(() => send(socket, Number(bytes)));
 }

@@ -45,9 +45,10 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
   let refusal = await settle(0);
   if (refusal) return refusal;
   for await (const chunk of upload) {
+    const end = offset + chunk.length;
     // A request for each piece would cost the leader more than the bytes do. After a failure, one gets the reason.
-    if (isLocal && (await writeHere(chunk, offset).catch(() => 0)) >= offset + chunk.length) {
-      offset += chunk.length;
+    if (isLocal && (await writeHere(chunk, offset).catch(() => 0)) >= end) {
+      offset = end;
       continue;
     }
     const pieceBytes = isLocal ? chunk.length : forwardedBytesMax;
@@ -57,7 +58,7 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
       sending.push(sent);
       if ((refusal = await settle(isLocal ? 0 : forwardedMax))) return refusal;
     }
-    offset += chunk.length;
+    offset = end;
   }
   return (await settle(0)) ?? ask(call, close, "", new Uint8Array(0));
 }

@@ -1,5 +1,7 @@
 // Reads streams of bytes: as a whole, or as the frames of Docker's streams.
 
+import { free, joinAndFree, own } from "./owned-bytes.js";
+
 /** All bytes of a stream. Throws the error of `tooLongError` as soon as there are more than `bytesMax`. */
 export async function readAll(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -24,37 +26,44 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 /** A frame begins with its kind, three zeros, and its length. */
 const headerBytes = 8;
 
+/** Frees an owned payload. */
 export function frameOf(kind: number, payload: Uint8Array): Uint8Array {
   const header = Buffer.alloc(headerBytes);
   header[0] = kind;
   header.writeUInt32BE(payload.length, 4);
-  return Buffer.concat([header, payload]);
+  return joinAndFree([header, payload]);
 }
 
-/** `check` sees each header before the payload is gathered, and throws if the stream is broken. */
+/**
+ * Frees owned chunks, and yields owned payloads. `check` sees each header before the payload is gathered, and throws if
+ * the stream is broken.
+ */
 export async function* readFrames(
   chunks: AsyncIterable<Uint8Array>,
   check: (kind: number, length: number) => void,
 ): AsyncGenerator<{ readonly kind: number; readonly payload: Uint8Array }, void, undefined> {
-  // The parts are joined once for each frame, because a long frame comes in many.
-  let parts: Uint8Array[] = [];
-  let partsBytes = 0;
-  let neededBytes = headerBytes;
+  const header = Buffer.alloc(headerBytes);
+  let target: Uint8Array = header;
+  let filled = 0;
   for await (const chunk of chunks) {
-    parts.push(chunk);
-    partsBytes += chunk.length;
-    if (partsBytes < neededBytes) continue;
-    let rest = parts.length === 1 ? asBuffer(chunk) : Buffer.concat(parts, partsBytes);
-    for (neededBytes = headerBytes; rest.length >= headerBytes; neededBytes = headerBytes) {
-      const kind = rest.readUInt8(0);
-      const length = rest.readUInt32BE(4);
-      check(kind, length);
-      neededBytes = headerBytes + length;
-      if (rest.length < neededBytes) break;
-      yield { kind, payload: new Uint8Array(rest.buffer, rest.byteOffset + headerBytes, length) };
-      rest = rest.subarray(neededBytes);
+    for (let at = 0; at < chunk.length || filled === target.length; ) {
+      const part = chunk.subarray(at, at + target.length - filled);
+      target.set(part, filled);
+      at += part.length;
+      filled += part.length;
+      if (filled < target.length) break;
+      filled = 0;
+      if (target === header) {
+        const length = header.readUInt32BE(4);
+        check(header.readUInt8(0), length);
+        const { buffer, byteOffset } = Buffer.allocUnsafe(length);
+        target = own(new Uint8Array(buffer, byteOffset, length));
+      } else {
+        yield { kind: header.readUInt8(0), payload: target };
+        target = header;
+      }
     }
-    [parts, partsBytes] = [rest.length > 0 ? [rest] : [], rest.length];
+    free(chunk);
   }
 }
 

@@ -35,6 +35,7 @@ export * from "./merged-stream.js";
 export * from "./metrics.js";
 export * from "./nearest.js";
 export * from "./nft-chains.js";
+export * from "./owned-bytes.js";
 export * from "./ports.js";
 export * from "./program-output.js";
 export * from "./quantities.js";

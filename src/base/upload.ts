@@ -3,6 +3,7 @@
 import { atMost, deferred, orAborted } from "./async.js";
 import type { Clock } from "./clock.js";
 import { SwarmError } from "./errors.js";
+import { narrow } from "./owned-bytes.js";
 import { Wake } from "./wake.js";
 
 /** A request waits this long for room. It is shorter than the time in which a forwarded request must be answered. */
@@ -35,7 +36,7 @@ export class Upload {
     return this.#head;
   }
 
-  /** Adds a piece at this offset. A repeated request adds nothing. */
+  /** Adds a piece at this offset. A repeated request adds nothing. The reader may free owned bytes. */
   async write({ offset, bytes, mayBeEarly }: UploadPiece, signal: AbortSignal): Promise<number> {
     const clock = this.#clock;
     if (offset > this.#length && !mayBeEarly) throw this.#offsetError(offset);
@@ -46,7 +47,7 @@ export class Upload {
     }
     const fresh = bytes.subarray(this.#length - offset);
     if (mustWait() || this.#isEnded || fresh.length === 0) return this.#length;
-    this.#piece = fresh;
+    this.#piece = narrow(bytes, fresh);
     if (this.#length < headBytes) this.#head = Buffer.concat([this.#head, fresh.subarray(0, headBytes - this.#length)]);
     this.#length += fresh.length;
     this.#arrived.notify();

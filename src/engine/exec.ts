@@ -30,7 +30,7 @@ export interface ExecSize {
 export interface ExecProcess {
   /** Read it once. The process waits while nobody reads. A terminal has only `stdout`. */
   readonly output: AsyncIterable<{ readonly stream: "stdout" | "stderr"; readonly payload: Uint8Array }>;
-  /** Resolves when the engine has taken the bytes, or never will. Never rejects. */
+  /** Resolves when the engine has taken the bytes, or never will. Never rejects. It may free owned bytes. */
   write(bytes: Uint8Array): Promise<void>;
   endInput(): void;
   resize(size: ExecSize): Promise<void>;

@@ -1,6 +1,17 @@
 // Runs one command of `service exec` on this node: passes the leader's orders to the engine, and the output back.
 
-import { asBuffer, isKind, type Log, messageOf, Queue, SwarmError, Wake } from "../base/index.js";
+import {
+  asBuffer,
+  isKind,
+  joinAndFree,
+  type Log,
+  messageOf,
+  narrow,
+  piecesOf,
+  Queue,
+  SwarmError,
+  Wake,
+} from "../base/index.js";
 import type { Engine, ExecProcess } from "../engine/index.js";
 import type { ExecCommand, ExecOffer, ExecOrder, ExecReport, TerminalSize } from "../gen/skep/v1/exec.js";
 import {
@@ -71,7 +82,7 @@ export class ExecRun {
       case "start":
         return this.#start(order.value).catch((error: unknown) => this.#fail(error));
       case "input":
-        return void this.#process?.write(order.value).then(() => this.#confirm(order.value));
+        return void this.#write(order.value);
       case "inputEnd":
         return this.#process?.endInput();
       case "resize":
@@ -84,8 +95,11 @@ export class ExecRun {
     }
   }
 
-  #confirm(input: Uint8Array): void {
-    const value = this.#windows.input.read(input.length);
+  async #write(input: Uint8Array): Promise<void> {
+    if (!this.#process) return;
+    const { length } = input;
+    await this.#process.write(input);
+    const value = this.#windows.input.read(length);
     if (value > 0) this.#report({ $case: "inputBytesTaken", value });
   }
 
@@ -123,9 +137,9 @@ export class ExecRun {
 
   async #sendOutput(running: ExecProcess): Promise<void> {
     for await (const { stream, payload } of running.output) {
-      for (let at = 0; at < payload.length; at += execPieceBytesMax) {
+      for (const piece of piecesOf(payload, execPieceBytesMax)) {
         while (!this.#windows.output.hasRoom) await this.#outputAcked.wait(this.#done.signal);
-        const value = asBuffer(payload.subarray(at, at + execPieceBytesMax));
+        const value = narrow(piece, asBuffer(piece));
         this.#windows.output.add(value.length);
         this.#report({ $case: stream, value });
       }
@@ -172,6 +186,6 @@ async function* joinOutput(reports: Queue<ExecReport>): AsyncGenerator<ExecRepor
       return true;
     };
     if (add(first)) while (reports.takeIf(add)) continue;
-    yield parts.length > 1 ? { report: { $case: "stdout", value: Buffer.concat(parts, bytes) } } : first;
+    yield parts.length > 1 ? { report: { $case: "stdout", value: joinAndFree(parts) } } : first;
   }
 }

@@ -3,9 +3,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { setImmediate } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import { SwarmError, Wake } from "../../base/index.js";
+import { gathered, noteStreamed } from "../../base/host/index.js";
+import { joinAndFree, own, SwarmError } from "../../base/index.js";
 import { type ApiRequest, type Caller, requestBytesMax } from "../index.js";
 
 export class BodyTooLarge extends Error {
@@ -145,37 +145,16 @@ export async function* uploadStream(message: IncomingMessage): AsyncGenerator<Ui
   }
 }
 
-/** The same, but it joins the chunks of one turn. TLS delivers 16 KiB at a time, and each would cost a message. */
+/** The same, but in fewer chunks, which are owned buffers. */
 export async function* gatheredUpload(message: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
-  const chunks: Buffer[] = [];
-  const wake = new Wake();
-  let bytes = 0;
-  const gather = (chunk: Buffer): void => {
-    chunks.push(chunk);
-    if ((bytes += chunk.length) >= gatheredBytes) message.pause();
-    wake.notify();
-  };
-  message.on("data", gather);
-  for (const event of ["end", "close"]) message.on(event, () => wake.notify());
   try {
-    while (chunks.length > 0 || !message.readableEnded) {
-      if (chunks.length > 0) {
-        await setImmediate();
-        const joined = Buffer.concat(chunks.splice(0));
-        bytes = 0;
-        message.resume();
-        yield joined;
-      } else if (message.destroyed) throw brokenUpload();
-      else await wake.next();
-    }
-  } finally {
-    message.off("data", gather);
+    yield* gathered(message);
+  } catch (error) {
+    throw brokenUpload(error);
   }
 }
 
-const gatheredBytes = 192 * 1024;
-
-function brokenUpload(cause?: unknown): SwarmError {
+function brokenUpload(cause: unknown): SwarmError {
   return new SwarmError("Aborted", "the client disconnected before it sent the whole body", { cause });
 }
 
@@ -187,14 +166,15 @@ function readBody(message: IncomingMessage, limitMs: number): Promise<Uint8Array
     const chunks: Buffer[] = [];
     let bytesTotal = 0;
     message.on("data", (chunk: Buffer) => {
+      noteStreamed(chunk);
       bytesTotal += chunk.length;
       if (bytesTotal > requestBytesMax) {
         message.removeAllListeners("data").resume();
         reject(new BodyTooLarge());
-      } else chunks.push(chunk);
+      } else chunks.push(own(chunk));
     });
     message.once("end", () => clearTimeout(timer));
-    message.once("end", () => resolve(chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks)));
+    message.once("end", () => resolve(chunks.length === 1 && chunks[0] ? chunks[0] : joinAndFree(chunks)));
     message.once("error", reject);
     message.once("close", () => {
       if (!message.complete) reject(new Error("the client disconnected before it sent the whole body"));

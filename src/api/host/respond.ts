@@ -2,7 +2,7 @@
 
 import type { ServerResponse } from "node:http";
 import { setImmediate } from "node:timers/promises";
-import { asBuffer, drained } from "../../base/index.js";
+import { asBuffer, drained, writeAndFree } from "../../base/index.js";
 import type { ApiResponse } from "../index.js";
 
 /** After this many bytes other work can run. Making them takes less than a millisecond. */
@@ -105,6 +105,6 @@ async function sendStream(
 /** False when the client is gone. */
 async function write(response: ServerResponse, bytes: Uint8Array): Promise<boolean> {
   if (response.destroyed) return false;
-  if (!response.write(bytes)) await drained(response);
+  if (!writeAndFree(response, bytes)) await drained(response);
   return !response.destroyed;
 }

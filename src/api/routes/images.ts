@@ -89,8 +89,9 @@ async function input(call: LeaderCall): Promise<ApiResponse> {
   const upload = uploadOf(call);
   const piece = decodePiece(query, request.body);
   const isLast = query.flag("last");
+  const end = piece.offset + piece.bytes.length;
   const Offset = await intakeOf(call).write(uploaderOf(call), upload, piece, request.closed());
-  if (!isLast || Offset !== piece.offset + piece.bytes.length) return json({ Offset });
+  if (!isLast || Offset !== end) return json({ Offset });
   return json({ Offset, Stored: await intakeOf(call).finish(uploaderOf(call), upload, Offset) });
 }
 

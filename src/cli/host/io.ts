@@ -2,8 +2,8 @@
 
 import { createInterface, type Interface } from "node:readline";
 import { addAbortSignal, Writable } from "node:stream";
-import { credentialHelpers, systemClock } from "../../base/host/index.js";
-import { sleep } from "../../base/index.js";
+import { consumed, credentialHelpers, systemClock } from "../../base/host/index.js";
+import { sleep, writeAndFree } from "../../base/index.js";
 import type { Input, Io, Output } from "../io.js";
 import { createSecretFile, exists, openFile, writeSecretFile } from "./files.js";
 import { type MachinesOptions, realMachines } from "./machines.js";
@@ -45,7 +45,7 @@ function realOutput(stream: NodeJS.WriteStream): Output {
       return stream.columns || defaultColumns;
     },
     drained: () => new Promise((resolve) => (stream.writableNeedDrain ? stream.once("drain", resolve) : resolve())),
-    write: (text) => void stream.write(text),
+    write: (text) => void (typeof text === "string" ? stream.write(text) : writeAndFree(stream, text)),
   };
 }
 
@@ -61,7 +61,7 @@ function realInput(): Input {
     get isTerminal() {
       return process.stdin.isTTY === true;
     },
-    bytes: (signal) => (signal ? addAbortSignal(signal, process.stdin) : process.stdin),
+    bytes: (signal) => consumed(signal ? addAbortSignal(signal, process.stdin) : process.stdin),
     readLine,
     readSecret,
   };

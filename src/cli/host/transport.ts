@@ -1,10 +1,16 @@
 // HTTP to a daemon over a unix socket, TCP or ssh, with Node's own client.
 
-import { Agent, type IncomingMessage, request as plainRequest, type RequestOptions } from "node:http";
+import {
+  Agent,
+  type ClientRequest,
+  type IncomingMessage,
+  request as plainRequest,
+  type RequestOptions,
+} from "node:http";
 import { request as tlsRequest } from "node:https";
-import { pipeline, Readable } from "node:stream";
 import type { PeerCertificate } from "node:tls";
-import { decodeLeniently, decodePemWith } from "../../base/index.js";
+import { consumed } from "../../base/host/index.js";
+import { decodeLeniently, decodePemWith, drained, writeAndFree } from "../../base/index.js";
 import { CliError } from "../errors.js";
 import type { Address, HttpRequest, HttpResponse, HttpTransport, TlsFiles } from "../io.js";
 import { requestsAtOnce } from "../parallel.js";
@@ -96,19 +102,31 @@ function send(
     const outgoing = open(options, (incoming) => {
       // A daemon that refuses an upload reads no more of it. The unsent rest would keep this process alive.
       if (upload !== undefined) incoming.once("end", () => outgoing.writableFinished || outgoing.destroy());
-      resolve(toHttpResponse(incoming));
+      resolve({ ...statusAndHeaders(incoming), body: silenceMaxMs === 0 ? consumed(incoming) : incoming });
     });
     outgoing.on("error", reject);
     outgoing.on("timeout", () =>
       outgoing.destroy(new Error(`timed out: no response for ${Math.round(silenceMaxMs / 1000)} s`)),
     );
     if (upload === undefined) outgoing.end(body);
-    else pipeline(Readable.from(upload), outgoing, (error) => error && reject(error));
+    else
+      sendUpload(upload, outgoing).catch((error: Error) => {
+        reject(error);
+        outgoing.destroy(error);
+      });
   });
 }
 
-function toHttpResponse(incoming: IncomingMessage): HttpResponse {
+async function sendUpload(upload: AsyncIterable<Uint8Array>, outgoing: ClientRequest): Promise<void> {
+  for await (const chunk of upload) {
+    if (!writeAndFree(outgoing, chunk) && !outgoing.destroyed) await drained(outgoing);
+    if (outgoing.destroyed) return;
+  }
+  outgoing.end();
+}
+
+function statusAndHeaders(incoming: IncomingMessage): Omit<HttpResponse, "body"> {
   const headers: Record<string, string> = {};
   for (const [name, value] of Object.entries(incoming.headers)) headers[name] = String(value);
-  return { status: incoming.statusCode ?? 0, headers, body: incoming };
+  return { status: incoming.statusCode ?? 0, headers };
 }

@@ -1,7 +1,7 @@
 // Runs a process in a container with Docker's calls: create, start on a raw connection, resize, and inspect.
 
 import type { Socket } from "node:net";
-import { type Clock, SwarmError, singleChunk, sleep, tryParseJson, Wake } from "../../base/index.js";
+import { type Clock, own, SwarmError, singleChunk, sleep, tryParseJson, Wake, writeAndFree } from "../../base/index.js";
 import { bounds } from "../bounds.js";
 import type { ExecConfig, ExecProcess } from "../exec.js";
 import { deadlineError } from "./errors.js";
@@ -59,7 +59,7 @@ export function streamsOf(
   const chunks = readChunks(socket, ended);
   return {
     output: terminal ? asStdout(chunks) : frames(chunks),
-    write: (bytes) => new Promise((resolve) => (socket.writable ? socket.write(bytes, () => resolve()) : resolve())),
+    write: (bytes) => new Promise((resolve) => (socket.writable ? writeAndFree(socket, bytes, resolve) : resolve())),
     endInput: () => void socket.end(),
   };
 }
@@ -71,7 +71,7 @@ async function* readChunks(socket: Socket, ended: AbortSignal): AsyncGenerator<U
   for (;;) {
     ended.throwIfAborted();
     const chunk = socket.read() as Buffer | null;
-    if (chunk !== null) yield chunk;
+    if (chunk !== null) yield own(chunk);
     else if (socket.readableEnded || socket.destroyed) return;
     else await wake.next();
   }

@@ -9,6 +9,7 @@ import {
   type Log,
   type LogFields,
   messageOf,
+  narrow,
   Queue,
   SwarmError,
   type Timer,
@@ -124,9 +125,10 @@ export class Relay implements ExecHandle {
     // X1: a repeated request brings bytes that were taken already.
     const piece = bytes.subarray(this.#inputBytes - offset).subarray(0, execPieceBytesMax);
     if (piece.length > 0 && !isEarly() && this.#windows.input.hasRoom) {
-      this.#order({ $case: "input", value: asBuffer(piece) });
       this.#windows.input.add(piece.length);
       this.#inputBytes += piece.length;
+      const value = asBuffer(piece);
+      this.#order({ $case: "input", value: piece.length === bytes.length ? narrow(bytes, value) : value });
       this.#wakeWrites();
     }
     return this.#inputBytes;
@@ -211,8 +213,9 @@ export class Relay implements ExecHandle {
   async *#read(): AsyncGenerator<ExecOutput, void, void> {
     try {
       for await (const piece of this.#output) {
+        const length = piece.$case === "exitCode" ? undefined : piece.value.length;
         yield piece;
-        const value = piece.$case === "exitCode" ? 0 : this.#windows.output.read(piece.value.length);
+        const value = length === undefined ? 0 : this.#windows.output.read(length);
         if (value > 0) this.#order({ $case: "outputBytesTaken", value });
       }
     } finally {

@@ -75,7 +75,7 @@ export interface ExecHandle {
   start(signal: AbortSignal): Promise<AsyncIterable<ExecOutput>>;
   /**
    * Offers the input from `offset` on. Resolves with the count of all bytes taken, which stays while nobody reads.
-   * `mayBeEarly`: the bytes before the offset may still be on their way.
+   * `mayBeEarly`: the bytes before the offset may still be on their way. Owned bytes that are taken whole are freed.
    */
   write(offset: number, bytes: Uint8Array, signal: AbortSignal, mayBeEarly?: boolean): Promise<number>;
   endInput(): void;

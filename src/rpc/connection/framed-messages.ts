@@ -3,9 +3,11 @@
 import { Queue, SwarmError, Wake } from "../../base/index.js";
 import type { FramedConnection, FramedConnectionEvents } from "./framed.js";
 
-interface Codec<T> {
+export interface Codec<T> {
   encode(message: T): { finish(): Uint8Array };
   decode(bytes: Uint8Array): T;
+  /** The bytes of a message that has nothing else, and the number of their field. They are sent without a copy. */
+  bulkOf?(message: T): { readonly field: number; readonly bytes: Uint8Array } | undefined;
 }
 
 /** More than `unreadMax` unread messages break the connection, so the protocol needs a window of its own. */
@@ -36,8 +38,21 @@ export function messagesOn<In, Out>(
   async function send(messages: AsyncIterable<Out>): Promise<void> {
     for await (const message of messages) {
       if (isOver) throw new SwarmError("Unavailable", "the peer closed the connection");
-      if (!connection.write(outgoingCodec.encode(message).finish())) await room.next();
+      const bulk = outgoingCodec.bulkOf?.(message);
+      const hasRoom = bulk
+        ? connection.writeTagged(fieldStart(bulk.field, bulk.bytes.length), bulk.bytes)
+        : connection.write(outgoingCodec.encode(message).finish());
+      if (!hasRoom) await room.next();
     }
   }
   return { events, incoming, send };
+}
+
+/** Protobuf's tag and length for a field of bytes. */
+function fieldStart(field: number, length: number): readonly number[] {
+  return [...varint((field << 3) | 2), ...varint(length)];
+}
+
+function varint(value: number): readonly number[] {
+  return value < 128 ? [value] : [(value & 127) | 128, ...varint(value >>> 7)];
 }

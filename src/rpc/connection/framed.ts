@@ -4,7 +4,8 @@
 
 import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
-import type { Clock, SwarmError, Timer } from "../../base/index.js";
+import { noteStreamed } from "../../base/host/index.js";
+import { type Clock, free, own, type SwarmError, type Timer, writeAndFree } from "../../base/index.js";
 import { LineEnd } from "../../gen/skep/v1/line.js";
 import { connectionError } from "./dial-error.js";
 import { type CallStatus, errorFromEndFrame, removedTrailer } from "./status.js";
@@ -16,8 +17,6 @@ type Frame = (typeof frames)[keyof typeof frames];
 
 /** A longer message ends the connection. */
 export const framedMessageBytesMax = 4 * 1024 * 1024;
-/** The most chunks of one message that are kept apart: many tiny ones cost far more than their bytes. */
-const partsMax = 1_024;
 /** When a connection ends, its last messages have this much time to arrive. */
 const lingerMs = 500;
 
@@ -32,6 +31,7 @@ export interface FramedConnectionOptions {
 }
 
 export interface FramedConnectionEvents {
+  /** A long message is an owned buffer. */
   message(bytes: Uint8Array): void;
   /** The other side has accepted the connection. */
   opened?(): void;
@@ -45,10 +45,10 @@ export class FramedConnection {
   readonly #options: FramedConnectionOptions;
   readonly #clock: Clock;
   #events: FramedConnectionEvents | undefined;
-  /** The received parts of an incomplete frame, and the bytes it still needs. */
-  #parts: Buffer[] = [];
-  #partsBytes = 0;
-  #neededBytes = headerBytes;
+  /** The start of a header whose rest has not come yet. */
+  #headerStart: Buffer | undefined;
+  /** The frame whose content has not come in full yet. */
+  #partial: { readonly kind: number | undefined; readonly payload: Buffer; filled: number } | undefined;
   #lastReceivedMs: number;
   #lastReassuredMs: number;
   #timer: Timer | undefined;
@@ -85,18 +85,19 @@ export class FramedConnection {
     return this.#send(frames.message, message, done);
   }
 
-  /** Sends one message of a first byte and a large rest. It saves the copy that `write` makes. */
-  writeTagged(tag: number, rest: Uint8Array): void {
-    if (this.#phase !== "open") return;
+  /** Sends one message of a few first bytes and a large rest. Unlike `write`, it frees an owned rest, and makes no copy. */
+  writeTagged(tag: readonly number[], rest: Uint8Array): boolean {
+    if (this.#phase !== "open") return true;
     const { socket } = this.#options;
-    const head = Buffer.allocUnsafe(headerBytes + 1);
+    const head = Buffer.allocUnsafe(headerBytes + tag.length);
     head[0] = frames.message;
-    head.writeUInt32BE(1 + rest.length, 1);
-    head[headerBytes] = tag;
+    head.writeUInt32BE(tag.length + rest.length, 1);
+    head.set(tag, headerBytes);
     socket.cork();
     socket.write(head);
-    socket.write(rest);
+    const hasRoom = writeAndFree(socket, rest);
     socket.uncork();
+    return hasRoom;
   }
 
   /**
@@ -147,28 +148,44 @@ export class FramedConnection {
   #onData(chunk: Buffer): void {
     if (!this.#isReading) return;
     this.#lastReceivedMs = this.#clock.monotonic();
-    this.#parts.push(chunk);
-    this.#partsBytes += chunk.length;
-    if (this.#partsBytes < this.#neededBytes) {
-      if (this.#parts.length >= partsMax) this.#parts = [Buffer.concat(this.#parts, this.#partsBytes)];
-      return this.#reassure();
-    }
-    let rest = this.#parts.length === 1 ? chunk : Buffer.concat(this.#parts, this.#partsBytes);
-    this.#neededBytes = headerBytes;
-    while (this.#isReading && rest.length >= headerBytes) {
-      const length = rest.readUInt32BE(1);
-      if (length > framedMessageBytesMax) return this.destroy(new Error(`a message of ${length} bytes is too long`));
-      if (rest.length < headerBytes + length) {
-        this.#neededBytes = headerBytes + length;
+    noteStreamed(chunk);
+    const bytes = this.#headerStart ? Buffer.concat([this.#headerStart, chunk]) : chunk;
+    this.#headerStart = undefined;
+    let isViewed = false;
+    let at = this.#fillPartial(bytes, 0);
+    while (this.#isReading && at < bytes.length) {
+      const start = at + headerBytes;
+      if (start > bytes.length) {
+        this.#headerStart = Buffer.from(bytes.subarray(at));
         break;
       }
-      const kind = rest[0];
-      const payload = rest.subarray(headerBytes, headerBytes + length);
-      rest = rest.subarray(headerBytes + length);
-      this.#handleFrame(kind, payload);
+      const kind = bytes[at];
+      const length = bytes.readUInt32BE(at + 1);
+      if (length > framedMessageBytesMax) return this.destroy(new Error(`a message of ${length} bytes is too long`));
+      at = start + length;
+      if (at <= bytes.length) {
+        isViewed = true;
+        this.#handleFrame(kind, bytes.subarray(start, at));
+      } else {
+        this.#partial = { kind, payload: own(Buffer.allocUnsafe(length)), filled: 0 };
+        this.#fillPartial(bytes, start);
+      }
     }
-    this.#parts = rest.length > 0 ? [rest] : [];
-    this.#partsBytes = rest.length;
+    if (!isViewed) free(own(chunk));
+  }
+
+  /** Copies what the incomplete frame still needs, and returns the offset after it. */
+  #fillPartial(bytes: Buffer, at: number): number {
+    const partial = this.#partial;
+    if (partial === undefined) return at;
+    const copied = bytes.copy(partial.payload, partial.filled, at);
+    partial.filled += copied;
+    if (partial.filled < partial.payload.length) this.#reassure();
+    else {
+      this.#partial = undefined;
+      this.#handleFrame(partial.kind, partial.payload);
+    }
+    return at + copied;
   }
 
   /** Tells the sender of long messages that they arrive. On a slow link its own ping waits behind megabytes. */
@@ -218,7 +235,7 @@ export class FramedConnection {
   #close(error: SwarmError | undefined): void {
     if (this.#phase === "over") return;
     this.#phase = "over";
-    this.#parts = [];
+    this.#partial = undefined;
     this.#timer?.cancel();
     this.#events?.ended(error);
   }

@@ -1,12 +1,12 @@
 // Carries the orders and reports of one exec on a framed connection. HTTP/2's window would slow a long link, and the
 // exec has a window of its own.
 
-import type { Clock, Log } from "../../base/index.js";
+import { type Clock, type Log, narrow } from "../../base/index.js";
 import { ExecOrder, ExecReport } from "../../gen/skep/v1/exec.js";
 import { execMessagesMax } from "../../model/index.js";
 import type { ManagerTarget } from "../connection/credentials.js";
 import { dialFramed } from "../connection/framed-dial.js";
-import { messagesOn } from "../connection/framed-messages.js";
+import { type Codec, messagesOn } from "../connection/framed-messages.js";
 import { toCallStatus } from "../connection/status.js";
 import { members, type Peer } from "../server/access.js";
 import type { FramedBinding } from "../server/framed-server.js";
@@ -17,12 +17,32 @@ const pongMs = 10_000;
 /** More than the leader's commands and forwarded connections together. */
 const connectionsPerNodeMax = 500;
 
+const orderCodec: Codec<ExecOrder> = {
+  encode: (message) => ExecOrder.encode(message),
+  decode(bytes) {
+    const message = ExecOrder.decode(bytes);
+    if (message.order?.$case === "input") narrow(bytes, message.order.value);
+    return message;
+  },
+  bulkOf: ({ order }) => (order?.$case === "input" ? { field: 2, bytes: order.value } : undefined),
+};
+
+const reportCodec: Codec<ExecReport> = {
+  encode: (message) => ExecReport.encode(message),
+  decode(bytes) {
+    const message = ExecReport.decode(bytes);
+    if (message.report?.$case === "stdout") narrow(bytes, message.report.value);
+    return message;
+  },
+  bulkOf: ({ report }) => (report?.$case === "stdout" ? { field: 3, bytes: report.value } : undefined),
+};
+
 export function framedExecBinding(
   ordersFor: (peer: Peer, reports: AsyncIterable<ExecReport>) => AsyncIterable<ExecOrder>,
   log: Log,
 ): FramedBinding {
   const serve: FramedBinding["serve"] = (connection, { peer }) => {
-    const { events, incoming, send } = messagesOn(connection, ExecReport, ExecOrder, execMessagesMax);
+    const { events, incoming, send } = messagesOn(connection, reportCodec, orderCodec, execMessagesMax);
     connection.open();
     const answer = async (): Promise<void> => send(ordersFor(peer, incoming));
     answer().then(
@@ -41,7 +61,7 @@ export async function* dialExec(
   clock: Clock,
 ): AsyncGenerator<ExecOrder, void, void> {
   const connection = dialFramed({ ...target, protocol, pingMs, pongMs }, { clock });
-  const { events, incoming, send } = messagesOn(connection, ExecOrder, ExecReport, execMessagesMax);
+  const { events, incoming, send } = messagesOn(connection, orderCodec, reportCodec, execMessagesMax);
   connection.start(events);
   send(reports).catch((error: unknown) => connection.destroy(error as Error));
   try {

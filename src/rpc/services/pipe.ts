@@ -1,7 +1,7 @@
 // Carries the bytes of a volume or an image between a node and a manager, on a connection of their own. Each side sends
 // at most a window of bytes that the other side has not read, so a slow disk or client slows the sender and fills no memory.
 
-import { type Clock, invariant, type Log, Queue, SwarmError, Wake } from "../../base/index.js";
+import { type Clock, invariant, type Log, narrow, piecesOf, Queue, SwarmError, Wake } from "../../base/index.js";
 import type { ManagerTarget } from "../connection/credentials.js";
 import type { FramedConnection, FramedConnectionEvents } from "../connection/framed.js";
 import { dialFramed } from "../connection/framed-dial.js";
@@ -111,7 +111,7 @@ export class PipeClient {
 
   request(request: Uint8Array, outgoing?: Bytes): Bytes {
     const connection = this.#connection;
-    if (this.#pipe) connection.writeTagged(kinds.next, request);
+    if (this.#pipe) connection.writeTagged([kinds.next], request);
     else connection.write(request);
     this.#pipe = new Pipe(connection);
     if (outgoing) this.#pipe.send(outgoing).catch((error: unknown) => connection.destroy(error as Error));
@@ -139,12 +139,11 @@ class Pipe {
 
   async send(source: Bytes, allowsNext = false): Promise<void> {
     for await (const bytes of source) {
-      for (let at = 0; at < bytes.length; at += pieceBytesMax) {
+      for (const piece of piecesOf(bytes, pieceBytesMax)) {
         while (this.#sentBytes >= windowBytes && !this.#failure) await this.#windowWake.next();
         if (this.#failure) throw this.#failure;
-        const piece = bytes.subarray(at, at + pieceBytesMax);
         this.#sentBytes += windowCost(piece);
-        this.#connection.writeTagged(kinds.data, piece);
+        this.#connection.writeTagged([kinds.data], piece);
       }
     }
     this.#sendControl(kinds.end, ...(allowsNext ? [kinds.next] : []));
@@ -168,7 +167,7 @@ class Pipe {
         if (this.#bufferedBytes >= windowBytes)
           return this.#connection.destroy(new Error("more bytes than the flow control window allows"));
         this.#bufferedBytes += windowCost(bytes.subarray(1));
-        return this.#pieces.push(bytes.subarray(1));
+        return this.#pieces.push(narrow(bytes, bytes.subarray(1)));
       case kinds.end:
         this.allowsNext = bytes[1] === kinds.next;
         return this.#pieces.end();

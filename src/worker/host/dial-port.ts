@@ -2,8 +2,8 @@
 // because Node cannot enter a namespace.
 
 import { spawn } from "node:child_process";
-import { withUsualPriority } from "../../base/host/index.js";
-import { deferred, onAbort, SwarmError } from "../../base/index.js";
+import { gathered, withUsualPriority } from "../../base/host/index.js";
+import { deferred, onAbort, SwarmError, writeAndFree } from "../../base/index.js";
 import type { ExecProcess } from "../../engine/index.js";
 import { program } from "../../gen/perl/dial-port.js";
 import type { DialPort } from "../exec.js";
@@ -24,7 +24,7 @@ export const dialPort: DialPort = async ({ pid, containerId, port, addresses }, 
   const { stdin, stdout, stderr } = helper;
   for (const stream of [stdin, stdout, stderr]) stream.on("error", () => undefined);
   // Without a reader, Node drops the output of a process that has ended.
-  stdout.on("readable", () => undefined);
+  const chunks = gathered(stdout);
   stderr.setEncoding("utf8").on("data", (text: string) => {
     if (text.endsWith("end")) endedWell.resolve(true);
     if (text.startsWith("connected")) connected.resolve();
@@ -37,12 +37,12 @@ export const dialPort: DialPort = async ({ pid, containerId, port, addresses }, 
   onAbort(signal, () => [stderr, stdout, stdin].forEach((stream) => stream.destroy()));
   await connected.promise;
   async function* output(): ExecProcess["output"] {
-    for await (const payload of stdout) yield { stream: "stdout", payload: payload as Buffer };
+    for await (const payload of chunks) yield { stream: "stdout", payload };
     if (await endedWell.promise) yield { stream: "stderr", payload: Buffer.from("end") };
   }
   return {
     output: output(),
-    write: (bytes) => new Promise((resolve) => stdin.write(bytes, () => resolve())),
+    write: (bytes) => new Promise((resolve) => writeAndFree(stdin, bytes, resolve)),
     endInput: () => void stdin.end(),
     resize: () => Promise.resolve(),
     exitCode: () => exit.promise,

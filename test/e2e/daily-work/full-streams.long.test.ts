@@ -1,6 +1,7 @@
 // `exec` and `port-forward` at full speed. A laptop with a credential asks a follower, and the task is on a worker.
 
-import { readFileSync } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -76,6 +77,26 @@ onRealHosts("streams at full speed", () => {
     for (const name of ["near", "far"]) await leader.skep(["access", "revoke", name]);
     expect((await Promise.all(streams)).map(({ code }) => code)).toEqual([1, 255, 1, 255]);
     await expect.poll(helpers).toEqual([]);
+  });
+
+  test("large transfers arrive unchanged, through the leader and through a follower", async () => {
+    const file = join(leader.directory, "random");
+    writeFileSync(file, randomBytes(30e6));
+    const sum = `${createHash("md5").update(readFileSync(file)).digest("hex")}  -\n`;
+    const slowly = "perl -e 'while (read STDIN, $_, 1e6) { print; select(undef, undef, undef, 0.05) }'";
+    for (const [door, port] of [
+      [leader, 7004],
+      [follower, 7005],
+    ] as const) {
+      const shell = await laptop(`large-${port}`, door, port);
+      // https://github.com/kubernetes/kubectl/issues/810: a file is piped into a command.
+      expect((await shell(`cat ${file} | $EXEC sh -c 'tee /tmp/f | md5sum'`)).stdout).toBe(sum);
+      // https://github.com/kubernetes/kubectl/issues/1361: a slow client must get the last megabytes too.
+      expect((await shell(`$EXEC cat /tmp/f </dev/null | ${slowly} | md5sum`)).stdout).toBe(sum);
+      // https://github.com/kubernetes/kubectl/issues/1368: a large file must not break the forward.
+      const echo = `${peer} echo ${port} 0 <${file}`;
+      expect((await shell(`${echo} | ${slowly} | md5sum; ${echo} | md5sum`)).stdout).toBe(sum + sum);
+    }
   });
 
   test("the faults that users of other products have reported", async () => {

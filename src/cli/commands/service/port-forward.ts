@@ -1,8 +1,9 @@
 // `skep service port-forward`: listens on this machine's loopback, and carries each connection to a task as an exec.
+
 import { once, setMaxListeners } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { drained, escapeControls, messageOf, onAbort, untilAborted } from "../../../base/index.js";
-import { execPieceBytesMax } from "../../../model/index.js";
+import { gathered } from "../../../base/host/index.js";
+import { drained, escapeControls, messageOf, onAbort, untilAborted, writeAndFree } from "../../../base/index.js";
 import { type Client, segment } from "../../client.js";
 import { type CommandContext, verb } from "../../command.js";
 import { CliError, isNotFound, needsNewerManagers } from "../../errors.js";
@@ -12,8 +13,6 @@ import { rawFrames } from "./log-frames.js";
 
 /** @limit Requests: concurrent connections to one port of a `service port-forward` */
 const connectionsMax = 100;
-/** A socket reads up to 64 KiB beyond this mark. So all that it has gathered fits into one request. */
-const highWaterMark = execPieceBytesMax - 64 * 1024 + 1;
 const loopback = "127.0.0.1";
 
 interface Forward {
@@ -68,7 +67,7 @@ async function listen(forward: Forward, { client, io }: CommandContext, signal: 
   const { target, local, port } = forward;
   const warn = (error: unknown): void =>
     io.stderr.write(`A connection to ${target}:${port} failed: ${escapeControls(messageOf(error))}\n`);
-  const server = createServer({ allowHalfOpen: true, noDelay: true, highWaterMark }, (socket) => {
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     const over = new AbortController();
     const fail = (error: unknown): void => {
       if (!over.signal.aborted) warn(error);
@@ -104,15 +103,13 @@ async function carry(socket: Socket, forward: Forward, client: Client, fail: (er
   );
   const { body } = await client.stream(`${execPath(exec)}/start`, { isEndless: true }, "POST");
   // An unknown exec has ended, and its output says how.
-  sendInput(exec, socket.iterator({ destroyOnReturn: false }), client).catch(
-    (error: unknown) => isNotFound(error) || fail(error),
-  );
+  sendInput(exec, gathered(socket), client).catch((error: unknown) => isNotFound(error) || fail(error));
   let isReset = true;
   for await (const { kind, payload } of rawFrames(body)) {
     if (kind === frameKinds.failure) throw new CliError(Buffer.from(payload).toString());
     if (kind === frameKinds.exitCode) isReset = Buffer.from(payload).toString() !== "0";
     else if (kind === frameKinds.stderr) socket.end();
-    else if (socket.writable && !socket.write(payload)) await drained(socket);
+    else if (socket.writable && !writeAndFree(socket, payload)) await drained(socket);
   }
   if (isReset && socket.writable) socket.write("", () => reset(socket));
   else socket.destroySoon();

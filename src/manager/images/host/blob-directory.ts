@@ -8,11 +8,12 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import { createGunzip, gunzip as gunzipAsync, gunzipSync } from "node:zlib";
-import { makeDirectories } from "../../../base/host/index.js";
+import { makeDirectories, noteStreamed } from "../../../base/host/index.js";
 import {
   type Clock,
   type Counter,
   formatBytes,
+  free,
   type Log,
   type Metrics,
   readAll,
@@ -340,14 +341,29 @@ async function* chunksOf(path: string): Bytes {
 
 /** For a small blob, a stream would cost more than the unpacking. */
 async function gunzip(packed: Bytes, bytesMax: number, onChunk: (chunk: Buffer) => void): Promise<void> {
-  if (bytesMax > chunkBytes)
-    return pipeline(packed, createGunzip({ chunkSize: chunkBytes }), async (chunks: AsyncIterable<Buffer>) => {
-      for await (const chunk of chunks) onChunk(chunk);
-    });
+  if (bytesMax > chunkBytes) return gunzipStream(packed, onChunk);
   const chunks: Uint8Array[] = [];
   for await (const chunk of packed) chunks.push(chunk);
   const unpack = bytesMax > inlineBytesMax ? promisify(gunzipAsync) : gunzipSync;
   onChunk(await unpack(Buffer.concat(chunks), { chunkSize: bytesMax + 64, maxOutputLength: bytesMax + 1 }));
+}
+
+function gunzipStream(packed: Bytes, onChunk: (chunk: Buffer) => void): Promise<void> {
+  const unpacker = createGunzip({ chunkSize: chunkBytes });
+  async function* freedAfterUse(): Bytes {
+    let bytes = 0;
+    for await (const chunk of packed) {
+      bytes += chunk.length;
+      yield chunk;
+      if (unpacker.bytesWritten === bytes && unpacker.writableLength === 0) free(chunk);
+    }
+  }
+  return pipeline(freedAfterUse(), unpacker, async (chunks: AsyncIterable<Buffer>) => {
+    for await (const chunk of chunks) {
+      noteStreamed(chunk);
+      onChunk(chunk);
+    }
+  });
 }
 
 /** gzip makes random bytes only slightly longer. Far more can only be padding. */

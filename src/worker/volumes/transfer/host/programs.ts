@@ -2,8 +2,14 @@
 
 import { delimiter } from "node:path";
 import type { Duplex, Readable, Writable } from "node:stream";
-import { findPrograms, killGroup, pathDirectories, startSupervised } from "../../../../base/host/index.js";
-import { drained, isNoSpace, SwarmError } from "../../../../base/index.js";
+import {
+  findPrograms,
+  killGroup,
+  noteStreamed,
+  pathDirectories,
+  startSupervised,
+} from "../../../../base/host/index.js";
+import { drained, isNoSpace, own, SwarmError, writeAndFree } from "../../../../base/index.js";
 import type { Bytes } from "../files.js";
 import { confined, type JailDirectories, readyFd, systemDirectories } from "./jail.js";
 
@@ -139,7 +145,7 @@ export async function runOnPipe(
   try {
     for await (const bytes of pipe(untilEnd(output), exit)) {
       if (hasFailed) break;
-      if (input.writable && !input.write(bytes)) await drained(input);
+      if (input.writable && !writeAndFree(input, bytes)) await drained(input);
     }
     input.end();
   } catch (error) {
@@ -157,7 +163,10 @@ export function exitError(program: string, { code, message }: Exit): SwarmError 
 /** A program that ends without reading all of its input resets its socket. That is an end like any other. */
 async function* untilEnd(output: Readable): Bytes {
   try {
-    yield* output;
+    for await (const chunk of output as AsyncIterable<Buffer>) {
+      noteStreamed(chunk);
+      yield own(chunk);
+    }
   } catch {
     return;
   }
