@@ -7,7 +7,7 @@ export interface DiskFile {
   write(data: Uint8Array, offset: number): Promise<void>;
   /** Writes and syncs this part of the file in one step. Absent if the system has no such call. */
   writeThrough?(data: Uint8Array, offset: number): Promise<void>;
-  /** Reads up to `length` bytes at `offset`; fewer at the end of the file. */
+  /** Reads up to `length` bytes at `offset` into a new buffer; fewer at the end of the file. */
   read(length: number, offset: number): Promise<Uint8Array>;
   size(): Promise<number>;
   /** Makes the file `length` bytes long: cuts it, or fills it up with zeros. */

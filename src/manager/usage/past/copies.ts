@@ -99,6 +99,7 @@ export class Copies {
     const { isChanged, digests } = await this.#pull(peer, series, file, tick, answerWaitMs);
     if (isChanged) for (const id of this.#comparedMs.keys()) if (id !== peer.id) this.#comparedMs.delete(id);
     const blocks = digests ? file.blocksFor(digests, tick) : [];
+    file.release();
     while (blocks.length > 0 && this.#comparedMs.has(peer.id))
       await this.#ask(peer, { ...nothing, tick, series, blocks: blocks.splice(0, blocksPerMessage) }, answerWaitMs);
   }

@@ -5,7 +5,16 @@
 // 2. Nothing here rejects. A failed operation leaves a gap, and the other files are still written.
 // 3. On a nearly full disk, only the last day of a few series stays.
 
-import { type Clock, type Disk, type DiskFile, type Log, messageOf, ProblemLog } from "../../../base/index.js";
+import {
+  type Clock,
+  type Disk,
+  type DiskFile,
+  free,
+  type Log,
+  messageOf,
+  own,
+  ProblemLog,
+} from "../../../base/index.js";
 import type { DiskSpace, UsageBlock, UsageCopyAnswer, UsageSamples } from "../../../gen/skep/v1/dispatcher.js";
 import type { LocalUsageCopy, NewRequest } from "../../../model/index.js";
 import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from "./rings.js";
@@ -92,6 +101,7 @@ export class UsageCopy implements LocalUsageCopy {
       digests: file.digests(tick),
       blocks: file.blocksFor(digests, tick).slice(0, blocksPerMessage),
     };
+    file?.release();
     return { ...empty, ...compared, names, isIncomplete: this.isShortOfSpace };
   }
 
@@ -135,9 +145,7 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   #read(name: string, kind: Kind, slots = fileSlots): Promise<Slots> {
-    return this.#withFile(name, false, async (file) => {
-      return new Slots(name, kind, slots, await file.read(slots * slotBytesOf(kind), 0));
-    });
+    return this.#withFile(name, false, (file) => readSlots(file, name, kind, slots));
   }
 
   async #add({ series, ticks, values }: UsageSamples, files: Map<string, number>): Promise<boolean> {
@@ -164,8 +172,10 @@ export class UsageCopy implements LocalUsageCopy {
     if (this.isShortOfSpace || (!files.has(name) && files.size >= seriesMax)) return;
     files.set(name, files.get(name) ?? -Infinity);
     await this.#withFile(name, true, async (file) => {
-      const own = new Slots(name, kind, fileSlots, await file.read(fileSlots * slotBytesOf(kind), 0));
-      for (const { index, slots } of own.merge(blocks, tick)) await file.write(slots, index * slots.length);
+      const stored = await readSlots(file, name, kind, fileSlots);
+      const changed = stored.merge(blocks, tick);
+      stored.release();
+      for (const { index, slots } of changed) await file.write(slots, index * slots.length);
     });
   }
 
@@ -224,4 +234,11 @@ export class UsageCopy implements LocalUsageCopy {
       await file.close();
     }
   }
+}
+
+async function readSlots(file: DiskFile, name: string, kind: Kind, count: number): Promise<Slots> {
+  const content = await file.read(Math.min(count * slotBytesOf(kind), await file.size()), 0);
+  const slots = new Slots(name, kind, count, content);
+  free(own(content));
+  return slots;
 }

@@ -10,6 +10,7 @@
 // 2. The checksum includes the series' name, so the content of another file is a gap too.
 // 3. Of two copies of a slot, the one with more ticks wins. All managers therefore settle on the same one.
 
+import { free, own } from "../../../base/index.js";
 import type { UsageBlock } from "../../../gen/skep/v1/dispatcher.js";
 import { usagePeriodMs } from "../../../model/index.js";
 import { figuresOf, type Kind } from "./series.js";
@@ -68,6 +69,14 @@ export class Slots {
     this.#floats = new Float32Array(this.bytes.buffer);
     this.#width = slotBytesOf(kind) / 4;
     this.#seed = name.split("").reduce((hash, letter) => mixed(hash, letter.charCodeAt(0)), 1);
+  }
+
+  /**
+   * Frees the bytes. A comparison reads half a megabyte for each series, and the process would keep the memory that those
+   * took until V8 collected them.
+   */
+  release(): void {
+    free(own(this.bytes));
   }
 
   /** The ticks that the slot includes, if it is intact and has a number in this range. Otherwise 0. */
@@ -142,9 +151,10 @@ export class Slots {
     });
   }
 
+  /** A copy, because it may be sent after `release`. */
   #block(index: number): UsageBlock {
     const length = blockSlots * this.#width * 4;
-    return { index, slots: Buffer.from(this.bytes.buffer, index * length, length) };
+    return { index, slots: Buffer.from(this.bytes.subarray(index * length, (index + 1) * length)) };
   }
 
   /** As `ticksAt`, for the number that this position of the file has in the ring's latest turn. */
