@@ -40,9 +40,11 @@ onRealHosts(...needs(["chromium", "tmux", "haproxy", "restic"], "the boards"), (
     expect(Changes.map(({ Release }) => Release)).toEqual([1, 2]);
 
     await look(page, "Sites", /blog.test.*Stopped.*https:..shop.test.*Ready.* left.*\d\/s.*%.*wiki.test.*Maintenance/s);
-    await look(page, "https://shop.test", /Requests\s+[\d.]+\/s.*Response time\s+[\d.]+ m?s.*Converged/s);
+    await look(page, "https://shop.test", /Requests\s+mean\s+[\d.]+\/s.*Response time\s+mean\s+[\d.]+ m?s.*Converged/s);
     await dragAcross(page, 0.8, 1.01);
-    await look(page, "https://shop.test", /Release 2 of shop.*500\s+GET shop.test.cgi-bin.a/s);
+    await look(page, "https://shop.test", /Release 1 of shop.*500\s+GET shop.test.cgi-bin.a/s);
+    await page.getByRole("button", { name: /^Show \d+ more/ }).click();
+    await expect.poll(() => page.innerText("main")).toContain("Release 2 of shop");
     await look(page, "Backups", /shop_pages.*OK\s+.* ago.*Not backed up\s+shop_cache/s);
     await look(page, "Cluster", /All sites.*shop.test\s+[\d.]+\/s/s);
     await look(page, "Stacks", /blog\s+Stopped/);
