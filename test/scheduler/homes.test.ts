@@ -87,6 +87,15 @@ describe.each(["follow", "pin"])("under %s a task", (policy) => {
     expect([w.where("db1"), w.row().home, w.row().stale]).toEqual(["n4", "n4", ["n1", "n2", "n3"]]);
   });
 
+  test("avoids a stale copy of forgotten data even if only that node has its directory", async () => {
+    const w = await started({ policy, mounts: [volume("data"), directory("/nfs")] });
+    w.copy("n1", 1);
+    w.copy("n1", 1, { name: "/nfs", isShared: true });
+    await w.home("", { stale: ["n1"] });
+    await w.add("db1");
+    expect(w.where("db1")).toMatch(/^waiting.*\/nfs/);
+  });
+
   test("waits while its volumes have different homes", async () => {
     const w = await started({ policy, mounts: [volume("data"), volume("wal")] });
     await w.home("n2");

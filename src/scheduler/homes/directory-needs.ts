@@ -66,8 +66,11 @@ export class DirectoryNeeds {
     return undefined;
   }
 
-  /** Limits a choice to the nodes that meet all needs. `isBound`: the choice is the home of other data. */
-  narrow(choice: Choice, isBound: boolean): Choice {
+  /**
+   * Keeps a choice that meets all needs, or else takes the best node that does, or waits. `mayTake`: whether the task's
+   * other data lets it go to that node instead.
+   */
+  narrow(choice: Choice, mayTake: (info: NodeInfo) => boolean): Choice {
     const { nodes, group, nowMs } = this.#context;
     const unmetOn = ({ node }: NodeInfo) => this.#needs.find((need) => !need.isMetBy(node));
     const [first] = this.#needs;
@@ -76,7 +79,9 @@ export class DirectoryNeeds {
     const fitting = [...nodes.all()].filter((info) => failedFilter(this.#context, info) === undefined);
     this.watched.push(anyNode);
     if (choice.kind === "anywhere" && fitting.length > 0 && !fitting.some(unmetOn)) return choice;
-    const [best] = isBound ? [] : fitting.filter((info) => !unmetOn(info)).sort(comparator({ ...group, nodes, nowMs }));
+    const [best] = fitting
+      .filter((info) => mayTake(info) && !unmetOn(info))
+      .sort(comparator({ ...group, nodes, nowMs }));
     if (best !== undefined) return { kind: "node", info: best };
     // Without a fitting node the task waits like any other, and its filters give the reason.
     if (fitting.length === 0 && choice.kind === "anywhere" && ![...nodes.all()].some(unmetOn)) return choice;

@@ -162,7 +162,9 @@ class Decision {
       this.#chooseWithoutStaleCopy(forgotten) ??
       this.#choosePreferred() ??
       anywhere;
-    return this.directories.narrow(choice, homed.length > 0 && this.inputs.blocker === undefined);
+    const staysHome = homed.length > 0 && this.inputs.blocker === undefined;
+    const hasStaleCopy = ({ id }: NodeInfo): boolean => forgotten.some(({ stale }) => stale.includes(id));
+    return this.directories.narrow(choice, (info) => !staysHome && !hasStaleCopy(info));
   }
 
   /** Waits until the homes have answered. A home that lacks its data would start the task empty. */
