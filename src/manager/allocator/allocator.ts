@@ -50,7 +50,7 @@ const rowsMax = 500;
 const changesMax = 500;
 /**
  * A released address is not reused for this long, because other nodes still know its former owner. The time starts when
- * this leader sees the release.
+ * this leader sees the release. The addresses of a removed network do not wait.
  */
 const addressQuarantineMs = 30_000;
 

@@ -14,7 +14,9 @@
 // 7. It prefers its slot's last node, and then a node that has a copy.
 // 8. It may go anywhere.
 //
-// directory-needs.ts adds the rules for bind mounts without a home, and can narrow the results of rules 4 to 8.
+// directory-needs.ts adds the rules for bind mounts without a home, and can replace the choice of rules 4 to 8 by a
+// wait or another node, though never a home by another node. Of replicas that share a volume, only the one that owns it
+// is bound to its home: see `isBoundToHome`.
 //
 // For example, the volume of `db` has its home on h1, which goes Down. Under `follow`, rule 4 keeps the new task
 // pending. Under `prefer`, the obstacle is noted in `inputs.blocker` and a later rule chooses a node. record.ts turns

@@ -209,7 +209,10 @@ function handleDelayed(context: ServiceContext, task: Task, slot: readonly Task[
   return { step: [{ kind: "desire", taskId: task.id, desired: targetState(context) }] };
 }
 
-/** Whether a start-first slot that goes back may start the task beside one that stops. Nothing serves meanwhile. */
+/**
+ * Whether a start-first slot that goes back may start the task beside its only other one, which stops. Nothing serves
+ * meanwhile.
+ */
 function mayHurry(context: ServiceContext, task: Task, slot: readonly Task[]): boolean {
   const isRollback = isRollingBack(context.service);
   if (!isRollback && replacementOf(task)?.cause !== "fallback") return false;

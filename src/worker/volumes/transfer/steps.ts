@@ -1,5 +1,5 @@
-// Carries out one step of a transfer: chooses the code for it, watches its staging copy, and leaves the files to
-// `VolumeFiles`.
+// Carries out one step of a transfer: chooses the code for it, watches the scratch copy of a backup or a restore, and
+// leaves the files to `VolumeFiles`.
 //
 // A staging copy is the volume NAME.skep-staging-ID, so it is on the right file system under any `data-root`. For a bind
 // directory, its files are beside that directory instead. It is removed when the leader discards it, when the volume's

@@ -133,8 +133,8 @@ export class HostVolumeFiles implements VolumeFiles {
 
   /**
    * Makes one local pass from the volume into its staging copy, for a backup. `whileStill` runs the part for which the
-   * writers are paused or stopped. A live pass only shortens that pause. A quiesced pass is compared with the original
-   * by its digest.
+   * writers are paused or stopped. A live pass only shortens that pause. A quiesced pass that has copied is
+   * compared with the original by its digest.
    */
   async snapshot(
     { mountpoint: volume }: EngineVolume,
