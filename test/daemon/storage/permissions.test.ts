@@ -34,7 +34,7 @@ test("a data folder that others could access becomes private with its directorie
   await makePrivate(data, log);
   expect([data, join(data, "worker")].map(modeOf)).toEqual(["700", "700"]);
   expect(modeOf(join(root, "not-ours"))).toBe("644");
-  expect(lines).toEqual([expect.objectContaining({ directory: data, count: 2 })]);
+  expect(lines).toEqual([expect.objectContaining({ folder: data, count: 2 })]);
   await makePrivate(data, log);
   expect(lines).toHaveLength(1);
 });
@@ -69,7 +69,7 @@ test("all users can enter a socket's folder, but only the owner can write to Ske
   expect(modeOf(made)).toBe("777");
   await makeSocketDirectory(made, true, log);
   expect(modeOf(made)).toBe("755");
-  expect(lines).toEqual([{ directory: made }]);
+  expect(lines).toEqual([{ folder: made }]);
 });
 
 test.each([
