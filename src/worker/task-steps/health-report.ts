@@ -47,7 +47,8 @@ function reportProcess(task: LocalTask): void {
   if (state.kind === "running" && state.pid > 0 && (state.health === "starting" || state.health === "unchecked"))
     task.report(
       { state: status.state, message: status.message },
-      { ...status, container: { ...status.container, pid: state.pid } },
+      // A kept container had no ID when the task began to start it.
+      { ...status, container: { ...status.container, containerId: observed.id, pid: state.pid } },
     );
 }
 

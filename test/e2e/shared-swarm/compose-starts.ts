@@ -63,9 +63,10 @@ onRealHosts("compose starts", () => {
     await compose("exec web touch /data/broken");
     expect(await compose("restart web")).toContain("failing services");
     await compose("stop web");
-    await onWorker(`run --rm -v ${name}_data:/data busybox rm /data/broken`);
+    await onWorker(`run --rm -v ${name}_data:/data busybox rm /data/broken /data/ready`);
     expect(await compose(`-p ${name} start web`)).not.toContain("fail");
-    await compose("exec web true");
+    // The kept container is not healthy before this command.
+    await compose("exec web touch /data/ready");
     expect((await hosts.host(1).skep(["system", "status"], { mayFail: true })).stdout).not.toContain("paused");
   });
 
