@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { NodeState, type Task, TaskState, TaskStatus, UpdateState } from "../../src/gen/skep/v1/objects.js";
 import { NodeAvailability, type ServiceSpec } from "../../src/gen/skep/v1/specs.js";
+import { convergenceOf } from "../../src/manager/insight/convergence.js";
 import { isTerminal, stateOf } from "../../src/model/index.js";
 import {
   aCluster,
@@ -580,4 +581,18 @@ describe("the loops read only the rows that an event concerns", () => {
     expect(o.failures).toEqual([]);
     expect(await readsAmong(nodes)).toBe(amongFew);
   });
+});
+
+test("a start is not judged by a task that crashed just as its service was stopped", async () => {
+  await cluster(1);
+  await create({ mode: global });
+  const service = () => o.store.table("service").get("web") ?? expect.unreachable();
+  await o.writer.update((tx) => {
+    const status = TaskStatus.fromPartial({ state: TaskState.FAILED, err: "task: non-zero exit (3)" });
+    for (const task of tasksOf(o, "web")) tx.put("task", { ...task, status });
+    tx.put("service", { ...service(), stoppedAt: { seconds: 1, nanos: 0 } });
+  });
+  await o.clock.advance(1_000);
+  const started = { ...service(), stoppedAt: undefined };
+  expect(convergenceOf(o.store, started, o.clock.now())).not.toHaveProperty("Error");
 });

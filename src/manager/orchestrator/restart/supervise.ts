@@ -26,6 +26,7 @@ import {
   effectiveUpdateConfig,
   endedInOutage,
   fixedHostPortOf,
+  hasFailed,
   isAttempt,
   isJob,
   isLive,
@@ -114,11 +115,15 @@ export function supervise(context: ServiceContext, tasks: readonly Task[]): Supe
   return { steps, requeueAfterMs };
 }
 
-/** Stops the tasks of a stopped service. They stay as history, which keeps their logs and the slot's last node. */
+/**
+ * Stops the tasks of a stopped service. They stay as history, which keeps their logs and the slot's last node. The reason
+ * tells the next start which tasks are not its own, so a replica that has only just crashed gets it too.
+ */
 function stopAll(tasks: readonly Task[]): readonly Step[] {
+  const getsReason = (task: Task): boolean => isLive(task) || (task.jobIteration === undefined && hasFailed(task));
   return tasks
     .filter((task) => isWanted(task) && (task.jobIteration === undefined || stateOf(task) !== TaskState.COMPLETE))
-    .map((task) => stopStepWithReason(isLive(task) ? stopReason : undefined, task));
+    .map((task) => stopStepWithReason(getsReason(task) ? stopReason : undefined, task));
 }
 
 /** Ends the backoff of a task that an update of the service does not replace. */
