@@ -207,12 +207,14 @@ function until(what: string, isDone: () => Promise<boolean>) {
   return eventually(isDone, { what, withinMs, everyMs: 1_000 });
 }
 
-/** Deploys a stack whose only service is `app`. */
+/** Deploys a stack whose only service is `app`, with the CLI of the daemon's version. */
 function deploy(stack: string, service: object, volumes = {}, ...flags: readonly string[]) {
   const app = { stop_grace_period: "0s", deploy: { update_config: { monitor: "1ms" } }, ...service };
   const input = JSON.stringify({ services: { app }, volumes });
   const args = ["stack", "deploy", "--resolve-image", "never", "--quiet", ...flags, "-c", "-", stack];
-  return hosts.host(1).skep(args, { input, timeoutMs: withinMs });
+  const host = hosts.host(1);
+  const env = { SKEP_HOST: `unix://${host.daemon.socketPath}` };
+  return host.exec([...host.daemon.program, ...args], { input, env, timeoutMs: withinMs });
 }
 
 async function nodeOf(stack: string): Promise<string> {
