@@ -39,7 +39,7 @@ interface Swarm {
   readonly worker: Host;
   /** The start of a shell command that runs this version's CLI with a credential. */
   readonly skep: string;
-  /** The laptop's port that leads to the task. */
+  /** The laptop's port that is forwarded to the task. */
   readonly port: number;
 }
 

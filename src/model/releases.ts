@@ -15,5 +15,5 @@ export const releaseTextMax = 200;
 /** @limit Stacks: services of a stack that has releases */
 export const releasedServicesMax = 1_000;
 
-/** @limit Stacks: dependencies used to order a rollback; with more, a deploy warns */
+/** @limit Stacks: dependencies that decide the order of a rollback; with more, a deploy warns */
 export const releasedDependenciesMax = 2_000;

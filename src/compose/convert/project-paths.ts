@@ -6,7 +6,7 @@ import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.js";
 import type { Scope } from "./scope.js";
 
 /**
- * `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, also if the project lies in that directory.
+ * `/home/alice/shop/conf` → `./conf`. A path from `~` belongs to the host, even if the project is in that directory.
  */
 export function projectPathsOf({ reading }: Scope, services: Tree | undefined): ReadonlyMap<string, string> {
   const mounts = entriesOf(services).flatMap(([, service]) => mountTreesIn(service));

@@ -85,7 +85,7 @@ const device = orText(
 const envFile = struct({ path, required: flag, format: oneOf("raw", "dotenv") }, { required: ["path"] });
 const envFiles = setOf(atomic(orText(envFile, (typed) => ({ path: typed }))), (each) => textAt(each, "path"));
 
-/** `directory`: where a relative target lies in the container. */
+/** `directory`: the container's directory against which a relative target is resolved. */
 function fileReferences(directory: string): Shape {
   const reference = struct(
     { source: text, target: text, uid: text, gid: text, mode: fileMode },

@@ -12,7 +12,7 @@
 // noticed here.
 //
 // For example, outside an update, a task that goes from PREPARING to STARTING queues only the slots of its sidecars, if
-// it has any. One that fails queues its own slot too, and so does a restarted one that reaches RUNNING. During an
+// it has any. A task that fails also queues its own slot, as does a restarted task that reaches RUNNING. During an
 // update, they all also queue a recount, because the update may now go on or pause.
 
 import { millis } from "../../base/index.js";

@@ -159,8 +159,8 @@ function successorsOf({ before, after }: DataChange, { service, writer }: HeldDa
 interface Swap {
   /**
    * `checkout`: the file has the same path, in another directory. `moved`: the same, as far as absolute paths can tell.
-   * `deeper`: the new directory lies in the old directory, or beside it with the stack's name at its end. `volume`: a volume
-   * takes a directory's place. `converted`: a directory takes the place of the volume that was made from a directory.
+   * `deeper`: the new directory is inside the old one, or beside it with the stack's name at its end.
+   * `volume`: a volume replaces a directory. `converted`: a directory replaces the volume that was made from one.
    */
   readonly kind: "checkout" | "moved" | "deeper" | "volume" | "converted" | "other";
   readonly successor: string;

@@ -18,7 +18,7 @@ export async function startShop(options: Parameters<typeof SimCluster.start>[0] 
   /** The variables of the next commands. KEY is the content of the secret `key`. */
   const env: Record<string, string> = { KEY: "one" };
 
-  /** Without a value, the directory is no checkout. */
+  /** Without a value, the directory is not a checkout. */
   const git: { isDirty?: boolean | undefined } = {};
   const runGit: Io["runProgram"] = async (_, command) => ({
     code: 0,

@@ -49,7 +49,7 @@ describe("the package that npm pack makes", () => {
   test("has the licence notice of each package that is bundled", () => {
     const maps = filesBelow(resolve("dist/maps")).map((name) => readFileSync(`dist/maps/${name}`, "utf8"));
     const sources = maps.flatMap((text) => (JSON.parse(text) as { readonly sources: readonly string[] }).sources);
-    // One package's own source map points to a hidden directory, which is no package.
+    // One package's own source map points to a hidden directory, which is not a package.
     const files = sources.flatMap((path) => [...path.matchAll(/^.*node_modules\/((?:@[^/]+\/)?\w[^/]*)\//g)]);
     const names = new Set(files.map(([, name = ""]) => name));
     expect(names.size).toBeGreaterThan(40);

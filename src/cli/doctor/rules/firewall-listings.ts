@@ -56,7 +56,7 @@ interface NftObject {
   readonly rule?: { family: string; table: string; chain: string; handle?: number; expr?: readonly unknown[] };
 }
 
-/** Leaves out the chains of iptables-nft, which `iptablesRules` reads. Throws if the listing is no JSON. */
+/** Leaves out the chains of iptables-nft, which `iptablesRules` reads. Throws if the listing is not JSON. */
 export function nftRules(listing: string, family: "ip" | "ip6" = "ip"): readonly FirewallRule[] {
   const objects = (parseOutput("nft", listing) as { nftables?: readonly NftObject[] } | undefined)?.nftables ?? [];
   const bases = objects.flatMap(({ chain }) => {

@@ -42,7 +42,7 @@ export type Chains = ReadonlyMap<string, readonly Rule[]>;
 const depthMax = 30;
 const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17 };
 
-/** The chains that drop the packet, as a user finds them. Throws if `nft` is no JSON. */
+/** The chains that drop the packet, as a user finds them. Throws if `nft` is not JSON. */
 export function chainsThatDrop(
   listings: { readonly iptables: string; readonly nft: string },
   packet: Packet,
@@ -157,7 +157,7 @@ export interface NftObject {
   readonly rule?: { family: string; table: string; chain: string; expr?: readonly unknown[] };
 }
 
-/** Throws if the listing is no JSON. */
+/** Throws if the listing is not JSON. */
 export function nftObjects(listing: string): readonly NftObject[] {
   return (parseOutput("nft", listing) as { nftables?: readonly NftObject[] } | undefined)?.nftables ?? [];
 }

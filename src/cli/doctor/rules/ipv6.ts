@@ -26,7 +26,7 @@ type Access = "open" | "closed" | "unknown";
 const natPriority = -100;
 const depthMax = 30;
 
-/** `note` continues the message of a check that passes. Throws if the listing of nft is no JSON. */
+/** `note` continues the message of a check that passes. Throws if nft's listing is not JSON. */
 export function ipv6Exposure(host: Host, { udpPort }: Context): { problems: readonly CheckResult[]; note: string } {
   const { ipv6, translations = [] } = host;
   if (!ipv6 || !isMember(host) || addressFacing(host) === "") return { problems: [], note: "" };

@@ -25,7 +25,7 @@ export function sites(host: Host, { joinsSites }: Context): readonly CheckResult
   return [ok(`No site is served here. ${state}`)];
 }
 
-/** That is no fault, because the sites may have no AAAA records. */
+/** A port that is closed over IPv6 is not an error, because the sites may have no AAAA records. */
 function ipv6Note(host: Host): string {
   if (!host.ipv6) return "";
   try {

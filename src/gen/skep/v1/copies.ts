@@ -89,7 +89,7 @@ export interface VolumeCopy {
   readonly hasOnlyPlaceholders?:
     | boolean
     | undefined;
-  /** The bound path is no directory. */
+  /** The bound path is not a directory. */
   readonly isFile?:
     | boolean
     | undefined;

@@ -20,7 +20,7 @@ export interface Handshake {
   isResponse(message: Buffer): boolean;
 }
 
-/** The key under which any node greets the holder of `publicKey`. It is no secret, because that peer may send nothing. */
+/** The key with which any node tests the holder of `publicKey`. It need not be secret: its peer has no allowed IPs. */
 function scoutSecretOf(publicKey: string): KeyObject {
   return privateKeyOf(hash("skep scout", publicKey));
 }
