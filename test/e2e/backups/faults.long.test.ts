@@ -83,7 +83,10 @@ describe.skipIf(!hasRelease(eighthRelease))(...title, () => {
   async function expectNoRemains(): Promise<void> {
     await untilIdle();
     // The node removes the copy of a run that has lost its leader only after 30 s.
-    const volumes = async () => (await home.docker(["volume", "ls", "-q"], { to: "engine" })).stdout;
+    const volumes = async () => {
+      const { json } = await home.engine.http.ok("GET", "/volumes");
+      return (json as { Volumes: readonly { Name: string }[] }).Volumes.map(({ Name }) => Name).join();
+    };
     await expect.poll(volumes).not.toContain("skep-staging");
     expect((await statuses()).map(({ State, Generation }) => [State, Generation])).toEqual([
       ["ok", 1],
