@@ -6,7 +6,7 @@
 import process from "node:process";
 import { messageOf } from "../src/base/index.js";
 import { chooseEngine } from "./demo/engine.js";
-import type { Host } from "./demo/host.js";
+import { type Host, stopSignals } from "./demo/host.js";
 import { ready, remove, story } from "./demo/story.js";
 import { DemoSwarm } from "./demo/swarm.js";
 import { Narrator } from "./demo/tell.js";
@@ -18,9 +18,8 @@ const stoppedByHand = 130;
 
 const once = process.argv.includes("--once");
 const stop = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-  process.on(signal, () => stop.abort(new Error("stopped by hand")));
-}
+const onStop = (): void => stop.abort(new Error("stopped by hand"));
+for (const signal of stopSignals) process.on(signal, onStop);
 
 /** The first host whose daemon ended by itself. */
 let dead: Host | undefined;
@@ -38,7 +37,7 @@ tell.say(engine.says);
 const swarm = await DemoSwarm.prepare(
   engine,
   { managers: managerNames, workers: workerNames },
-  { signal: stop.signal, onDeath },
+  { signal: stop.signal, onDeath, onStop },
 );
 try {
   await story(swarm, tell);

@@ -10,6 +10,9 @@ import { hangsMs } from "./patience.js";
 
 const program = resolve("bin/skep.js");
 
+/** The signals that stop the demo without a failure. */
+export const stopSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP"];
+
 export interface HostOptions {
   readonly name: string;
   /** host:port of its node-to-node port. */
@@ -22,6 +25,8 @@ export interface HostOptions {
   readonly signal: AbortSignal;
   /** Called when the daemon ends although the demo did not kill it. */
   readonly onDeath: (host: Host, error: Error) => void;
+  /** Called when a signal from the terminal ends a command. The demo may get its own copy of that signal later. */
+  readonly onStop: () => void;
 }
 
 export class Host {
@@ -79,6 +84,7 @@ export class Host {
     const all = [program, "-H", `unix://${this.socket}`, ...args];
     return new Promise((done, fail) => {
       execFile(process.execPath, all, { timeout: hangsMs, signal: this.#options.signal }, (error, stdout, stderr) => {
+        if (error?.signal && !error.killed && stopSignals.includes(error.signal)) this.#options.onStop();
         const why =
           stderr.trim() || (error?.killed ? `it did not end in ${hangsMs / 1000} s` : `exit code ${error?.code}`);
         // Further words may hold a join token.

@@ -30,7 +30,7 @@ export class DemoSwarm {
   static async prepare(
     engine: DemoEngine,
     names: { readonly managers: readonly string[]; readonly workers: readonly string[] },
-    ends: Pick<HostOptions, "signal" | "onDeath">,
+    ends: Pick<HostOptions, "signal" | "onDeath" | "onStop">,
   ): Promise<DemoSwarm> {
     const directory = await mkdtemp(join(tmpdir(), "skep-demo-"));
     const all = [...names.managers, ...names.workers];

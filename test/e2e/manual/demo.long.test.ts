@@ -8,6 +8,7 @@ import {
   nothingIsLeft,
   onlyLogsAreLeft,
   pidOf,
+  pidWith,
   storyMs,
   useDemoDirectory,
   useEngine,
@@ -34,6 +35,16 @@ describe("npm run demo, without a Docker Engine", () => {
     expect(await demo.ended(60_000), demo.output).toBe(1);
     expect(demo.output).toContain("The demo failed: the daemon of m1 was ended by SIGKILL\nThe end of the log of m1:");
     onlyLogsAreLeft(demo.output);
+  });
+
+  test("reports no failure if Ctrl-C reaches its command first", async () => {
+    const demo = new Demo(noEngine, ["--once"], { isBuilt: true });
+    await demo.said("A service of 3 replicas", storyMs);
+    const what = "service create";
+    const { value: pid } = await eventually(() => pidWith(what), { what, withinMs: storyMs, everyMs: 1 });
+    process.kill(pid, "SIGINT");
+    expect(await demo.ended(60_000), demo.output).toBe(130);
+    nothingIsLeft();
   });
 
   test("waits for a daemon that is slow to start", { timeout: 2 * storyMs }, async () => {

@@ -69,8 +69,11 @@ export function onlyLogsAreLeft(output: string): void {
   nothingIsLeft();
 }
 
-export function pidOf(host: string): number | undefined {
-  return processesOf(directory).find(({ command }) => command.includes(`daemon --name ${host} `))?.pid;
+export const pidOf = (host: string): number | undefined => pidWith(`daemon --name ${host} `);
+
+/** The demo's process that has these words in its command line. */
+export function pidWith(words: string): number | undefined {
+  return processesOf(directory).find(({ command }) => command.includes(words))?.pid;
 }
 
 export function kill(host: string): void {
