@@ -53,7 +53,7 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["shared-swarm/", "services/main-job", "manual/{demo-embedded,quick-start}", "week/week.test"],
   },
   "daily-work": { names: ["exec", "logs", "one-off", "one-offs", "port-forward"], tests: ["daily-work/"] },
-  disasters: { names: ["drill", "recovery", "state-file"], tests: [disasters] },
+  disasters: { names: ["drill", "recovery", "restore", "restores", "state-file"], tests: [disasters] },
   harness: { sources: ["test/e2e/support/", "Dockerfile", "docker-compose.test.yml"], tests: ["harness/"] },
   images: {
     names: ["emulation", "images", "logins", "registries", "registry"],
