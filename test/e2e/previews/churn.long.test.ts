@@ -137,5 +137,9 @@ onRealHosts(...needs(["haproxy", "git"], "many previews"), () => {
     const heapsAfter = await heapsMiB();
     console.log(JSON.stringify({ heapsAfter }));
     for (const [at, mib] of heapsAfter.entries()) expect(mib - (heapsBefore[at] ?? 0)).toBeLessThan(heapGrowthMaxMiB);
+
+    // A planted leak: a file for each preview, beside the directories that are not counted.
+    for (let at = early; at < all; at++) writeFileSync(join(worker.daemon.dataDirectory, `retained-logs-${at}`), "");
+    expect((await grown()).hosts).toContainEqual(expect.stringContaining("daemon-files"));
   });
 });
