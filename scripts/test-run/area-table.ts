@@ -29,7 +29,7 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
     tests: ["access/", "services/secrets", "shared-swarm/"],
   },
-  apps: { sources: ["examples/"], tests: ["apps/", "manual/postgres"] },
+  apps: { sources: ["examples/"], tests: ["apps/"] },
   backups: { names: ["backups", "quiesce", "restic"], tests: ["backups/", `!${disasters}`], isLarge: true },
   certificates: { names: ["certificates"], tests: ["certificates/"] },
   clients: {
@@ -80,12 +80,14 @@ export const areas: Readonly<Record<string, Area>> = {
   install: {
     names: ["machines"],
     sources: ["bin/", "packaging/", "scripts/{build.mjs,bundle.mjs,release}", "src/daemon/process/"],
-    tests: ["install/"],
+    tests: ["install/", "!install/machine."],
   },
   internet: {
     names: ["host-firewall", "tunnel", "zones"],
     tests: [internet, "cli/doctor-nat"],
   },
+  // One file, which emulates a machine.
+  kernel: { sources: ["packaging/"], tests: ["install/machine."], isLarge: true },
   managers: {
     names: ["members", "raft", "rpc"],
     sources: ["src/daemon/{connection,managing,storage}/", "src/cli/commands/swarm/"],
@@ -105,6 +107,8 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["nodes/", `!${outages}`],
   },
   "old-scripts": { sources: ["src/model/cluster/versioned-defaults.ts"], tests: [oldScripts] },
+  // One file, which waits for each failover.
+  postgres: { sources: ["docs/guides/postgres.md", "examples/postgres/"], tests: ["manual/postgres"], isLarge: true },
   previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },
   "project-files": {
     names: ["mounts", "project-files"],

@@ -194,6 +194,7 @@ describe("the areas", () => {
     ["src/manager/orchestrator/update/new.ts", "releases"],
     ["src/api/host/server.ts", "access clients"],
     ["src/manager/capacity.ts", "core"],
+    ["packaging/contents.json", "install kernel"],
     ["src/cli/commands/backups/restore-all.ts", "backups disasters"],
     ["test/e2e/networks/new.long.test.ts", "networks"],
     ["test/e2e/networks/zones.test.ts", "internet"],
