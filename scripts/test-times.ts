@@ -7,7 +7,7 @@ import { areas } from "./test-run/area-table.js";
 import { testFiles } from "./test-run/files.js";
 import { budgetErrors, budgetedFiles, budgets, spentSeconds } from "./test-times/budget.js";
 import { formatTimes, parseTimes, type Times, timesPath } from "./test-times/list.js";
-import { longBudgetErrors, longBudgets, unmeasuredFiles } from "./test-times/long-budget.js";
+import { longBudgetErrors, longBudgets } from "./test-times/long-budget.js";
 import { formatPhases, longTimesPath, parsePhases, phaseReports } from "./test-times/phases.js";
 
 const reports = ".cache/tests";
@@ -19,7 +19,6 @@ const times = read(timesPath);
 const totals = budgets.map((budget) => ({ ...budget, spent: spentSeconds(budget, files, times) }));
 for (const { command, spent, secondsMax } of [...totals, ...longBudgets(files, areas)])
   console.log(`${command}: ${spent} of ${secondsMax} s`);
-for (const { file } of unmeasuredFiles(files)) console.log(`${file} has no time yet, and counts as an average file.`);
 for (const error of [...budgetErrors(files, times), ...longBudgetErrors(files, areas)]) {
   console.error(error);
   process.exitCode = 1;

@@ -34,8 +34,7 @@ export function runSeconds(files: readonly TestFile[]): number {
   return Math.round(shares.reduce((sum, each) => sum + each, 0));
 }
 
-export function longBudgets(all: readonly TestFile[], areas: Areas): readonly LongBudget[] {
-  const files = withAverages(all);
+export function longBudgets(files: readonly TestFile[], areas: Areas): readonly LongBudget[] {
   const paths = files.map(({ file }) => file);
   return [
     { command: "npm run test:release", spent: runSeconds(files.filter(isLong)), secondsMax: releaseSecondsMax },
@@ -50,25 +49,17 @@ export function longBudgets(all: readonly TestFile[], areas: Areas): readonly Lo
   ];
 }
 
-/** The long files that count as average ones, because they have no recorded time. */
-export function unmeasuredFiles(files: readonly TestFile[]): readonly TestFile[] {
-  return files.filter((file) => isLong(file) && file.work === undefined);
-}
-
+/** Returns an error for each exceeded budget, and for each long file that would escape the budgets. */
 export function longBudgetErrors(files: readonly TestFile[], areas: Areas): readonly string[] {
-  return longBudgets(files, areas)
-    .filter(({ spent, secondsMax }) => spent > secondsMax)
-    .map(
-      ({ command, spent, secondsMax }) =>
-        `The test files of ${command} take ${spent} s, but may take ${secondsMax} s. Speed up the slowest in ${longTimesPath}.`,
-    );
-}
-
-function withAverages(files: readonly TestFile[]): readonly TestFile[] {
-  const measured = files.filter(({ work }) => work !== undefined);
-  const average = (key: "seconds" | "work"): number =>
-    measured.reduce((sum, file) => sum + (file[key] ?? 0) / measured.length, 0);
-  const times = { seconds: average("seconds"), work: average("work") };
-  const unmeasured = new Set(unmeasuredFiles(files));
-  return files.map((file) => (unmeasured.has(file) ? { ...file, ...times } : file));
+  return [
+    ...files
+      .filter((file) => isLong(file) && file.work === undefined)
+      .map(({ file }) => `${file} has no time in ${longTimesPath}. Run: sudo npm run test:areas && npm run test:times`),
+    ...longBudgets(files, areas)
+      .filter(({ spent, secondsMax }) => spent > secondsMax)
+      .map(
+        ({ command, spent, secondsMax }) =>
+          `The test files of ${command} take ${spent} s, but may take ${secondsMax} s. Speed up the slowest in ${longTimesPath}.`,
+      ),
+  ];
 }

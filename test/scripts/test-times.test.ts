@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { budgetErrors, budgets, spentSeconds } from "../../scripts/test-times/budget.js";
 import { formatTimes, parseTimes } from "../../scripts/test-times/list.js";
-import { longBudgetErrors, longBudgets, releaseSecondsMax, runSeconds } from "../../scripts/test-times/long-budget.js";
+import { longBudgetErrors, releaseSecondsMax, runSeconds } from "../../scripts/test-times/long-budget.js";
 import { formatPhases, parsePhases, phasesOf } from "../../scripts/test-times/phases.js";
 
 const budgetOf = (name: string) => budgets.find(({ command }) => command === name) ?? expect.unreachable();
@@ -70,7 +70,6 @@ test.each([
   expect(errorsAt(secondsMax + 1)).toEqual([expect.stringContaining(command)]);
 });
 
-test("a long file without a time counts as an average one", () => {
-  const [release, area] = longBudgets([long("a/b"), long("c/d", 40), long("c/e", 120)], { a: { tests: ["a/"] } });
-  expect([release?.spent, area?.spent]).toEqual([150, 50]);
+test("a long file without a time is an error", () => {
+  expect(longBudgetErrors([long("a/b"), long("c/d", 40)], {})).toEqual([expect.stringContaining("a/b.long.test.ts")]);
 });
