@@ -15,6 +15,7 @@ import { whenUnlocked } from "../../releases/when-unlocked.js";
 import { defer } from "../decide/deferred.js";
 import { freedPorts, type Trial } from "../decide/draft.js";
 import { type Candidate, type Resources, type Snapshot } from "../decide/facts.js";
+import { withPresentGroupNames } from "../decide/group-names.js";
 import { withDataNodes } from "../decide/groups.js";
 import { identityRefusal } from "../decide/identity.js";
 import { withPresentMetadata } from "../decide/metadata.js";
@@ -183,10 +184,8 @@ async function resolveMounts(
   const refusal = identityRefusal(selection.file, snapshot, validated.inherited ?? []);
   if (refusal !== undefined) throw new CliError(refusal);
   const synced = await files.withSyncedFiles(validated.stack);
-  const stack = {
-    ...synced,
-    services: withDataNodes(synced.services, selection, request, snapshot, validated.dataNodes),
-  };
+  const placed = withDataNodes(synced.services, selection, request, snapshot, validated.dataNodes);
+  const stack = { ...synced, services: withPresentGroupNames(placed, selection, members) };
   const { warnings, note } = withDirectoriesJoined(
     validated.warnings.filter((text) => !files.isSynced(validated.newDirectories?.get(text))),
     validated,

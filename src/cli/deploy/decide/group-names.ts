@@ -1,0 +1,43 @@
+// The conversion names a group after its first member, so the name changes with a new service or another profile. A
+// command that deploys only some members would then split the group. Pure.
+//
+// A group keeps its present name while the command leaves a member alone, unless the file divides that group.
+
+import { groupBy } from "../../../base/index.js";
+import type { StackService } from "../../../compose/index.js";
+import type { Service } from "../../../docker/index.js";
+import { placementGroup } from "../../../model/index.js";
+import { objectName } from "../read/members.js";
+import type { Selection } from "./select.js";
+
+export function withPresentGroupNames(
+  services: readonly StackService[],
+  selection: Selection,
+  members: readonly Service[],
+): readonly StackService[] {
+  const names = keptNames(selection, members);
+  return services.map((service) => {
+    const { group = "", spec } = service;
+    const name = names.get(group);
+    // A sidecar has a group, but no label.
+    if (name === undefined || spec.Labels?.[placementGroup.name] !== group) return service;
+    return { ...service, spec: { ...spec, Labels: { ...spec.Labels, [placementGroup.name]: name } } };
+  });
+}
+
+/** By the name that the conversion has chosen. */
+function keptNames({ file, roles, orphans }: Selection, members: readonly Service[]): ReadonlyMap<string, string> {
+  const groups = new Map(file.services.map(({ name, group }) => [name, group]));
+  const chosen = new Set(groups.values());
+  const isLeftAlone = (member: Service): boolean =>
+    roles.get(objectName(member)) !== "deploy" && !orphans.includes(member);
+  const present = groupBy(members, ({ Spec }) => Spec.Labels?.[placementGroup.name] ?? "");
+  return new Map(
+    [...present].flatMap(([name, services]) => {
+      if (!name.startsWith(`${file.name}_`) || chosen.has(name) || !services.some(isLeftAlone)) return [];
+      const [group, ...others] = new Set(services.flatMap((each) => groups.get(objectName(each)) ?? []));
+      // A group that is not named after a service has its name from the user.
+      return group !== undefined && others.length === 0 && groups.has(group) ? [[group, name] as const] : [];
+    }),
+  );
+}
