@@ -65,7 +65,7 @@ export class History {
     // Without the last release, the model cannot tell whether these services rejoin it.
     if (isDeploy && this.#isDown && !this.#released && command.names.length > 0) return;
     if (isDeploy || verb === "rollback") return this.#noteRelease(verb, services);
-    if (verb === "run") return void (this.#hasDrifted ||= hasChanged);
+    if (verb === "run") return hasChanged ? this.#noteRun(services) : undefined;
     if (goesDown || !hasChanged) return;
     if (this.#released && isSameRelease(services, this.#released)) this.#forget();
     else this.#noteDrift("a manual change", services);
@@ -92,6 +92,13 @@ export class History {
     [this.#released, this.#hasDrifted, this.#isDown] = [services, false, false];
     // A release converges only once all its services run.
     if (!Object.values(services).every(isRunning) || Object.keys(services).length === 0) this.#forget();
+  }
+
+  /** The dependencies that a run deploys join the last release, unless that is the target. */
+  #noteRun(services: Services): void {
+    if (this.#released && this.#released !== this.#target)
+      this.#released = this.#hasDrifted ? undefined : { ...this.#released, ...services };
+    this.#hasDrifted = true;
   }
 
   #noteDrift(cause: string, services: Services): void {
