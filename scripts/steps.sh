@@ -27,7 +27,8 @@ run_idle_step() {
 run_step() {
   local name=$1 seconds=$2 from=$SECONDS status
   echo "== $name"
-  trap 'kill $!; wait' TERM
+  # A signal right after its fork ends timeout, but not the command. That stays in timeout's process group.
+  trap 'kill $!; wait; kill -- -$! 2>/dev/null' TERM
   "${priority[@]}" timeout --kill-after=20 "$seconds" "${@:3}" &
   wait $!
   status=$?

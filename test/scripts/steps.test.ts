@@ -2,6 +2,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { startTicks } from "../e2e/support/process.js";
 
 const withSteps = (script: string) => ["--norc", "-uc", `. scripts/steps.sh; ${script}`];
 
@@ -28,12 +29,19 @@ describe.runIf(process.platform === "linux")("the steps of CI", () => {
     expect([stdout.match(/SCHED_\w+/g), status]).toEqual([["SCHED_IDLE", "SCHED_OTHER"], 1]);
   });
 
-  test.each(["run_step", "run_idle_step"])("end with the script: %s", async (run) => {
+  /** Replaces `timeout` with a program that, like it right after its fork, exits without passing the signal on. */
+  const interrupted = `timeout() { exec setsid sh -c '"$@" & wait' - "\${@:3}"; }; run_step`;
+
+  test.each([
+    ["run_step", "run_step"],
+    ["run_idle_step", "run_idle_step"],
+    ["timeout has only just started the command", interrupted],
+  ])("end with the script: %s", async (_, run) => {
     const shell = spawn("bash", withSteps(`${run} long 999 sh -c 'echo $$ >&2; exec sleep 999' & await_step long $!`));
     const pid = Number(String(await once(shell.stderr, "data")));
     shell.kill();
     await once(shell, "close");
-    expect(() => process.kill(pid, 0)).toThrow("ESRCH");
+    await expect.poll(() => startTicks(pid), { timeout: 60_000 }).toBeUndefined();
   });
 
   test("include every project of npm run test:all", () => {
