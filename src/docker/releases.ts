@@ -78,6 +78,8 @@ export interface ServiceRelease {
   readonly SentBy?: number;
   /** A job without a schedule, or a service that has run to its end. A rollback does not run it. */
   readonly RunsOnce: boolean;
+  /** `compose run` created it to own its task, so it belongs to no release. Absent before 0.10. */
+  readonly Placeholder?: boolean;
   /** The services that it depends on, by name. */
   readonly After?: readonly string[];
   /** The running tasks, by their release. */

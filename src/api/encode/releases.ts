@@ -82,6 +82,7 @@ function encodeService(stack: Stack, service: Service): ServiceRelease {
     Release: wanted,
     ...(sent && { SentBy: sent.number }),
     RunsOnce: stack.runsOnce(service),
+    ...(service.isPlaceholder && { Placeholder: true }),
     Running,
     ...(After.length > 0 && { After }),
   };

@@ -35,10 +35,11 @@ export async function readState(stack: string, said: string, context: CommandCon
   const history = await readStackHistory(stack, context.client).catch(ignoreCliError);
   const convergences = history && (await new ConvergencePoller({ stack }, context).poll().catch(ignoreCliError));
   if (!history?.Releases.length || convergences === undefined) return { lines: [] };
-  const lines = [...serviceLines(history.Services, convergences), ...fewSiteLines(convergences, said)];
+  const Services = history.Services.filter(({ Placeholder }) => !Placeholder);
+  const lines = [...serviceLines(Services, convergences), ...fewSiteLines(convergences, said)];
   return {
     lines: [`Current state of ${stack}:`, ...lines.map((line) => `  ${line}`)],
-    ...wayBack(stack, history, convergences),
+    ...wayBack(stack, { ...history, Services }, convergences),
   };
 }
 

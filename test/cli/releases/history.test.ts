@@ -148,6 +148,22 @@ test("after a service has rolled itself back, `stack rollback` does not go back 
   expect([image("web"), await history()]).toEqual(["b", ["3|rolled back|web", "2 *|converged|web", "1|converged|web"]]);
 });
 
+test("the placeholder of `compose run` is no reason for a rollback", async () => {
+  const { begin, ok, row } = await startShop();
+  const file = (web: string) => [
+    `web: {${web}, ${withPolicy("failure_action: rollback")}}`,
+    "tool: {image: a, profiles: [x]}",
+  ];
+  for (const line of ["up --wait", "run --rm tool"])
+    await (await begin(`compose -p shop ${line}`, file("image: a"))).end();
+  expect(row("tool")?.isPlaceholder).toBe(true);
+  const { err } = await (await begin("compose -p shop up --wait", file(`image: b, ${crash}`))).end();
+  for (const text of [err, (await ok("stack rollback shop")).out]) {
+    expect(text).toContain("The stack is on release 1, the last that converged.");
+    expect(text).not.toContain("shop_tool");
+  }
+});
+
 test("`stack rm` deletes the releases and their revisions", async () => {
   const { cluster, release, ok, pass } = await startShop();
   await release(["web: {image: a, secrets: [key]}"]);
