@@ -7,7 +7,7 @@ import { busybox, dockerClis, eventually, nodeWeb, startHosts, web } from "../su
 import { onRealHosts } from "../support/on-real-hosts.js";
 
 onRealHosts("real hosts", () => {
-  test("three hosts run containers, reach one another, and leave nothing behind", async () => {
+  test("three hosts run containers, reach one another, and leave nothing behind, even if one is paused", async () => {
     const from = performance.now();
     const hosts = await startHosts(3, { images: [busybox, web("1")] });
     console.log(`three hosts up in ${Math.round(performance.now() - from)} ms`);
@@ -31,6 +31,7 @@ onRealHosts("real hosts", () => {
       ).toBe(1);
       await hosts.host(2).linkUp();
       await hosts.host(1).exec(["busybox", "ping", "-c", "1", "-W", "2", hosts.host(2).address]);
+      await hosts.host(3).docker(["pause", "web-h3"], { to: "engine" });
     } finally {
       await hosts.end();
     }

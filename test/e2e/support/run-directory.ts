@@ -156,6 +156,8 @@ function removeCgroups(id: string): void {
 
 function removeCgroup(path: string): void {
   try {
+    // With cgroup v1, the processes of a paused container survive SIGKILL until they are thawed.
+    if (existsSync(join(path, "freezer.state"))) writeFileSync(join(path, "freezer.state"), "THAWED");
     for (const entry of readdirSync(path, { withFileTypes: true })) {
       if (entry.isDirectory()) removeCgroup(join(path, entry.name));
     }
