@@ -1,6 +1,7 @@
-// The demo's containers on an engine. They are found by the swarm's label, so that no other container is touched.
+// The demo's containers on an engine. Those of tasks are found by the swarm's label, so that no other is touched.
 
 import { setTimeout as pause } from "node:timers/promises";
+import { checkName } from "../../src/worker/container/check-containers.js";
 import { ask, call } from "./http.js";
 import { hangsMs } from "./patience.js";
 
@@ -12,12 +13,19 @@ export interface DemoContainer {
 /** The time that an earlier create gets beyond that of the create in `outwaitCreates`. */
 const stragglerMs = 500;
 
-export async function containersOf(
-  socket: string,
-  clusterId: string,
-  status?: "running",
-): Promise<readonly DemoContainer[]> {
-  const filters = { label: [`skep.cluster.id=${clusterId}`], ...(status === undefined ? {} : { status: [status] }) };
+export function containersOf(socket: string, clusterId: string, status?: "running"): Promise<readonly DemoContainer[]> {
+  return find(socket, {
+    label: [`skep.cluster.id=${clusterId}`],
+    ...(status === undefined ? {} : { status: [status] }),
+  });
+}
+
+/** A killed daemon leaves those with which it examined an image. The next daemon would remove them, but none follows. */
+export function checkContainers(socket: string): Promise<readonly DemoContainer[]> {
+  return find(socket, { name: [checkName.source], status: ["created"] });
+}
+
+async function find(socket: string, filters: object): Promise<readonly DemoContainer[]> {
   const query = `all=1&filters=${encodeURIComponent(JSON.stringify(filters))}`;
   const listed = (await ask(socket, "GET", `/containers/json?${query}`)) as readonly Listed[];
   return listed.map(({ Id, Labels }) => ({ id: Id, nodeId: Labels["com.docker.swarm.node.id"] ?? "" }));

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { freePorts } from "../free-ports.js";
-import { containersOf, type DemoContainer, removeAll } from "./containers.js";
+import { checkContainers, containersOf, type DemoContainer, removeAll } from "./containers.js";
 import type { DemoEngine } from "./engine.js";
 import { Host, type HostOptions } from "./host.js";
 import { ask } from "./http.js";
@@ -137,7 +137,9 @@ export class DemoSwarm {
     await Promise.all(this.hosts.map((host) => host.kill()));
     const { socket, image } = this.#engine;
     const isClean = socket === undefined || this.#clusterId === undefined;
-    const containers = isClean ? 0 : await removeAll(socket, image, () => this.containers());
+    const containers = isClean
+      ? 0
+      : await removeAll(socket, image, async () => [...(await this.containers()), ...(await checkContainers(socket))]);
     const inside = (await readdir(this.directory)).filter((name) => !name.endsWith(".log"));
     const paths = keepsLogs ? inside.map((name) => join(this.directory, name)) : [this.directory];
     for (const path of paths) await rm(path, { recursive: true, force: true });

@@ -4,7 +4,7 @@ import { sleep } from "../../base/index.js";
 import type { Engine } from "../../engine/index.js";
 import type { EngineModules } from "../engine-modules.js";
 
-const checkName = /^skep-(image|log|user|volume)-check\./;
+export const checkName = /^skep-(image|log|user|volume)-check\./;
 const sweepMs = 10 * 60_000;
 /** The time between two tries while the engine does not answer after the daemon's start. */
 const retryMs = 5_000;

@@ -73,6 +73,8 @@ onRealHosts("npm run demo, with a Docker Engine", () => {
       withinMs: 60_000,
       everyMs: 10,
     });
+    // A daemon creates such a container before its first task, and may be killed before it has removed it.
+    engine.create("skep-log-check.left");
     demo.interrupt();
     expect(await demo.ended(60_000), demo.output).toBe(130);
     nothingIsLeft();

@@ -38,6 +38,7 @@ export function useEngine() {
   return {
     address: () => engine.address,
     containers,
+    create: (name: string) => engine.cli("create", "--name", name, "busybox", "true"),
     expectOnlyOtherContainer: () => expect(containers()).toEqual([other]),
   };
 }
