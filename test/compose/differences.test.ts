@@ -28,6 +28,14 @@ const byCompose: Seen = ["container", "new", "kept"];
 const always = { keys: { pull_policy: "always" } };
 const after = (line: string) => [{ ...plainProject({}), commands: [line] }];
 const conf = { mounts: { "/etc/app": { type: "bind", source: "./conf" } }, keys: { user: "7:8" } } as const;
+/** A service that reads `./conf`, and another with this mount. */
+const sharing = (source: string, isReadOnly: boolean, isFromLaptop = true) => ({
+  ...plainProject(
+    { mounts: { "/etc/app": { type: "bind", source: "./conf", isReadOnly: true } } },
+    { id: 1, mounts: { "/etc/app": { type: "bind", source, isReadOnly } } },
+  ),
+  isFromLaptop,
+});
 const page = (text: string) => ({ ...plainProject({ keys: { configs: ["page"] } }), page: text });
 const token = steps({ keys: { secrets: ["token"] } });
 const store = { image: "store:1" };
@@ -108,6 +116,13 @@ const cases: readonly (readonly [string, Situation, ...Partial<Situation>[]])[] 
     "a restart for sent files",
     { history: [laptop(conf), laptop(conf, { "conf/a": "" })], seen: bySkep },
     { history: [laptop(conf), laptop(conf, { "html/a": "" })] },
+  ],
+  [
+    "a restart for the first writer of sent files",
+    { history: [sharing("./conf", true), sharing("./conf", false)], seen: bySkep },
+    { history: [sharing("./conf", false), sharing("./conf", false)] },
+    { history: [sharing("./html", true), sharing("./html", false)] },
+    { history: [sharing("./conf", true, false), sharing("./conf", false, false)] },
   ],
   [
     "the owner of sent files",

@@ -131,6 +131,17 @@ export const allowances: readonly { readonly row: string; readonly allows: (one:
   },
   {
     row: "`./file:/path`",
+    // A reader shares the node's files with a writer, and otherwise has a copy.
+    allows: ({ onlyReplacedBy, service, project, oldProject }) =>
+      onlyReplacedBy === "Skep" &&
+      project.isFromLaptop &&
+      Object.values(service.mounts).some(
+        ({ type, source = "", isReadOnly }) =>
+          type === "bind" && isReadOnly && hasWriter(source, project) !== hasWriter(source, oldProject),
+      ),
+  },
+  {
+    row: "`./file:/path`",
     allows({ kind, subject, compose, skep, service, project, history, all }) {
       const [directory, { source = "" } = {}] =
         Object.entries(service.mounts).find(([path, { type }]) => type === "bind" && isIn(subject, path)) ?? [];
@@ -253,6 +264,11 @@ const restartsWith = ({ needs }: Service): readonly number[] =>
 
 const filesAt = (source: string, { files }: Project): unknown =>
   Object.entries(files).filter(([path]) => isIn(`./${path}`, source.replace(/\/$/, "")));
+
+const hasWriter = (path: string, { services }: Project): boolean =>
+  services
+    .flatMap(({ mounts }) => Object.values(mounts))
+    .some(({ type, source = "", isReadOnly }) => type === "bind" && !isReadOnly && isIn(path, source));
 
 function contentOf(source: string, { files, shell, page }: Project): string | undefined {
   const tag = /^TAG=(.*)/m.exec(files[".env"] ?? "")?.[1] ?? "";
