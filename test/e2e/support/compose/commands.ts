@@ -44,7 +44,8 @@ export function drawCommands(project: Project, isFirst: boolean, random: SeededR
 export function checksOf(project: Project, service: Service) {
   const { name, keys, mounts } = service;
   const container = (keys["container_name"] as string | undefined) ?? `${project.name}-${name}-1`;
-  const start = `$(docker inspect ${container} | grep -E '"(Id|StartedAt)"')`;
+  // A container on another node has no `StartedAt`. Its `Created` is that of its task, which a restart replaces.
+  const start = `$(docker inspect ${container} | grep -E '"(Id|Created|StartedAt)"')`;
   const canScale = !keys["container_name"] && Object.keys(mounts).length + unnamedVolumes(service).length === 0;
   return {
     exec: [`echo in | compose exec -T -u 0 -w /etc -e A=b ${name} sh -c 'cat; id -u; pwd; echo $A; exit 7'`],
