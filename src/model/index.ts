@@ -90,6 +90,7 @@ export { withRemovedNode } from "./nodes/removed.ts";
 export * from "./nodes/requests.ts";
 export * from "./nodes/roles.ts";
 export type { SessionPeer } from "./nodes/session-peer.ts";
+export * from "./nodes/shortage.ts";
 export * from "./nodes/usage.ts";
 export * from "./nodes/zones.ts";
 export * from "./payloads/payloads.ts";

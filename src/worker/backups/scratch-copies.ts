@@ -41,6 +41,10 @@ export class ScratchCopies {
     this.#modules = modules;
   }
 
+  get count(): number {
+    return this.#watches.size;
+  }
+
   /** Begins to watch a copy, unless it is watched. */
   async add(copy: ScratchCopy, isOrphan = false): Promise<void> {
     const { clock, log } = this.#modules;

@@ -109,6 +109,10 @@ export class TransferJobs {
     orderer.report({ jobId, outcome: job.outcome, progress: job.progress });
   }
 
+  get hasScratchCopy(): boolean {
+    return Boolean(this.#steps?.scratch.count);
+  }
+
   /** Ends the steps that would replace a volume, because the next leader may start a task on that volume. */
   sessionEnded(): void {
     this.#steps?.scratch.sessionEnded();
