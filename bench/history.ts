@@ -20,6 +20,7 @@ import { UsageCopy } from "../src/manager/usage/past/copy.ts";
 import { PastUsageReader } from "../src/manager/usage/past/history.ts";
 import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from "../src/manager/usage/past/rings.ts";
 import { kindOf } from "../src/manager/usage/past/series.ts";
+import { SwarmTime } from "../src/manager/usage/past/time.ts";
 import type { NodeCaller } from "../src/model/index.ts";
 import { busybox, eventually, type Host, startHosts } from "../test/e2e/support/index.ts";
 import { leaderOf, setHeartbeat, startSwarm } from "../test/e2e/support/swarm.ts";
@@ -173,7 +174,7 @@ async function nodes(): Promise<readonly Figure[]> {
     signal: end.signal,
     calls: { call: call as unknown as NodeCaller["call"] },
     peers: () => ["m2", "m3"].map((id) => Node.fromPartial({ id })),
-    clockOffsets: () => Array(1_000).fill(0),
+    time: new SwarmTime(clock, () => Array(1_000).fill(0)),
     disksOf: () => [],
     measure: async () => measured,
   });

@@ -1,7 +1,7 @@
 // GET /skep/v1/journal, what happened in the swarm. Docker has no such call.
 
 export interface Journal {
-  /** The time of the manager that answered. */
+  /** The swarm's time, which is that of most nodes. */
   readonly At: string;
   /** False until all managers have a version with a journal. `Entries` then has only the changes of users. */
   readonly IsRecording: boolean;

@@ -44,7 +44,7 @@ import { SafeguardLoop } from "./safeguards/index.ts";
 import { ServiceMetrics } from "./service-metrics.ts";
 import { AccessLogs, offerSiteMetrics } from "./sites/index.ts";
 import { trafficLoops } from "./traffic/index.ts";
-import { type PastUsageReader, pastUsageOf, UsageCollector, type UsageCopy } from "./usage/index.ts";
+import { type PastUsageReader, pastUsageOf, swarmTimeOf, UsageCollector, type UsageCopy } from "./usage/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.ts";
 import { VolumeMeter, WarningLoop } from "./warnings/index.ts";
@@ -141,15 +141,22 @@ export class LeaderRuntime {
       disksOf: (nodeId) => this.dispatcher.disksOf(nodeId),
       isBeingSaved: (name) => this.backups.progressOf(name) !== undefined,
     });
+    const time = swarmTimeOf(modules, (nodeId) => this.dispatcher.clockOffsetOf(nodeId));
     this.control = new Control(
       { signal: this.#scope.signal },
-      { ...modulesOf("control"), ca: this.ca, proxies: () => proxies, diskContentsOf: (id) => volumeMeter.of(id) },
+      {
+        ...modulesOf("control"),
+        ca: this.ca,
+        time,
+        proxies: () => proxies,
+        diskContentsOf: (id) => volumeMeter.of(id),
+      },
     );
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     const { control, usage, volumes, copier } = this;
     const { signal } = this.#scope;
     const problems = (ageMaxMs?: number) => publicProblems(control, modules.clock.now(), ageMaxMs);
-    const journal = new JournalRecorder({ ...modulesOf("journal"), problems });
+    const journal = new JournalRecorder({ ...modulesOf("journal"), time, problems });
     const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks, journal };
     this.mover = new Mover({ ...modulesOf("mover"), ...core });
     this.archives = new Archives({ ...modulesOf("mover"), ...core, moves: this.mover });
@@ -163,7 +170,7 @@ export class LeaderRuntime {
         nodeId: modules.self.nodeId,
         calls: this.dispatcher.calls,
         requests: proxies.requests,
-        clockOffsetOf: (nodeId) => this.dispatcher.clockOffsetOf(nodeId),
+        time,
       });
     // Every feature gets these modules, and its own type names those that it uses.
     const featureOf = (part: string) => ({
@@ -181,6 +188,7 @@ export class LeaderRuntime {
       samplesOf: (serviceId: string) => usage.current({ serviceId }).Tasks,
       usageOn: (nodeId: string) => usage.current({ nodeId }),
       pastUsage: this.pastUsage,
+      time,
       taskAssignment,
       evaluate: () => releaseEvaluator(control, modules.clock.now()),
       problems,

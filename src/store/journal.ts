@@ -1,14 +1,16 @@
 // The rows of the journal.
 //
 // Rules:
-// - An event that repeats within 15 minutes raises the count of its row.
+// - An event that repeats the latest entry of its object within 15 minutes raises the count of that row. So "down, back,
+//   down" stays three rows. A release never repeats another.
 // - Each kind has its own room, so a crash loop deletes no deploy.
 // - A full kind loses its oldest event if that is 30 days old. Otherwise the object with the most events loses its
 //   oldest, so one service cannot push out the others.
 // - Age alone deletes nothing, so a wrong clock cannot empty the journal.
 
-import { sortableMs, truncate } from "../base/index.ts";
+import { millis, sortableMs, truncate } from "../base/index.ts";
 import { JournalEvent, JournalHead, JournalMark, type Leaderless } from "../gen/skep/v1/journal.ts";
+import type { Release } from "../gen/skep/v1/releases.ts";
 import type { Transaction } from "./draft.ts";
 import type { View } from "./view.ts";
 
@@ -21,10 +23,18 @@ const fewEventsMax = 200;
 /** @limit History: characters in the message of a journal entry */
 const messageMax = 400;
 /** @limit History: longest time between two repeats that share a journal entry */
-export const repeatMs = 15 * 60_000;
+const repeatMs = 15 * 60_000;
 export const journalDaysMs = 30 * 24 * 3_600_000;
 const nameMax = 256;
 export const journalHeadId = "head";
+/** @limit History: services that the journal entry of a release names; it counts the others */
+const releaseServicesMax = 20;
+
+const releaseResults: Readonly<Record<string, readonly [Happening["severity"], words: string]>> = {
+  deploying: ["info", "is under way"],
+  converged: ["ok", "converged"],
+  failed: ["failure", "failed"],
+};
 
 export const journalEventsMax = {
   problem: manyEventsMax,
@@ -47,12 +57,20 @@ export interface Happening extends Partial<JournalEvent> {
   readonly message: string;
 }
 
-/** Stores the event, or counts it as a repeat. */
-export function addToJournal(tx: Transaction, happening: Happening, nowMs: number): void {
+/** Stores the event, or counts it as a repeat. `isOutdated`: a user has changed the object since that entry. */
+export function addToJournal(
+  tx: Transaction,
+  happening: Happening,
+  nowMs: number,
+  isOutdated = (_entry: JournalEvent): boolean => false,
+): void {
   const event = journalEventOf(happening);
+  const latest = [...tx.table("journalEvent").by("object", event.objectId)]
+    .filter((each) => !areSideBySide(each, event))
+    .reduce((a: JournalEvent | undefined, b) => (a && Number(a.id) > Number(b.id) ? a : b), undefined);
+  if (latest && isRepeat(latest, event) && !isOutdated(latest))
+    return tx.put("journalEvent", withRepeat(latest, event));
   const ofKind = [...tx.table("journalEvent").by("kind", event.kind)];
-  const earlier = ofKind.find((each) => isRepeat(each, event));
-  if (earlier) return tx.put("journalEvent", withRepeat(earlier, event));
   const { lastNumber = 0, droppedMs = {} } = journalHeadOf(tx) ?? {};
   const dropped = ofKind.length >= journalEventsMax[happening.kind] ? leastNeeded(ofKind, nowMs) : undefined;
   if (dropped) tx.delete("journalEvent", dropped.id);
@@ -63,6 +81,43 @@ export function addToJournal(tx: Transaction, happening: Happening, nowMs: numbe
   };
   changeJournalHead(tx, changes, nowMs);
   tx.put("journalEvent", { ...event, id: String(lastNumber + 1) });
+}
+
+/** The entry of a release in its present state. It has what users want to know once the release's row is gone. */
+export function releaseEventOf({
+  meta,
+  stack,
+  number,
+  result,
+  rollbackTo,
+  changed,
+  origin,
+  error,
+}: Release): Happening {
+  const what = rollbackTo ? `The rollback of ${stack} to release ${rollbackTo}` : `Release ${number} of ${stack}`;
+  const [severity, words] = releaseResults[result] ?? ["warning", `was ${result}`];
+  const cut = ` Only ${releaseServicesMax} of its ${changed.length} changed services are named.`;
+  const sentences = [
+    origin?.commit && `Commit ${origin.commit.slice(0, 7)}: ${JSON.stringify(origin.subject)}.`,
+    origin?.message && `Message: ${JSON.stringify(origin.message)}.`,
+    origin?.author && origin.author !== "local" && `By ${origin.author}.`,
+  ];
+  return {
+    objectType: "stack",
+    objectId: stack,
+    objectName: stack,
+    stack,
+    kind: rollbackTo || result === "rolled back" ? "rollback" : "deploy",
+    action: result.replace(" ", "-"),
+    severity,
+    firstMs: Math.min(millis(meta?.createdAt), millis(meta?.updatedAt)),
+    lastMs: millis(meta?.updatedAt),
+    release: number,
+    services: changed.slice(0, releaseServicesMax),
+    message: `${what} ${words}.${changed.length > releaseServicesMax ? cut : ""}`,
+    origin: truncate(sentences.filter(Boolean).join(" "), messageMax),
+    cause: severity === "ok" ? "" : truncate(error, messageMax),
+  };
 }
 
 export function journalEventOf(happening: Happening): JournalEvent {
@@ -78,16 +133,19 @@ export function journalEventOf(happening: Happening): JournalEvent {
   });
 }
 
-/** The message of a problem has figures that change, so its ID counts instead. */
+/** The tasks of a service crash independently on each node, so each node has its own latest crash. */
+function areSideBySide(a: JournalEvent, b: JournalEvent): boolean {
+  return a.node !== b.node && [a, b].every(({ kind }) => kind === "crash" || kind === "oom");
+}
+
 export function isRepeat(a: JournalEvent, b: JournalEvent): boolean {
   return (
     b.firstMs - a.lastMs <= repeatMs &&
     a.firstMs - b.lastMs <= repeatMs &&
-    a.action !== "leaderless" &&
+    a.release === 0 &&
     a.objectId === b.objectId &&
-    a.action === b.action &&
     a.severity === b.severity &&
-    (a.problem === "" ? a.message === b.message : a.problem === b.problem)
+    a.message === b.message
   );
 }
 

@@ -108,7 +108,7 @@ export interface Indexes {
   backup: never;
   journal: never;
   audit: never;
-  journalEvent: "kind";
+  journalEvent: "kind" | "object";
   journalMark: "isProblem";
   credential: never;
 }
@@ -190,7 +190,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   backup: {},
   journal: {},
   audit: {},
-  journalEvent: { kind: byField((event) => event.kind) },
+  journalEvent: { kind: byField((event) => event.kind), object: byField((event) => event.objectId) },
   journalMark: { isProblem: byField((mark) => (mark.began ? "yes" : "")) },
   credential: {},
 };

@@ -1,6 +1,6 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
-import { firstMessages, millis } from "../base/index.ts";
+import { firstMessages, millis, type WallTime, wallTime } from "../base/index.ts";
 import { GoodbyeReason, type MigrationState } from "../gen/skep/v1/dispatcher.ts";
 import { type NodeDescription, TaskState } from "../gen/skep/v1/objects.ts";
 import { DockerSwarmGuard } from "../migration/worker/index.ts";
@@ -73,6 +73,7 @@ export class Worker {
   readonly #awaitingClient: AwaitingClient = new Map();
   readonly #duplicateError: string | undefined;
   readonly #start: Pick<DaemonFacts, "bootId" | "instanceId">;
+  readonly #deletions: { logsDeletedAt?: WallTime; usageDeletedAt?: WallTime } = {};
   #runSignal: AbortSignal | undefined;
   #removal: Promise<void> = Promise.resolve();
 
@@ -468,7 +469,13 @@ export class Worker {
     const firewall = report || faults.length > 0 ? { closedPorts: [], keptPorts: [], ...report, faults } : undefined;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown, firewall };
     const facts = { ...this.#modules.daemonFacts(), ...this.#start, rebootRequiredSince: this.#rebootWatch.since };
-    return info && describeNode(info, facts, overlay, this.#dockerGuard.conflicts);
+    return info && { ...describeNode(info, facts, overlay, this.#dockerGuard.conflicts), ...this.#deletions };
+  }
+
+  /** Has the leader record in the journal that this node has deleted history to free disk space. */
+  historyDeleted(what: "logs" | "usage"): void {
+    this.#deletions[`${what}DeletedAt`] = wallTime(this.#modules.clock.now());
+    this.factsChanged();
   }
 
   /** Stores the migration, so that the node guards its volumes after a restart without a leader. */

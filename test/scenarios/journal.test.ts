@@ -145,8 +145,9 @@ test("a new leader records what the old one had no time for, and repeats nothing
   await cluster.advance(400_000);
   expect(await messages("--filter service=web")).toEqual([
     "Service web was created.",
-    "A task of web (revision 1) on w1 crashed: task: non-zero exit (137). ×2",
+    "A task of web (revision 1) on w1 crashed: task: non-zero exit (137).",
     expect.stringContaining("web.1 failed on w1"),
+    "A task of web (revision 1) on w1 crashed: task: non-zero exit (137).",
     "The problem tasks-failing of web has ended.",
   ]);
 });
@@ -238,5 +239,106 @@ test("a dashboard shows a crash from before its start and a later one", async ()
   const crashes = feed.board.events.filter(({ text, entry }) => text.includes("(137)") && entry?.Kind !== "problem");
   expect(crashes.map(({ text }) => text)).toEqual([
     "A task of web (revision 1) on w1 crashed: task: non-zero exit (137). (2 times)",
+  ]);
+});
+
+test("a second deploy hides no removal, and the stack's filter and its deployer see it", async () => {
+  const { cluster, ok, deploy, messages, as } = await start();
+  for (const _ of [1, 2]) {
+    await deploy("shop", { image: "web:1" });
+    await ok("stack rm shop");
+  }
+  await cluster.advance(1_000);
+  const once = ["Release 1 of shop converged. Changed: shop_web (created).", "Service shop_web was removed."];
+  expect(await messages("--filter stack=shop")).toEqual([...once, ...once]);
+  const ofDeployer = await entriesOf(await as(AccessRole.DEPLOYER, ["shop"]), "--filter kind=deploy");
+  expect(ofDeployer.map(({ Message }) => Message)).toEqual([...once, ...once]);
+});
+
+test("a release keeps its message, and a crash its entry, when the stack is removed at once", async () => {
+  const { cluster, ok, messages } = await start();
+  const files = { "c.yml": JSON.stringify({ services: { web: { image: "web:1" } } }) };
+  await ok("stack deploy --detach=false --message hotfix -c c.yml shop", files);
+  await cluster.advance(1_000);
+  cluster.killContainer("shop_web");
+  await cluster.eventually("the crash is stored", () => cluster.tasks("shop_web").some(({ status }) => status?.err));
+  await ok("stack rm shop");
+  await cluster.advance(1_000);
+  expect(await messages("--filter stack=shop")).toEqual([
+    'Release 1 of shop converged. Changed: shop_web (created). Message: "hotfix".',
+    expect.stringContaining("crashed"),
+    "Service shop_web was removed.",
+  ]);
+});
+
+test("an event joins only the latest entry of its object, whether a user or the swarm caused that", async () => {
+  const { cluster, skep, ok } = await start();
+  const w1 = cluster.host("w1");
+  const restart = async () => {
+    w1.killDaemon();
+    w1.startDaemon();
+    await cluster.advance(3_000);
+  };
+  await restart();
+  await restart();
+  await ok("node update --availability pause w1");
+  await restart();
+  for (const availability of ["active", "pause", "active"]) await ok(`node update --availability ${availability} w1`);
+  for (const isOn of [false, true, false]) {
+    if (isOn) w1.powerOn();
+    else w1.powerOff();
+    await cluster.advance(25_000);
+  }
+  const entries = await entriesOf(skep, "--filter node=w1 --filter kind=node");
+  expect(entries.map(({ Action, Count }) => `${Action} ${Count}`).join(", ")).toBe(
+    "joined 1, restarted 2, paused 1, restarted 1, activated 1, paused 1, activated 1, down 1, rebooted 1, down 1",
+  );
+});
+
+test("a restore in place is no move", async () => {
+  const { cluster, ok, messages } = await start({ hasData: true });
+  await cluster.do(cluster.user.create({ name: "db", volume: "data", stopGraceMs: 500, restartDelayMs: 0 }));
+  await cluster.advance(5_000);
+  await ok("service scale db=0");
+  await ok("backup init /mnt/backups");
+  await cluster.advance(20_000);
+  await ok("backup restore --yes data");
+  await cluster.advance(2_000);
+  expect(await messages("--filter kind=move --filter kind=restore")).toEqual([
+    "The restore of volume data on w1 succeeded.",
+  ]);
+});
+
+test.each([2, -2])("entries have the swarm's time if the leader's clock is off by %i hours", async (hours) => {
+  const { cluster, skep, ok, deploy } = await start({ hosts: 2, areManagersHosts: true });
+  cluster.host("m1").clock.wallOffsetMs = hours * 3_600_000;
+  await cluster.advance(20_000);
+  const sinceMs = cluster.clock.now();
+  await deploy("shop", { image: "web:1" });
+  cluster.killContainer("shop_web");
+  await cluster.advance(10_000);
+  await ok("stack rm shop");
+  await cluster.restartManager();
+  await cluster.advance(10_000);
+  const period = `--since ${sinceMs / 1000 - 1} --until ${cluster.clock.now() / 1000}`;
+  const entries = await entriesOf(skep, `${period} --filter kind=deploy --filter kind=crash --filter kind=election`);
+  expect(entries.map(({ Action }) => Action)).toEqual(["converged", "failed", "removed", "elected"]);
+  expect(entries[0]?.Message).toContain("shop_web (created)");
+});
+
+test("a node's deletion of history has an entry, also if no manager led at the time", async () => {
+  const { cluster, messages } = await start();
+  const w1 = cluster.host("w1");
+  cluster.manager.crash();
+  w1.worker?.historyDeleted("logs");
+  await cluster.startManager();
+  await cluster.advance(10_000);
+  w1.worker?.historyDeleted("logs");
+  await cluster.advance(2_000);
+  await cluster.do(w1.stopDaemon());
+  w1.startDaemon();
+  await cluster.advance(5_000);
+  expect(await messages("--filter node=w1 --filter severity=warning")).toEqual([
+    "Node w1 deleted retained logs or requests, because its disk stayed nearly full. ×2",
   ]);
 });

@@ -18,6 +18,8 @@ export interface Subject {
   readonly id?: string | undefined;
   readonly name?: string | undefined;
   readonly changes?: readonly string[] | undefined;
+  /** Only for a service. */
+  readonly stack?: string | undefined;
 }
 
 export interface Outcome {
@@ -36,9 +38,10 @@ export interface Happening extends Subject, Outcome {
 
 export function recordOf(happening: Happening, shared: SharedState): AuditRecord {
   const { ring, caller, rights, action, object, result, reason = "" } = happening;
+  const { clock, node } = shared.modules;
   return {
     number: 0,
-    timeMs: Math.floor(shared.modules.clock.now()),
+    timeMs: Math.floor(node.control()?.swarmTime() ?? clock.now()),
     user: userOf(caller),
     auth: authOf(caller),
     address: caller.kind === "remote" ? shortened(caller.address) : "",
@@ -47,6 +50,7 @@ export function recordOf(happening: Happening, shared: SharedState): AuditRecord
     object,
     objectId: shortened(happening.id),
     name: shortened(happening.name),
+    stack: happening.stack,
     changes: fitting(happening.changes ?? []),
     result,
     reason,

@@ -3,7 +3,7 @@
 import { listSome } from "../../base/index.ts";
 import type { Release } from "../../gen/skep/v1/releases.ts";
 import { type Transaction, underLock } from "../../manager/control/index.ts";
-import { roleName } from "../../model/index.ts";
+import { roleName, stackOf } from "../../model/index.ts";
 import type { HandlerResult, LeaderCall } from "../call.ts";
 import { changesBetween, objectState } from "../changes.ts";
 import { actions, type Declaration } from "../route.ts";
@@ -31,7 +31,9 @@ export async function withRecord(
     const after = action === "remove" ? undefined : objectState(tx, object, before?.id ?? result);
     const changes = before && after ? changesBetween(before, after) : [];
     const known = after ?? before;
-    control.trail.add(tx, recordFor(withWrites(tx, route, { id: known?.id, name: known?.name ?? id, changes })));
+    const stack = known?.spec && (stackOf(known.spec) ?? "");
+    const subject = { id: known?.id, name: known?.name ?? id, stack, changes };
+    control.trail.add(tx, recordFor(withWrites(tx, route, subject)));
     return result;
   };
   const onWrite = (): void => {

@@ -3,11 +3,12 @@
 import { append, millis } from "../../base/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
-import type { Release } from "../../gen/skep/v1/releases.ts";
 import {
+  type Control,
   isRepeat,
   journalEventOf,
   recordsAfter,
+  releaseEventOf,
   releaseId,
   type View,
   withRepeat,
@@ -33,16 +34,28 @@ interface Period {
 }
 
 /** What the caller may see of the period, oldest first. `unreadMs`: changes of users before this time are left out. */
-export function eventsFor(view: View, rights: Rights, period: Period, nowMs: number) {
+export function eventsFor(control: Control, rights: Rights, period: Period) {
+  const { view } = control;
+  const nowMs = control.swarmTime();
   const stored = [...view.table("journalEvent").all()].sort((a, b) => Number(b.id) - Number(a.id));
-  const running = [...view.table("release").all()].filter(({ result }) => result === "deploying");
-  const own = [...running.map((each) => runningEvent(each, nowMs)), ...stored];
+  const running = [...view.table("release").all()].flatMap((row) => {
+    if (row.result !== "deploying") return [];
+    const { firstMs, ...event } = releaseEventOf(row);
+    return journalEventOf({
+      ...event,
+      id: row.id,
+      firstMs: Math.min(control.swarmTime(firstMs), nowMs),
+      lastMs: nowMs,
+    });
+  });
+  const own = [...running, ...stored];
   const recorded = changesNear(view, period, hasPermission(rights, "admin"));
   const { parts, others } = splitByRelease(recorded, own);
   const detailed = own.map((event) => (event.release ? withRelease(view, rights, event, parts.get(event)) : event));
-  const events = [...inThePast(detailed, nowMs), ...collapsed(inThePast(others, nowMs))]
-    .filter((event) => event.lastMs >= period.sinceMs && event.firstMs <= period.untilMs && maySee(rights, event))
-    .sort((a, b) => a.firstMs - b.firstMs);
+  const all = [...inThePast(detailed, nowMs), ...inThePast(others, nowMs)].sort((a, b) => a.firstMs - b.firstMs);
+  const events = merged(all).filter(
+    (event) => event.lastMs >= period.sinceMs && event.firstMs <= period.untilMs && maySee(rights, event),
+  );
   return { events, unreadMs: recorded[changesMax - 1]?.firstMs ?? 0 };
 }
 
@@ -65,32 +78,14 @@ function maySee(rights: Rights, { objectType, stack }: JournalEvent): boolean {
   return managesStack(rights, stack || undefined);
 }
 
-function runningEvent({ id, meta, stack, number, rollbackTo, changed }: Release, nowMs: number): JournalEvent {
-  return journalEventOf({
-    id,
-    objectType: "stack",
-    objectId: stack,
-    objectName: stack,
-    stack,
-    release: number,
-    services: changed,
-    kind: rollbackTo ? "rollback" : "deploy",
-    action: "deploying",
-    severity: "info",
-    firstMs: millis(meta?.createdAt),
-    lastMs: Math.max(nowMs, millis(meta?.createdAt)),
-    message: `${rollbackTo ? `The rollback of ${stack} to release ${rollbackTo}` : `Release ${number} of ${stack}`} is under way.`,
-  });
-}
-
-/** A change that a release has made is a part of that release's entry. */
+/** A change that a release has made is a part of that release's entry. A removal always has its own. */
 function splitByRelease(changes: readonly UserChange[], events: readonly JournalEvent[]) {
   const releases = new Map<string, JournalEvent[]>();
   for (const event of events) for (const name of event.services) append(releases, name, event);
   const parts = new Map<JournalEvent, UserChange[]>();
   const others = changes.filter((change) => {
     const { objectType, objectName, firstMs: atMs } = change;
-    const candidates = objectType === "service" ? releases.get(objectName) : undefined;
+    const candidates = objectType === "service" && change.action !== "removed" ? releases.get(objectName) : undefined;
     const release = candidates?.find((each) => atMs >= each.firstMs - recordDelayMs && atMs <= each.lastMs);
     if (release) append(parts, release, change);
     return release === undefined;
@@ -98,11 +93,11 @@ function splitByRelease(changes: readonly UserChange[], events: readonly Journal
   return { parts, others };
 }
 
-/** Adds the changes, and what the release's row tells while it is kept. */
+/** Adds the changes, the origin and the cause. */
 function withRelease(view: View, rights: Rights, event: JournalEvent, parts: readonly UserChange[] = []): JournalEvent {
-  const row = view.table("release").get(releaseId(event.stack, event.release));
-  // A stack that was removed and deployed again counts from 1.
-  const { origin, error = "" } = row && millis(row.meta?.createdAt) <= event.lastMs ? row : ({} as Partial<Release>);
+  // An entry below format 11 has no origin. The row is another release's if the stack was removed and deployed again.
+  const row = event.origin === undefined && view.table("release").get(releaseId(event.stack, event.release));
+  const { origin, cause } = row && millis(row.meta?.createdAt) <= event.lastMs ? releaseEventOf(row) : event;
   const changed = event.services.map((name) => {
     const change = parts.findLast(({ objectName }) => objectName === name);
     const what = change && (change.parts.join(", ") || change.action);
@@ -111,10 +106,8 @@ function withRelease(view: View, rights: Rights, event: JournalEvent, parts: rea
   const sentences = [
     event.message,
     changed.length > 0 ? `Changed: ${changed.join(", ")}.` : "No service was changed.",
-    origin?.commit && `Commit ${origin.commit.slice(0, 7)}: ${JSON.stringify(origin.subject)}.`,
-    origin?.message && `Message: ${JSON.stringify(origin.message)}.`,
-    origin?.author && origin.author !== "local" && `By ${origin.author}.`,
-    event.severity !== "ok" && error && managesStack(rights, event.stack) && `Cause: ${error}.`,
+    origin,
+    cause && managesStack(rights, event.stack) && `Cause: ${cause}.`,
   ];
   return { ...event, message: sentences.filter(Boolean).join(" ") };
 }
@@ -137,14 +130,18 @@ function inThePast(events: readonly JournalEvent[], nowMs: number): readonly Jou
     .reverse();
 }
 
-function collapsed(oldestFirst: readonly JournalEvent[]): readonly JournalEvent[] {
-  return [...Map.groupBy(oldestFirst, ({ message }) => message).values()].flatMap((alike) => {
-    const kept: JournalEvent[] = [];
-    for (const event of alike) {
-      const last = kept.at(-1);
-      if (last && isRepeat(last, event)) kept[kept.length - 1] = withRepeat(last, event);
-      else kept.push(event);
+/** Counts each event that repeats the latest entry of its object. A release is an entry of its services too. */
+function merged(oldestFirst: readonly JournalEvent[]): readonly JournalEvent[] {
+  const kept: JournalEvent[] = [];
+  const latestAt = new Map<string, number>();
+  for (const event of oldestFirst) {
+    const at = latestAt.get(event.objectName) ?? -1;
+    const latest = kept[at];
+    if (latest && isRepeat(latest, event)) kept[at] = withRepeat(latest, event);
+    else {
+      for (const name of [event.objectName, ...event.services]) latestAt.set(name, kept.length);
+      kept.push(event);
     }
-    return kept;
-  });
+  }
+  return kept;
 }

@@ -3,7 +3,7 @@
 
 import type { AuditRecord } from "../../gen/skep/v1/audit.ts";
 import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
-import { type Happening, journalEventOf, nameKey, specOf, type View } from "../../manager/control/index.ts";
+import { type Happening, journalEventOf, specOf, type View } from "../../manager/control/index.ts";
 import { stackOf } from "../../model/index.ts";
 
 /** By object and action: the journal's action, and the words after the object's name. */
@@ -16,6 +16,7 @@ const changes: Readonly<Record<string, readonly [action: string, words: string]>
   "stack stop": ["stopped", "was stopped"],
   "stack start": ["started", "was started"],
   "stack restart": ["restarted", "was restarted"],
+  "stack remove": ["removed", "was removed"],
   "node remove": ["removed", "was removed"],
 };
 
@@ -48,7 +49,7 @@ export function changeOf(view: View, record: AuditRecord, showsUser: boolean): U
     objectType: object,
     objectId: objectId || name,
     objectName: name,
-    stack: object === "stack" ? name : object === "service" ? stackOfService(view, record) : "",
+    stack: object === "stack" ? name : object === "service" ? (record.stack ?? presentStack(view, record)) : "",
     node: object === "node" ? name : "",
     message: `${object.charAt(0).toUpperCase()}${object.slice(1)} ${name} ${words}${by}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}.`,
   });
@@ -63,8 +64,8 @@ function nodeChange({ object, changes }: AuditRecord): readonly [string, string]
   return availabilities[to("Availability") ?? ""] ?? (becomes || undefined);
 }
 
-/** Empty for a service that is gone: a name alone does not prove its stack. */
-function stackOfService(view: View, { objectId, name }: AuditRecord): string {
-  const [service] = objectId ? [view.table("service").get(objectId)] : view.table("service").by("name", nameKey(name));
+/** For a record below format 11. Empty for a service that is gone: a name alone does not prove its stack. */
+function presentStack(view: View, { objectId }: AuditRecord): string {
+  const service = view.table("service").get(objectId);
   return (service && stackOf(specOf(view, service))) ?? "";
 }

@@ -32,14 +32,15 @@ const filterKeys = [...Object.keys(fixedValues), "service", "stack", "node", "vo
 /** A swarm that is older than its journal by more than this has had a time without one. */
 const foundingMs = 60_000;
 
-function read({ control: { view }, query, rights, shared }: LeaderCall): ApiResponse {
-  const nowMs = shared.modules.clock.now();
+function read({ control, query, rights }: LeaderCall): ApiResponse {
+  const { view } = control;
+  const nowMs = control.swarmTime();
   const { since, until } = readPeriod(query);
   const sinceMs = since === undefined ? undefined : Number(since / 1_000_000n);
   const untilMs = until ? Number(until / 1_000_000n) : Number.POSITIVE_INFINITY;
   const filters = readFilters(query.get("filters"));
   const tail = readCount(query, "tail") ?? Number.POSITIVE_INFINITY;
-  const { events, unreadMs } = eventsFor(view, rights, { sinceMs: sinceMs ?? 0, untilMs }, nowMs);
+  const { events, unreadMs } = eventsFor(control, rights, { sinceMs: sinceMs ?? 0, untilMs });
   const found = events.filter((event) => matches(view, filters, event));
   const journal: Journal = {
     At: timeText(nowMs),

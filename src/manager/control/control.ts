@@ -52,6 +52,8 @@ export interface ControlModules
   readonly proxies?: () => ProxyFacts | undefined;
   /** Absent: this manager does not lead. */
   readonly diskContentsOf?: (nodeId: string) => DiskContents;
+  /** Absent: this manager does not lead. */
+  readonly time?: { readonly offsetMs: number };
   /** Resolves once a majority has confirmed that the store is up to date. Absent: there is no other manager. */
   readonly readIndex?: () => Promise<unknown>;
   /** Present if this control shares its requests with another control of the same term. */
@@ -129,6 +131,11 @@ export class Control {
   /** The applied state. Synchronous: read everything for one answer without an await in between. */
   get view(): View {
     return this.#modules.store;
+  }
+
+  /** Converts a time of this manager's clock to that of most nodes, which the history has. */
+  swarmTime(ms = this.#modules.clock.now()): number {
+    return ms + (this.#modules.time?.offsetMs ?? 0);
   }
 
   /** What the nodes have reported about their sites. */

@@ -34,6 +34,7 @@ export {
   predecessorOf,
   previewOf,
   projectOf,
+  releaseEventOf,
   releaseId,
   revisionId,
   revisionsByImage,

@@ -2,7 +2,7 @@
 
 import { millis } from "../../base/index.ts";
 import { JournalMark } from "../../gen/skep/v1/journal.ts";
-import { addToJournal, changeJournalHead, journalHeadId, nodeNameById, type View } from "../../store/index.ts";
+import { changeJournalHead, journalHeadId, nodeNameById, type View } from "../../store/index.ts";
 import type { Election } from "./leader-watch.ts";
 import { aboutSwarm } from "./objects.ts";
 import type { Write } from "./problems.ts";
@@ -14,7 +14,7 @@ const markId = "leader";
 /** Writes nothing the second time, as when the leader's loops restart. */
 export function electionWrite(nodeId: string, term: number, election: Election): Write {
   const { atMs, wasDown } = election;
-  return (tx, nowMs) => {
+  return function* (tx, nowMs) {
     const gapMs = gapBefore(tx, election);
     const mark = tx.table("journalMark").get(markId);
     if (mark?.state === nodeId && mark.version === term) return;
@@ -29,13 +29,12 @@ export function electionWrite(nodeId: string, term: number, election: Election):
     if (isLong) {
       const sinceMs = atMs - gapMs;
       const message = `No manager led the swarm for ${gap}. ${cause}`;
-      const period = { firstMs: sinceMs, lastMs: atMs };
-      addToJournal(tx, { ...about, ...period, node: "", action: "leaderless", severity: "failure", message }, nowMs);
+      yield { ...about, node: "", action: "leaderless", severity: "failure", firstMs: sinceMs, lastMs: atMs, message };
       changeJournalHead(tx, { leaderless: { sinceMs, untilMs: atMs, wasDown } }, nowMs);
     }
     const former = mark && mark.state !== nodeId ? ` instead of ${nodeNameById(tx, mark.state)}` : "";
     const message = `${node} became the leader${former}${wasDown ? " after its daemon had started" : ""}.${isLong ? "" : ` No manager led for ${gap}.`}`;
-    addToJournal(tx, { ...about, action: "elected", severity: "info", firstMs: atMs, message }, nowMs);
+    yield { ...about, action: "elected", severity: "info", firstMs: atMs, message };
   };
 }
 

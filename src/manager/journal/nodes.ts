@@ -1,4 +1,4 @@
-// Nodes that join, go down, return, reboot, restart their daemon or get another version.
+// Nodes that join, go down, return, reboot, restart their daemon, get another version or delete history.
 
 import { millis } from "../../base/index.ts";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
@@ -16,13 +16,31 @@ export const nodeSubject = subject({
   describe: nodeChanges,
 });
 
-function* nodeChanges(row: Node, [was, bootId, instanceId, version]: State): Iterable<Happening> {
-  const { status, description } = row;
+/** The node tells only the time of its last deletion of each kind, and forgets it when its daemon restarts. */
+export const deletionSubject = subject({
+  table: "node",
+  stateOf({ description }) {
+    const times = [millis(description?.logsDeletedAt), millis(description?.usageDeletedAt)];
+    return times.some(Boolean) ? times : undefined;
+  },
+  *describe(row, before) {
+    const [logsMs, usageMs] = this.stateOf(row) ?? [];
+    const deleted = (action: string, what: string) =>
+      eventOf(row, action, "warning", `deleted ${what}, because its disk stayed nearly full`);
+    if (logsMs && logsMs !== before[0]) yield deleted("deleted-logs", "retained logs or requests");
+    if (usageMs && usageMs !== before[1]) yield deleted("deleted-usage", "its copy of the usage before the last day");
+  },
+});
+
+function eventOf(row: Node, action: string, severity: Happening["severity"], text: string, firstMs = writtenMs(row)) {
   const node = nodeName(row);
   const about = { kind: "node", objectType: "node", objectId: row.id, objectName: node, node } as const;
-  const event = (action: string, severity: Happening["severity"], text: string, firstMs = writtenMs(row)) => {
-    return { ...about, action, severity, firstMs, message: `Node ${node} ${text}.` };
-  };
+  return { ...about, action, severity, firstMs, message: `Node ${node} ${text}.` };
+}
+
+function* nodeChanges(row: Node, [was, bootId, instanceId, version]: State): Iterable<Happening> {
+  const { status, description } = row;
+  const event = eventOf.bind(undefined, row);
   const isDown = status?.state === NodeState.DOWN;
   if (was === undefined) yield event("joined", "info", "joined the swarm", millis(row.meta?.createdAt));
   const isRestarted = differs(instanceId, description?.instanceId);

@@ -3,7 +3,7 @@
 import type { Log } from "../../base/index.ts";
 import type { Problem } from "../../docker/index.ts";
 import { JournalMark } from "../../gen/skep/v1/journal.ts";
-import { addToJournal, type Happening, journalEventOf, type Transaction, type View } from "../../store/index.ts";
+import { type Happening, journalEventOf, type Transaction, type View } from "../../store/index.ts";
 import { aboutService, aboutVolume } from "./objects.ts";
 
 /**
@@ -18,7 +18,8 @@ const startAgeMaxMs = 10 * 60_000;
 /** @limit History: open problems that the journal follows; the leader logs a warning if there are more */
 const openMax = 500;
 
-export type Write = (tx: Transaction, nowMs: number) => void;
+/** Changes marks, and yields the events for the journal. Their times are those of the leader's clock. */
+export type Write = (tx: Transaction, nowMs: number) => Iterable<Happening>;
 
 export class ProblemLooks {
   #seen: ReadonlySet<string> = new Set();
@@ -65,7 +66,7 @@ function isNew(view: View, problem: Problem): boolean {
 }
 
 function begin(problem: Problem): Write {
-  return (tx, nowMs) => {
+  return function* (tx, nowMs) {
     if (!isNew(tx, problem)) return;
     const { Type, ID, Name } = problem.Object;
     const service = Type === "service" ? tx.table("service").get(ID) : undefined;
@@ -86,17 +87,16 @@ function begin(problem: Problem): Write {
     };
     const mark = JournalMark.fromPartial({ id: markId(problem), state: problem.Severity });
     tx.put("journalMark", { ...mark, began: journalEventOf(began) });
-    addToJournal(tx, began, nowMs);
+    yield began;
   };
 }
 
 function end(id: string, atMs: number): Write {
-  return (tx, nowMs) => {
+  return function* (tx) {
     const began = tx.table("journalMark").get(id)?.began;
     if (began === undefined) return;
     tx.delete("journalMark", id);
     const message = `The problem ${began.problem.split(":", 1)[0]} of ${began.objectType === "swarm" ? "the swarm" : began.objectName} has ended.`;
-    const ended = { kind: "problem", action: "ended", severity: "ok", firstMs: atMs, lastMs: atMs, message } as const;
-    addToJournal(tx, { ...began, ...ended }, nowMs);
+    yield { ...began, kind: "problem", action: "ended", severity: "ok", firstMs: atMs, lastMs: atMs, message };
   };
 }

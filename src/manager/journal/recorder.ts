@@ -3,7 +3,7 @@
 
 import { SwarmError } from "../../base/index.ts";
 import type { Problem } from "../../docker/index.ts";
-import { JournalMark } from "../../gen/skep/v1/journal.ts";
+import { type JournalEvent, JournalMark } from "../../gen/skep/v1/journal.ts";
 import {
   type AnyRow,
   addToJournal,
@@ -12,7 +12,11 @@ import {
   type LoopModules,
   nodeNameById,
   type RowChange,
+  type Transaction,
+  type View,
 } from "../../store/index.ts";
+import { recordsAfter } from "../control/index.ts";
+import type { SwarmTime } from "../usage/index.ts";
 import { electionWrite } from "./elections.ts";
 import type { Election } from "./leader-watch.ts";
 import { aboutBackup } from "./objects.ts";
@@ -31,6 +35,7 @@ const subjectList = Object.entries(subjects);
 
 export interface JournalModules extends LoopModules {
   readonly self: { readonly nodeId: string };
+  readonly time: Pick<SwarmTime, "offsetMs">;
   readonly election?: (() => Election | undefined) | undefined;
   /** The open problems as a viewer sees them, the most urgent first. */
   readonly problems: (ageMaxMs: number) => readonly Problem[];
@@ -49,14 +54,14 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
     for (const [name, subject] of subjectList) {
       for (const row of store.table(subject.table).all()) {
         const marked = store.table("journalMark").get(`${name}/${row.id}`)?.state;
-        if (stateText(subject, row) !== marked) this.#add(observation(name, subject, row.id, row));
+        this.#observe(name, subject, row.id, row, marked);
         yield;
       }
     }
-    for (const { id } of store.table("journalMark").all()) {
+    for (const { id, state } of store.table("journalMark").all()) {
       const [, name = "", rowId = ""] = /^(\w+)\/(.*)$/s.exec(id) ?? [];
       const subject = subjects[name];
-      if (subject && !store.table(subject.table).get(rowId)) this.#add(observation(name, subject, rowId, undefined));
+      if (subject && !store.table(subject.table).get(rowId)) this.#observe(name, subject, rowId, undefined, state);
       yield;
     }
   }
@@ -64,23 +69,21 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
   override onChanges(changes: readonly RowChange[]): void {
     for (const { table, id, row, previous } of changes)
       for (const [name, subject] of subjectList)
-        if (subject.table === table && stateText(subject, row) !== stateText(subject, previous))
-          this.#add(observation(name, subject, id, row));
+        if (subject.table === table) this.#observe(name, subject, id, row, stateText(subject, previous));
   }
 
   /** Records the outcome of work that leaves no trace in the store. `ids` are those of backups. */
   async recordOutcome<T>(kind: "backup" | "restore", ids: readonly string[], nodeId: string, work: Promise<T>) {
     const [{ status }] = await Promise.allSettled([work]);
-    const firstMs = this.modules.clock.now();
+    const { store, clock } = this.modules;
+    const firstMs = clock.now();
     const [action, severity] =
       status === "fulfilled" ? (["succeeded", "ok"] as const) : (["failed", "failure"] as const);
+    const node = nodeNameById(store, nodeId);
     for (const id of ids) {
-      this.#add((tx, nowMs) => {
-        const [about, what] = aboutBackup(tx, id);
-        const node = nodeNameById(tx, nodeId);
-        const message = `The ${kind === "backup" ? "download" : kind} of ${what} on ${node} ${action}.`;
-        addToJournal(tx, { ...about, kind, action, severity, firstMs, node, message }, nowMs);
-      });
+      const [about, what] = aboutBackup(store, id);
+      const message = `The ${kind === "backup" ? "download" : kind} of ${what} on ${node} ${action}.`;
+      this.#add(() => [{ ...about, kind, action, severity, firstMs, node, message }]);
     }
     return work;
   }
@@ -93,16 +96,41 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
         this.#writes.push(...this.#looks.next(store, this.modules.problems(scanAgeMaxMs), clock.now()));
       }
       const batch = this.#writes.splice(0, batchWritesMax);
-      if (batch.length > 0)
-        await writer.update((tx) => {
-          for (const write of batch) write(tx, clock.now());
-        });
+      if (batch.length > 0) await writer.update((tx) => this.#write(tx, batch));
     } catch (error) {
       if (isLeadershipLost(error) || (error instanceof SwarmError && error.kind === "ResourceExhausted")) throw error;
       // @log Bug. `skep system history` may lack entries. Nothing else is affected.
       log.error("writing the journal failed", { error });
     }
     return this.#writes.length > 0 ? batchGapMs : this.#nextLookMs - clock.monotonic();
+  }
+
+  #write(tx: Transaction, batch: readonly Write[]): void {
+    const nowMs = this.modules.clock.now();
+    const { offsetMs } = this.modules.time;
+    for (const { firstMs, lastMs = firstMs, ...event } of batch.values().flatMap((write) => write(tx, nowMs))) {
+      const shifted = { ...event, firstMs: firstMs + offsetMs, lastMs: lastMs + offsetMs };
+      addToJournal(tx, shifted, nowMs + offsetMs, (entry) => hasUserChanged(tx, entry));
+    }
+  }
+
+  /** Records one version of a row, unless its mark is of that version or a later one. `before`: the previous state. */
+  #observe(name: string, subject: Subject, rowId: string, row: AnyRow | undefined, before: string | undefined): void {
+    const state = stateText(subject, row);
+    if (state === before) return;
+    const id = `${name}/${rowId}`;
+    const version = row?.meta?.version ?? Number.POSITIVE_INFINITY;
+    const describe = (from = "[]") =>
+      row && state ? [...subject.describe(row, JSON.parse(from), this.modules.store)] : [];
+    // The rows that give an event its names may be gone by the time of the write.
+    const events = describe(before);
+    this.#add((tx) => {
+      const mark = tx.table("journalMark").get(id);
+      if (mark && (mark.state === state || mark.version >= version)) return [];
+      if (state === undefined) tx.delete("journalMark", id);
+      else tx.put("journalMark", JournalMark.fromPartial({ id, state, version }));
+      return mark?.state === before ? events : describe(mark?.state);
+    });
   }
 
   #add(write: Write): void {
@@ -116,16 +144,10 @@ function stateText(subject: Subject, row: AnyRow | undefined): string | undefine
   return state && JSON.stringify(state);
 }
 
-/** Records one version of a row, unless its mark is of that version or a later one. */
-function observation(name: string, subject: Subject, rowId: string, row: AnyRow | undefined): Write {
-  const id = `${name}/${rowId}`;
-  const state = stateText(subject, row);
-  const version = row?.meta?.version ?? Number.POSITIVE_INFINITY;
-  return (tx, nowMs) => {
-    const mark = tx.table("journalMark").get(id);
-    if (mark && (mark.state === state || mark.version >= version)) return;
-    if (row === undefined || state === undefined) return tx.delete("journalMark", id);
-    tx.put("journalMark", JournalMark.fromPartial({ id, state, version }));
-    for (const event of subject.describe(row, JSON.parse(mark?.state ?? "[]"), tx)) addToJournal(tx, event, nowMs);
-  };
+function hasUserChanged(view: View, { objectId, lastMs }: JournalEvent): boolean {
+  for (const record of recordsAfter(view, 0)) {
+    if (record.timeMs < Math.floor(lastMs)) break;
+    if (record.objectId === objectId) return true;
+  }
+  return false;
 }

@@ -10,7 +10,7 @@ export interface Subject<T extends TableName = TableName> {
   readonly table: T;
   /** Runs for every change of a row, so it must be cheap. Undefined: there is nothing to record, and no mark. */
   stateOf(row: Rows[T]): State | undefined;
-  /** `before` is empty without a mark. `view` may be newer than the row. */
+  /** `before` is empty without a mark. `view` can be newer than the row. */
   describe(row: Rows[T], before: State, view: View): Iterable<Happening>;
 }
 

@@ -1,42 +1,25 @@
 // What the journal records about the rows of the store. Pure.
 
 import { millis } from "../../base/index.ts";
-import { type Happening, nodeNameById } from "../../store/index.ts";
-import { nodeSubject } from "./nodes.ts";
+import { type Happening, nodeNameById, releaseEventOf } from "../../store/index.ts";
+import { deletionSubject, nodeSubject } from "./nodes.ts";
 import { aboutBackup, aboutService, aboutStack, aboutVolume } from "./objects.ts";
 import { type Subject, sizeText, subject, writtenMs } from "./subject.ts";
 import { taskSubjects } from "./tasks.ts";
-
-/** @limit History: services that the journal entry of a release names; it counts the others */
-const releaseServicesMax = 20;
 
 /** The keys are stored in the IDs of the marks. */
 export const subjects: Readonly<Record<string, Subject>> = {
   ...taskSubjects,
   node: nodeSubject,
+  deletion: deletionSubject,
 
-  // The release's row has its author and commit, but only ten rows are kept, and none has the time of its result.
   release: subject({
     table: "release",
     stateOf: ({ origin, result }) => (origin && result !== "deploying" ? [result] : undefined),
     *describe(row, [before], view) {
-      const { stack, number, result, rollbackTo, changed } = row;
-      const what = rollbackTo ? `The rollback of ${stack} to release ${rollbackTo}` : `Release ${number} of ${stack}`;
-      const isUndone = result === "rolled back";
-      const count = changed.length;
-      const cut =
-        count > releaseServicesMax ? ` Only ${releaseServicesMax} of its ${count} changed services are named.` : "";
-      yield {
-        ...aboutStack(view, stack),
-        kind: rollbackTo || isUndone ? "rollback" : "deploy",
-        action: result.replace(" ", "-"),
-        severity: result === "converged" ? "ok" : result === "failed" ? "failure" : "warning",
-        firstMs: before === undefined ? Math.min(millis(row.meta?.createdAt), writtenMs(row)) : writtenMs(row),
-        lastMs: writtenMs(row),
-        release: number,
-        services: changed.slice(0, releaseServicesMax),
-        message: `${what} ${result === "converged" || result === "failed" ? "" : "was "}${result}.${cut}`,
-      };
+      // A later result, such as a rollback, is a moment.
+      const later = before !== undefined && { firstMs: writtenMs(row) };
+      yield { ...releaseEventOf(row), ...aboutStack(view, row.stack), ...later };
     },
   }),
 
@@ -44,10 +27,8 @@ export const subjects: Readonly<Record<string, Subject>> = {
     table: "service",
     stateOf: ({ rolledBack, lastRevision }) => (rolledBack?.isAutomatic ? [lastRevision] : undefined),
     *describe(service, _, view) {
-      const about = view.table("service").get(service.id);
-      if (about === undefined) return;
       yield {
-        ...aboutService(view, about),
+        ...aboutService(view, service),
         kind: "rollback",
         action: "automatic",
         severity: "warning",
@@ -64,16 +45,15 @@ export const subjects: Readonly<Record<string, Subject>> = {
       return note && [millis(note.at), note.message];
     },
     *describe(service, _, view) {
-      const about = view.table("service").get(service.id);
       const [firstMs, message] = (this.stateOf(service) ?? []) as readonly [number, string];
-      if (about)
-        yield { ...aboutService(view, about), kind: "move", action: "rebalanced", severity: "info", firstMs, message };
+      yield { ...aboutService(view, service), kind: "move", action: "rebalanced", severity: "info", firstMs, message };
     },
   }),
 
+  // A restore or a download holds the tasks with a "move" to the volume's own home.
   move: subject({
     table: "volume",
-    stateOf: ({ home, move }) => [home, move?.id ?? "", move?.to ?? ""],
+    stateOf: ({ home, move }) => (move && move.to !== home ? [home, move.id, move.to] : [home, "", ""]),
     *describe(volume, [from = "", moveId = "", to = ""], view) {
       const { id, home, move } = volume;
       const name = (nodeId: string | number): string => nodeNameById(view, String(nodeId));
@@ -86,7 +66,7 @@ export const subjects: Readonly<Record<string, Subject>> = {
         else yield event("stopped", "warning", to, `did not move to ${name(to)}: the move failed or was cancelled`);
       } else if (from !== "" && home !== "" && home !== from)
         yield event("rehomed", "warning", home, `has a new home: ${name(home)} instead of ${name(from)}`);
-      if (move && move.id !== moveId) {
+      if (move && move.id !== moveId && move.to !== home) {
         const text = `began to move from ${name(home)} to ${name(move.to)}`;
         yield { ...event("began", "info", move.to, text), firstMs: millis(move.startedAt) };
       }

@@ -14,4 +14,5 @@
 export { UsageCollector } from "./collector.ts";
 export { UsageCopy } from "./past/copy.ts";
 export type { PastUsageReader } from "./past/history.ts";
-export { pastUsageOf } from "./past/leader.ts";
+export { pastUsageOf, swarmTimeOf } from "./past/leader.ts";
+export type { SwarmTime } from "./past/time.ts";

@@ -1,12 +1,12 @@
 // Reads the series of one host, asks the decisions about them, and words what they find.
 
-import { type Clock, humanDuration } from "../../base/index.ts";
+import { humanDuration } from "../../base/index.ts";
 import type { PastDisk, Usage } from "../../docker/index.ts";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
 import { diskDirectoryText, nodeName } from "../../model/index.ts";
 import type { View } from "../../store/index.ts";
 import { sizeText } from "../insight/index.ts";
-import type { PastUsageReader } from "../usage/index.ts";
+import type { PastUsageReader, SwarmTime } from "../usage/index.ts";
 import { diskDays, diskVerdict, type Forecast } from "./disk.ts";
 import { cpuVerdict, fullShare, memoryVerdict } from "./host.ts";
 import { longStepMs, mean, periodsPerDay, rangeOf, type Series, type Verdict, windowOf, written } from "./series.ts";
@@ -15,7 +15,7 @@ const servicesMax = 3;
 
 export interface HostSources {
   readonly store: View;
-  readonly clock: Clock;
+  readonly time: Pick<SwarmTime, "nowMs">;
   readonly pastUsage: Pick<PastUsageReader, "host" | "disks">;
   readonly usageOn: (nodeId: string) => Usage;
 }
@@ -29,14 +29,14 @@ export async function hostFindings(
   sources: HostSources,
 ): Promise<Partial<Record<"memory" | "cpu" | "disk", Finding>>> {
   if (node.status?.state !== NodeState.READY) return {};
-  const { pastUsage, clock } = sources;
-  const hour = await pastUsage.host(node.id, rangeOf(clock.now(), 60_000, 61));
+  const { pastUsage, time } = sources;
+  const hour = await pastUsage.host(node.id, rangeOf(time.nowMs, 60_000, 61));
   const memory = written(hour.MemoryShare);
   const cpu = written(hour.CPUShare);
   // The week matters only to a busy host.
   const needsWeek = node.warnings.length > 0 || (cpu.at(-1) ?? 0) >= fullShare;
   const week = needsWeek
-    ? await pastUsage.host(node.id, rangeOf(clock.now(), longStepMs, 7 * periodsPerDay))
+    ? await pastUsage.host(node.id, rangeOf(time.nowMs, longStepMs, 7 * periodsPerDay))
     : undefined;
   const name = nodeName(node);
   const worded = (verdict: Verdict, words: () => string): Finding => (verdict === "begin" ? words : verdict);
@@ -74,8 +74,8 @@ function largestText(
 }
 
 /** One warning stands for all disks of a host. Those that it no longer measures have no say. */
-async function diskFinding(node: Node, { pastUsage, clock }: HostSources): Promise<Finding> {
-  const { Disks } = await pastUsage.disks(node.id, rangeOf(clock.now(), longStepMs, diskDays * periodsPerDay + 1));
+async function diskFinding(node: Node, { pastUsage, time }: HostSources): Promise<Finding> {
+  const { Disks } = await pastUsage.disks(node.id, rangeOf(time.nowMs, longStepMs, diskDays * periodsPerDay + 1));
   const verdicts = Disks.flatMap((disk) => {
     const free = written(disk.UsedBytes.map((used, at) => (used === null ? null : (disk.TotalBytes[at] ?? 0) - used)));
     const left = free.at(-1);

@@ -21,7 +21,7 @@ export class WarningLoop extends LeaderLoop<WarningLoopModules> {
   #looks = 0;
 
   async work(signal: AbortSignal): Promise<number | void> {
-    const { store, clock } = this.modules;
+    const { store, time } = this.modules;
     const isOn = settingOf("early-warnings", store.cluster) === "on";
     if (isOn && this.isTimerSet) return;
     const isDiskDue = isOn && this.#looks++ % looksPerDiskLook === 0;
@@ -29,7 +29,7 @@ export class WarningLoop extends LeaderLoop<WarningLoopModules> {
     for (const service of [...store.table("service").all()])
       if (service.hidden ?? service.errorWarning) await orAborted(this.#lookAtService(service), signal);
     // The next look comes as soon as the history has another whole minute.
-    if (isOn) return lookEveryMs - ((clock.now() - settledMs) % lookEveryMs);
+    if (isOn) return lookEveryMs - ((time.nowMs - settledMs) % lookEveryMs);
   }
 
   async #lookAtNode(node: Node, isDiskDue: boolean): Promise<void> {

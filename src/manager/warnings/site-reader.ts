@@ -7,7 +7,7 @@ import { activityOf, isWanted, replicasOf, statusAtMs } from "../../model/index.
 import { specOf, type View } from "../../store/index.ts";
 import { isTaskRunning } from "../control/index.ts";
 import type { AccessLogs } from "../insight/index.ts";
-import type { PastUsageReader } from "../usage/index.ts";
+import type { PastUsageReader, SwarmTime } from "../usage/index.ts";
 import { failingPaths } from "./paths.ts";
 import { longStepMs, periodsPerDay, rangeOf, type Series, written } from "./series.ts";
 import { type Counts, recentShareOf, siteVerdict, thresholdOf, usualShareOf } from "./site.ts";
@@ -21,6 +21,7 @@ const sampleMax = 500;
 export interface SiteSources {
   readonly store: View;
   readonly clock: Clock;
+  readonly time: Pick<SwarmTime, "nowMs">;
   readonly pastUsage: Pick<PastUsageReader, "requests">;
   readonly accessLogs: Pick<AccessLogs, "read">;
 }
@@ -32,13 +33,13 @@ export async function siteFinding(
   service: Service,
   sources: SiteSources,
 ): Promise<(() => Promise<Facts>) | "end" | undefined> {
-  const { store, pastUsage, clock } = sources;
+  const { store, pastUsage, clock, time } = sources;
   const { id, name, errorWarning: open } = service;
   if (!activityOf(service).hasTasks || replicasOf(specOf(store, service)) === 0) return "end";
-  const nowMs = clock.now();
+  const { nowMs } = time;
   const minutes = countsOf(await pastUsage.requests(name, rangeOf(nowMs, 60_000, 60)));
   const hasServed = [...store.table("task").by("service", id)].some(
-    (task) => isWanted(task) && isTaskRunning(store, task) && Math.abs(nowMs - statusAtMs(task)) >= servingMinMs,
+    (task) => isWanted(task) && isTaskRunning(store, task) && Math.abs(clock.now() - statusAtMs(task)) >= servingMinMs,
   );
   // The week matters only to a site that fails at the lowest threshold.
   if (!open && (!hasServed || siteVerdict(minutes, thresholdOf(0)) !== "begin")) return undefined;
@@ -54,8 +55,8 @@ function countsOf({ RequestsPerSecond, ErrorsPerSecond, MeasuredSeconds }: PastR
   return { requests: counts(RequestsPerSecond), errors: counts(ErrorsPerSecond) };
 }
 
-async function pathsOf({ id, name }: Service, { accessLogs, clock }: SiteSources): Promise<readonly string[]> {
-  const filter = { sinceMs: Math.floor(clock.now() - hourMs / 4), untilMs: 0, statuses: ["5xx", "0"], slow: false };
+async function pathsOf({ id, name }: Service, { accessLogs, time }: SiteSources): Promise<readonly string[]> {
+  const filter = { sinceMs: Math.floor(time.nowMs - hourMs / 4), untilMs: 0, statuses: ["5xx", "0"], slow: false };
   const query = { services: new Map([[id, name]]), site: "", tail: sampleMax, cursor: "", filter };
   return failingPaths((await accessLogs.read(query)).Entries);
 }

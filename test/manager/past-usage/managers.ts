@@ -7,6 +7,7 @@ import { ClockOffsets } from "../../../src/manager/dispatcher/clock-offsets.ts";
 import { UsageCopy } from "../../../src/manager/usage/past/copy.ts";
 import { PastUsageReader } from "../../../src/manager/usage/past/history.ts";
 import type { Measured } from "../../../src/manager/usage/past/recorder.ts";
+import { SwarmTime } from "../../../src/manager/usage/past/time.ts";
 import type { NodeCaller } from "../../../src/model/index.ts";
 import { SimDisk, VirtualClock } from "../../simulator/index.ts";
 import { OwnClock } from "../../simulator/own-clock.ts";
@@ -81,7 +82,7 @@ export class HistoryManagers {
         call: ((node, { value }) => this.#call(node, value as unknown as UsageCopyRequest)) as NodeCaller["call"],
       },
       peers: () => this.all.flatMap((each) => (each === leader ? [] : each.node)),
-      clockOffsets: () => this.all.filter(({ copy }) => copy).map(offsetOf),
+      time: new SwarmTime(leader.clock, () => this.all.filter(({ copy }) => copy).map(offsetOf)),
       disksOf: () => [],
       measure: async () => {
         const tick = Math.floor(this.clock.now() / 10_000) - 1;

@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { Cluster } from "../../../src/gen/skep/v1/objects.ts";
+import { SwarmTime } from "../../../src/manager/usage/past/time.ts";
 import { WarningLoop } from "../../../src/manager/warnings/index.ts";
 import type { PastRange } from "../../../src/model/index.ts";
 import { healthySwarm } from "../../cli/problems/support.ts";
@@ -37,7 +38,8 @@ test("a busy CPU and a filling disk are worded once, renewed after half an hour,
     }),
   };
   const usageOn = () => ({ Services: { s1: { NanoCPUs: 1.9e9 } } });
-  const loop = new WarningLoop({ store, writer, clock, pastUsage, usageOn } as never);
+  const time = new SwarmTime(clock, () => []);
+  const loop = new WarningLoop({ store, writer, clock, time, pastUsage, usageOn } as never);
   const over = new AbortController();
   onTestFinished(() => over.abort());
   loop.run(over.signal).catch(() => undefined);

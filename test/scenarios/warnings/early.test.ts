@@ -91,3 +91,32 @@ test("full memory and a site's errors get one message each and one end, across t
     expect.stringMatching(/^Resolved: The memory of w1/),
   ]);
 });
+
+test("a leader whose clock is two hours ahead warns, and its warning survives kills and a full disk", async () => {
+  const { cluster, heard, hears, withRestart } = await watchedSwarm({ hosts: 2, keepsUsage: true });
+  const m1 = cluster.host("m1");
+  const warnings = () => cluster.node("w1").warnings;
+  const messages = () => heard().filter((line) => line.includes("The memory of w1"));
+  m1.clock.wallOffsetMs = 120 * minuteMs;
+  await withRestart("w1", (host) => {
+    host.load = { cpuShare: 0.1, memoryShare: 0.98 };
+  });
+  await hears(2, 9 * minuteMs);
+  const open = warnings();
+  expect(open).toHaveLength(1);
+
+  await cluster.advance(1_000);
+  cluster.manager.disk.capacityBytes = 0;
+  await cluster.advance(minuteMs);
+  m1.killDaemon();
+  cluster.manager.repairDisk();
+  m1.startDaemon();
+  cluster.host("w1").killDaemon();
+  cluster.host("w1").startDaemon();
+  await cluster.advance(2 * minuteMs);
+  expect([warnings(), messages().length]).toEqual([open, 1]);
+
+  cluster.host("w1").load = { cpuShare: 0.1, memoryShare: 0.5 };
+  await cluster.eventually("the warning has ended", () => messages().length === 2, 8 * minuteMs);
+  expect([warnings(), messages()[1]]).toEqual([[], expect.stringMatching(/^Resolved/)]);
+});

@@ -181,6 +181,10 @@ export class SimHost {
   }
 
   /** Whether the node has a session that a leader accepted. */
+  get worker(): Worker | undefined {
+    return this.#daemon?.worker;
+  }
+
   get isConnected(): boolean {
     return this.#daemon?.worker.isConnected ?? false;
   }

@@ -32,7 +32,7 @@ export interface AuditRecords {
 export interface AuditRecord {
   /** Counts from 1 in the order of the commits, over all rings. */
   readonly number: number;
-  /** Wall time of the node that saw the request. */
+  /** The swarm's time if the leader made the record. Otherwise that of the node that saw the request. */
   readonly timeMs: number;
   readonly user: string;
   /** How the user was identified. */
@@ -53,6 +53,8 @@ export interface AuditRecord {
   /** Only on the way to the leader: the ring that gets the record, and the quota that it counts against. */
   readonly ring: string;
   readonly quota: string;
+  /** The stack that a service had at the time; empty: none. Absent: another object, or a record below format 11. */
+  readonly stack?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -201,6 +203,7 @@ function createBaseAuditRecord(): AuditRecord {
     count: 0,
     ring: "",
     quota: "",
+    stack: undefined,
   };
 }
 
@@ -253,6 +256,9 @@ export const AuditRecord = {
     }
     if (message.quota !== "") {
       writer.uint32(130).string(message.quota);
+    }
+    if (message.stack !== undefined) {
+      writer.uint32(138).string(message.stack);
     }
     writeUnknown(message, writer);
     return writer;
@@ -377,6 +383,13 @@ export const AuditRecord = {
 
           message.quota = reader.string();
           continue;
+        case 17:
+          if (tag !== 138) {
+            break;
+          }
+
+          message.stack = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -408,6 +421,7 @@ export const AuditRecord = {
     message.count = object.count ?? 0;
     message.ring = object.ring ?? "";
     message.quota = object.quota ?? "";
+    message.stack = object.stack ?? undefined;
     return message;
   },
 };

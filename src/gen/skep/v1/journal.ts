@@ -35,6 +35,12 @@ export interface JournalEvent {
   readonly problem: string;
   /** All previews share the room of one object. */
   readonly isOfPreview: boolean;
+  /** Sentences with the commit, the message and the author of a release. Absent: the release's row may have them. */
+  readonly origin?:
+    | string
+    | undefined;
+  /** Why a release failed. Only those who may deploy its stack see it. */
+  readonly cause?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -99,6 +105,8 @@ function createBaseJournalEvent(): JournalEvent {
     services: [],
     problem: "",
     isOfPreview: false,
+    origin: undefined,
+    cause: undefined,
   };
 }
 
@@ -157,6 +165,12 @@ export const JournalEvent = {
     }
     if (message.isOfPreview !== false) {
       writer.uint32(144).bool(message.isOfPreview);
+    }
+    if (message.origin !== undefined) {
+      writer.uint32(154).string(message.origin);
+    }
+    if (message.cause !== undefined) {
+      writer.uint32(162).string(message.cause);
     }
     writeUnknown(message, writer);
     return writer;
@@ -295,6 +309,20 @@ export const JournalEvent = {
 
           message.isOfPreview = reader.bool();
           continue;
+        case 19:
+          if (tag !== 154) {
+            break;
+          }
+
+          message.origin = reader.string();
+          continue;
+        case 20:
+          if (tag !== 162) {
+            break;
+          }
+
+          message.cause = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -328,6 +356,8 @@ export const JournalEvent = {
     message.services = object.services?.map((e) => e) || [];
     message.problem = object.problem ?? "";
     message.isOfPreview = object.isOfPreview ?? false;
+    message.origin = object.origin ?? undefined;
+    message.cause = object.cause ?? undefined;
     return message;
   },
 };

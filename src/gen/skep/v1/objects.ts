@@ -232,7 +232,12 @@ export interface NodeDescription {
     | string
     | undefined;
   /** As `AgentOpen.instance_id`, which differs after each start of the daemon. */
-  readonly instanceId?: string | undefined;
+  readonly instanceId?:
+    | string
+    | undefined;
+  /** When this daemon last deleted history to free disk space. The leader records each new time in the journal. */
+  readonly logsDeletedAt?: Timestamp | undefined;
+  readonly usageDeletedAt?: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1926,6 +1931,8 @@ function createBaseNodeDescription(): NodeDescription {
     rebootRequiredSince: undefined,
     bootId: undefined,
     instanceId: undefined,
+    logsDeletedAt: undefined,
+    usageDeletedAt: undefined,
   };
 }
 
@@ -1969,6 +1976,12 @@ export const NodeDescription = {
     }
     if (message.instanceId !== undefined) {
       writer.uint32(10250).string(message.instanceId);
+    }
+    if (message.logsDeletedAt !== undefined) {
+      Timestamp.encode(message.logsDeletedAt, writer.uint32(11522).fork()).ldelim();
+    }
+    if (message.usageDeletedAt !== undefined) {
+      Timestamp.encode(message.usageDeletedAt, writer.uint32(11530).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -2072,6 +2085,20 @@ export const NodeDescription = {
 
           message.instanceId = reader.string();
           continue;
+        case 1440:
+          if (tag !== 11522) {
+            break;
+          }
+
+          message.logsDeletedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 1441:
+          if (tag !== 11530) {
+            break;
+          }
+
+          message.usageDeletedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2114,6 +2141,12 @@ export const NodeDescription = {
       : undefined;
     message.bootId = object.bootId ?? undefined;
     message.instanceId = object.instanceId ?? undefined;
+    message.logsDeletedAt = (object.logsDeletedAt !== undefined && object.logsDeletedAt !== null)
+      ? Timestamp.fromPartial(object.logsDeletedAt)
+      : undefined;
+    message.usageDeletedAt = (object.usageDeletedAt !== undefined && object.usageDeletedAt !== null)
+      ? Timestamp.fromPartial(object.usageDeletedAt)
+      : undefined;
     return message;
   },
 };

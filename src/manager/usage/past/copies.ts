@@ -4,10 +4,11 @@
 import { type Clock, sleep } from "../../../base/index.ts";
 import type { UsageSamples } from "../../../gen/skep/v1/dispatcher.ts";
 import type { Node } from "../../../gen/skep/v1/objects.ts";
-import type { NodeCaller } from "../../../model/index.ts";
+import { type NodeCaller, usagePeriodMs } from "../../../model/index.ts";
 import { blocksPerMessage, type CopyAnswer, type CopyRequest, type UsageCopy } from "./copy.ts";
 import type { Slots } from "./rings.ts";
 import { type Kind, kindOf } from "./series.ts";
+import type { SwarmTime } from "./time.ts";
 
 /** Keeps a request small, as `blocksPerMessage` does. */
 const seriesPerRequest = 200;
@@ -28,8 +29,7 @@ export interface CopiesModules {
   readonly calls: Pick<NodeCaller, "call">;
   /** The other managers. */
   readonly peers: () => readonly Node[];
-  /** Undefined: the swarm's time is in doubt. */
-  readonly nowTick: () => number | undefined;
+  readonly time: SwarmTime;
 }
 
 export class Copies {
@@ -92,9 +92,9 @@ export class Copies {
   }
 
   async #compare(peer: Node, series: string, kind: Kind): Promise<void> {
-    const { own, nowTick } = this.#modules;
-    const tick = nowTick();
-    if (tick === undefined) return void this.#comparedMs.delete(peer.id);
+    const { own, time } = this.#modules;
+    const tick = Math.floor(time.nowMs / usagePeriodMs);
+    if (!time.isCertain) return void this.#comparedMs.delete(peer.id);
     const file = await own.read(series, kind);
     const { isChanged, digests } = await this.#pull(peer, series, file, tick, answerWaitMs);
     if (isChanged) for (const id of this.#comparedMs.keys()) if (id !== peer.id) this.#comparedMs.delete(id);

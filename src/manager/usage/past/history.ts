@@ -13,36 +13,30 @@ import { Copies, type CopiesModules } from "./copies.ts";
 import { figuresIn, periodsOf, shortened, slotsFor } from "./periods.ts";
 import { type RecorderModules, record } from "./recorder.ts";
 import { diskKey, diskOf, type FigureOf, type Kind, seriesName } from "./series.ts";
-import { SwarmTime } from "./time.ts";
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
 /** A working leader has written all samples that are older. */
 const lagMaxMs = 80_000;
 
-export interface PastUsageModules extends Omit<CopiesModules, "nowTick">, Pick<RecorderModules, "measure"> {
-  /** The clock of each node that is not down, minus the leader's. Undefined: it is not measured yet. */
-  readonly clockOffsets: () => readonly (number | undefined)[];
+export interface PastUsageModules extends CopiesModules, Pick<RecorderModules, "measure"> {
   /** The disks that the node has now. */
   readonly disksOf: (nodeId: string) => readonly Pick<PastDisk, "Use" | "Path">[];
 }
 
 export class PastUsageReader {
   readonly #modules: PastUsageModules;
-  readonly #time: SwarmTime;
   readonly #copies: Copies;
 
   constructor(modules: PastUsageModules) {
     this.#modules = modules;
-    const time = new SwarmTime(modules.clock, modules.clockOffsets);
-    this.#time = time;
-    this.#copies = new Copies({ ...modules, nowTick: () => (time.isCertain ? this.#nowTick : undefined) });
+    this.#copies = new Copies(modules);
   }
 
   /** Rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
     const copies = this.#copies;
-    await Promise.all([record({ ...this.#modules, time: this.#time, copies }, signal), copies.run(signal)]);
+    await Promise.all([record({ ...this.#modules, copies }, signal), copies.run(signal)]);
   }
 
   /** Whether there is a history under this name, also if the service was removed. */
@@ -101,12 +95,8 @@ export class PastUsageReader {
     };
   }
 
-  get #nowTick(): number {
-    return Math.floor(this.#time.nowMs / usagePeriodMs);
-  }
-
   #periodsOf(range: PastRange): PastPeriods {
-    const { nowMs } = this.#time;
+    const { nowMs } = this.#modules.time;
     // A period whose first sample is still to come would look like an outage.
     const endMs = Math.max(nowMs - lagMaxMs, ((this.#copies.addedTick ?? Infinity) + 1) * usagePeriodMs);
     return periodsOf({ ...range, untilMs: Math.min(range.untilMs, endMs) }, nowMs);
@@ -119,11 +109,11 @@ export class PastUsageReader {
     { isLocal = false }: PastRange,
   ): Promise<PastFigures<FigureOf<K>>> {
     const name = seriesName(kind, key);
-    const { nowMs } = this.#time;
+    const { nowMs } = this.#modules.time;
     // A comparison with the other copies needs the whole file.
     const file = await this.#modules.own.read(name, kind, isLocal ? slotsFor(periods, nowMs) : undefined);
     const { figures, hasGap } = figuresIn(file, kind, periods, nowMs);
-    if (isLocal || !hasGap || !(await this.#copies.fill(name, file, this.#nowTick))) return figures;
+    if (isLocal || !hasGap || !(await this.#copies.fill(name, file, Math.floor(nowMs / usagePeriodMs)))) return figures;
     return figuresIn(file, kind, periods, nowMs).figures;
   }
 }

@@ -1,29 +1,37 @@
 // Connects the history to the leader's store, its usage reports and its proxies.
 
-import { type Node, NodeState } from "../../../gen/skep/v1/objects.ts";
+import type { Clock } from "../../../base/index.ts";
+import { NodeState } from "../../../gen/skep/v1/objects.ts";
 import { NodeRole } from "../../../gen/skep/v1/specs.ts";
 import type { RequestFacts } from "../../../model/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { UsageCollector } from "../collector.ts";
 import { type PastUsageModules, PastUsageReader } from "./history.ts";
 import type { Measured } from "./recorder.ts";
+import { SwarmTime } from "./time.ts";
 
-interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "calls"> {
+interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "calls" | "time"> {
   readonly store: Store;
   readonly nodeId: string;
   readonly usage: UsageCollector;
   readonly requests: Pick<RequestFacts, "sumsIn">;
-  readonly clockOffsetOf: (nodeId: string) => number | undefined;
+}
+
+export function swarmTimeOf(
+  { store, clock, self }: { readonly store: Store; readonly clock: Clock; readonly self: { readonly nodeId: string } },
+  clockOffsetOf: (nodeId: string) => number | undefined,
+): SwarmTime {
+  const nodes = () => [...store.table("node").all()].filter(({ status }) => status?.state !== NodeState.DOWN);
+  const skewOf = (id: string) => store.table("node").get(id)?.status?.clockSkew?.offsetMs ?? 0;
+  const earlier = nodes().map(({ id }) => skewOf(id) - skewOf(self.nodeId));
+  return new SwarmTime(clock, () => nodes().map(({ id }) => clockOffsetOf(id)), earlier);
 }
 
 export function pastUsageOf(modules: Modules): PastUsageReader {
-  const { store, nodeId, usage, clockOffsetOf } = modules;
-  const nodes = (): readonly Node[] =>
-    [...store.table("node").all()].filter(({ status }) => status?.state !== NodeState.DOWN);
+  const { store, nodeId, usage } = modules;
   return new PastUsageReader({
     ...modules,
     peers: () => [...store.table("node").all()].filter(({ id, role }) => role === NodeRole.MANAGER && id !== nodeId),
-    clockOffsets: () => nodes().map(({ id }) => clockOffsetOf(id)),
     disksOf: (id) => usage.current({ nodeId: id }).Disks?.[id] ?? [],
     measure: (step, signal) => measure(modules, step, signal),
   });

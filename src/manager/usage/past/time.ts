@@ -1,4 +1,4 @@
-// The time under which samples are filed: that of most nodes, so that a leader with a wrong clock does no damage.
+// The time of the whole history: that of most nodes, so that a leader with a wrong clock does no damage.
 
 import type { Clock } from "../../../base/index.ts";
 
@@ -13,16 +13,27 @@ export class SwarmTime {
   /** The swarm's time at the monotonic time 0. */
   #originMs: number | undefined;
   #candidate: { readonly originMs: number; readonly sinceMs: number } | undefined;
+  #offsetMs: number;
 
-  /** `offsets` returns the clock of each node minus the leader's, or undefined for one that is not measured yet. */
-  constructor(clock: Clock, offsets: () => readonly (number | undefined)[]) {
+  /**
+   * `offsets` returns the clock of each node minus the leader's, or undefined for one that is not measured yet. Until
+   * enough are, `earlier` counts: the same figures from the previous leader.
+   */
+  constructor(clock: Clock, offsets: () => readonly (number | undefined)[], earlier: readonly number[] = []) {
     this.#clock = clock;
     this.#offsets = offsets;
+    this.#offsetMs = median(earlier);
   }
 
-  /** The best estimate, also while it is in doubt. */
+  /** The swarm's time minus the leader's clock, as the latest heartbeats have it. */
+  get offsetMs(): number {
+    this.#offsetMs = this.#measuredOffsetMs() ?? this.#offsetMs;
+    return this.#offsetMs;
+  }
+
+  /** The time of samples, which follows a jump of the clocks only when that has lasted. */
   get nowMs(): number {
-    return this.#originMs === undefined ? this.#clock.now() : this.#originMs + this.#clock.monotonic();
+    return this.#originMs === undefined ? this.#clock.now() + this.offsetMs : this.#originMs + this.#clock.monotonic();
   }
 
   get isCertain(): boolean {
@@ -31,10 +42,8 @@ export class SwarmTime {
 
   /** Compares the clocks. Call it for each sample. */
   check(): void {
-    const offsets = this.#offsets();
-    const offsetMs = median(offsets.map((each) => each ?? -Infinity));
-    // The nodes that are not measured could still change the median.
-    if (!(median(offsets.map((each) => each ?? Infinity)) - offsetMs < doubtMs)) return;
+    const offsetMs = this.#measuredOffsetMs();
+    if (offsetMs === undefined) return;
     const nowMs = this.#clock.monotonic();
     const originMs = this.#clock.now() + offsetMs - nowMs;
     const isNear = (other = Infinity) => Math.abs(originMs - other) < toleranceMs;
@@ -42,6 +51,13 @@ export class SwarmTime {
     if (this.#originMs === undefined || nowMs - (this.#candidate?.sinceMs ?? nowMs) >= doubtMs)
       this.#originMs = originMs;
     if (isNear(this.#originMs)) this.#candidate = undefined;
+  }
+
+  /** Undefined: the nodes that are not measured could still change the median. */
+  #measuredOffsetMs(): number | undefined {
+    const offsets = this.#offsets();
+    const offsetMs = median(offsets.map((each) => each ?? -Infinity));
+    return median(offsets.map((each) => each ?? Infinity)) - offsetMs < doubtMs ? offsetMs : undefined;
   }
 }
 
