@@ -31,5 +31,9 @@ export class Budget {
 }
 
 export function checkDepth(place: Place, depth: number): void {
-  if (depth > composeDepthMax) refuse(place, `nested more than ${composeDepthMax} levels deep`);
+  if (depth > composeDepthMax) refuseDepth(place);
+}
+
+export function refuseDepth(place: Place): never {
+  return refuse(place, `nested more than ${composeDepthMax} levels deep`);
 }

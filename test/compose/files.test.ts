@@ -123,6 +123,10 @@ describe("an error names the file, the line, the key and what is right", () => {
       "the stack expands to more than",
     ],
     [`x-a: ${"[".repeat(70)}${"]".repeat(70)}`, "nested more than 64 levels deep"],
+    [`x-a: ${"[".repeat(5_000)}${"]".repeat(5_000)}`, "nested more than 64 levels deep"],
+    [`x-a: ${"{a: ".repeat(5_000)}`, "nested more than 64 levels deep"],
+    [`x-a:\n${"- ".repeat(5_000)}a\nx-b: 1`, "nested more than 64 levels deep"],
+    [`x-a:\n  ${"? ".repeat(20_000)}a\nx-b: 1`, "nested more than 64 levels deep"],
   ])("case %#", async (files, message) => {
     await expect(load(files).then((loaded) => loaded.stack())).rejects.toThrow(message);
   });

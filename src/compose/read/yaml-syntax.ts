@@ -1,5 +1,6 @@
 // Runs the YAML parser. It accepts the same files as Docker's parser, and explains the usual mistakes.
 import { type Document, LineCounter, parseAllDocuments, visit, type YAMLError } from "yaml";
+import { refuseDepth } from "../budget.ts";
 import { refuse } from "../messages.ts";
 import { repairYaml } from "./yaml-repair.ts";
 
@@ -47,11 +48,15 @@ function parse(text: string, file: string): Parsed {
     });
     // Docker's parser needs no space before a comment.
     const isTightComment = ({ code, pos }: YAMLError): boolean => code === "MISSING_CHAR" && text[pos[0]] === "#";
-    const error = documents.flatMap(({ errors }) => errors).find((each) => !isTightComment(each));
-    return { documents, error, lineAt: (offset) => Math.max(1, lineCounter.linePos(offset).line) };
+    const errors = documents.flatMap((each) => each.errors);
+    const lineAt = (offset: number): number => Math.max(1, lineCounter.linePos(offset).line);
+    // The parser either reports that its stack has overflowed, or throws.
+    const overflow = errors.find(({ code }) => code === "RESOURCE_EXHAUSTION");
+    if (overflow) refuseDepth({ file, line: lineAt(overflow.pos[0]), key: "" });
+    return { documents, error: errors.find((each) => !isTightComment(each)), lineAt };
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    return refuse({ file, line: lineCounter.lineStarts.length, key: "" }, "invalid YAML: nested too deeply");
+    return refuseDepth({ file, line: lineCounter.lineStarts.length, key: "" });
   }
 }
 
