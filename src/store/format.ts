@@ -32,6 +32,7 @@ export const additions = {
   "node.description.usageDeletedAt": 11,
   revocation: 11,
   "revision.spec.sharesVolumes": 11,
+  "task.drainedFrom": 11,
   "volume.keptAt.followsSlot": 11,
   "volume.keptAt.hasImageFiles": 11,
   "revision.spec.hasStrictPorts": 11,

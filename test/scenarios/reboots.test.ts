@@ -236,6 +236,51 @@ describe("node update --wait", () => {
     expect(cluster.clock.monotonic() - fromMs).toBeLessThan(30_000);
   });
 
+  test.each([
+    ["start-first", { order: "START_FIRST" }, []],
+    ["stop-first", {}, []],
+    ["a short task history", {}, ["swarm update --task-history-limit 1"]],
+    ["no task history, and no more attempts", { maxAttempts: 7 }, ["swarm update --task-history-limit 0"]],
+    ["updates that do not help", {}, [1, 2, 3, 4, 5, 6].map((n) => `service update -d --env-add TRY=${n} one`)],
+  ] as const)("fails again while the replacement has never run: %s", async (_, options, lines) => {
+    const { cluster, other, skep, wait, hostsOf } = await start([{ name: "one", ...options }]);
+    const { engine } = cluster.host(other);
+    const broken = vi.spyOn(engine, "create").mockRejectedValue(new SwarmError("InvalidArgument", "no luck"));
+    expect((await wait("--availability drain --drain-timeout 1m")).exit).toBe(1);
+    for (const line of lines) {
+      expect((await skep(line)).exit).toBe(0);
+      await cluster.advance(10_000);
+    }
+    await cluster.advance(4 * 60_000);
+    expect([hostsOf("one"), await wait("")]).toMatchObject([
+      [],
+      { exit: 1, err: expect.stringContaining("one.1 fails on w2: no luck") },
+    ]);
+    broken.mockRestore();
+    await skep("service update --force one");
+    expect([await wait(""), hostsOf("one")]).toMatchObject([{ exit: 0 }, [other]]);
+  });
+
+  test("tells a replacement that only ran for moments from a service that breaks after it has moved", async () => {
+    const { cluster, skep, wait } = await start([{ name: "one" }]);
+    expect((await wait()).exit).toBe(0);
+    await skep("service update -d --update-failure-action continue --args false one");
+    await cluster.advance(60_000);
+    expect((await wait("")).exit).toBe(0);
+
+    const crashing = await start([{ name: "one" }]);
+    await crashing.skep("swarm update --task-history-limit 1");
+    await crashing.skep("node update --availability drain w1");
+    for (let count = 0; count < 4; count++) {
+      await crashing.cluster.eventually("it starts", () => crashing.hostsOf("one").join() === "w2", 120_000);
+      await crashing.cluster.advance(500);
+      crashing.cluster.killContainer("one");
+    }
+    const { engine } = crashing.cluster.host("w2");
+    vi.spyOn(engine, "create").mockRejectedValue(new SwarmError("InvalidArgument", "no luck"));
+    expect(await crashing.wait("")).toMatchObject({ exit: 1, err: expect.stringContaining("one.1 fails on w2") });
+  });
+
   test("fails for data on a drained node that is pinned, or whose host is already off", async () => {
     const pinned = await start([{ ...db, dataPolicy: "pin" }]);
     await pinned.skep("node update --availability drain w1");

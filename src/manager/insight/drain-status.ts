@@ -15,7 +15,7 @@ import {
   dataLabel,
   dataName,
   dataPolicyOf,
-  effectiveUpdateConfig,
+  drainMonitorMs,
   hasChosenPrefer,
   hasFailed,
   hasLocalMounts,
@@ -25,7 +25,9 @@ import {
   isRunning,
   isWanted,
   nodeName,
+  replacedIdOf,
   replacementOf,
+  roleOf,
   statusAtMs,
   type VolumeMoves,
 } from "../../model/index.ts";
@@ -44,7 +46,6 @@ const stepsMax = 50;
 const failuresMax = 3;
 /** @limit Nodes: time that `node update --wait` gives a replacement to start, or its own startup timeout if longer */
 const startMaxMs = 10 * 60_000;
-const monitorMaxMs = 60_000;
 const worstFirst: readonly DrainStep["State"][] = ["blocked", "waiting", "stays"];
 
 interface DrainFacts {
@@ -141,9 +142,14 @@ function taskSteps(facts: DrainFacts): readonly DrainStep[] {
   });
 }
 
-/** Whether the task is on the node, or this drain has created it. The old task's row may be gone by now. */
+/** Whether the task is on the node, or has to complete its drain. */
 function isAffected({ view, node }: DrainFacts, task: Task): boolean {
   if (task.nodeId === node.id) return isOnNode(task);
+  if (task.drainedFrom.includes(node.id)) {
+    const slot = [...view.table("task").by("slot", slotKey(task.serviceId, task.slot, task.nodeId))];
+    return !slot.some((next) => replacedIdOf(next) === task.id && roleOf(next) !== "canary");
+  }
+  // A task that was stored below format 11 names no drain. The old task's row may be gone by now.
   const replacement = createdAtMs(task) >= millis(node.drainingSince) ? replacementOf(task) : undefined;
   if (replacement === undefined) return false;
   const old = view.table("task").get(replacement.of);
@@ -163,13 +169,14 @@ function slotStep(facts: DrainFacts, service: Service, first: Task, tasks: reado
   const elsewhere = tasks.filter((task) => task.nodeId !== node.id);
   const running = elsewhere.find((task) => isWanted(task) && isRunning(task));
   if (running) {
-    const monitorMs = Math.min(monitorMaxMs, effectiveUpdateConfig(spec, false).monitorMs);
-    const isNew = Math.abs(nowMs - statusAtMs(running)) < monitorMs;
+    const isNew = Math.abs(nowMs - statusAtMs(running)) < drainMonitorMs(spec);
     return stopping ?? (isNew ? waiting(`verifying ${name} on ${hostname(view, running.nodeId)}`) : undefined);
   }
   const failed = elsewhere.filter((task) => hasFailed(task) && createdAtMs(task) >= millis(node.drainingSince));
   const [failure] = failed.length > 0 ? failuresOf(view, service, [tasks], nowMs).failures : [];
-  if (failure && (failure.GivenUp || failed.length >= failuresMax))
+  // The history may be too short to hold all failures.
+  const failures = Math.max(failed.length, ...failed.map(({ earlierFailures = 0 }) => earlierFailures + 1));
+  if (failure && (failure.GivenUp || failures >= failuresMax))
     return blocked(`${name} fails on ${failure.Node}: ${failure.Error}`);
   const next = elsewhere.find(isLive);
   if (next) return startStep(facts, service, next, name);

@@ -5,6 +5,7 @@ import { type RestartRecord, type Task, TaskState } from "../../gen/skep/v1/obje
 import {
   backoffMaxMs,
   countAttempts,
+  drainMonitorMs,
   hasFailed,
   isGlobal,
   isJob,
@@ -15,11 +16,13 @@ import {
   roleOf,
   serviceRestartPolicy,
   stateOf,
+  statusAtMs,
 } from "../../model/index.ts";
 import { nodeEligibility } from "./global/place.ts";
 import { revisionFor } from "./replacement/fallback.ts";
 import { outgoingIn } from "./replacement/prepare.ts";
 import {
+  isDraining,
   isFromEarlierIteration,
   isLost,
   isStopping,
@@ -59,8 +62,25 @@ export function newSlotTask(
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
-  const task = context.ownerTask ? { ...plain, ownerTaskId: context.ownerTask.id } : plain;
+  const old = others.find(({ id }) => id === restart?.replaces);
+  const task = {
+    ...plain,
+    ...(old && { drainedFrom: openDrainsOf(context, old) }),
+    ...(context.ownerTask && { ownerTaskId: context.ownerTask.id }),
+  };
   return task.revision === context.service.revision ? { ...task, ...earlierCounts(context, others) } : task;
+}
+
+/**
+ * The drains that the successor of a task has to complete. A drain passes from task to task until one has run for its
+ * monitor time, because the reaper deletes the rows that would show where the slot came from.
+ */
+function openDrainsOf(context: ServiceContext, old: Task): readonly string[] {
+  const since = old.restart?.runningSince;
+  const untilMs = isTerminal(stateOf(old)) ? statusAtMs(old) : context.nowMs;
+  const hasSettled = since !== undefined && untilMs - millis(since) >= drainMonitorMs(context.spec);
+  const nodeIds = new Set([...(hasSettled ? [] : old.drainedFrom), old.nodeId]);
+  return [...nodeIds].filter((id) => isDraining(context.node(id)));
 }
 
 /** The slot's counts, which the new task carries on, because the reaper deletes the rows of older tasks. */

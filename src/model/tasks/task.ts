@@ -161,6 +161,7 @@ export function newTask(task: NewTask): Task {
     jobIteration: task.jobIteration,
     networkIds: [],
     filledFolders: [],
+    drainedFrom: [],
     localFolders: [],
   };
 }

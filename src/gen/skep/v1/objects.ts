@@ -797,6 +797,8 @@ export interface Task {
   readonly earlierAttempts?:
     | number
     | undefined;
+  /** The drained nodes that this slot has left, and on which it last ran for its monitor time. */
+  readonly drainedFrom: readonly string[];
   /** The task was told to stop while it was still delayed, so it has changed no data. */
   readonly neverStarted?:
     | boolean
@@ -5500,6 +5502,7 @@ function createBaseTask(): Task {
     replacement: undefined,
     earlierFailures: undefined,
     earlierAttempts: undefined,
+    drainedFrom: [],
     neverStarted: undefined,
     ownerTaskId: undefined,
     groupEpoch: undefined,
@@ -5575,6 +5578,9 @@ export const Task = {
     }
     if (message.earlierAttempts !== undefined) {
       writer.uint32(1288).uint64(message.earlierAttempts);
+    }
+    for (const v of message.drainedFrom) {
+      writer.uint32(9922).string(v!);
     }
     if (message.neverStarted !== undefined) {
       writer.uint32(5440).bool(message.neverStarted);
@@ -5756,6 +5762,13 @@ export const Task = {
 
           message.earlierAttempts = longToNumber(reader.uint64() as Long);
           continue;
+        case 1240:
+          if (tag !== 9922) {
+            break;
+          }
+
+          message.drainedFrom.push(reader.string());
+          continue;
         case 680:
           if (tag !== 5440) {
             break;
@@ -5836,6 +5849,7 @@ export const Task = {
       : undefined;
     message.earlierFailures = object.earlierFailures ?? undefined;
     message.earlierAttempts = object.earlierAttempts ?? undefined;
+    message.drainedFrom = object.drainedFrom?.map((e) => e) || [];
     message.neverStarted = object.neverStarted ?? undefined;
     message.ownerTaskId = object.ownerTaskId ?? undefined;
     message.groupEpoch = object.groupEpoch ?? undefined;

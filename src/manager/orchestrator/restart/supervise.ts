@@ -234,7 +234,7 @@ function recordRunningSince(context: ServiceContext, task: Task): Step {
   const restart = task.restart;
   if (stateOf(task) !== TaskState.RUNNING || restart === undefined || restart.runningSince !== undefined) return [];
   const isWatched = isHalted(context) || (isUpdating(context.service) && isCreatedByUpdate(context, task));
-  if (restart.backoffMs === 0 && !isWatched) return [];
+  if (restart.backoffMs === 0 && !isWatched && task.drainedFrom.length === 0) return [];
   const runningSince = task.status?.appliedAt ?? task.status?.timestamp ?? context.now;
   return [{ kind: "record", taskId: task.id, restart: { ...restart, runningSince } }];
 }
