@@ -1,6 +1,8 @@
 // `--cap-add` and `--cap-drop`, with names in their standard form. If a capability is added and dropped, it is added.
 // RESET drops the service's earlier ones.
 
+import { defaultCapabilities } from "../model/index.ts";
+
 const all = "ALL";
 const reset = "RESET";
 
@@ -52,4 +54,21 @@ export function capabilitiesToUpdate(
     if (!dropped.delete(name)) added.add(name);
   }
   return capabilitiesToCreate([...added], [...dropped]);
+}
+
+/** What a container still has of the capabilities that an update has dropped, and has not added. */
+export function keptCapabilities(
+  after: Capabilities,
+  add: readonly string[],
+  drop: readonly string[],
+): readonly string[] {
+  const isDefault = (name: string): boolean => name === all || defaultCapabilities.includes(name.replace("CAP_", ""));
+  const isKept = (name: string): boolean =>
+    !after.dropped.includes(name) && (after.added.includes(all) || (isDefault(name) && !after.dropped.includes(all)));
+  const toDrop = setOf(drop);
+  const kept = new Set([
+    ...[...toDrop].filter((name) => name !== reset && isKept(name)),
+    ...(toDrop.has(all) ? after.added : []),
+  ]);
+  return sorted(kept.difference(setOf(add)));
 }

@@ -9,6 +9,11 @@ export function ports(usage: string, options: { readonly short?: string } = {}):
   return repeated("port", parsePublish, usage, options);
 }
 
+/** Checks each value, and keeps it as it was typed. */
+export function portTexts(usage: string): Flag<readonly string[]> {
+  return repeated("port", (text) => (parsePublish(text).length > 0 ? [text] : []), usage);
+}
+
 const protocols: readonly string[] = ["tcp", "udp", "sctp"];
 
 /** @throws Error with docker's text */

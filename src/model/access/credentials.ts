@@ -3,7 +3,7 @@
 import { goQuote, isAddress, listSome, SwarmError, truncate } from "../../base/index.ts";
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.ts";
 import type { AccessCa } from "../../gen/skep/v1/objects.ts";
-import { validateGrants } from "./confinement/grants.ts";
+import { type Grant, isGranted, validateGrants } from "./confinement/grants.ts";
 import { managesStack, roleName } from "./roles.ts";
 
 export interface CredentialRequest {
@@ -76,7 +76,10 @@ export interface RightsChange {
   readonly removeStacks: readonly string[];
 }
 
-/** Refuses the removal of a right that the credential lacks, because a typing error would leave the real right in place. */
+/**
+ * Refuses the removal of a right that the credential lacks, because a typing error would leave the real right in place.
+ * It also refuses the removal of a grant that a wider grant includes, unless the change adds the wider one.
+ */
 export function changedRights(rights: Rights, change: RightsChange): Rights {
   const changed = (noun: string, had: readonly string[], add: readonly string[], remove: readonly string[]) => {
     const unknown = remove.find((each) => !had.includes(each));
@@ -89,6 +92,14 @@ export function changedRights(rights: Rights, change: RightsChange): Rights {
     return [...new Set([...had.filter((each) => !remove.includes(each)), ...add])];
   };
   const grants = changed("grant", rights.grants, change.addGrants, change.removeGrants);
+  const unnamed = grants.filter((each) => !change.addGrants.includes(each));
+  for (const grant of change.removeGrants) {
+    const wider = unnamed.find((each) => isGranted([each], grant as Grant));
+    if (wider !== undefined)
+      throw invalid(
+        `the credential would keep ${goQuote(grant)} through ${goQuote(wider)}: remove that grant too, or add it again to keep it`,
+      );
+  }
   const stacks = changed("stack", rights.stacks, change.addStacks, change.removeStacks);
   if (stacks.length === 0 && rights.stacks.length > 0)
     throw invalid(

@@ -1,10 +1,11 @@
 // `skep access update`
 import type { AccessCredential, CredentialUpdate } from "../../../docker/index.ts";
-import { rootGrants } from "../../../model/index.ts";
+import { patternsFor, rootGrants } from "../../../model/index.ts";
 import { segment } from "../../client.ts";
 import { oneArgument, verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";
 import { list, toggle } from "../../flags/basic.ts";
+import { warn } from "../../io.ts";
 import { awaitSavedRevocation } from "./saved.ts";
 
 export const update = verb({
@@ -32,12 +33,16 @@ export const update = verb({
     };
     if (Object.values(body).every((each) => each === undefined))
       throw new CliError("one of --grant-add, --grant-rm, --resume, --stack-add and --stack-rm is required");
-    const { Grants } = await client.post<AccessCredential>(`/skep/v1/access/${segment(name)}/update`, { body });
+    const { Grants, Stacks } = await client.post<AccessCredential>(`/skep/v1/access/${segment(name)}/update`, { body });
     const asRoot = rootGrants(Grants);
     if (asRoot.length > 0)
       io.stderr.write(
         `WARNING: ${name} can gain root access to the nodes through these grants: ${asRoot.join(", ")}\n`,
       );
+    const previews = (body.RemoveStacks ?? []).flatMap((stack) =>
+      patternsFor(Stacks, stack).map((pattern) => `${name} can still deploy ${stack} as a preview, through ${pattern}`),
+    );
+    warn(previews, io);
     io.stdout.write(`${name}\n`);
     // A first stack takes all other stacks away.
     if (body.RemoveGrants ?? body.RemoveStacks ?? body.AddStacks) await awaitSavedRevocation({ client, io });

@@ -19,6 +19,7 @@ import { type Flag, type FlagValues, flag } from "../../flags/flag.ts";
 import { keyValues } from "../../flags/pairs.ts";
 import { positiveDuration } from "../../flags/quantities.ts";
 import { availabilities } from "../../flags/swarm.ts";
+import { warn } from "../../io.ts";
 import { checkDrain, waitForDrain } from "./drain-wait.ts";
 
 const flags = {
@@ -72,6 +73,8 @@ export const update = verb({
     const notes = await dataNotes(client, node, spec);
     await client.post(`/nodes/${node.ID}/update`, { query: { version: node.Version.Index }, body: spec });
     for (const note of notes) io.stderr.write(`${note}\n`);
+    if (spec.Allow?.includes("privileged") && given.disallow?.some((kind) => kind === "devices" || kind === "gpus"))
+      warn([`${name} still allows privileged tasks, which have every device: use --disallow privileged`], io);
     io.stdout.write(`${name}\n`);
     if (given.wait) await waitForDrain(name, node, context);
   },

@@ -1,10 +1,12 @@
 // `skep registry login` and `logout`. No flag takes the password, because other users can read a command line.
 import { TextError } from "../../../base/index.ts";
+import type { RegistryLogin } from "../../../docker/index.ts";
+import { loginId } from "../../../model/index.ts";
 import { oneArgument, verb } from "../../command.ts";
-import { CliError } from "../../errors.ts";
+import { CliError, ignoreCliError } from "../../errors.ts";
 import { text, toggle } from "../../flags/basic.ts";
 import { duration } from "../../flags/quantities.ts";
-import type { Input } from "../../io.ts";
+import { type Input, warn } from "../../io.ts";
 import { readText } from "../../text-file.ts";
 
 export const login = verb({
@@ -37,9 +39,18 @@ export const logout = verb({
   about: "Remove a registry's credentials from the swarm",
   args: oneArgument,
   flags: {},
-  async run({ args: [Registry], client, io }) {
+  async run({ args: [Registry = ""], client, io }) {
     await client.post("/skep/v1/registries/logout", { body: { Registry } });
     io.stdout.write(`Removing login credentials for ${Registry}\n`);
+    const gone = `${loginId(Registry)}/`;
+    const logins = await client.get<readonly RegistryLogin[]>("/skep/v1/registries").catch(ignoreCliError);
+    const overlapping = (logins ?? [])
+      .map((each) => each.Registry)
+      .filter((id) => `${id}/`.startsWith(gone) || gone.startsWith(`${id}/`));
+    warn(
+      overlapping.map((id) => `the swarm is still logged in to ${id}`),
+      io,
+    );
   },
 });
 

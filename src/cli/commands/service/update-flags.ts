@@ -12,7 +12,7 @@ import {
 } from "../../flags/checks.ts";
 import type { FlagValues } from "../../flags/flag.ts";
 import { mounts } from "../../flags/mount.ts";
-import { ports } from "../../flags/publish.ts";
+import { ports, portTexts } from "../../flags/publish.ts";
 import { fileReferences, networkReferences } from "../../flags/references.ts";
 import { rollbackFlags } from "./fail-on-rollback.ts";
 import { commonFlags, genericResourceCheck } from "./flags.ts";
@@ -54,7 +54,7 @@ export const updateFlags = {
   "placement-pref-add": placementPreferences("Add a placement preference"),
   "placement-pref-rm": placementPreferences("Remove a placement preference"),
   "publish-add": ports("Add or update a published port"),
-  "publish-rm": ports("Remove a published port by its target port"),
+  "publish-rm": portTexts("Remove a published port by its target port"),
   rollback: toggle("Rollback to previous specification"),
   "secret-add": fileReferences("secret", "Add or update a secret on a service"),
   "secret-rm": list("Remove a secret", { offers: { names: ["secret"] } }),

@@ -14,6 +14,8 @@ import { type Client, segment } from "../../client.ts";
 import type { CommandContext } from "../../command.ts";
 import { CliError } from "../../errors.ts";
 import { requireKnownLabels } from "../../flags/labels.ts";
+import { parseNetwork } from "../../flags/references.ts";
+import { warn } from "../../io.ts";
 import { withResolvedImage } from "../../registry/digest.ts";
 import { hasDigest } from "../../registry/image-names.ts";
 import { registryAuth } from "../../registry/login.ts";
@@ -21,6 +23,7 @@ import { isLocalImage, lookupFix, uncheckedText } from "../../registry/unchecked
 import { parseEnvironment } from "./env.ts";
 import { changedHostAccess } from "./host-access.ts";
 import { attachments, configReferences, networkId, secretReferences, sortedByTarget } from "./references.ts";
+import { type Change, checkRemovals, withStoredNames } from "./removals.ts";
 import type { UpdateValues } from "./update-flags.ts";
 import { type UpdateResolved, updatedSpec } from "./update-spec.ts";
 
@@ -41,10 +44,17 @@ export async function updateRequest(
 ): Promise<UpdateRequest> {
   const service = await client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } });
   if (given.rollback === true) refuseOtherFlags(given);
-  const flags =
-    given["env-add"] === undefined ? given : { ...given, "env-add": parseEnvironment(given["env-add"], io) };
+  const environment = given["env-add"] && { "env-add": parseEnvironment(given["env-add"], io) };
+  const flags = withStoredNames({ ...given, ...environment }, service.Spec);
+  const networkIds = new Map<string, string>();
+  for (const each of given["network-rm"] ?? [])
+    networkIds.set(each, await networkId(client, parseNetwork(each).target));
   const hostAccess = await changedHostAccess(service.Spec.TaskTemplate.ContainerSpec?.HostAccess, flags, io);
-  const spec = updatedSpec(service.Spec, flags, { ...(await resolve(service.Spec, flags, client)), hostAccess });
+  const spec = updatedSpec(service.Spec, flags, {
+    ...(await resolve(service.Spec, flags, networkIds, client)),
+    hostAccess,
+  });
+  warn(checkRemovals(given, { before: service.Spec, after: spec, networkIds }), io);
   await requireKnownLabels(client, [{ spec, before: service.Spec }]);
   const image = spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const auth = flags["with-registry-auth"] === true ? await registryAuth(image, io) : undefined;
@@ -99,11 +109,16 @@ function refuseOtherFlags(flags: UpdateValues): void {
 }
 
 /** Fetches only the objects that the flags refer to. */
-async function resolve(spec: ServiceSpec, flags: UpdateValues, client: Client): Promise<UpdateResolved> {
+async function resolve(
+  spec: ServiceSpec,
+  flags: UpdateValues,
+  removedNetworks: Change["networkIds"],
+  client: Client,
+): Promise<UpdateResolved> {
   const container = spec.TaskTemplate.ContainerSpec ?? {};
   const secrets = await changedSecrets(container.Secrets ?? [], flags, client);
   const configs = await changedConfigs(container.Configs ?? [], flags, client);
-  const networks = await changedNetworks(spec, flags, client);
+  const networks = await changedNetworks(spec, flags, new Set(removedNetworks.values()), client);
   return definedFields({ secrets, configs, networks });
 }
 
@@ -131,12 +146,11 @@ async function changedConfigs(
 
 async function changedNetworks(
   spec: ServiceSpec,
-  { "network-add": add = [], "network-rm": rm = [] }: UpdateValues,
+  { "network-add": add = [] }: UpdateValues,
+  removed: ReadonlySet<string>,
   client: Client,
 ): Promise<UpdateResolved["networks"]> {
-  if (add.length === 0 && rm.length === 0) return undefined;
-  const removed = new Set<string>();
-  for (const name of rm) removed.add(await networkId(client, name));
+  if (add.length === 0 && removed.size === 0) return undefined;
   const kept = (spec.TaskTemplate.Networks ?? spec.Networks ?? []).filter(({ Target = "" }) => !removed.has(Target));
   const added = await attachments(add, client);
   const twice = added.find(({ Target }) => kept.some((network) => network.Target === Target));

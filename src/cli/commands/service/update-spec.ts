@@ -28,6 +28,7 @@ import { capabilitiesToUpdate } from "../../../docker/index.ts";
 import { CliError } from "../../errors.ts";
 import { withLabelFlags } from "../../flags/labels.ts";
 import { keyValues } from "../../flags/pairs.ts";
+import { parsePublish } from "../../flags/publish.ts";
 import { withoutZeros } from "../../flags/zeros.ts";
 import { plainFields, withoutEmptyFields } from "./container-fields.ts";
 import { changedEnv, changedHosts, changedRecord, changedSet } from "./container-lists.ts";
@@ -77,7 +78,7 @@ function updatedMode(mode: ServiceMode, flags: UpdateValues): ServiceMode {
 
 function endpointSpec({ EndpointSpec: spec }: ServiceSpec, flags: UpdateValues): ServiceSpec["EndpointSpec"] {
   const added = flags["publish-add"];
-  const removed = flags["publish-rm"];
+  const removed = flags["publish-rm"]?.flatMap(parsePublish);
   const mode = flags["endpoint-mode"];
   if ((added ?? removed ?? mode) === undefined) return spec ?? undefined;
   const ports =

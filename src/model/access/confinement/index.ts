@@ -3,6 +3,6 @@
 export { type Grant, grantKinds, isGranted, rootGrants, validateGrants } from "./grants.ts";
 export * from "./name-pattern.ts";
 export * from "./need.ts";
-export { isPlainVolume, networkNeeds, type SwarmFacts, serviceNeeds } from "./needs.ts";
+export { defaultCapabilities, isPlainVolume, networkNeeds, type SwarmFacts, serviceNeeds } from "./needs.ts";
 export * from "./node-checks.ts";
 export * from "./stacks.ts";

@@ -157,7 +157,7 @@ const attachmentFields: Decisions<NetworkAttachmentConfig> = {
   driverOptions: (options) => needIf(!isEmpty(options), "a driver option of an endpoint", "network-options"),
 };
 
-const defaultCapabilities = [
+export const defaultCapabilities = [
   ...["AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD"],
   ...["NET_BIND_SERVICE", "NET_RAW", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"],
 ];

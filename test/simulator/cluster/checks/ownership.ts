@@ -344,7 +344,7 @@ const owners: Readonly<
     },
   },
   journal: { creates: ["control"], deletes: ["control"], fields: { value: ["control"] } },
-  credential: { creates: ["control"], deletes: ["control"], fields: {} },
+  credential: { creates: ["control"], deletes: ["control"], fields: { rights: ["control"] } },
   audit: {
     creates: ["control", "mover", "backups"],
     deletes: [],
