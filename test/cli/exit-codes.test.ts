@@ -281,7 +281,9 @@ describe("flags that remove something", () => {
   }
   async function resolved(value: string): Promise<string> {
     const [prefix, kind, name] = value.split(":");
-    return prefix === "id" ? (await swarm.ok(`${kind} inspect -f {{.ID}} ${name}`)).out.trim() : value;
+    return prefix === "id"
+      ? (await swarm.ok(`${kind} inspect -f {{.${kind === "network" ? "Id" : "ID"}}} ${name}`)).out.trim()
+      : value;
   }
 
   beforeAll(async () => {

@@ -23,9 +23,9 @@ export interface Removable {
   readonly givesAccess?: boolean;
   /** The flag that users confuse with this one. */
   readonly neighbour?: RemovalFlag;
-  entries(spec: ServiceSpec): readonly Entry[];
+  readonly entries: (spec: ServiceSpec) => readonly Entry[];
   /** Says where else the service has such access from. */
-  elsewhere?(spec: ServiceSpec): string | undefined;
+  readonly elsewhere?: (spec: ServiceSpec) => string | undefined;
 }
 
 /** `--generic-resource-rm` refuses an unknown name by itself, as in Docker. */
