@@ -5,10 +5,9 @@
 
 import { readFileSync } from "node:fs";
 import { Agent, request } from "node:https";
-import { connect } from "node:net";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createSecureContext, connect as secure } from "node:tls";
+import { connect, createSecureContext } from "node:tls";
 
 const [rootFile, addressList, names] = process.argv.slice(2);
 const addresses = addressList.split(",");
@@ -18,14 +17,10 @@ const connectMs = 1_000;
 const responseMs = 30_000;
 const notConnected = "no address takes a connection";
 
-function createConnection({ host, servername }, done) {
-  const socket = connect({ host, port: 443, timeout: connectMs });
-  const fail = () => done(new Error(notConnected));
-  socket.on("timeout", () => socket.destroy()).on("error", () => {});
-  socket.once("close", fail).once("connect", () => {
-    socket.off("close", fail).setTimeout(0);
-    done(null, secure({ socket, servername, secureContext }));
-  });
+function createConnection({ host, servername }) {
+  const socket = connect({ host, port: 443, servername, secureContext, timeout: connectMs });
+  socket.once("timeout", () => socket.destroy(new Error(notConnected)));
+  return socket.once("connect", () => socket.setTimeout(0));
 }
 
 const agents = [false, true].map((keepAlive) => Object.assign(new Agent({ keepAlive }), { createConnection }));
@@ -38,7 +33,7 @@ function post(host, name, agent) {
       response.on("error", ({ message }) => resolve(message));
       response.on("end", () => resolve(response.statusCode === 200 ? "" : `status ${response.statusCode}`)).resume();
     });
-    sent.on("error", ({ message }) => resolve(message)).end("order");
+    sent.on("error", ({ message, syscall }) => resolve(syscall === "connect" ? notConnected : message)).end("order");
   });
 }
 
