@@ -36,6 +36,7 @@ export * from "./metrics.ts";
 export * from "./nearest.ts";
 export * from "./nft-chains.ts";
 export * from "./owned-bytes.ts";
+export * from "./pem-file.ts";
 export * from "./ports.ts";
 export * from "./program-output.ts";
 export * from "./quantities.ts";

@@ -100,6 +100,7 @@ const purePackages: Readonly<Record<string, readonly string[]>> = {
   long: ["gen"],
   "protobufjs/minimal.js": ["gen"],
   yaml: ["*"],
+  "@exodus/bytes/encoding-lite.js": ["base"],
   "ipaddr.js": ["base"],
   croner: ["model"],
   tinyqueue: ["base"],

@@ -11,8 +11,6 @@ describe("text is read in the encoding it was saved in", () => {
     ["UTF-8 with a BOM", Buffer.from(`\uFEFF${text}`)],
     ["UTF-16LE with a BOM", Buffer.concat([Buffer.of(0xff, 0xfe), utf16le])],
     ["UTF-16BE with a BOM", Buffer.concat([Buffer.of(0xfe, 0xff), utf16be])],
-    ["UTF-16LE without a BOM", utf16le],
-    ["UTF-16BE without a BOM", utf16be],
   ])("%s", (_, bytes) => {
     expect(decodeText(bytes)).toBe(text);
     expect(decodeLeniently(bytes)).toBe(text);
@@ -25,28 +23,22 @@ describe("text is read in the encoding it was saved in", () => {
 });
 
 describe("invalid text is refused with its line number, and without its content", () => {
+  const invalid = "is not valid UTF-8: save the file as UTF-8";
+  const binary = "has a NUL character: if the file is text, save it as UTF-8";
+
   it.each([
-    ["an old code page", Buffer.from("A=1\nB=é\nC=ü", "latin1"), "line 2 is not valid UTF-8: save the file as UTF-8"],
+    ["an old code page", Buffer.from("A=1\nB=é\nC=ü", "latin1"), `line 2 ${invalid}`],
+    ["a character that an editor has replaced", Buffer.from("A=1\rB=\uFFFD"), `line 2 ${invalid}`],
     [
       "half a character",
-      Buffer.concat([Buffer.from("A=1\nB=Ċ\nC=2", "utf16le"), Buffer.of(0x41)]),
-      "line 3 is not valid UTF-16LE: save the file as UTF-8",
+      Buffer.concat([Buffer.from("\uFEFFA=1\nB=Ċ\nC=2", "utf16le"), Buffer.of(0x41)]),
+      `line 3 ${invalid}`,
     ],
-    [
-      "half a pair",
-      Buffer.from("A=1\nB=\ud800\nC=2", "utf16le").swap16(),
-      "line 2 is not valid UTF-16BE: save the file as UTF-8",
-    ],
-    [
-      "binary",
-      Buffer.from("A=1\n\x01\0\0"),
-      "line 2 has a NUL character: the file is binary, or its encoding is neither UTF-8 nor UTF-16",
-    ],
-    [
-      "UTF-32",
-      Buffer.of(0xff, 0xfe, 0, 0, 0x41, 0, 0, 0),
-      "line 1 has a NUL character: the file is binary, or its encoding is neither UTF-8 nor UTF-16",
-    ],
+    ["half a pair", Buffer.from("\uFEFFA=1\nB=\ud800\nC=2", "utf16le").swap16(), `line 2 ${invalid}`],
+    ["binary", Buffer.from("A=1\n\x01\0\0"), `line 2 ${binary}`],
+    ["UTF-16LE without a BOM", utf16le, `line 1 ${binary}`],
+    ["UTF-16BE without a BOM", utf16be, `line 1 ${binary}`],
+    ["UTF-32", Buffer.of(0xff, 0xfe, 0, 0, 0x41, 0, 0, 0), `line 1 ${binary}`],
   ])("%s", (_, bytes, message) => {
     expect(() => decodeText(bytes)).toThrow(new TextError(message));
   });

@@ -1,5 +1,5 @@
 // Reads `.env` and the files of `env_file`. An error never quotes a line, because values may be secret.
-import { decodeMarkingInvalid, hasInvalidBytes, invalidBytesText } from "../../base/index.ts";
+import { decodeLeniently, hasInvalidBytes, invalidBytesText } from "../../base/index.ts";
 import { refuse } from "../messages.ts";
 import type { Place } from "../tree.ts";
 import type { Files } from "./files.ts";
@@ -12,7 +12,7 @@ export interface DotenvValue {
 
 /** As for Compose, a comment or an unused value may be in an old code page. So read each value with `usedText`. */
 export function readDotenvText(files: Files, path: string, from: Place | undefined): Promise<string> {
-  return files.text(path, from, decodeMarkingInvalid);
+  return files.text(path, from, decodeLeniently);
 }
 
 /** Refuses a value with invalid bytes. Compose would replace them, and so change what the user wrote. */

@@ -81,6 +81,6 @@ test.each([
   ["https://a.test/\0", undefined],
   [`https://a.test/${"x".repeat(5_000)}`, undefined],
 ])("the URL in a secret is read as people save it (%#)", (text, url) => {
-  const utf16 = () => Buffer.from(text, "utf16le");
+  const utf16 = () => Buffer.from(text.replace(/^\uFEFF?/, "\uFEFF"), "utf16le");
   for (const bytes of [Buffer.from(text), utf16(), utf16().swap16()]) expect(webhookUrlIn(bytes)).toBe(url);
 });

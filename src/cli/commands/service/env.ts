@@ -1,5 +1,5 @@
 // `--env` and `--env-file`. A name without a value gets it from the environment of the command.
-import { decodeMarkingInvalid, hasInvalidBytes, invalidBytesText } from "../../../base/index.ts";
+import { decodeLeniently, hasInvalidBytes, invalidBytesText } from "../../../base/index.ts";
 import { CliError } from "../../errors.ts";
 import type { Io } from "../../io.ts";
 import { fileFailure, readTextFile } from "../../text-file.ts";
@@ -26,7 +26,7 @@ function resolveEnvEntry(entry: string, io: Io): string | undefined {
 }
 
 async function readEnvFile(file: string, io: Io): Promise<string[]> {
-  const text = await readTextFile(file, io, decodeMarkingInvalid).catch(fileFailure(file));
+  const text = await readTextFile(file, io, decodeLeniently).catch(fileFailure(file));
   const entries: string[] = [];
   for (const [index, raw] of text.split("\n").entries()) {
     const line = raw.replace(/\r$/, "").replace(/^\s+/, "");
