@@ -61,7 +61,9 @@ export function withOpenConsents(view: View, task: Task, spec: TaskSpec | undefi
 
 /** Call it with each new status of a task. */
 export function recordUsedConsents(tx: Transaction, task: Task): void {
-  if (stateOf(task) < TaskState.RUNNING || !task.status?.container?.containerId) return;
+  // A task that ends before its container starts, as on a full disk, may not have written the files.
+  const hasRun = stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.COMPLETE;
+  if (!hasRun && (task.status?.container?.exitCode ?? 0) <= 0) return;
   const own = consentsOf(tx, task);
   const spec = taskSpecOf(tx, task);
   const project = own.length > 0 && tx.table("project").get(stackOf(spec) ?? "");

@@ -314,3 +314,37 @@ test("a read-only copy that becomes a synced directory brings none of its files 
   expect(await must("compose up -d --skip-unsent")).toContain("to synced bind mount");
   expect(textsAt("web /data")).toEqual({ "/README": "1", "/pg/by-db": "rows" });
 });
+
+test("a consent to replace a file survives a full disk and kills, and is used once", async () => {
+  const services = { web: service([".:/app"]) };
+  const { must, skep, textsAt, save, onHost, cluster, checkout } = await start("laptop", { services }, { lock: "1" });
+  const consents = () => cluster.store.table("project").get("shop")?.consents.length;
+  const w1 = cluster.host("w1");
+  await must("compose up -d");
+  writeTree(onHost, { lock: "task" });
+  save({ lock: "2" });
+  // The node cannot write the copy that it keeps of a replaced file.
+  const kept = `${checkout}/../w1/replaced-files`;
+  fs.rmSync(kept, { recursive: true, force: true });
+  fs.writeFileSync(kept, "");
+  await skep("compose up -d --replace-changed $PWD/lock");
+  await cluster.advance(10_000);
+  cluster.manager.disk.capacityBytes = 0;
+  await cluster.advance(10_000);
+  cluster.manager.repairDisk();
+  await cluster.restartManager();
+  w1.killDaemon();
+  expect([fs.readFileSync(`${onHost}/lock`, "utf8"), consents()]).toEqual(["task", 1]);
+
+  fs.rmSync(kept);
+  w1.startDaemon();
+  const isReplaced = () => fs.readFileSync(`${onHost}/lock`, "utf8") === "2";
+  await cluster.eventually("the file is replaced", isReplaced, 300_000);
+  // The leader has not heard of that yet.
+  expect(consents()).toBe(1);
+  w1.killDaemon();
+  writeTree(onHost, { lock: "later" });
+  w1.startDaemon();
+  await cluster.eventually("the consent has ended", () => consents() === 0, 120_000);
+  expect([textsAt("web /app")["/lock"], filesIn(kept).map(([, text]) => text)]).toEqual(["later", ["task"]]);
+});
