@@ -12,11 +12,14 @@ import { VirtualClock } from "../simulator/time.ts";
 const read = "2026-01-01T00:00:00.123456789Z";
 const zero = { readMs: 0, cpuNanos: 0, memoryBytes: 0, rxBytes: 0, txBytes: 0 };
 
-function sampling(count: number, failing = "") {
+function sampling(count: number, failing = "", sidecars: readonly string[] = []) {
   const clock = new VirtualClock();
   const seen = { clock, calls: 0, reports: [] as UsageReport[], warnings: [] as unknown[] };
   const tasks = Array.from({ length: count }, (_, at) => ({
-    assignment: TaskAssignment.fromPartial({ id: `t${at}` }),
+    assignment: TaskAssignment.fromPartial({
+      id: `t${at}`,
+      spec: { container: { labels: sidecars[at] ? { "skep.sidecar": sidecars[at] } : {} } },
+    }),
     containerId: `c${at}`,
   }));
   const stats = async (id: string) => {
@@ -54,6 +57,12 @@ test("a failed reading leaves out only its own task", async () => {
   const { clock, reports } = sampling(2, "c0");
   await clock.advance(2_000);
   expect(reports).toMatchObject([{ tasks: [{ taskId: "t1", rxBytesPerSecond: 1_000 }] }]);
+});
+
+test("the traffic of a network namespace counts once, for its owner", async () => {
+  const { clock, reports } = sampling(4, "", ["", "web:network", "web:pid,ipc", "web:network,pid"]);
+  await clock.advance(2_000);
+  expect(reports[0]?.tasks.map(({ rxBytesPerSecond }) => rxBytesPerSecond)).toEqual([1_000, 0, 1_000, 0]);
 });
 
 test("the host is busy for the time in which its processors were not idle", () => {

@@ -4,7 +4,7 @@
 import { type Counter, type Environment, messageOf, sleep } from "../../base/index.ts";
 import type { ContainerStats, Engine } from "../../engine/index.ts";
 import { type HostUsage, type TaskAssignment, type UsageReport } from "../../gen/skep/v1/dispatcher.ts";
-import { usagePeriodMs, usageTasksMax } from "../../model/index.ts";
+import { sidecarIn, usagePeriodMs, usageTasksMax } from "../../model/index.ts";
 import { AbortFanOut } from "../tasks/abort-fan-out.ts";
 import { type HostCounters, hostUsageBetween, type ReadHostCounters, usageBetween } from "./rates.ts";
 
@@ -114,7 +114,10 @@ export class UsageSampler {
   async #read(task: RunningTask): Promise<Sample> {
     const { engine, log } = this.#modules;
     try {
-      return { ...task, stats: await this.#calls.withSignal((signal) => engine.stats(task.containerId, signal)) };
+      const stats = await this.#calls.withSignal((signal) => engine.stats(task.containerId, signal));
+      // The engine gives every container of a network namespace that namespace's traffic. Only its owner counts it.
+      const isGuest = sidecarIn(task.assignment.spec?.container)?.options.includes("network");
+      return { ...task, stats: stats && isGuest ? { ...stats, rxBytes: 0, txBytes: 0 } : stats };
     } catch (error) {
       this.#failures.add();
       log.debug("reading a task's usage failed", { task: task.assignment.id, error: messageOf(error) });
