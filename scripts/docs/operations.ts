@@ -316,6 +316,15 @@ export interface Operations {
 
   /** Shows the current resource usage of all tasks, or of the tasks of one service or node. */
   "GET /usage": { query: OnNode & { service?: string }; answer: api.Usage };
+  /** Lists the services, sites or nodes that have a usage history, also removed ones, and the gaps of a period. */
+  "GET /usage/history": {
+    query: Pick<PastQuery, "since" | "until"> & {
+      type: "service" | "site" | "node";
+      /** JSON, such as `{"name": ["shop_web"]}`. */
+      filters?: string;
+    };
+    answer: api.PastObjects;
+  };
   /** Shows a node's resource usage over the last hour, or with `since` over up to 30 days. */
   "GET /nodes/{id}/usage": { query: PastQuery; answer: api.UsageHistory | api.PastNodeUsage };
   /** Shows a service's resource usage over the last hour, or with `since` over up to 30 days. */

@@ -301,7 +301,8 @@ interface UsageSource {
 }
 
 interface PastUsageSource {
-  hasService(name: string): Promise<boolean>;
+  keys(kind: "service" | "site" | "node"): Promise<readonly string[]>;
+  gaps(range: PastRange): Promise<readonly PastRange[]>;
   service(name: string, range: PastRange): Promise<PastUsage>;
   node(id: string, range: PastRange): Promise<PastNodeUsage>;
   requests(serviceName: string, range: PastRange): Promise<PastRequests>;

@@ -1,7 +1,9 @@
 // What the history routes share when they get `since`.
 
+import { millis } from "../base/index.ts";
+import type { Coverage } from "../docker/index.ts";
 import type { Service } from "../gen/skep/v1/objects.ts";
-import { findService } from "../manager/control/index.ts";
+import { type Control, findService, nameKey } from "../manager/control/index.ts";
 import type { PastRange } from "../model/index.ts";
 import type { LeaderCall } from "./call.ts";
 import type { Query } from "./decode/query.ts";
@@ -14,25 +16,46 @@ const pointsDefault = 360;
 const pointsMin = 32;
 /** @limit History: periods in one response of the API */
 const pointsMax = 1_500;
+/** The most that two clocks differ when nothing is wrong. */
+export const skewMaxMs = 60_000;
+/** A new swarm has begun its history within this time. */
+export const foundingMs = 60_000;
 
 /** Undefined: the request asks for the last hour. */
 export function pastRangeOf(query: Query): PastRange | undefined {
   if (query.get("since") === "") return undefined;
-  const { since = 0n, until } = readPeriod(query);
   const text = query.get("points") || String(pointsDefault);
   const points = /^\d{1,4}$/.test(text) ? Number(text) : 0;
   if (points < pointsMin || points > pointsMax)
     throw invalid(`points must be a whole number from ${pointsMin} to ${pointsMax}`);
-  return { sinceMs: Number(since / 1_000_000n), untilMs: until ? Number(until / 1_000_000n) : Infinity, points };
+  return { ...periodOf(query), points };
 }
 
-/** A removed service is still found by its name. */
-export async function pastService(call: LeaderCall): Promise<{ readonly name: string; readonly service?: Service }> {
-  try {
-    const service = findService(call.control.view, call.id);
-    return { name: service.name, service };
-  } catch (error) {
-    if (await leaderPart(call, "pastUsage").hasService(call.id)) return { name: call.id };
-    throw error;
-  }
+export function periodOf(query: Query): PastRange {
+  const { since = 0n, until } = readPeriod(query);
+  return { sinceMs: Number(since / 1_000_000n), untilMs: until ? Number(until / 1_000_000n) : Infinity };
 }
+
+/** The history of a name comes first, also if its service was removed. */
+export async function pastService(call: LeaderCall): Promise<{ readonly name: string; readonly service?: Service }> {
+  const { view } = call.control;
+  const past = leaderPart(call, "pastUsage");
+  const [service] = view.table("service").by("name", nameKey(call.id));
+  if (service?.name === call.id) return { name: call.id, service };
+  if ([...(await past.keys("service")), ...(await past.keys("site"))].includes(call.id)) return { name: call.id };
+  const found = findService(view, call.id);
+  return { name: found.name, service: found };
+}
+
+/** Nothing can be missing from the time before the swarm, so that is no gap. */
+export function coverageOf(control: Control, sinceMs: number, gaps: readonly string[]): Coverage {
+  const nowMs = control.swarmTime();
+  const createdMs = millis(control.view.cluster?.meta?.createdAt);
+  const early = `The period begins after the swarm's present time, ${secondText(nowMs)}. Check this host's clock.`;
+  return {
+    Incomplete: sinceMs > nowMs + skewMaxMs ? [early] : gaps,
+    ...(sinceMs > 0 && sinceMs < createdMs && { SwarmCreatedAt: secondText(createdMs) }),
+  };
+}
+
+export const secondText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+/, "");

@@ -1,6 +1,14 @@
 // GET /skep/v1/journal, what happened in the swarm. Docker has no such call.
 
-export interface Journal {
+/** How much of the requested period an answer covers. */
+export interface Coverage {
+  /** One sentence for each part of the period that the answer may lack. */
+  readonly Incomplete: readonly string[];
+  /** Present if the period begins before the swarm did. */
+  readonly SwarmCreatedAt?: string;
+}
+
+export interface Journal extends Coverage {
   /** The swarm's time, which is that of most nodes. */
   readonly At: string;
   /** False until all managers have a version with a journal. `Entries` then has only the changes of users. */
@@ -9,8 +17,6 @@ export interface Journal {
   readonly Entries: readonly JournalEntry[];
   /** More entries matched than `tail` allows. The newest are listed. */
   readonly Truncated: boolean;
-  /** One sentence for each reason why the period may lack entries. */
-  readonly Incomplete: readonly string[];
 }
 
 export interface JournalEntry {

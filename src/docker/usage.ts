@@ -1,5 +1,7 @@
 // The answers of /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage. Docker has no such calls.
 
+import type { Coverage } from "./journal.ts";
+
 /** The resources that containers use. Rates are averages since the previous sample. */
 export interface UsageSample {
   /** 1e9 is one busy processor. */
@@ -82,3 +84,9 @@ export type PastNodeUsage = PastUsage & {
 
 /** The requests to all routes of a service. A rate times `MeasuredSeconds` is a count. */
 export type PastRequests = PastPeriods & PastFigures<"RequestsPerSecond" | "ErrorsPerSecond" | "ResponseMs">;
+
+/** What has a history, and the gaps that all of it has in a period. */
+export interface PastObjects extends Coverage {
+  /** The history routes take the `ID`, which for a service or a site is the service's name. */
+  readonly Objects: readonly { readonly ID: string; readonly Name: string; readonly Removed: boolean }[];
+}

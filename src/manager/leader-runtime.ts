@@ -148,6 +148,7 @@ export class LeaderRuntime {
         ...modulesOf("control"),
         ca: this.ca,
         time,
+        handOver: (leavingId, staying) => this.pastUsage?.copies.handOver(leavingId, staying),
         proxies: () => proxies,
         diskContentsOf: (id) => volumeMeter.of(id),
       },

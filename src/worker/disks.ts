@@ -3,7 +3,7 @@
 
 import { type Clock, type Log, type Metrics, sleep } from "../base/index.ts";
 import type { DiskReport, DiskSpace } from "../gen/skep/v1/dispatcher.ts";
-import { diskDirectoryText, diskUse, isBindDirectory, type LocalUsageCopy, reportedDisksMax } from "../model/index.ts";
+import { diskDirectoryText, diskUse, isBindDirectory, reportedDisksMax } from "../model/index.ts";
 import type { LedgerFiles } from "./images/ledger.ts";
 
 const samplePeriodMs = 2_000;
@@ -58,7 +58,8 @@ export interface DiskWatchModules {
   /** Why the node cannot store the states of its tasks; undefined: it can. */
   readonly writeError: () => string | undefined;
   readonly onChange: () => void;
-  readonly usageCopy?: () => LocalUsageCopy | undefined;
+  /** Gets each measurement of the disk with Skep's directory. */
+  readonly onMeasured?: (space: DiskSpace) => void;
 }
 
 interface Sample {
@@ -121,7 +122,7 @@ export class DiskWatch {
     const { disks, clock } = this.#modules;
     while (disks) {
       const own = await this.#sample(disks, "skep", disks.dataDir);
-      if (own[0]) this.#modules.usageCopy?.()?.diskMeasured(own[0].space);
+      if (own[0]) this.#modules.onMeasured?.(own[0].space);
       this.#samples = [...own, ...(await this.#sampleEngine())];
       this.update();
       await sleep(clock, samplePeriodMs, signal);

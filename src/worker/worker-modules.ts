@@ -3,11 +3,11 @@
 import type { Environment } from "../base/index.ts";
 import type { Engine } from "../engine/index.ts";
 import type { SessionState } from "../gen/skep/v1/dispatcher.ts";
+import type { LocalUsageCopy } from "../model/index.ts";
 import type { AgentOptions } from "./agent/agent.ts";
 import type { DaemonFacts } from "./agent/description.ts";
 import type { Connection } from "./agent/session.ts";
 import type { ApiSocket } from "./container/api-socket.ts";
-import type { DiskWatchModules } from "./disks.ts";
 import type { WorkerHost } from "./host-modules.ts";
 import type { DataPath } from "./network/index.ts";
 import type { LocalState } from "./state.ts";
@@ -21,7 +21,9 @@ export interface WorkerOptions extends Omit<TasksOptions, "name">, AgentOptions 
   readonly startsMax?: number;
 }
 
-export interface WorkerModules extends Environment, Partial<WorkerHost>, Pick<DiskWatchModules, "usageCopy"> {
+export interface WorkerModules extends Environment, Partial<WorkerHost> {
+  /** Returns the copy of the manager on this host, if there is one. */
+  readonly usageCopy?: () => LocalUsageCopy | undefined;
   readonly engine: Engine;
   readonly dataPath?: () => DataPath;
   /** The addresses at which this node has reached a manager. */

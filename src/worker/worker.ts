@@ -91,6 +91,10 @@ export class Worker {
       writtenData: () => this.#tasks.writtenData,
       writeError: () => this.#tasks.journal.error,
       onChange: () => this.#agent.reportDisks(),
+      onMeasured: async (space) => {
+        if (await modules.usageCopy?.()?.diskMeasured(space, this.#transfers.hasScratchCopy))
+          this.historyDeleted("usage");
+      },
     });
     this.#rebootWatch = new RebootWatch({ ...modules, onChange: () => this.factsChanged() });
     this.#imageCollector = this.#newImageCollector();

@@ -25,9 +25,11 @@ async function withWeb(options: SimClusterOptions = {}) {
   await cluster.eventually("all are connected", () => cluster.hosts.every(({ isConnected }) => isConnected));
   const id = await cluster.do(cluster.user.create({ name: "web", replicas: 3, sim: "use=0.5,64m" }));
   const skep = commandLineOf(cluster);
-  const rows = async (line: string): Promise<Row[]> => {
-    const { out, err } = await skep(`${line} --format json`);
-    expect(err).toBe("");
+  const rows = async (line: string, gap?: RegExp): Promise<Row[]> => {
+    const { out, err, exit } = await skep(`${line} --format json`);
+    expect([exit, err.replace(/^The history begins .*\n/, "")]).toEqual(
+      gap ? [1, expect.stringMatching(gap)] : [0, ""],
+    );
     return out.split("\n").flatMap((each) => (each ? JSON.parse(each) : []));
   };
   const measured = async (line: string) => (await rows(line)).filter(({ MeasuredSeconds }) => MeasuredSeconds > 0);
@@ -86,7 +88,8 @@ test("the history outlives a restart of all managers, and the service", async ()
   for (const host of cluster.hosts) host.startDaemon();
   await cluster.advance(minuteMs);
   await skep("service rm web");
-  expect(await rows(`service stats --since ${since} web`)).toMatchObject([
+  const gap = /^WARNING: The history has no usage from \S+T00:04:00Z to \S+T00:06:00Z.\n$/;
+  expect(await rows(`service stats --since ${since} web`, gap)).toMatchObject([
     { MeasuredSeconds: 60, MemoryBytes: 201_327_000 },
     { Seconds: 60 },
     { Seconds: 120, MeasuredSeconds: 0, MemoryBytes: null, MemUsage: "--" },
@@ -108,18 +111,60 @@ test("a read fills the leader's damaged file from another manager", async () => 
   expect(secondsIn(before)).toBeGreaterThan(150);
 });
 
-test("a swarm that moves to a new manager keeps its history", async () => {
-  const { cluster, measured } = await withWeb({ managers: 1, areManagersHosts: true, hosts: 1 });
-  const line = `node stats --since 1 --until ${cluster.clock.now() / 1000} w1`;
+test("a demotion right after a promotion hands the history over, or is refused", async () => {
+  const { cluster, skep, measured } = await withWeb({ managers: 1, areManagersHosts: true, hosts: 1 });
+  const line = `node stats --since 10m --until ${cluster.clock.now() / 1000 - 60} w1`;
   const before = secondsIn(await measured(line));
-  await cluster.do(cluster.user.setRole("w1", "MANAGER"));
-  await cluster.advance(minuteMs);
-  await cluster.do(cluster.user.setRole("m1", "WORKER"));
+  cluster.host("w1").diskUsedPercent = 99.6;
+  await skep("node promote w1");
+  await cluster.eventually("both vote", () => cluster.voters.length === 2);
+  await cluster.advance(2_000);
+  expect(await skep("node demote m1")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("m1 may be the only manager with the usage history"),
+  });
+  cluster.host("w1").diskUsedPercent = 40;
+  expect(await skep("node demote m1")).toMatchObject({ exit: 0 });
   await cluster.eventually(
     "w1 leads alone",
     () => cluster.managers.leader?.name === "w1" && cluster.voters.length === 1,
   );
-  expect(secondsIn(await measured(line))).toBeGreaterThan(before + 30);
+  expect([before > 0, secondsIn(await measured(line))]).toEqual([true, before]);
+});
+
+test("a period lists the services, sites and nodes that existed in it, and says where the history begins", async () => {
+  const { cluster, id, skep, measured } = await withWeb({ managers: 1, hosts: 1, areManagersHosts: true });
+  await skep("service update -d --label-add skep.http=http://shop.test:80 web");
+  await cluster.advance(25_000);
+  cluster.host("w1").proxy.count(id, false, 90, 3, 10);
+  await cluster.advance(2_500);
+  await skep("service rm web");
+  await cluster.do(cluster.host("w1").stopDaemon());
+  cluster.lose("w1");
+  expect(await skep("node rm --force w1")).toMatchObject({ exit: 0 });
+  await cluster.advance(3 * minuteMs);
+  const names = async (line: string) => [...new Set((await measured(line)).map((row) => row["Name"]))];
+  expect(await names("service stats --since 1h")).toEqual(["web"]);
+  expect(await names("node stats --since 1h")).toEqual(["m1", "w1"]);
+  expect(await names("node stats --since 1h w1")).toEqual(["w1"]);
+  expect(await measured("site ls --since 1h")).toMatchObject([{ Name: "web", RequestCount: 90, ErrorCount: 3 }]);
+  expect((await skep("service stats --since 1m")).out).not.toContain("web");
+
+  const begins = "The history begins at 2026-01-01T00:00:00Z, when the swarm was created.\n";
+  const commands = ["service stats", "node stats", "site ls", "system history"];
+  for (const command of commands) {
+    expect(await skep(`${command} --since 60d`), command).toMatchObject({ exit: 0, err: begins });
+    expect(await skep(`${command} --since 2026-01-01T02:00:00Z`), command).toMatchObject({
+      exit: 1,
+      err: expect.stringContaining("begins after the swarm's present time"),
+    });
+  }
+  cluster.clock.jumpWall(30 * 24 * 60 * minuteMs);
+  await cluster.advance(minuteMs);
+  expect(await skep("site ls --since 2026-01-01T00:01:00Z --until 2026-01-01T00:03:00Z")).toMatchObject({
+    exit: 1,
+    err: "WARNING: The history has no usage from 2026-01-01T00:01:00Z to 2026-01-01T00:03:00Z.\n",
+  });
 });
 
 test("a leader's wrong clock files nothing under a wrong time", async () => {
@@ -133,17 +178,19 @@ test("a leader's wrong clock files nothing under a wrong time", async () => {
   expect(await measured("node stats --since 4h --until 2h m2")).toEqual([]);
 });
 
-test("a manager with a nearly full disk keeps only a day, and later gets the month back", async () => {
-  const { cluster } = await withWeb();
-  const { name = "", disk } = cluster.managers.all.find((each) => each !== cluster.managers.leader) ?? {};
-  const content = () => disk?.content("usage/service.web");
-  cluster.host(name).diskUsedPercent = 99.6;
-  await cluster.advance(30_000);
-  expect(content()?.length).toBe(1_500 * 44);
-  cluster.host(name).diskUsedPercent = 40;
-  await cluster.advance(45_000);
-  const leaders = cluster.managers.leader?.disk.content("usage/service.web") ?? new Uint8Array();
-  expect(Buffer.compare(content()?.subarray(0, leaders.length) ?? new Uint8Array(), leaders)).toBe(0);
+test("a short shortage deletes nothing, and a lasting one is in the journal if the deletion ends it", async () => {
+  const { cluster, skep } = await withWeb({ managers: 1, hosts: 0, areManagersHosts: true });
+  const size = () => cluster.manager.disk.content("usage/service.web").length;
+  const deletions = async () => (await skep("system history --filter kind=node")).out.match(/deleted-usage/g);
+  const m1 = cluster.host("m1");
+  const before = size();
+  m1.diskUsedPercent = 99.6;
+  await cluster.advance(10_000);
+  expect([size() >= before, await deletions()]).toEqual([true, null]);
+  // The disk lacks a few hundred bytes.
+  m1.diskUsedPercent = 100 - (512 * 2 ** 20 - 300) / 1e9;
+  await cluster.advance(30 * minuteMs);
+  expect(await deletions()).toEqual(["deleted-usage"]);
 });
 
 test("viewers and deployers read the figures, and bad ranges are refused", async () => {

@@ -214,7 +214,10 @@ test("a period with dropped or unread entries gets a warning, and a later one ge
     void cluster.leading?.archives.recorded("restore", [`volume${at}`], "", Promise.resolve());
   }
   await cluster.advance(120_000);
-  expect((await skep("system history --since 1h")).err).toContain("Some entries of the kind restore up to");
+  expect(await skep("system history --since 1h")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("Some entries of the kind restore up to"),
+  });
   expect((await skep("system history --since 1m")).err).toBe("");
 });
 

@@ -13,11 +13,10 @@ import {
   type View,
   withRepeat,
 } from "../../manager/control/index.ts";
-import { hasPermission, managesStack } from "../../model/index.ts";
+import { hasPermission, managesStack, type PastRange } from "../../model/index.ts";
+import { skewMaxMs } from "../past-usage.ts";
 import { changeOf, type UserChange } from "./from-audit.ts";
 
-/** The most that the clocks of two leaders differ when nothing is wrong. */
-const skewMaxMs = 60_000;
 /** The audit record of a change is made a moment after its release. */
 const recordDelayMs = 50;
 
@@ -28,13 +27,8 @@ const marginMs = 3_600_000;
 /** The trail is read until this many records in a row are too old, because a few may have the time of a wrong clock. */
 const olderRecordsMax = 100;
 
-interface Period {
-  readonly sinceMs: number;
-  readonly untilMs: number;
-}
-
 /** What the caller may see of the period, oldest first. `unreadMs`: changes of users before this time are left out. */
-export function eventsFor(control: Control, rights: Rights, period: Period) {
+export function eventsFor(control: Control, rights: Rights, period: PastRange) {
   const { view } = control;
   const nowMs = control.swarmTime();
   const stored = [...view.table("journalEvent").all()].sort((a, b) => Number(b.id) - Number(a.id));
@@ -60,7 +54,7 @@ export function eventsFor(control: Control, rights: Rights, period: Period) {
 }
 
 /** Newest first. */
-function changesNear(view: View, { sinceMs, untilMs }: Period, showsUser: boolean): readonly UserChange[] {
+function changesNear(view: View, { sinceMs, untilMs }: PastRange, showsUser: boolean): readonly UserChange[] {
   const changes: UserChange[] = [];
   let older = 0;
   for (const record of recordsAfter(view, 0)) {

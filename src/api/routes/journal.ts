@@ -13,10 +13,10 @@ import {
 import { nodeName } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 import { printable } from "../decode/body.ts";
-import { readPeriod } from "../events/period.ts";
 import { Filters } from "../filters.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { eventsFor } from "../journal/events.ts";
+import { coverageOf, foundingMs, periodOf, secondText } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { invalid } from "../texts.ts";
 import { readCount } from "./audit.ts";
@@ -29,25 +29,21 @@ const fixedValues = {
   type: ["swarm", "node", "stack", "service", "volume", "registry"],
 };
 const filterKeys = [...Object.keys(fixedValues), "service", "stack", "node", "volume"];
-/** A swarm that is older than its journal by more than this has had a time without one. */
-const foundingMs = 60_000;
 
 function read({ control, query, rights }: LeaderCall): ApiResponse {
   const { view } = control;
   const nowMs = control.swarmTime();
-  const { since, until } = readPeriod(query);
-  const sinceMs = since === undefined ? undefined : Number(since / 1_000_000n);
-  const untilMs = until ? Number(until / 1_000_000n) : Number.POSITIVE_INFINITY;
+  const period = periodOf(query);
   const filters = readFilters(query.get("filters"));
   const tail = readCount(query, "tail") ?? Number.POSITIVE_INFINITY;
-  const { events, unreadMs } = eventsFor(control, rights, { sinceMs: sinceMs ?? 0, untilMs });
+  const { events, unreadMs } = eventsFor(control, rights, period);
   const found = events.filter((event) => matches(view, filters, event));
   const journal: Journal = {
     At: timeText(nowMs),
     IsRecording: journalHeadOf(view) !== undefined,
     Entries: found.slice(Math.max(0, found.length - tail)).map(encodeEntry),
     Truncated: found.length > tail,
-    Incomplete: gapsOf(view, filters, sinceMs ?? nowMs - journalDaysMs, unreadMs),
+    ...coverageOf(control, period.sinceMs, gapsOf(view, filters, period.sinceMs || nowMs - journalDaysMs, unreadMs)),
   };
   return jsonText(toJson(journal));
 }
@@ -85,26 +81,27 @@ function matches(view: View, filters: Filters, event: JournalEvent): boolean {
 function gapsOf(view: View, filters: Filters, sinceMs: number, unreadMs: number): readonly string[] {
   const head = journalHeadOf(view);
   if (head === undefined) return [];
-  const isLate = head.beganMs > Math.max(sinceMs, millis(view.cluster?.meta?.createdAt) + foundingMs);
-  const changesMs = changesKeptSinceMs(view);
-  return [
-    ...(isLate
-      ? [`The journal began at ${secondText(head.beganMs)}, and has only a part of the earlier entries.`]
-      : []),
-    ...(changesMs > sinceMs ? [`The audit trail has dropped the users' changes before ${secondText(changesMs)}.`] : []),
-    ...(unreadMs > sinceMs
-      ? [`The changes of users before ${secondText(unreadMs)} are left out: end the period there to see them.`]
-      : []),
-    ...Object.entries(head.droppedMs)
-      .filter(([kind, untilMs]) => untilMs >= sinceMs && filters.some("kind", (each) => each === kind))
-      .map(
-        ([kind, untilMs]) => `Some entries of the kind ${kind} up to ${secondText(untilMs)} were dropped for space.`,
-      ),
+  const hasBegunLate = head.beganMs > millis(view.cluster?.meta?.createdAt) + foundingMs;
+  const restores = [...view.table("journalEvent").by("object", view.cluster?.id ?? "")].filter(
+    ({ kind, action }) => kind === "restore" && action === "succeeded",
+  );
+  const dropped = Object.entries(head.droppedMs).filter(([kind]) => filters.some("kind", (each) => each === kind));
+  // Each gap reaches up to a time.
+  const gaps: readonly (readonly [untilMs: number, text: string])[] = [
+    [hasBegunLate ? head.beganMs : 0, "The journal began at %s, and has only a part of the earlier entries."],
+    [changesKeptSinceMs(view), "The audit trail has dropped the users' changes before %s."],
+    [unreadMs, "The changes of users before %s are left out: end the period there to see them."],
+    ...restores.map(
+      ({ lastMs }) => [lastMs, "The swarm was restored at %s, and lacks the entries since its backup."] as const,
+    ),
+    ...dropped.map(([kind, ms]) => [ms, `Some entries of the kind ${kind} up to %s were dropped for space.`] as const),
   ];
+  return gaps.flatMap(([untilMs, text]) =>
+    untilMs >= Math.max(1, sinceMs) ? text.replace("%s", secondText(untilMs)) : [],
+  );
 }
 
 const timeText = (ms: number): string => new Date(ms).toISOString();
-const secondText = (ms: number): string => timeText(ms).replace(/\.\d+/, "");
 
 function encodeEntry(event: JournalEvent): JournalEntry {
   return {

@@ -1,13 +1,22 @@
 // The tables of `service stats`, `node stats` and `site ls` with `--since`: a row for each period of each object.
 import { mapAtMost } from "../../base/index.ts";
-import type { PastFigures, PastNodeUsage, PastPeriods, PastRequests, PastUsage } from "../../docker/index.ts";
+import type {
+  PastFigures,
+  PastNodeUsage,
+  PastObjects,
+  PastPeriods,
+  PastRequests,
+  PastUsage,
+} from "../../docker/index.ts";
 import { type PastQuery, readPastNode, readPastService, readPastSite } from "../board/past-usage.ts";
-import type { Client } from "../client.ts";
+import { type Client, filtersParam } from "../client.ts";
 import { CliError } from "../errors.ts";
 import { text } from "../flags/basic.ts";
 import { showBytes } from "../flags/quantities.ts";
 import { renderListing } from "../format.ts";
+import type { Io } from "../io.ts";
 import { compareNatural } from "../words.ts";
+import { reportCoverage } from "./coverage.ts";
 import { sinceStamp } from "./service/logs.ts";
 
 /** @limit History: periods of each object that `--since` prints */
@@ -35,6 +44,7 @@ export function pastQueryOf(
 type Value = number | null | undefined;
 
 interface Table<Past extends PastPeriods> {
+  readonly type: "service" | "site" | "node";
   readonly read: (client: Client, id: string, query: PastQuery) => Promise<Past>;
   /** The seconds of a period that were measured. */
   readonly measured: (past: Past, at: number) => number;
@@ -49,6 +59,7 @@ const share = (value: number) => `${(100 * value).toFixed(0)}%`;
 const taskFigures = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
 
 export const serviceTable: Table<PastUsage> = {
+  type: "service",
   read: readPastService,
   measured: (past, at) => past.MeasuredSeconds[at] ?? 0,
   shown: {
@@ -63,6 +74,7 @@ export const serviceTable: Table<PastUsage> = {
 };
 
 export const nodeTable: Table<PastNodeUsage> = {
+  type: "node",
   read: readPastNode,
   measured: (past, at) => Math.max(...[past, past.Host, ...past.Disks].map((each) => each.MeasuredSeconds[at] ?? 0)),
   shown: {
@@ -80,6 +92,7 @@ export const nodeTable: Table<PastNodeUsage> = {
 };
 
 export const siteTable: Table<PastRequests> = {
+  type: "site",
   read: readPastSite,
   measured: (past, at) => past.MeasuredSeconds[at] ?? 0,
   shown: {
@@ -95,18 +108,30 @@ export const siteTable: Table<PastRequests> = {
   }),
 };
 
-export async function renderPast<Past extends PastPeriods>(
-  { read, measured, shown, numbers }: Table<Past>,
-  objects: readonly { readonly id: string; readonly name: string }[],
-  {
-    client,
-    query,
-    format,
-  }: { readonly client: Client; readonly query: PastQuery; readonly format: string | undefined },
-): Promise<string> {
-  const sorted = objects.toSorted((a, b) => compareNatural(a.name, b.name));
-  const rows = await mapAtMost(sorted, readsAtOnce, async ({ id, name }) => {
-    const past = await read(client, id, query);
+interface Request {
+  readonly client: Client;
+  readonly io: Io;
+  readonly query: PastQuery;
+  readonly format: string | undefined;
+  /** Empty: all that exist now, or were measured in the period. */
+  readonly names?: readonly string[];
+  /** What to print instead of these names. */
+  readonly labels?: ReadonlyMap<string, string>;
+}
+
+export async function printPast<Past extends PastPeriods>(
+  { type, read, measured, shown, numbers }: Table<Past>,
+  { client, io, query, format, names = [], labels }: Request,
+): Promise<void> {
+  const filters = filtersParam(names.length > 0 ? { name: names } : {});
+  const { Objects, ...coverage } = await client.get<PastObjects>("/skep/v1/usage/history", {
+    query: { type, since: query.since, until: query.until, filters },
+  });
+  const objects = Objects.map((each) => ({ ...each, name: labels?.get(each.Name) ?? each.Name }));
+  objects.sort((a, b) => compareNatural(a.name, b.name));
+  const rows = await mapAtMost(objects, readsAtOnce, async ({ ID, Removed, name }) => {
+    const past = await read(client, ID, query);
+    if (Removed && names.length === 0 && past.Times.every((_, at) => measured(past, at) === 0)) return [];
     // Consecutive periods without samples share a row.
     const starts = [...past.Times.keys()].filter((at) => at === 0 || measured(past, at) + measured(past, at - 1) > 0);
     return starts.map((at, row) => {
@@ -136,7 +161,8 @@ export async function renderPast<Past extends PastPeriods>(
     columns: (row: object) =>
       Object.fromEntries(Object.entries(row).map(([field, value]) => [field, () => value ?? null])),
   };
-  return renderListing(listing, rows.flat(), { format, quiet: false });
+  io.stdout.write(renderListing(listing, rows.flat(), { format, quiet: false }));
+  reportCoverage(coverage, io);
 }
 
 function meanAndPeak<F extends string>(past: PastFigures<F>, figure: F, at: number, show: (value: number) => string) {

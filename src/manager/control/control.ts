@@ -15,6 +15,7 @@ import { Images } from "./images.ts";
 import { Jobs } from "./jobs.ts";
 import { Logins, type LoginsModules } from "./logins/logins.ts";
 import { Networks } from "./networks/networks.ts";
+import type { HandOverUsage } from "./nodes/demotion.ts";
 import type { ManagerStatuses } from "./nodes/manager-statuses.ts";
 import { Nodes } from "./nodes/nodes.ts";
 import { Payloads } from "./payloads/payloads.ts";
@@ -54,6 +55,7 @@ export interface ControlModules
   readonly diskContentsOf?: (nodeId: string) => DiskContents;
   /** Absent: this manager does not lead. */
   readonly time?: { readonly offsetMs: number };
+  readonly handOver?: HandOverUsage;
   /** Resolves once a majority has confirmed that the store is up to date. Absent: there is no other manager. */
   readonly readIndex?: () => Promise<unknown>;
   /** Present if this control shares its requests with another control of the same term. */

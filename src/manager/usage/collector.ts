@@ -14,7 +14,7 @@ import { reportedDisksMax, usagePeriodMs, usageTasksMax } from "../../model/inde
 import type { Store } from "../../store/index.ts";
 import { Histories } from "./histories.ts";
 import { noHistory } from "./series.ts";
-import { Totals } from "./totals.ts";
+import { noUsage, Totals } from "./totals.ts";
 
 /** A report counts for this many of its periods. */
 const periodsValid = 3;
@@ -28,8 +28,6 @@ const sumHistoriesMax = 1_000;
  * @limit Logs and dashboards: tasks with a usage history
  */
 const taskHistoriesMax = 10_000;
-
-const noTasks = { NanoCPUs: 0, MemoryBytes: 0, RxBytesPerSecond: 0, TxBytesPerSecond: 0, Tasks: 0 };
 
 const tables = ["node", "service", "task"] as const;
 
@@ -149,7 +147,7 @@ export class UsageCollector {
         if (task.status?.state === TaskState.RUNNING) totals.service.delete(task.serviceId);
     }
     return {
-      Nodes: Object.fromEntries([...this.#reports.keys()].map((id) => [id, totals.node.get(id) ?? noTasks])),
+      Nodes: Object.fromEntries([...this.#reports.keys()].map((id) => [id, totals.node.get(id) ?? noUsage])),
       Services: Object.fromEntries(totals.service),
       Hosts: Object.fromEntries(this.#hostsOf(undefined)),
       Disks: Object.fromEntries(this.#disksOf(undefined)),

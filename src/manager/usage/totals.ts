@@ -4,6 +4,8 @@ import type { UsageSample, UsageSum } from "../../docker/index.ts";
 import type { TaskUsage } from "../../gen/skep/v1/dispatcher.ts";
 import type { Task } from "../../gen/skep/v1/objects.ts";
 
+export const noUsage: UsageSum = { NanoCPUs: 0, MemoryBytes: 0, RxBytesPerSecond: 0, TxBytesPerSecond: 0, Tasks: 0 };
+
 export class Totals {
   readonly node = new Map<string, UsageSum>();
   readonly service = new Map<string, UsageSum>();
@@ -19,13 +21,12 @@ export class Totals {
       TxBytesPerSecond: usage.txBytesPerSecond,
     };
     this.task.set(id, sample);
-    this.node.set(nodeId, plus(this.node.get(nodeId), sample));
-    this.service.set(serviceId, plus(this.service.get(serviceId), sample));
+    this.node.set(nodeId, plus(sample, this.node.get(nodeId)));
+    this.service.set(serviceId, plus(sample, this.service.get(serviceId)));
   }
 }
 
-function plus(sum: UsageSum | undefined, sample: UsageSample): UsageSum {
-  if (sum === undefined) return { ...sample, Tasks: 1 };
+function plus(sample: UsageSample, sum = noUsage): UsageSum {
   return {
     NanoCPUs: sum.NanoCPUs + sample.NanoCPUs,
     MemoryBytes: sum.MemoryBytes + sample.MemoryBytes,

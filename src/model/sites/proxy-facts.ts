@@ -84,3 +84,13 @@ export interface SideCounts {
 export interface RecentRequests extends RequestCount {
   readonly perSecond: number;
 }
+
+/** Adds a share of `added` to the sums. */
+export function plusRequests(added: RequestSums, sums: RequestSums | undefined, share = 1): RequestSums {
+  return {
+    requests: (sums?.requests ?? 0) + share * added.requests,
+    errors: (sums?.errors ?? 0) + share * added.errors,
+    timed: (sums?.timed ?? 0) + share * added.timed,
+    totalMs: (sums?.totalMs ?? 0) + share * added.totalMs,
+  };
+}

@@ -3,7 +3,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { UsageHistory, UsageSample } from "../../../src/docker/index.ts";
+import type { Usage, UsageHistory, UsageSample } from "../../../src/docker/index.ts";
 import { asRoot, busybox, type Hosts, startHosts } from "../support/index.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
 import { setHeartbeat, startSwarm } from "../support/swarm.ts";
@@ -75,6 +75,52 @@ onRealHosts("usage", () => {
     expect(await metrics()).toContain("# TYPE skep_task_cpu_seconds_total counter");
     await skep("service", "rm", "large");
     await expect.poll(metrics, patiently).not.toContain('service="large"');
+  });
+
+  test("a node's total has each packet once, however a project's services share namespaces", async () => {
+    const base = {
+      image: busybox.name,
+      stop_signal: "KILL",
+      deploy: { placement: { constraints: ["node.hostname==h2"] } },
+    };
+    const pings = { ...base, command: `busybox ping -c 300 -s 1000 ${hosts.host(1).address}` };
+    const idle = { ...base, command: "sleep 600" };
+    const services = {
+      vpn: { ...pings, container_name: "vpn", ipc: "shareable", networks: ["front", "back"] },
+      app: { ...idle, network_mode: "service:vpn" },
+      chained: { ...idle, network_mode: "service:app" },
+      named: { ...idle, network_mode: "container:vpn" },
+      debug: { ...pings, pid: "service:vpn", ipc: "service:vpn" },
+      host: { ...idle, network_mode: "host" },
+    };
+    const input = JSON.stringify({ services, networks: { front: {}, back: {} } });
+    await hosts.host(2).skep(["compose", "-p", "all", "-f", "-", "up", "-d", "--wait"], { input, timeoutMs: 120_000 });
+    const total = async () => {
+      const { Nodes, Tasks } = (await hosts.host(2).daemon.http.ok("GET", "/skep/v1/usage")).json as Usage;
+      const h2 = Object.values(Nodes).find((sum) => sum.Tasks === 7);
+      return { pinging: Object.values(Tasks).filter((each) => each.RxBytesPerSecond > 500).length, ...h2 };
+    };
+    // `talks` pings on h1, and `vpn` and `debug` on h2.
+    await expect.poll(total, patiently).toMatchObject({
+      pinging: 3,
+      RxBytesPerSecond: expect.toSatisfy((bytes: number) => bytes > 1_600 && bytes < 2_600),
+    });
+  });
+
+  test("the history outlives the demotion of the manager that has it, right after a promotion", async () => {
+    const period = ["--since", "1h", "--format", "{{.Name}} {{.MeasuredSeconds}}"];
+    const h1 = hosts.host(1);
+    const h2 = hosts.host(2);
+    const role = (name: string) =>
+      h2.skep(["node", "inspect", "-f", "{{.ManagerStatus.Reachability}}", name], { mayFail: true });
+    await skep("node", "demote", "h1");
+    await expect.poll(() => existsSync(join(h1.daemon.dataDirectory, "usage")), patiently).toBe(false);
+    await skep("node", "promote", "h1");
+    await expect.poll(async () => (await role("h1")).stdout, patiently).toBe("reachable\n");
+    await skep("node", "demote", "h2");
+    await expect.poll(() => existsSync(join(h2.daemon.dataDirectory, "usage")), patiently).toBe(false);
+    // The service was removed before h1 became a manager again.
+    expect((await h1.skep(["service", "stats", ...period], { mayFail: true })).stdout).toMatch(/^large [1-9]/m);
   });
 });
 

@@ -76,10 +76,11 @@ const faults: Readonly<Record<string, (term: Term) => Promise<void>>> = {
     for (const backMs of [0, 25 * dayMs, 15 * hourMs]) excuse(sinceMs - backMs, swarm.clock.now() - backMs);
   },
   async "a disk is nearly full"({ swarm, victim }) {
-    victim.setFree(100e6);
-    await swarm.clock.advance(6 * minuteMs);
-    expect(victim.bytes).toBeLessThanOrEqual(victim.disk.files().length * 66_000);
-    victim.setFree(50e9);
+    // It lacks one byte, so any deletion relieves it.
+    await victim.setFree(512 * 2 ** 20 - 1);
+    await swarm.clock.advance(30 * minuteMs);
+    expect(await victim.setFree(512 * 2 ** 20 - 1)).toBe(true);
+    await victim.setFree(50e9);
   },
   async "a disk is emptied, and then refuses writes"({ swarm, victim }) {
     await victim.disk.remove("usage");

@@ -110,24 +110,45 @@ test("a disk that hangs holds back no sample of the other managers", async () =>
   expect(MeasuredSeconds.reduce((all, each) => all + each)).toBeGreaterThan(29 * 60);
 });
 
-test("a nearly full disk keeps 100 series, the hosts' among them, and admits a new one for an idle one", async () => {
-  let names = Array.from({ length: 120 }, (_, at) => `s${at}`);
-  const { swarm, clock, manager } = await alone(() => ({
-    Hosts: { n1: { CPUShare: 1, MemoryShare: 1 } },
-    Services: Object.fromEntries(names.map((name) => [name, sum(1)])),
-  }));
-  await clock.advance(40_000);
-  manager.setFree(1e6);
-  await clock.advance(40_000);
-  expect(manager.disk.files()).toHaveLength(100);
-  names = ["new"];
+test("usage is deleted only if a shortage lasts and the deletion ends it, and then the gap is reported", async () => {
+  const { swarm, clock, manager } = await alone(() => ({ Nodes: { swarm: sum(0) }, Services: { web: sum(1) } }));
+  const range = { sinceMs: clock.now(), untilMs: clock.now() + hourMs, stepMs: hourMs };
+  await clock.advance(hourMs + minuteMs);
   await swarm.depose();
-  await clock.advance(hourMs);
-  await swarm.elect(manager);
-  await clock.advance(20_000);
-  expect(manager.disk.files()).toHaveLength(100);
-  expect(manager.disk.files()).toEqual(expect.arrayContaining(["usage/host.n1", "usage/service.new"]));
+  await clock.advance(48 * hourMs);
+  const history = await swarm.elect(manager);
+  await swarm.depose();
+  const lacking = async (bytes: number, forMs: number, isBorrowed = false) => {
+    await manager.setFree(50e9);
+    await manager.setFree(512 * 2 ** 20 - bytes, isBorrowed);
+    await clock.advance(forMs);
+    const isDeleted = await manager.setFree(512 * 2 ** 20 - bytes, isBorrowed);
+    return [isDeleted, (await history.service("web", range)).MemoryBytes, await history.gaps(range)];
+  };
+  const kept = [false, [1], []];
+  expect(await lacking(1_000, 29 * minuteMs), "too short").toEqual(kept);
+  expect(await lacking(1_000, hourMs, true), "a scratch copy").toEqual(kept);
+  expect(await lacking(112 * 2 ** 20, hourMs), "no relief").toEqual(kept);
+  expect(await lacking(100_000, hourMs), "no relief, because the files are sparse").toEqual(kept);
+  const gap = { sinceMs: range.sinceMs, untilMs: range.untilMs };
+  expect(await lacking(100, hourMs), "a part is enough").toEqual([true, [1], [gap]]);
+  expect(await lacking(500, hourMs)).toEqual([true, [null], [gap]]);
   expect(manager.disk.counts.sync).toBe(0);
+});
+
+test("a history without a pulse has the gaps that all its nodes have", async () => {
+  let node = "n1";
+  const { swarm, clock, manager } = await alone(() => ({ Nodes: { [node]: sum(1) } }));
+  const startMs = clock.now();
+  await clock.advance(5 * minuteMs + 5_000);
+  await swarm.depose();
+  await clock.advance(5 * minuteMs);
+  node = "n2";
+  const history = await swarm.elect(manager);
+  await clock.advance(5 * minuteMs);
+  expect(await history.gaps({ sinceMs: startMs, untilMs: Infinity })).toEqual([
+    { sinceMs: startMs + 5 * minuteMs, untilMs: startMs + 10 * minuteMs },
+  ]);
 });
 
 test("a node's odd figures and paths reach no file", async () => {

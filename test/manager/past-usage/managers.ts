@@ -40,8 +40,9 @@ export class HistoryManager {
     await this.disk.syncDirectory("usage");
   }
 
-  setFree(freeBytes: number): void {
-    this.copy?.diskMeasured({ use: "skep", path: "/var/lib/skep", totalBytes: 100e9, freeBytes });
+  /** True: the copy has deleted usage. */
+  async setFree(freeBytes: number, isBorrowed = false): Promise<boolean | undefined> {
+    return this.copy?.diskMeasured({ use: "skep", path: "/var/lib/skep", totalBytes: 100e9, freeBytes }, isBorrowed);
   }
 }
 
@@ -81,7 +82,8 @@ export class HistoryManagers {
       calls: {
         call: ((node, { value }) => this.#call(node, value as unknown as UsageCopyRequest)) as NodeCaller["call"],
       },
-      peers: () => this.all.flatMap((each) => (each === leader ? [] : each.node)),
+      nodeId: leader.node.id,
+      managers: () => this.all.map(({ node }) => node),
       time: new SwarmTime(leader.clock, () => this.all.filter(({ copy }) => copy).map(offsetOf)),
       disksOf: () => [],
       measure: async () => {

@@ -3,7 +3,7 @@ import type { Node } from "../../../docker/index.ts";
 import { type Client, segment } from "../../client.ts";
 import { anyArguments, verb } from "../../command.ts";
 import { listFormat } from "../../flags/shared.ts";
-import { nodeTable, pastFlags, pastQueryOf, renderPast } from "../past-stats.ts";
+import { nodeTable, pastFlags, pastQueryOf, printPast } from "../past-stats.ts";
 import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.ts";
 import { resolveNode } from "./self.ts";
 
@@ -19,14 +19,10 @@ export const stats = verb({
   flags: { format: listFormat, ...pastFlags },
   async run({ flags, args, client, io }) {
     const query = pastQueryOf(flags, io.now());
-    const named: Node[] = [];
-    for (const name of args) named.push(await client.get<Node>(`/nodes/${segment(await resolveNode(name, client))}`));
-    if (query) {
-      const nodes = args.length > 0 ? named : await client.get<readonly Node[]>("/nodes");
-      const objects = nodes.map(({ ID, Description }) => ({ id: ID, name: Description.Hostname ?? ID }));
-      return io.stdout.write(await renderPast(nodeTable, objects, { client, query, format: flags.format }));
-    }
-    const ids = named.map(({ ID }) => ID);
+    const names = await Promise.all(args.map((name) => resolveNode(name, client)));
+    if (query) return printPast(nodeTable, { client, io, query, format: flags.format, names });
+    const ids: string[] = [];
+    for (const name of names) ids.push((await client.get<Node>(`/nodes/${segment(name)}`)).ID);
     if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "node", ids), "Node", flags.format));
     else io.stdout.write(renderStats(await nodeRows(client), "Tasks", flags.format));
   },

@@ -1,9 +1,9 @@
 // `skep service stats`
 import type { Service } from "../../../docker/index.ts";
-import { type Client, segment, unlessNotFound } from "../../client.ts";
+import { type Client, segment } from "../../client.ts";
 import { anyArguments, verb } from "../../command.ts";
 import { listFormat } from "../../flags/shared.ts";
-import { pastFlags, pastQueryOf, renderPast, serviceTable } from "../past-stats.ts";
+import { pastFlags, pastQueryOf, printPast, serviceTable } from "../past-stats.ts";
 import { readUsage, renderStats, type StatsRow, taskRows } from "../stats.ts";
 
 export const stats = verb({
@@ -18,28 +18,13 @@ export const stats = verb({
   flags: { format: listFormat, ...pastFlags },
   async run({ flags, args, client, io }) {
     const query = pastQueryOf(flags, io.now());
-    if (query) {
-      const services = await namedServices(args, client);
-      return io.stdout.write(await renderPast(serviceTable, services, { client, query, format: flags.format }));
-    }
+    if (query) return printPast(serviceTable, { client, io, query, format: flags.format, names: args });
     const ids: string[] = [];
     for (const name of args) ids.push((await client.get<Service>(`/services/${segment(name)}`)).ID);
     if (ids.length > 0) io.stdout.write(renderStats(await taskRows(client, "service", ids), "Node", flags.format));
     else io.stdout.write(renderStats(await serviceRows(client), "Tasks", flags.format));
   },
 });
-
-/** The history also knows a removed service by its name. */
-async function namedServices(names: readonly string[], client: Client) {
-  const named = ({ ID, Spec }: Service) => ({ id: ID, name: Spec.Name ?? ID });
-  if (names.length === 0) return (await client.get<readonly Service[]>("/services")).map(named);
-  return Promise.all(
-    names.map(async (name) => {
-      const service = await unlessNotFound(client.get<Service>(`/services/${segment(name)}`));
-      return service ? named(service) : { id: name, name };
-    }),
-  );
-}
 
 async function serviceRows(client: Client): Promise<readonly StatsRow[]> {
   const [services, { Services }] = await Promise.all([client.get<readonly Service[]>("/services"), readUsage(client)]);

@@ -7,7 +7,7 @@ import { toggle } from "../../flags/basic.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
 import { compareNatural, humanDuration, parseTimeMs } from "../../words.ts";
-import { pastFlags, pastQueryOf, renderPast, siteTable } from "../past-stats.ts";
+import { pastFlags, pastQueryOf, printPast, siteTable } from "../past-stats.ts";
 
 export const ls = verb({
   name: "ls",
@@ -24,20 +24,21 @@ export const ls = verb({
     const query = pastQueryOf(past, io.now());
     const all = await client.get<readonly SiteRoute[]>("/skep/v1/sites");
     const sorted = all.toSorted((a, b) => compareNatural(a.Name, b.Name) || compareNatural(a.Path, b.Path));
-    if (query && !quiet)
-      return io.stdout.write(await renderPast(siteTable, servicesOf(sorted), { client, query, format }));
+    if (query && !quiet) return printPast(siteTable, { client, io, query, format, labels: labelsOf(sorted) });
     const hasGuards = all.some((route) => guardsText(route) !== "");
     io.stdout.write(renderListing(listing(io.now(), hasGuards), sorted, { format, quiet }));
   },
 });
 
 /** Requests are counted by service, so its routes share their rows. */
-function servicesOf(routes: readonly SiteRoute[]) {
+function labelsOf(routes: readonly SiteRoute[]): ReadonlyMap<string, string> {
   const served = routes.filter(({ RedirectTo }) => RedirectTo === undefined);
-  return [...Map.groupBy(served, ({ ServiceID }) => ServiceID)].map(([id, [first, ...others]]) => ({
-    id,
-    name: `${first?.Name}${first?.Path}${others.length > 0 ? ` +${others.length}` : ""} (${first?.ServiceName})`,
-  }));
+  return new Map(
+    [...Map.groupBy(served, ({ ServiceName }) => ServiceName)].map(([name, [first, ...others]]) => [
+      name,
+      `${first?.Name}${first?.Path}${others.length > 0 ? ` +${others.length}` : ""} (${name})`,
+    ]),
+  );
 }
 
 /** The table has the column of guards only if a route has a guard. */

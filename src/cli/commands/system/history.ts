@@ -8,6 +8,7 @@ import { text } from "../../flags/basic.ts";
 import { filter } from "../../flags/filter.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
+import { reportCoverage } from "../coverage.ts";
 import { sinceStamp } from "../service/logs.ts";
 
 export const history = verb({
@@ -34,11 +35,11 @@ export const history = verb({
   async run({ flags, client, io }) {
     const stamp = (name: "since" | "until") => flags[name] && sinceStamp(flags[name], io.now(), name);
     const query = { since: stamp("since"), until: stamp("until"), filters: flags.filter ?? {} };
-    const { Entries, Incomplete } = await readJournal(client, query);
+    const { Entries, ...coverage } = await readJournal(client, query);
     const { format } = flags;
     if (format === "json") io.stdout.write(Entries.map((entry) => `${JSON.stringify(entry)}\n`).join(""));
     else io.stdout.write(renderListing(listing, Entries, { format, quiet: false }));
-    for (const gap of Incomplete) io.stderr.write(`WARNING: ${gap}\n`);
+    reportCoverage(coverage, io);
   },
 });
 

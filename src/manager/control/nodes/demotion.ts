@@ -1,8 +1,8 @@
 // Whether a manager may be demoted (R-704, R-705). The refusals are Docker's texts.
 
 import { rpcError, type SwarmError } from "../../../base/index.ts";
-import type { Node } from "../../../gen/skep/v1/objects.ts";
-import { isDesiredManager } from "../../../model/index.ts";
+import { type Node, NodeState } from "../../../gen/skep/v1/objects.ts";
+import { isDesiredManager, nodeName } from "../../../model/index.ts";
 import { anyManager, type View } from "../../../store/index.ts";
 import { onlyHolderError } from "../images.ts";
 import type { ManagerStatus, ManagerStatuses } from "./manager-statuses.ts";
@@ -22,6 +22,28 @@ export function demotionError(node: Node, view: View, managerStatuses: ManagerSt
   if (isQuorate(voters.map(([, status]) => status)))
     return itself.reachability === "reachable" ? onlyHolderError(view, node) : undefined;
   return rpcError("FailedPrecondition", "can't remove member from the raft: this would result in a loss of quorum");
+}
+
+/** Copies the usage history to one of the managers that stay. False: none has all of it yet. */
+export type HandOverUsage = (leavingId: string, staying: readonly Node[]) => Promise<boolean> | undefined;
+
+/** A demotion deletes the manager's copy of the usage, so it waits for another. A dead manager's is out of reach. */
+export async function handOverUsage(
+  node: Node,
+  view: View,
+  managerStatuses: ManagerStatuses,
+  handOver: HandOverUsage | undefined,
+): Promise<void> {
+  const status = managerStatuses.all().get(node.id);
+  const answers = status?.leader || (status?.reachability === "reachable" && node.status?.state === NodeState.READY);
+  if (!answers || status.isLearner || !isDesiredManager(node) || demotionError(node, view, managerStatuses)) return;
+  const managers = [...view.table("node").by("manager", anyManager)];
+  const staying = managers.filter((each) => each.id !== node.id && isDesiredManager(each));
+  if ((await handOver?.(node.id, staying)) !== false) return;
+  throw rpcError(
+    "FailedPrecondition",
+    `${nodeName(node)} may be the only manager with the usage history: try again in a minute, and check that another manager is ready and has free disk space`,
+  );
 }
 
 /** Whether more than half of the voters answer. */

@@ -19,7 +19,7 @@ import { checkVersion } from "../requests/version.ts";
 import type { PartModules } from "../requests/write.ts";
 import { checkProxyLabel } from "../sites/sites.ts";
 import { adoptDirectories } from "../volumes/adoption.ts";
-import { demotionError } from "./demotion.ts";
+import { demotionError, handOverUsage } from "./demotion.ts";
 import type { ManagerStatuses } from "./manager-statuses.ts";
 
 /** The maximum number of tasks orphaned in one transaction: far fewer than an entry holds. */
@@ -45,7 +45,10 @@ export class Nodes {
     spec: NodeSpec,
     adopted: readonly Volume[] = [],
   ): Promise<void> {
-    const { id } = findNode(this.#modules.store, input);
+    const { store, handOver } = this.#modules;
+    const found = findNode(store, input);
+    const { id } = found;
+    if (spec.desiredRole === NodeRole.WORKER) await handOverUsage(found, store, this.#managerStatuses, handOver);
     await this.#modules.writes.once(requestId, (tx) => {
       const node = tx.table("node").get(id);
       if (node === undefined) throw new SwarmError("NotFound", `node ${id} not found`);

@@ -9,6 +9,7 @@ import {
   UnknownOutcome,
   type Writer,
 } from "../../../store/index.ts";
+import type { HandOverUsage } from "../nodes/demotion.ts";
 import type { RequestHooks } from "./hooks.ts";
 
 /**
@@ -142,4 +143,5 @@ export interface PartModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log?: Log;
+  readonly handOver?: HandOverUsage;
 }

@@ -2,7 +2,13 @@
 
 import { type Clock } from "../../../base/index.ts";
 import type { SiteRequests } from "../../../gen/skep/v1/sites.ts";
-import { type RequestPoint, type RequestSums, requestsSettleMs, usagePeriodMs } from "../../../model/index.ts";
+import {
+  plusRequests,
+  type RequestPoint,
+  type RequestSums,
+  requestsSettleMs,
+  usagePeriodMs,
+} from "../../../model/index.ts";
 
 /** @limit Sites: history of requests, in the leader's memory */
 const historyMs = 3_600_000;
@@ -40,7 +46,7 @@ export class RequestHistory {
           totalMs: times?.totalMs ?? 0,
         };
         for (const each of step === this.#readStep ? [services, this.#late] : [services])
-          each.set(serviceId, plus(each.get(serviceId) ?? noSums, count, share));
+          each.set(serviceId, plusRequests(count, each.get(serviceId), share));
       }
     }
     for (const step of this.#steps.keys()) if ((step + 2) * stepMs < endMs - historyMs) this.#steps.delete(step);
@@ -54,7 +60,7 @@ export class RequestHistory {
       this.#readStep = step;
     }
     const services = this.#steps.has(step - 1) ? this.#steps.get(step) : undefined;
-    return services && plus(services.get(serviceId) ?? noSums, this.#carried.get(serviceId) ?? noSums, 1);
+    return services && plusRequests(services.get(serviceId) ?? noSums, this.#carried.get(serviceId));
   }
 
   /** Leaves out the first and the last step, which are incomplete. */
@@ -73,13 +79,4 @@ export class RequestHistory {
       };
     });
   }
-}
-
-function plus(sums: RequestSums, other: RequestSums, share: number): RequestSums {
-  return {
-    requests: sums.requests + share * other.requests,
-    errors: sums.errors + share * other.errors,
-    timed: sums.timed + share * other.timed,
-    totalMs: sums.totalMs + share * other.totalMs,
-  };
 }

@@ -1,19 +1,25 @@
 // The leader's access to the copies of all managers. It sends them the samples, and fills the gaps of each from the
-// others: for one series when a read finds a gap, and for all series when a manager is new or has missed samples.
+// others: for one series when a read finds a gap, and for all series when a copy may lack something.
+//
+// A copy is whole from the end of a comparison until it misses a request. For example, m2 is promoted, and is not whole.
+// The next comparison gives it each series of m1. Only then may m1 be demoted, which deletes its copy.
 
-import { type Clock, sleep } from "../../../base/index.ts";
+import { atMost, type Clock, sleep } from "../../../base/index.ts";
 import type { UsageSamples } from "../../../gen/skep/v1/dispatcher.ts";
 import type { Node } from "../../../gen/skep/v1/objects.ts";
 import { type NodeCaller, usagePeriodMs } from "../../../model/index.ts";
 import { blocksPerMessage, type CopyAnswer, type CopyRequest, type UsageCopy } from "./copy.ts";
 import type { Slots } from "./rings.ts";
-import { type Kind, kindOf } from "./series.ts";
+import { kindOf } from "./series.ts";
 import type { SwarmTime } from "./time.ts";
 
 /** Keeps a request small, as `blocksPerMessage` does. */
 const seriesPerRequest = 200;
 /** @limit History: wait of a read for the other managers' copies */
 const readWaitMs = 2_000;
+/** @limit History: wait of a demotion for another manager to get the usage */
+const handOverWaitMs = 20_000;
+const handOverRetryMs = 500;
 const answerWaitMs = 30_000;
 const checkPeriodMs = 30_000;
 /** Finds the damage that no read has met. */
@@ -25,110 +31,154 @@ const nothing: CopyRequest = { tick: 0, samples: [], series: "", digests: [], bl
 export interface CopiesModules {
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  readonly time: SwarmTime;
+  readonly nodeId: string;
   readonly own: UsageCopy;
   readonly calls: Pick<NodeCaller, "call">;
-  /** The other managers. */
-  readonly peers: () => readonly Node[];
-  readonly time: SwarmTime;
+  /** With this one. */
+  readonly managers: () => readonly Node[];
 }
 
 export class Copies {
+  /** The newest tick that this leader has handed to the copies. */
+  addedTick: number | undefined;
   readonly #modules: CopiesModules;
-  /** The managers that have missed nothing since their copy was compared, with the monotonic time of that. */
-  readonly #comparedMs = new Map<string, number>();
-
-  #addedTick: number | undefined;
+  /** The IDs of the managers whose copies are whole, or will be when the running comparison ends. */
+  readonly #whole = new Set<string>();
+  #comparison: Promise<readonly Node[]> | undefined;
+  #isAwaited = false;
 
   constructor(modules: CopiesModules) {
     this.#modules = modules;
   }
 
-  /** The newest tick that this leader has handed to the copies. */
-  get addedTick(): number | undefined {
-    return this.#addedTick;
-  }
-
   /** Waits for no disk and no manager. */
   add(tick: number, all: readonly UsageSamples[]): void {
-    const { own, peers } = this.#modules;
-    this.#addedTick = tick;
+    this.addedTick = tick;
     for (let at = 0; at < all.length; at += seriesPerRequest) {
       const request = { ...nothing, tick, samples: all.slice(at, at + seriesPerRequest) };
-      void own.answer(request).then(({ isIncomplete }) => isIncomplete && this.#comparedMs.clear());
-      for (const peer of peers()) void this.#ask(peer, request, answerWaitMs);
+      for (const manager of this.#modules.managers()) void this.#ask(manager, request, answerWaitMs);
     }
   }
 
-  /** Adds to `file` what the other managers have, also if this manager cannot store it. True if it has changed. */
-  async fill(name: string, file: Slots, tick: number): Promise<boolean> {
-    const pulls = this.#modules.peers().map((peer) => this.#pull(peer, name, file, tick, readWaitMs));
-    return (await Promise.all(pulls)).some(({ isChanged }) => isChanged);
+  /** The series that any copy has. */
+  async names(): Promise<readonly string[]> {
+    const { own, nodeId } = this.#modules;
+    return this.#whole.has(nodeId) && !this.#comparison ? own.names() : (await this.#list()).names;
+  }
+
+  /** Adds to `file` what the other managers have, also if this manager cannot store it. */
+  async fill(name: string, file: Slots): Promise<void> {
+    await this.#pullAll(this.#modules.managers(), name, file, readWaitMs);
+  }
+
+  /** Whether one of the `staying` managers has got all that the leaving one has. If not, the copying continues. */
+  async handOver(leavingId: string, staying: readonly Node[]): Promise<boolean> {
+    const { clock, signal } = this.#modules;
+    const untilMs = clock.monotonic() + handOverWaitMs;
+    while (clock.monotonic() < untilMs) {
+      this.#isAwaited = true;
+      const compared = await atMost(clock, untilMs - clock.monotonic(), this.#compared());
+      if (compared?.some(({ id }) => id === leavingId) && staying.some(({ id }) => this.#whole.has(id))) return true;
+      await sleep(clock, handOverRetryMs, signal);
+    }
+    return false;
   }
 
   /** Rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, own, peers } = this.#modules;
-    for (;;) {
+    const { clock, managers } = this.#modules;
+    for (let check = 1; ; check++) {
       await sleep(clock, checkPeriodMs, signal);
-      for (const peer of own.isShortOfSpace ? [] : peers()) {
-        if (clock.monotonic() - (this.#comparedMs.get(peer.id) ?? -Infinity) < comparePeriodMs) continue;
-        // A request that fails meanwhile deletes the entry.
-        this.#comparedMs.set(peer.id, clock.monotonic());
-        await this.#compareAll(peer, signal);
-      }
+      if (check % (comparePeriodMs / checkPeriodMs) === 0 && !this.#comparison) this.#whole.clear();
+      if (managers().some(({ id }) => !this.#whole.has(id))) await this.#compared();
     }
   }
 
-  async #compareAll(peer: Node, signal: AbortSignal): Promise<void> {
-    const { clock, own } = this.#modules;
-    const listed = await this.#ask(peer, { ...nothing, wantsNames: true }, answerWaitMs);
-    if (listed === undefined) return;
-    for (const name of new Set([...listed.names, ...(await own.names())])) {
-      const kind = kindOf(name);
-      if (!this.#comparedMs.has(peer.id)) return;
-      if (kind) await this.#compare(peer, name, kind);
-      await sleep(clock, pausePerSeriesMs, signal);
-    }
+  /** Starts a comparison, or joins the running one. Resolves with the managers that took part. */
+  #compared(): Promise<readonly Node[]> {
+    return (this.#comparison ??= this.#compareAll().finally(() => {
+      this.#comparison = undefined;
+      this.#isAwaited = false;
+    }));
   }
 
-  async #compare(peer: Node, series: string, kind: Kind): Promise<void> {
-    const { own, time } = this.#modules;
-    const tick = Math.floor(time.nowMs / usagePeriodMs);
-    if (!time.isCertain) return void this.#comparedMs.delete(peer.id);
-    const file = await own.read(series, kind);
-    const { isChanged, digests } = await this.#pull(peer, series, file, tick, answerWaitMs);
-    if (isChanged) for (const id of this.#comparedMs.keys()) if (id !== peer.id) this.#comparedMs.delete(id);
-    const blocks = digests ? file.blocksFor(digests, tick) : [];
+  async #compareAll(): Promise<readonly Node[]> {
+    const { clock, time, signal } = this.#modules;
+    const { managers, names } = await this.#list();
+    const due = managers.filter(({ id }) => !this.#whole.has(id));
+    for (const { id } of due) this.#whole.add(id);
+    time.check();
+    for (const name of managers.length > 1 ? names : []) {
+      if (!due.some(({ id }) => this.#whole.has(id))) break;
+      const isCompared = time.isCertain && (await this.#compare(managers, name));
+      if (!isCompared) for (const { id } of due) this.#whole.delete(id);
+      await sleep(clock, this.#isAwaited ? 0 : pausePerSeriesMs, signal);
+    }
+    return managers;
+  }
+
+  /** The managers that have a copy and answer, and all their series. */
+  async #list(): Promise<{ readonly managers: readonly Node[]; readonly names: readonly string[] }> {
+    const all = this.#modules.managers();
+    const answers = await Promise.all(all.map((each) => this.#ask(each, { ...nothing, wantsNames: true }, readWaitMs)));
+    return {
+      managers: all.filter((_, at) => answers[at]?.names.length || answers[at]?.isIncomplete === false),
+      names: [...new Set(answers.flatMap((answer) => answer?.names ?? []))],
+    };
+  }
+
+  /** Gives each copy what the others have of one series. False: one could not be read. */
+  async #compare(managers: readonly Node[], series: string): Promise<boolean> {
+    const kind = kindOf(series);
+    if (kind === undefined) return true;
+    const file = await this.#modules.own.read(series, kind);
+    const pulled = await this.#pullAll(managers, series, file, answerWaitMs);
+    const tick = this.#nowTick;
+    const lacking = pulled.map(({ peer, digests }) => ({ peer, blocks: digests ? file.blocksFor(digests, tick) : [] }));
     file.release();
-    while (blocks.length > 0 && this.#comparedMs.has(peer.id))
-      await this.#ask(peer, { ...nothing, tick, series, blocks: blocks.splice(0, blocksPerMessage) }, answerWaitMs);
+    for (const { peer, blocks } of lacking)
+      while (blocks.length > 0 && this.#whole.has(peer.id))
+        await this.#ask(peer, { ...nothing, tick, series, blocks: blocks.splice(0, blocksPerMessage) }, answerWaitMs);
+    return pulled.every(({ digests }) => digests);
+  }
+
+  #pullAll(managers: readonly Node[], series: string, file: Slots, withinMs: number) {
+    const peers = managers.filter(({ id }) => id !== this.#modules.nodeId);
+    return Promise.all(peers.map(async (peer) => ({ peer, digests: await this.#pull(peer, series, file, withinMs) })));
   }
 
   /** Takes the peer's better slots into `file` and the own copy. Returns the peer's digests, unless it gave up. */
-  async #pull(peer: Node, series: string, file: Slots, tick: number, withinMs: number) {
-    const { clock, own } = this.#modules;
+  async #pull(peer: Node, series: string, file: Slots, withinMs: number): Promise<readonly number[] | undefined> {
+    const { clock, nodeId } = this.#modules;
+    const tick = this.#nowTick;
     const untilMs = clock.monotonic() + withinMs;
     const seen = file.digests(tick);
-    let isChanged = false;
     while (clock.monotonic() < untilMs) {
       const answer = await this.#ask(peer, { ...nothing, tick, series, digests: seen }, untilMs - clock.monotonic());
-      if (answer === undefined) return { isChanged };
+      if (!answer?.digests.length) return undefined;
       const blocks = file.merge(answer.blocks, tick);
-      if (blocks.length > 0) await own.answer({ ...nothing, tick, series, blocks });
-      isChanged ||= blocks.length > 0;
-      if (answer.blocks.length < blocksPerMessage) return { isChanged, digests: answer.digests };
+      if (blocks.length > 0) await this.#ask({ ...peer, id: nodeId }, { ...nothing, tick, series, blocks }, withinMs);
+      if (answer.blocks.length < blocksPerMessage) return answer.digests;
       for (const { index } of answer.blocks) if (index < seen.length) seen[index] = answer.digests[index] ?? 0;
     }
-    this.#comparedMs.delete(peer.id);
-    return { isChanged };
+    this.#whole.delete(nodeId);
+    return undefined;
   }
 
   /** Never rejects. Undefined: no answer. */
-  async #ask(peer: Node, value: CopyRequest, withinMs: number): Promise<CopyAnswer | undefined> {
-    const { calls, signal } = this.#modules;
-    const outcome = await calls.call(peer, { $case: "copyUsage", value }, { withinMs, signal }).catch(() => undefined);
+  async #ask(manager: Node, value: CopyRequest, withinMs: number): Promise<CopyAnswer | undefined> {
+    const { own, nodeId, calls, signal } = this.#modules;
+    const outcome =
+      manager.id === nodeId
+        ? await own.answer(value)
+        : await calls.call(manager, { $case: "copyUsage", value }, { withinMs, signal }).catch(() => undefined);
     const answer = outcome && "blocks" in outcome ? outcome : undefined;
-    if (answer?.isIncomplete ?? true) this.#comparedMs.delete(peer.id);
+    if (answer?.isIncomplete ?? true) this.#whole.delete(manager.id);
     return answer;
+  }
+
+  get #nowTick(): number {
+    return Math.floor(this.#modules.time.nowMs / usagePeriodMs);
   }
 }

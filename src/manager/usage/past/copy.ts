@@ -3,7 +3,8 @@
 // The history must not harm the present:
 // 1. No file is synced, and one operation runs at a time, because Raft shares the disk and the thread pool.
 // 2. Nothing here rejects. A failed operation leaves a gap, and the other files are still written.
-// 3. On a nearly full disk, only the last day of a few series stays.
+// 3. A nearly full disk gets new samples, which are small, but nothing from other copies. `shortageAfter` decides when
+//    series lose all but their last day.
 
 import {
   type Clock,
@@ -16,7 +17,7 @@ import {
   ProblemLog,
 } from "../../../base/index.ts";
 import type { DiskSpace, UsageBlock, UsageCopyAnswer, UsageSamples } from "../../../gen/skep/v1/dispatcher.ts";
-import type { LocalUsageCopy, NewRequest } from "../../../model/index.ts";
+import { type LocalUsageCopy, type NewRequest, type Shortage, shortageAfter } from "../../../model/index.ts";
 import { fileSlots, minuteRing, monthRing, positionOf, Slots, slotBytesOf } from "./rings.ts";
 import { figuresOf, type Kind, kindOf } from "./series.ts";
 
@@ -25,11 +26,9 @@ const usageDirectory = "usage";
 
 /** @limit History: series of usage; a node has about four, a service one, and a site one more */
 const seriesMax = 6_000;
-/** @limit History: free bytes on a manager's disk below which it deletes usage, or 5% of a small disk */
+/** @limit History: free bytes on a manager's disk below which it may delete usage, or 5% of a small disk */
 const freeBytesMin = 512 * 1024 * 1024;
 const freeShareMin = 0.05;
-/** @limit History: series whose last day stays on a nearly full disk */
-const shortSeriesMax = 100;
 /** At most 54 kB, because heartbeats and the statuses of a deploy share the stream. */
 export const blocksPerMessage = 4;
 /** A slow disk drops the samples of further requests. */
@@ -54,8 +53,9 @@ export class UsageCopy implements LocalUsageCopy {
   #files: Map<string, number> | undefined;
   #queue: Promise<unknown> = Promise.resolve();
   #openRequests = 0;
-  /** Set while the disk is nearly full: the space that the deleted history would take again. */
-  #deletedBytes: number | undefined;
+  #shortage: Shortage = {};
+  /** What was deleted for space, until the disk has room for it again. */
+  #deletedBytes = 0;
   #sweepMs: number;
   #isClosed = false;
   #hasWarnedOfLimit = false;
@@ -70,10 +70,6 @@ export class UsageCopy implements LocalUsageCopy {
     this.#sweepMs = this.#startedMs + hourMs;
   }
 
-  get isShortOfSpace(): boolean {
-    return this.#deletedBytes !== undefined;
-  }
-
   async names(): Promise<string[]> {
     return (await this.#inTurn(async (files) => [...files.keys()])) ?? [];
   }
@@ -85,38 +81,36 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async answer({ tick, samples, series, blocks, digests, wantsNames }: CopyRequest): Promise<CopyAnswer> {
-    const empty = { digests: [], blocks: [], names: [], isIncomplete: true };
-    if (this.#openRequests >= openRequestsMax) return empty;
+    if (this.#openRequests >= openRequestsMax) return { digests: [], blocks: [], names: [], isIncomplete: true };
     this.#openRequests += 1;
-    let isWritten = true;
-    for (const each of samples)
-      isWritten = (await this.#inTurn((files) => this.#add(each, files))) === true && isWritten;
-    if (samples.length > 0 && isWritten) this.#writing.recovered();
+    const stored: (boolean | undefined)[] = [];
+    for (const each of samples) stored.push(await this.#inTurn((files) => this.#add(each, files)));
+    if (samples.length > 0 && stored.every(Boolean)) this.#writing.recovered();
     const kind = kindOf(series);
-    if (kind && blocks.length > 0) await this.#inTurn((files) => this.#merge(series, kind, blocks, tick, files));
+    if (kind && blocks.length > 0)
+      stored.push(await this.#inTurn((files) => this.#merge(series, kind, blocks, tick, files)));
     const file = kind && digests.length > 0 ? await this.read(series, kind) : undefined;
     const names = wantsNames ? await this.names() : [];
     this.#openRequests -= 1;
     if (samples.length > 0 && this.#modules.clock.monotonic() >= this.#sweepMs) void this.#removeExpired(tick);
-    const compared = file && {
-      digests: file.digests(tick),
-      blocks: file.blocksFor(digests, tick).slice(0, blocksPerMessage),
+    const answer = {
+      digests: file?.digests(tick) ?? [],
+      blocks: file?.blocksFor(digests, tick).slice(0, blocksPerMessage) ?? [],
+      names,
+      isIncomplete: this.#deletedBytes > 0 || !stored.every(Boolean),
     };
     file?.release();
-    return { ...empty, ...compared, names, isIncomplete: this.isShortOfSpace };
+    return answer;
   }
 
-  diskMeasured({ freeBytes, totalBytes }: DiskSpace): void {
-    const { log } = this.#modules;
+  async diskMeasured({ freeBytes, totalBytes }: DiskSpace, isBorrowed: boolean): Promise<boolean> {
     const neededBytes = Math.min(freeBytesMin, totalBytes * freeShareMin);
-    if (this.#deletedBytes === undefined && freeBytes < neededBytes) {
-      this.#deletedBytes = 0;
-      // @log Free some space. This manager keeps the last day, and then gets the rest back from the other managers.
-      log.warn("disk nearly full, deleting usage history", { freeBytes });
-      void this.#shrink();
-    } else if (this.#deletedBytes !== undefined && freeBytes > 2 * neededBytes + this.#deletedBytes) {
-      this.#deletedBytes = undefined;
-    }
+    if (freeBytes > 2 * neededBytes + this.#deletedBytes) this.#deletedBytes = 0;
+    // The files are sparse. Only `#shrink` finds out how far below this bound they are.
+    const deletableBytes = (this.#files?.size ?? 0) * monthRing.slots * slotBytesOf("site");
+    const room = { lackingBytes: neededBytes - freeBytes, deletableBytes, isBorrowed };
+    this.#shortage = shortageAfter(this.#shortage, room, this.#modules.clock.monotonic());
+    return this.#shortage.mustDelete === true && this.#shrink(room.lackingBytes);
   }
 
   /** Writes the last samples, and resolves once no file is open. Later operations do nothing. */
@@ -157,7 +151,7 @@ export class UsageCopy implements LocalUsageCopy {
     files.delete(series);
     files.set(series, this.#modules.clock.monotonic());
     await this.#withFile(series, true, async (file) => {
-      for (const ring of this.isShortOfSpace ? [minuteRing] : [minuteRing, monthRing]) {
+      for (const ring of [minuteRing, monthRing]) {
         for (const position of new Set(ticks.map((tick) => positionOf(ring, tick)))) {
           const slot = new Slots(series, kind, 1, await file.read(slotBytes, position * slotBytes));
           for (const [at, tick] of ticks.entries())
@@ -170,7 +164,8 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   async #merge(name: string, kind: Kind, blocks: readonly UsageBlock[], tick: number, files: Map<string, number>) {
-    if (this.isShortOfSpace || (!files.has(name) && files.size >= seriesMax)) return;
+    if (this.#shortage.sinceMs !== undefined || this.#deletedBytes > 0) return false;
+    if (!files.has(name) && files.size >= seriesMax) return true;
     files.set(name, files.get(name) ?? -Infinity);
     await this.#withFile(name, true, async (file) => {
       const stored = await readSlots(file, name, kind, fileSlots);
@@ -178,15 +173,16 @@ export class UsageCopy implements LocalUsageCopy {
       stored.release();
       for (const { index, slots } of changed) await file.write(slots, index * slots.length);
     });
+    return true;
   }
 
   /** At the limit, a new series replaces the one that has been idle for longest. */
   async #makeRoomFor(name: string, files: Map<string, number>): Promise<boolean> {
-    if (files.has(name) || files.size < (this.isShortOfSpace ? shortSeriesMax : seriesMax)) return true;
+    if (files.has(name) || files.size < seriesMax) return true;
     const [[oldest, writtenMs] = ["", Infinity]] = files;
     // After a start, a file that is still in use has had no sample yet.
     if (Math.max(writtenMs, this.#startedMs) > this.#modules.clock.monotonic() - hourMs) {
-      if (this.isShortOfSpace || this.#hasWarnedOfLimit) return false;
+      if (this.#hasWarnedOfLimit) return false;
       this.#hasWarnedOfLimit = true;
       // @log The swarm has too many nodes, services and sites. The usage of new ones, such as `series`, is not stored.
       this.#modules.log.warn("no room for more series of usage", { series: name });
@@ -208,17 +204,30 @@ export class UsageCopy implements LocalUsageCopy {
     }
   }
 
-  /** The names sort disks and hosts first, which show why the disk is full. */
-  async #shrink(): Promise<void> {
-    for (const [at, name] of (await this.names()).sort().entries()) {
-      await this.#inTurn(async (files) => {
-        if (this.#deletedBytes === undefined) return;
-        const slotBytes = slotBytesOf(kindOf(name) ?? "site");
-        this.#deletedBytes += fileSlots * slotBytes;
-        if (at >= shortSeriesMax) await this.#remove(name, files);
-        else await this.#withFile(name, false, (file) => file.truncate(minuteRing.slots * slotBytes));
-      });
+  /** Cuts files down to their last day until they have freed this much, or none if all of them would free less. */
+  async #shrink(lackingBytes: number): Promise<boolean> {
+    const chosen = new Map<string, Kind>();
+    let bytes = 0;
+    // The series of nodes show where the history has gaps, so they all go, and first.
+    for (const name of (await this.names()).sort(
+      (a, b) => Number(kindOf(b) === "node") - Number(kindOf(a) === "node"),
+    )) {
+      const kind = kindOf(name);
+      if (kind === undefined || (bytes >= lackingBytes && kind !== "node")) break;
+      const file = await this.read(name, kind);
+      bytes += file.usedIn(monthRing) * slotBytesOf(kind);
+      file.release();
+      chosen.set(name, kind);
     }
+    if (bytes < lackingBytes) return false;
+    this.#deletedBytes += bytes;
+    // @log Free some space. This manager keeps the last day, and then gets the rest back from the other managers.
+    this.#modules.log.warn("disk nearly full, deleting usage history", { bytes });
+    for (const [name, kind] of chosen)
+      await this.#inTurn(() =>
+        this.#withFile(name, false, (file) => file.truncate(monthRing.first * slotBytesOf(kind))),
+      );
+    return true;
   }
 
   async #remove(name: string, files: Map<string, number>): Promise<void> {

@@ -12,12 +12,19 @@ import { type PastRange, usagePeriodMs } from "../../../model/index.ts";
 import { Copies, type CopiesModules } from "./copies.ts";
 import { figuresIn, periodsOf, shortened, slotsFor } from "./periods.ts";
 import { type RecorderModules, record } from "./recorder.ts";
-import { diskKey, diskOf, type FigureOf, type Kind, seriesName } from "./series.ts";
+import { keptMs } from "./rings.ts";
+import { diskKey, diskOf, type FigureOf, type Kind, pulseKey, seriesName } from "./series.ts";
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
 /** A working leader has written all samples that are older. */
 const lagMaxMs = 80_000;
+/** A new leader has taken its first sample within this time. */
+const settleMs = 30_000;
+/** The oldest slot is overwritten while it is read, and `--since 30d` takes a moment to arrive. */
+const edgeMs = 5 * 60_000;
+const witnessesMax = 20;
+const pulse = seriesName("node", pulseKey);
 
 export interface PastUsageModules extends CopiesModules, Pick<RecorderModules, "measure"> {
   /** The disks that the node has now. */
@@ -25,24 +32,45 @@ export interface PastUsageModules extends CopiesModules, Pick<RecorderModules, "
 }
 
 export class PastUsageReader {
+  readonly copies: Copies;
   readonly #modules: PastUsageModules;
-  readonly #copies: Copies;
 
   constructor(modules: PastUsageModules) {
     this.#modules = modules;
-    this.#copies = new Copies(modules);
+    this.copies = new Copies(modules);
   }
 
   /** Rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
-    const copies = this.#copies;
+    const { copies } = this;
     await Promise.all([record({ ...this.#modules, copies }, signal), copies.run(signal)]);
   }
 
-  /** Whether there is a history under this name, also if the service was removed. */
-  async hasService(name: string): Promise<boolean> {
-    const names = await this.#modules.own.names();
-    return names.includes(seriesName("service", name)) || names.includes(seriesName("site", name));
+  /** The names of the services or the IDs of the nodes that have a history, also if they were removed. */
+  async keys(kind: "service" | "site" | "node"): Promise<readonly string[]> {
+    const names = await this.copies.names();
+    const prefix = seriesName(kind, "");
+    return names.flatMap((name) => (name.startsWith(prefix) && name !== pulse ? name.slice(prefix.length) : []));
+  }
+
+  /** The parts of the range that are older than the history, or in which a whole minute or slot has no sample at all. */
+  async gaps(range: PastRange): Promise<readonly PastRange[]> {
+    const { nowMs } = this.#modules.time;
+    const sinceMs = Math.max(range.sinceMs, nowMs - keptMs + edgeMs);
+    const periods = this.#periodsOf({ sinceMs, untilMs: Math.min(range.untilMs, nowMs - settleMs), stepMs: 60_000 });
+    const read = async (key: string) => (await this.#read("node", key, periods, range)).MeasuredSeconds;
+    const measured = [await read(pulseKey)];
+    // A history below format 11 has no pulse, so its nodes stand in.
+    const others = measured[0]?.includes(0) ? (await this.keys("node")).slice(0, witnessesMax) : [];
+    measured.push(...(await Promise.all(others.map(read))));
+    const gaps =
+      range.sinceMs < nowMs - keptMs - edgeMs ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs) }] : [];
+    for (const [at, time] of periods.Times.entries()) {
+      if (measured.some((seconds) => seconds[at])) continue;
+      const continued = (gaps.at(-1)?.untilMs ?? 0) >= time * 1000 ? gaps.pop() : undefined;
+      gaps.push({ sinceMs: continued?.sinceMs ?? time * 1000, untilMs: (time + periods.StepSeconds) * 1000 });
+    }
+    return gaps;
   }
 
   async service(name: string, range: PastRange, periods = this.#periodsOf(range)): Promise<PastUsage> {
@@ -98,7 +126,7 @@ export class PastUsageReader {
   #periodsOf(range: PastRange): PastPeriods {
     const { nowMs } = this.#modules.time;
     // A period whose first sample is still to come would look like an outage.
-    const endMs = Math.max(nowMs - lagMaxMs, ((this.#copies.addedTick ?? Infinity) + 1) * usagePeriodMs);
+    const endMs = Math.max(nowMs - lagMaxMs, ((this.copies.addedTick ?? Infinity) + 1) * usagePeriodMs);
     return periodsOf({ ...range, untilMs: Math.min(range.untilMs, endMs) }, nowMs);
   }
 
@@ -113,7 +141,8 @@ export class PastUsageReader {
     // A comparison with the other copies needs the whole file.
     const file = await this.#modules.own.read(name, kind, isLocal ? slotsFor(periods, nowMs) : undefined);
     const { figures, hasGap } = figuresIn(file, kind, periods, nowMs);
-    if (isLocal || !hasGap || !(await this.#copies.fill(name, file, Math.floor(nowMs / usagePeriodMs)))) return figures;
+    if (isLocal || !hasGap) return figures;
+    await this.copies.fill(name, file);
     return figuresIn(file, kind, periods, nowMs).figures;
   }
 }

@@ -3,18 +3,25 @@
 import type { Clock } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
 import { NodeRole } from "../../../gen/skep/v1/specs.ts";
-import type { RequestFacts } from "../../../model/index.ts";
-import type { Store } from "../../../store/index.ts";
+import { plusRequests, type RequestFacts } from "../../../model/index.ts";
+import { anyManager, type Store } from "../../../store/index.ts";
 import type { UsageCollector } from "../collector.ts";
+import { noUsage } from "../totals.ts";
 import { type PastUsageModules, PastUsageReader } from "./history.ts";
 import type { Measured } from "./recorder.ts";
+import { pulseKey } from "./series.ts";
 import { SwarmTime } from "./time.ts";
 
-interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "calls" | "time"> {
+interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "calls" | "time" | "nodeId"> {
   readonly store: Store;
-  readonly nodeId: string;
   readonly usage: UsageCollector;
   readonly requests: Pick<RequestFacts, "sumsIn">;
+}
+
+/** A service with a site, and the last step in which it had one. */
+interface Site {
+  readonly name: string;
+  readonly step: number;
 }
 
 export function swarmTimeOf(
@@ -28,25 +35,36 @@ export function swarmTimeOf(
 }
 
 export function pastUsageOf(modules: Modules): PastUsageReader {
-  const { store, nodeId, usage } = modules;
+  const { store, usage } = modules;
+  const sites = new Map<string, Site>();
   return new PastUsageReader({
     ...modules,
-    peers: () => [...store.table("node").all()].filter(({ id, role }) => role === NodeRole.MANAGER && id !== nodeId),
+    managers: () => [...store.table("node").by("manager", anyManager)].filter(({ role }) => role === NodeRole.MANAGER),
     disksOf: (id) => usage.current({ nodeId: id }).Disks?.[id] ?? [],
-    measure: (step, signal) => measure(modules, step, signal),
+    measure: (step, signal) => measure(modules, sites, step, signal),
   });
 }
 
-async function measure({ store, usage, requests }: Modules, step: number, signal: AbortSignal): Promise<Measured> {
+async function measure(
+  { store, usage, requests }: Modules,
+  sites: Map<string, Site>,
+  step: number,
+  signal: AbortSignal,
+): Promise<Measured> {
   const measured = await usage.completeSums(signal);
   const Services: Record<string, Measured["Services"][string]> = Object.create(null);
   const Sites: Record<string, Measured["Sites"][string]> = Object.create(null);
   for (const { id, name, hidden, oneOffOf } of store.table("service").all()) {
     const sum = measured.Services[id];
-    const sums = hidden && requests.sumsIn(step, id);
     // Each `service run` has a new name.
     if (sum && oneOffOf === undefined) Services[name] = sum;
-    if (sums) Sites[name] = sums;
+    if (hidden) sites.set(id, { name, step });
   }
-  return { ...measured, Services, Sites };
+  for (const [id, site] of sites) {
+    // The last requests of a removed service fall into the next two steps.
+    if (site.step < step - 2) sites.delete(id);
+    const sums = requests.sumsIn(step, id);
+    if (sums && (site.step === step || sums.requests > 0)) Sites[site.name] = plusRequests(sums, Sites[site.name]);
+  }
+  return { ...measured, Nodes: { ...measured.Nodes, [pulseKey]: noUsage }, Services, Sites };
 }

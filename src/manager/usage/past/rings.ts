@@ -108,6 +108,11 @@ export class Slots {
     this.#words[this.#width - 1] = this.#checksum(0);
   }
 
+  /** The slots of a ring that have been written. */
+  usedIn({ first, slots }: Ring): number {
+    return Array.from({ length: slots }, (_, at) => this.#word(first + at, 1)).filter(Boolean).length;
+  }
+
   /** Whether the file has nothing of the last 30 days, and nothing later. */
   isExpired(nowTick: number): boolean {
     for (let at = 0; at < fileSlots; at++) {

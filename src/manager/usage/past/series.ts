@@ -17,6 +17,9 @@ export const figuresOf = {
 export type Kind = keyof typeof figuresOf;
 export type FigureOf<K extends Kind> = (typeof figuresOf)[K][number];
 
+/** The key of a series of the kind `node` that has a sample whenever a leader records. Its gaps are the history's. */
+export const pulseKey = "swarm";
+
 /** Keeps a file's name below 255 bytes. */
 const pathBytesMax = 140;
 
