@@ -292,6 +292,7 @@ export interface BackupRestores {
   dump(volume: string, choice: SnapshotChoice, signal: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>>;
   lostVolumes(waits: boolean, signal: AbortSignal): AsyncIterable<ArchiveEvent<readonly LostVolume[]>>;
   unmetConstraints(nodeId: string): readonly UnmetConstraint[];
+  secretWarnings(): readonly string[];
 }
 
 interface UsageSource {

@@ -45,7 +45,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/warnings": [...manager, "docker", "manager/control", "manager/insight", "manager/usage"],
   "manager/notifier": [...manager, "docker", "manager/control"],
   "manager/members": [...manager, "raft", "manager/control", "manager/safeguards"],
-  "manager/state-file": [...manager, "raft", "manager/members"],
+  "manager/state-file": [...manager, "raft", "manager/control", "manager/members"],
   worker: ["base", "gen", "model", "engine"],
   rpc: ["base", "gen", "model"],
   api: ["base", "gen", "model", "docker", "engine", "manager/control"],

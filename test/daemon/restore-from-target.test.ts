@@ -5,7 +5,9 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { SwarmError } from "../../src/base/index.ts";
 import { httpTransport } from "../../src/cli/host/transport.ts";
 import { runCli } from "../../src/cli/index.ts";
+import { findService } from "../../src/manager/control/index.ts";
 import { MemoryRestic } from "../../src/restic/index.ts";
+import { specOf } from "../../src/store/index.ts";
 import { fakeIo } from "../cli/support/io.ts";
 import { LocalNodes, type TestNode } from "../support/local-nodes.ts";
 
@@ -28,7 +30,12 @@ afterEach(() => nodes.close());
 
 async function skep({ directory }: TestNode, line: string) {
   const env = { SKEP_HOST: `unix://${directory}/api.sock`, SKEP_ALLOW_ENGINE: "" };
-  const io = fakeIo({ env, files: { key }, transport: httpTransport(), nowMs: Date.now() });
+  const io = fakeIo({
+    env,
+    files: { key, leaked: "leaked", new: "new" },
+    transport: httpTransport(),
+    nowMs: Date.now(),
+  });
   const real = { sleep: (ms: number) => setTimeout(ms), monotonic: () => performance.now() };
   return { exit: await runCli(line.split(" "), { ...io, ...real }), out: io.out(), err: io.err() };
 }
@@ -45,6 +52,7 @@ async function restore(flags = "") {
   return { next, ...(await skep(next, `system restore ${addresses} ${target}${flags}`)) };
 }
 
+const viewOf = ({ node }: TestNode) => node.localControl()?.view ?? expect.unreachable();
 const backUp = async () => /as (\w+)/.exec(await must(first, "backup run -q @state"))?.[1] ?? "";
 const states = () => [...(restic.storage.repositories.get(`${url}/state`)?.snapshots.values() ?? [])];
 
@@ -59,41 +67,96 @@ describe("revoked access", () => {
     older = await backUp();
   });
 
-  test.each(["the latest", "an older"])("stays revoked in %s snapshot, and the rest keeps working", async (which) => {
+  test.each(["the latest", "an older"])("stays revoked in %s snapshot, and the rest can be resumed", async (which) => {
     for (const line of ["access revoke ben", "access update --stack-rm blog ci"])
-      expect(await skep(first, line)).toMatchObject({ exit: 0, err: expect.not.stringContaining("would undo") });
+      expect(await skep(first, line)).toMatchObject({ exit: 0, err: expect.not.stringContaining("would not know") });
     const tokens = [await must(first, "swarm join-token -q worker"), await must(first, "swarm join-token -q manager")];
     await first.stop();
     const { next, exit, err } = await restore(which === "an older" ? ` --snapshot ${older}` : "");
-    expect([exit, await accessOf(next)], err).toEqual([0, "ci:shop:valid\n"]);
-    expect(err).not.toContain("credential");
+    expect([exit, await accessOf(next), err]).toEqual([0, "ci:shop:suspended\n", expect.stringContaining("--resume")]);
+    await must(next, "access update --resume ci");
+    expect(await accessOf(next)).toBe("ci:shop:valid\n");
     for (const role of ["worker", "manager"])
       expect(tokens).not.toContain(await must(next, `swarm join-token -q ${role}`));
   });
 
-  test("that the target has not got is reported, and saved by the next run", async () => {
+  test("that the target has not got is reported, admits nobody, and is saved by the next run", async () => {
     restic.storage.before = () => Promise.reject(new SwarmError("Unavailable", "the bucket is away"));
     expect(await skep(first, "access revoke ben")).toMatchObject({
       exit: 0,
-      err: expect.stringMatching(/a restore would undo this change.*the bucket is away/),
+      err: expect.stringMatching(/a restore would not know of this change.*the bucket is away/),
     });
     restic.storage.before = () => {};
+    expect(await accessOf((await restore()).next)).toBe("ben::suspended\nci:blog, shop:suspended\n");
     await backUp();
-    expect(await accessOf((await restore(` --snapshot ${older}`)).next)).toBe("ci:blog, shop:valid\n");
+    expect(await accessOf((await restore(` --snapshot ${older}`)).next)).toBe("ci:blog, shop:suspended\n");
   });
 
-  test.each<[string, (newest: ReturnType<typeof states>[number]) => unknown]>([
-    ["is damaged", ({ content }) => content.fill(0, 100)],
-    ["is three days old", ({ snapshot }) => Object.assign(snapshot, { timeMs: Date.now() - 3 * 86_400_000 })],
-  ])("is unknown if the newest state %s, so all credentials are suspended", async (_, spoil) => {
-    await backUp();
-    spoil(states().at(-1) ?? expect.unreachable());
-    const { next, err } = await restore(` --snapshot ${older}`);
-    expect([await accessOf(next), err]).toEqual([
-      "ben::suspended\nci:blog, shop:suspended\n",
-      expect.stringContaining("--resume"),
-    ]);
+  test("counts whatever the age of the states, and a damaged state admits nobody", async () => {
+    await must(first, "access revoke ben");
+    for (const { snapshot } of states()) Object.assign(snapshot, { timeMs: snapshot.timeMs - 30 * 86_400_000 });
+    const accessAfterRestore = async () => accessOf((await restore(` --snapshot ${older}`)).next);
+    expect(await accessAfterRestore()).toBe("ci:blog, shop:suspended\n");
+    states().at(-1)?.content.fill(0, 100);
+    expect(await accessAfterRestore()).toBe("ben::suspended\nci:blog, shop:suspended\n");
   });
+});
+
+describe.each(["the latest", "an older"])("%s snapshot", (which) => {
+  const restoreAfter = async (change: () => Promise<unknown>) => {
+    const older = await backUp();
+    await change();
+    const restored = await restore(which === "an older" ? ` --snapshot ${older}` : "");
+    expect(restored.exit, restored.err).toBe(0);
+    return { ...restored, view: viewOf(restored.next) };
+  };
+  const untilSaved = () =>
+    expect.poll(() => viewOf(first).table("backup").get("@state")?.revocationRequest).toBeUndefined();
+
+  test("brings back no rotated secret", async () => {
+    await must(first, "secret create key leaked");
+    await must(first, "service create -d --no-resolve-image --name app --secret key web");
+    const { next, view } = await restoreAfter(() => must(first, "secret rotate -d key new").then(untilSaved));
+    const valueOf = (): string => {
+      const [reference] = specOf(view, findService(view, "app")).task?.container?.secrets ?? [];
+      return String(view.table("secret").get(reference?.id ?? "")?.spec?.data);
+    };
+    expect(valueOf()).toBe("new");
+    await skep(next, "service rollback -d app");
+    expect(valueOf()).toBe("new");
+    await must(next, "secret rollback -d key");
+    expect(valueOf()).toBe("leaked");
+  });
+
+  test("names a revoked value if the rotated secret was removed", async () => {
+    await must(first, "secret create key leaked");
+    const { err } = await restoreAfter(async () => {
+      for (const line of ["secret rotate key new", "secret rm key", "backup run @state"]) await must(first, line);
+    });
+    expect(err.includes("The secret key has a revoked value")).toBe(which === "an older");
+  });
+
+  test("admits no removed node", async () => {
+    const worker = await nodes.start();
+    await worker.join(first, "worker");
+    const [{ id = "" } = {}] = [...viewOf(first).table("node").all()].filter(({ manager }) => !manager);
+    const { view } = await restoreAfter(() => must(first, `node rm --force ${id}`).then(untilSaved));
+    expect([view.table("node").get(id), view.cluster?.removedNodes]).toMatchObject([undefined, [{ nodeId: id }]]);
+  });
+});
+
+test("a rotation waits for the target, and says if a restore would not know of it", async () => {
+  await must(first, "secret create key leaked");
+  await backUp();
+  restic.storage.before = () => Promise.reject(new SwarmError("Unavailable", "the bucket is away"));
+  expect((await skep(first, "secret rotate key new")).err).toContain("a restore would not know of this change");
+});
+
+test.each(["swarm update --autolock", "swarm ca --rotate -q"])("%s backs up the state", async (line) => {
+  await backUp();
+  const count = states().length;
+  await must(first, line);
+  await expect.poll(() => states().length, { timeout: 5_000 }).toBeGreaterThan(count);
 });
 
 describe("the backups", () => {

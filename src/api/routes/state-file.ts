@@ -52,7 +52,7 @@ async function restore(call: Call): Promise<ApiResponse> {
 
 /** Writes to the target only if it replaces the original swarm. */
 async function restoreFromTarget(call: Call): Promise<ApiResponse> {
-  const { node, restic, clock } = call.shared.modules;
+  const { node, restic } = call.shared.modules;
   requireRestorable(call);
   const options = restoreOptions(call);
   if (options.isDrill && call.query.flag("replace"))
@@ -77,19 +77,22 @@ async function restoreFromTarget(call: Call): Promise<ApiResponse> {
         () => undefined,
       );
     const state = restic.readStream(repository, snapshot.id, reading.signal);
-    const laterStates = statesWithRevocations(snapshots, snapshot, clock.now())?.map(
+    const laterStates = statesWithRevocations(snapshots, snapshot).map(
       ({ id }) =>
         () =>
           restic.readStream(repository, id, reading.signal),
     );
     const NodeID = await node.restore({ ...options, lastSnapshot, laterStates }, state);
-    const UnmetConstraints = node.leading()?.recovery?.unmetConstraints(NodeID) ?? [];
+    const recovery = node.leading()?.recovery;
+    const UnmetConstraints = recovery?.unmetConstraints(NodeID) ?? [];
+    const Warnings = recovery?.secretWarnings() ?? [];
     const replacement = replaces && (await replaceOriginal(call, target));
     return jsonText(
       JSON.stringify({
         NodeID,
         Snapshot: encodeSnapshot(snapshot),
         UnmetConstraints,
+        ...(Warnings.length > 0 && { Warnings }),
         ...replacement,
       } satisfies RestoredSwarm),
     );

@@ -80,6 +80,8 @@ export interface RestoredSwarm {
   readonly NodeID: string;
   readonly Snapshot: SnapshotInfo;
   readonly UnmetConstraints: readonly UnmetConstraint[];
+  /** The secrets whose values may not fit the saved data, or were revoked. */
+  readonly Warnings?: readonly string[];
   /** The target marks the original swarm as replaced, so its manager starts no task that writes data. */
   readonly Replaced?: true;
   /** Why that mark could not be written. */

@@ -17,7 +17,7 @@ import type { IssueRequest, IssueResponse } from "../../gen/skep/v1/ca.ts";
 import { Node, NodeState, type RootCa } from "../../gen/skep/v1/objects.ts";
 import { type CaConfig, NodeAvailability, type NodeRole } from "../../gen/skep/v1/specs.ts";
 import { trustedRoots } from "../../model/index.ts";
-import { isLeadershipLost, type LoopModules, type Transaction, type View } from "../../store/index.ts";
+import { isLeadershipLost, type LoopModules, saveRevocation, type Transaction, type View } from "../../store/index.ts";
 import { type CertificateGrant, type Credential, grantFor } from "./grant.ts";
 import type { IssuedCertificate, SigningRoot } from "./pki.ts";
 import { nodeProfile } from "./profile.ts";
@@ -103,7 +103,10 @@ export class Ca {
     const cluster = tx.cluster;
     invariant(cluster !== undefined, "a leader has a cluster");
     const settled = withUnlockKey(cluster, { rotate, version: tx.version + 1, random: this.#modules.random });
-    if (settled !== cluster) tx.put("cluster", settled);
+    if (settled === cluster) return;
+    tx.put("cluster", settled);
+    // The user may discard the old key, which the last backup needs.
+    saveRevocation(tx);
   }
 
   /** The unlock key as users see it; "" while managers are not locked. Secret. */

@@ -1,7 +1,7 @@
 // The loop that moves a root rotation on. The store has the whole state, so the next leader simply continues.
 
 import { sleep } from "../../base/index.ts";
-import { LeaderLoop, type Transaction } from "../../store/index.ts";
+import { LeaderLoop, saveRevocation, type Transaction } from "../../store/index.ts";
 import type { CaModules } from "./ca.ts";
 import { afterStep, dueStep, type RotationStep } from "./rotation.ts";
 
@@ -36,6 +36,7 @@ export class RootRotator extends LeaderLoop<CaModules> {
     if (cluster?.rootCa === undefined) return undefined;
     const step = dueStep(cluster.rootCa, [...tx.table("node").all()], this.modules.pki);
     if (step) tx.put("cluster", { ...cluster, rootCa: afterStep(cluster.rootCa, step, this.modules) });
+    if (step === "drop retired") saveRevocation(tx);
     return step;
   }
 }

@@ -2,7 +2,6 @@
 // with one manager. It writes nothing to disk. The result is a snapshot for the first manager's log.
 
 import { type Clock, invariant, messageOf, millis, SwarmError, silentMetrics } from "../../base/index.ts";
-import type { Credential } from "../../gen/skep/v1/access.ts";
 import { BackupHeader } from "../../gen/skep/v1/backup.ts";
 import type { Cluster, JoinTokens, Node, NodeCertificate } from "../../gen/skep/v1/objects.ts";
 import { NodeRole } from "../../gen/skep/v1/specs.ts";
@@ -11,9 +10,9 @@ import { isOrBecomesManager } from "../../model/index.ts";
 import type { Sealer } from "../../raft/index.ts";
 import { addToJournal, Store, type Transaction, type View, type Writer } from "../../store/index.ts";
 import { retireRaftIds } from "../members/index.ts";
-import { keepCredentials, remainingCredentials } from "./access.ts";
 import { beginDrill } from "./drill.ts";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.ts";
+import { applyRevocations, type Revocations, revocationsSince } from "./revocations.ts";
 import { openedParts } from "./seal.ts";
 import { removeLostManager, type Survivor } from "./survivor.ts";
 
@@ -39,8 +38,7 @@ export interface ReadBackup {
   readonly cluster: Cluster;
   /** The rows as they are in the backup. `restoredSnapshot` changes them. */
   readonly store: Store;
-  /** The credentials as the restore admits them. */
-  readonly credentials: ReadonlyMap<string, Credential>;
+  readonly revocations: Revocations;
 }
 
 /** The first manager of the restored swarm. */
@@ -57,29 +55,29 @@ export interface RestoredManager extends Survivor {
 
 /**
  * Reads the whole backup. If anything in it is wrong, it rejects with a text for the person who typed the command.
- * @param laterStates the backups that show all revocations since, oldest first. Absent: unknown.
+ * @param laterStates the backups that show the revocations since, oldest first
  */
 export async function readBackup(
   bytes: AsyncIterable<Uint8Array>,
   modules: ReadBackupModules,
-  laterStates?: readonly (() => AsyncIterable<Uint8Array>)[],
+  laterStates: readonly (() => AsyncIterable<Uint8Array>)[] = [],
 ): Promise<ReadBackup> {
   const read = await readState(bytes, modules);
   // A damaged state, or another unlock key, may be the reason for restoring an older one.
-  const later = laterStates?.map(
+  const later = laterStates.map(
     (open) => () =>
       readState(open(), modules).then(
         ({ store }) => store,
         () => undefined,
       ),
   );
-  return { ...read, credentials: await remainingCredentials(read.store, later) };
+  return { ...read, revocations: await revocationsSince(read.store, later) };
 }
 
 async function readState(
   bytes: AsyncIterable<Uint8Array>,
   modules: ReadBackupModules,
-): Promise<Omit<ReadBackup, "credentials">> {
+): Promise<Omit<ReadBackup, "revocations">> {
   const frames = decodeBackupFile(bytes, modules.newDigest);
   const head = await readHeader(frames);
   const header = BackupHeader.decode(head);
@@ -124,7 +122,7 @@ export async function restoredSnapshot(
   await markHomesUnverified(store, writer);
   await forgetImageCopies(store, writer);
   if (manager.nodeId !== header.nodeId) await removeLostManager(backup, writer, manager);
-  await keepCredentials(store, writer, backup.credentials, manager.ingressId);
+  await applyRevocations(store, writer, backup.revocations, manager);
   if (isDrill) await beginDrill(store, writer, manager);
   store.stepDown();
   return store.snapshot();

@@ -100,25 +100,18 @@ export function withoutIncidental<
   return snapshots.filter(({ isIncidental, generation }) => !isIncidental || !covered.has(generation));
 }
 
-/** @limit Backups: age of the target's newest state at which a restore suspends the credentials */
-const revocationsKnownMs = 2 * 86_400_000;
+/** @limit Backups: later generations of the state from which a restore takes the revocations */
 const laterGenerationsMax = 10;
 
-/**
- * The states that show what was revoked after the chosen one: the last of its generation, and of each later one.
- * Undefined: the target cannot tell. A swarm saves its state daily, so one that stopped doing so may have run on without
- * this target.
- */
+/** The states that show what was revoked after the chosen one: the last of its generation, and of each later one. */
 export function statesWithRevocations(
   states: readonly BackupSnapshot[],
   chosen: BackupSnapshot,
-  nowMs: number,
-): readonly BackupSnapshot[] | undefined {
-  const later = states
+): readonly BackupSnapshot[] {
+  return states
     .slice(states.indexOf(chosen) + 1)
-    .filter(({ generation }, at, all) => all[at + 1]?.generation !== generation);
-  const isRecent = nowMs - (later.at(-1) ?? chosen).timeMs < revocationsKnownMs;
-  return isRecent && later.length <= laterGenerationsMax ? later : undefined;
+    .filter(({ generation }, at, all) => all[at + 1]?.generation !== generation)
+    .slice(-laterGenerationsMax);
 }
 
 export function shortSnapshotId(id: string): string {

@@ -6,6 +6,7 @@ import { systemClock } from "../../../src/base/host/index.ts";
 import { SwarmError, silentLog, silentMetrics, singleChunk } from "../../../src/base/index.ts";
 import { runCli } from "../../../src/cli/index.ts";
 import { unmetConstraints } from "../../../src/manager/backups/recovery/constraints.ts";
+import { secretWarnings } from "../../../src/manager/backups/recovery/secrets.ts";
 import { managerRepository, type SnapshotFacts, stateRepositoryName } from "../../../src/model/index.ts";
 import { MemoryRestic } from "../../../src/restic/index.ts";
 import { FakeNode } from "../../api/fixture.ts";
@@ -47,7 +48,10 @@ async function restore(
     state: () => ({ ...new FakeNode().state(), local: options.isWorker ? "active" : "inactive", manager: "no" }),
     isStranded: () => true,
     parts: {
-      recovery: { unmetConstraints: (id: string) => unmetConstraints(store, id) } as BackupRestores,
+      recovery: {
+        unmetConstraints: (id: string) => unmetConstraints(store, id),
+        secretWarnings: () => secretWarnings(store),
+      } as BackupRestores,
       claimCheck: {
         async replaceOriginal() {
           if (options.isReadOnly) throw new SwarmError("PermissionDenied", "access denied");

@@ -7,7 +7,7 @@ import { warn } from "../../io.ts";
 import { withSlowNotice } from "../../slow-notice.ts";
 
 const pollMs = 200;
-/** @limit Access: time that `access revoke` and `access update` wait for the backup target */
+/** @limit Access: time that `access revoke`, `access update` and `secret rotate` wait for the backup target */
 const waitMs = 60_000;
 const running = "the backup is still running, see 'skep backup ls'";
 
@@ -21,7 +21,7 @@ export async function awaitSavedRevocation(context: CommandContext): Promise<voi
     }
   };
   if (reason === running) await withSlowNotice("the backup target to store the change", wait(), io);
-  if (reason) warn([`until the swarm's state is backed up, a restore would undo this change: ${reason}`], io);
+  if (reason) warn([`until the swarm's state is backed up, a restore would not know of this change: ${reason}`], io);
 }
 
 async function whyUnsaved({ client }: CommandContext): Promise<string | undefined> {

@@ -7,6 +7,7 @@ import { toggle } from "../../flags/basic.ts";
 import { quietProgress } from "../../flags/shared.ts";
 import { warn } from "../../io.ts";
 import { waitOnService } from "../../progress/wait.ts";
+import { awaitSavedRevocation } from "../access/saved.ts";
 import { readContent } from "./content.ts";
 import { fetchVersions } from "./history.ts";
 import { watchSites } from "./site-watch.ts";
@@ -86,6 +87,7 @@ async function waitForServices(
   io.stdout.write(`${rotation.ID}\n`);
   if (!rotation.Changed) io.stderr.write(`${kind} ${name} already has this content\n`);
   if (detach) return [];
+  if (kind === "secret") await awaitSavedRevocation({ client, io });
   const failures: string[] = [];
   let isInterrupted = false;
   const forget = io.onInterrupt(() => {

@@ -7,7 +7,7 @@ import { CliError, hasCode, ignoreCliError } from "../../errors.ts";
 import { text, toggle } from "../../flags/basic.ts";
 import { showBytes } from "../../flags/quantities.ts";
 import { listenAddress } from "../../flags/swarm.ts";
-import type { Io } from "../../io.ts";
+import { type Io, warn } from "../../io.ts";
 import { withSlowNotice } from "../../slow-notice.ts";
 import { fileErrorText, fileFailure, readTextFile } from "../../text-file.ts";
 import { backupComparison } from "../backups/comparison.ts";
@@ -136,6 +136,7 @@ export const restore = verb({
       const restored = await withUnlockKey(send, isRecoveryKey ? undefined : keyFile, io);
       io.stdout.write(nextStepsText(restored, options, io.now()));
       io.stderr.write(drillNotice(isDrill));
+      warn(restored.Warnings ?? [], io);
       await warnOfCredentials({ client, io });
       return checkReplaced(restored, flags.replace === true, io);
     }

@@ -53,6 +53,7 @@ import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.ts";
 import { type Loss, lossOf, lossSince } from "./loss.ts";
 import { LostGroups, listingsMax } from "./lost-groups.ts";
 import { blockerForDownload, blockerForTasks, chooseNode, combinedSize, holdersOf, liveHome, spaceOf } from "./node.ts";
+import { secretWarnings } from "./secrets.ts";
 
 /**
  * After the restore of a swarm, the leader waits a minute for the old nodes.
@@ -199,6 +200,10 @@ export class Recovery {
 
   unmetConstraints(nodeId: string): readonly UnmetConstraint[] {
     return unmetConstraints(this.#modules.store, nodeId);
+  }
+
+  secretWarnings(): readonly string[] {
+    return secretWarnings(this.#modules.store);
   }
 
   /** Returns the list of the last plan, if the request names a snapshot in it. Nothing is deleted on such an old answer. */

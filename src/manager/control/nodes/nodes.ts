@@ -13,7 +13,7 @@ import {
   withRemovedNode,
   zoneLabel,
 } from "../../../model/index.ts";
-import { levelTooLowError, nodeLevel, onlyCopiesOn, type Transaction } from "../../../store/index.ts";
+import { levelTooLowError, nodeLevel, onlyCopiesOn, saveRevocation, type Transaction } from "../../../store/index.ts";
 import { findNode } from "../requests/find.ts";
 import { checkVersion } from "../requests/version.ts";
 import type { PartModules } from "../requests/write.ts";
@@ -95,6 +95,7 @@ export class Nodes {
       this.#orphan(tx, runningTasks(tx, id));
       tx.delete("node", id);
       this.#rememberRemoved(tx, node);
+      saveRevocation(tx);
       return "";
     });
   }

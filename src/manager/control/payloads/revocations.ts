@@ -5,6 +5,7 @@
 //   replaced returns with its release.
 // - A rollback of a service or a stack, and a one-off run, get the current version in place of a revoked version.
 // - A request that asks for a revoked value is refused: a deploy of a stale file, or a spec with an old version's ID.
+// - A revocation backs up the state, so that a restore can repeat it (restored.ts).
 // - The digests outlive the versions and the secret, because a stale file outlives `secret prune` and `compose down`.
 //
 // For example, release 1 has the image a and the value x, and release 2 has the image b. After a rotation to y, a
@@ -15,7 +16,15 @@ import { rpcError } from "../../../base/index.ts";
 import type { Payload } from "../../../gen/skep/v1/objects.ts";
 import type { PayloadReference, ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { deepEqual, payloadName, stackOf } from "../../../model/index.ts";
-import { mayWrite, nameKey, releasesOf, revisionOf, type Transaction, type View } from "../../../store/index.ts";
+import {
+  mayWrite,
+  nameKey,
+  releasesOf,
+  revisionOf,
+  saveRevocation,
+  type Transaction,
+  type View,
+} from "../../../store/index.ts";
 import { servicesUsing } from "./users.ts";
 import { versionsOf } from "./versions.ts";
 
@@ -60,8 +69,15 @@ function isSetOutsideDeploy(view: View, version: Payload): boolean {
 /** Revokes every value of the secret but `data`. Call it before that value becomes the current version. */
 export function revokeOthers(tx: Transaction, name: string, data: Uint8Array | undefined): void {
   const stored = versionsOf(tx, "secret", name).map(({ spec }) => digestOf(spec?.data));
-  const digests = new Set([...stored, ...revokedDigests(tx, name)]);
-  digests.delete(digestOf(data));
+  const before = revokedDigests(tx, name);
+  addRevocations(tx, name, stored, data);
+  if (revokedDigests(tx, name).some((each) => !before.includes(each))) saveRevocation(tx);
+}
+
+/** Revokes the values with these digests, and admits `data`. */
+export function addRevocations(tx: Transaction, name: string, added: readonly string[], data?: Uint8Array): void {
+  const digests = new Set([...added, ...revokedDigests(tx, name)]);
+  if (data) digests.delete(digestOf(data));
   putDigests(tx, name, [...digests].slice(0, digestsMax));
 }
 
