@@ -1,5 +1,6 @@
 // Finds the deploy to which a create or an update belongs. Skep's CLI holds the stack's lock. Docker's CLI has no lock,
 // but each of its deploys lists the stack's services, and then sends each service once, without inspecting it.
+// With `--prune`, it first removes services. `stack rm` does so only after it has listed the stack's secrets too.
 
 import { stackLabel } from "../docker/index.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
@@ -17,6 +18,7 @@ interface Listing {
   readonly version: number;
   /** The names of the services that came since. A later `service update` keeps the deploy's label. */
   readonly sent: Set<string>;
+  isRemoval?: true;
 }
 
 /** Each stack's last listing. They end with the leadership, whose signal is the key. */
@@ -24,12 +26,28 @@ const listings = new WeakMap<AbortSignal, Map<string, Listing>>();
 
 /** `labels`: the filters of a request for the list of services. */
 export function noteListing({ control }: LeaderCall, labels: readonly string[] = []): void {
-  const stack = labels.find((each) => each.startsWith(`${stackLabel}=`))?.slice(stackLabel.length + 1, 300);
+  const stack = stackAmong(labels);
   if (stack === undefined) return;
   const versions = listings.getOrInsertComputed(control.signal, () => new Map<string, Listing>());
   versions.delete(stack);
   versions.set(stack, { version: control.view.version, sent: new Set() });
   for (const oldest of versions.keys()) if (versions.size <= stacksMax || !versions.delete(oldest)) break;
+}
+
+/** The same for the list of secrets. */
+export function noteSecretListing({ control }: LeaderCall, labels: readonly string[] = []): void {
+  const listing = listings.get(control.signal)?.get(stackAmong(labels) ?? "");
+  if (listing) listing.isRemoval = true;
+}
+
+function stackAmong(labels: readonly string[]): string | undefined {
+  return labels.find((each) => each.startsWith(`${stackLabel}=`))?.slice(stackLabel.length + 1, 300);
+}
+
+/** Whether the removal of this service may begin a deploy. */
+export function isPrune({ control, request }: LeaderCall, spec: ServiceSpec): boolean {
+  const listing = isDockerCli(request) ? listings.get(control.signal)?.get(stackOf(spec) ?? "") : undefined;
+  return listing?.sent.size === 0 && !listing.isRemoval;
 }
 
 /** `docker service update` and `scale` begin with this request. They are no deploy, even after `docker stack services`. */

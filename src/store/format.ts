@@ -35,6 +35,7 @@ export const additions = {
   "task.drainedFrom": 11,
   "volume.keptAt.followsSlot": 11,
   "volume.keptAt.hasImageFiles": 11,
+  "volume.keptAt.prunedImage": 11,
   "revision.spec.hasStrictPorts": 11,
 } as const satisfies Levels;
 

@@ -104,7 +104,7 @@ export interface Indexes {
   acmeAccount: never;
   certificate: never;
   /** `home`: a node's id. `move`: the id of a move that is under way. */
-  volume: "home" | "move" | "keeper" | "protected";
+  volume: "home" | "move" | "keeper" | "protected" | "pruned";
   backup: never;
   journal: never;
   audit: never;
@@ -186,6 +186,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     move: byField((volume) => volume.move?.id ?? ""),
     protected: byField((volume) => (nodesToProtect(volume).length > 0 ? anyProtectedCopy : "")),
     keeper: byField((volume) => volume.keptAt?.service ?? ""),
+    pruned: byField(({ keptAt }) => (keptAt?.prunedImage === undefined ? "" : keptAt.stack)),
   },
   backup: {},
   journal: {},

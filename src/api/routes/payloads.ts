@@ -14,6 +14,7 @@ import { type ApiRequest, type ApiResponse, bytesOf, done, jsonText } from "../h
 import { listResponse } from "../list.ts";
 import { seesLabelled } from "../redact/sight.ts";
 import { atLeader, type Route } from "../route.ts";
+import { noteSecretListing } from "../stack-deploys.ts";
 import { invalid } from "../texts.ts";
 
 const filterKeys = { secret: ["id", "label", "name", "names"], config: ["id", "label", "name"] };
@@ -28,8 +29,10 @@ export const payloadRoutes: readonly Route[] = payloadKinds.flatMap((kind) => [
   atLeader("DELETE", `/${kind}s/{id}`, ["remove", kind, "deploy", changesPayload(kind)], (call) => remove(kind, call)),
 ]);
 
-function list(kind: PayloadKind, { control, query, rights }: LeaderCall): ApiResponse {
+function list(kind: PayloadKind, call: LeaderCall): ApiResponse {
+  const { control, query, rights } = call;
   const filters = Filters.parse(query.get("filters"), filterKeys[kind]);
+  if (kind === "secret") noteSecretListing(call, filters.get("label"));
   const rows = currentPayloads(control.view, kind).filter((row) => matches(row, filters));
   return listResponse(rows, (row) => [bytesOf(payloadJson(kind, row, rights))]);
 }

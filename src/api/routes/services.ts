@@ -64,7 +64,7 @@ import { refuseNewerService } from "../older-leader.ts";
 import { seesService } from "../redact/sight.ts";
 import { atLeader, type Route } from "../route.ts";
 import type { RowJsonCache } from "../rows.ts";
-import { deployOf, noteInspection, noteListing } from "../stack-deploys.ts";
+import { deployOf, isPrune, noteInspection, noteListing } from "../stack-deploys.ts";
 import { invalid } from "../texts.ts";
 import { refuseTopLevelChange } from "../top-level-networks.ts";
 import {
@@ -238,8 +238,11 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   return jsonText(JSON.stringify({ Warnings }));
 }
 
-async function remove({ control, id, query, request }: LeaderCall): Promise<ApiResponse> {
-  await control.services.remove(request.id, id, query.flag("releaseVolumes"), decodeStopOptions(query));
+async function remove(call: LeaderCall): Promise<ApiResponse> {
+  const { control, id, query, request } = call;
+  await control.services.remove(request.id, id, query.flag("releaseVolumes"), decodeStopOptions(query), (spec) =>
+    isPrune(call, spec),
+  );
   return done();
 }
 

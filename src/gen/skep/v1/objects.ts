@@ -296,15 +296,17 @@ export interface OverlayAbility {
 
 /** What a node's firewall does with published ports. */
 export interface FirewallReport {
-  /** The ranges that ufw closes without a rule that names them, such as `23-79/tcp`. */
+  /** The ranges that the firewall closes without a rule that names them, such as `23-79/tcp`. */
   readonly closedPorts: readonly string[];
   readonly keptPorts: readonly KeptPort[];
   /** What the node does not enforce, one sentence each. */
   readonly faults: readonly string[];
+  /** The rules are those of firewalld, and not of ufw. */
+  readonly isFirewalld: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-/** A port that stays open despite ufw, because it was open before the node applied ufw's rules. */
+/** A port that stays open despite the firewall, because it was open before the node applied its rules. */
 export interface KeptPort {
   /** Such as `5432/tcp`. */
   readonly port: string;
@@ -2447,7 +2449,7 @@ export const OverlayAbility = {
 };
 
 function createBaseFirewallReport(): FirewallReport {
-  return { closedPorts: [], keptPorts: [], faults: [] };
+  return { closedPorts: [], keptPorts: [], faults: [], isFirewalld: false };
 }
 
 export const FirewallReport = {
@@ -2460,6 +2462,9 @@ export const FirewallReport = {
     }
     for (const v of message.faults) {
       writer.uint32(26).string(v!);
+    }
+    if (message.isFirewalld !== false) {
+      writer.uint32(32).bool(message.isFirewalld);
     }
     writeUnknown(message, writer);
     return writer;
@@ -2493,6 +2498,13 @@ export const FirewallReport = {
 
           message.faults.push(reader.string());
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isFirewalld = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2511,6 +2523,7 @@ export const FirewallReport = {
     message.closedPorts = object.closedPorts?.map((e) => e) || [];
     message.keptPorts = object.keptPorts?.map((e) => KeptPort.fromPartial(e)) || [];
     message.faults = object.faults?.map((e) => e) || [];
+    message.isFirewalld = object.isFirewalld ?? false;
     return message;
   },
 };

@@ -202,7 +202,11 @@ export interface KeptAt {
     | boolean
     | undefined;
   /** While the service has several replicas, canaries or autoscaling, the tasks of the row's slot mount the volume. */
-  readonly followsSlot?: boolean | undefined;
+  readonly followsSlot?:
+    | boolean
+    | undefined;
+  /** The service's image, without its tag, if Docker's `stack deploy --prune` has removed the service. */
+  readonly prunedImage?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1121,6 +1125,7 @@ function createBaseKeptAt(): KeptAt {
     isRenewed: undefined,
     hasImageFiles: undefined,
     followsSlot: undefined,
+    prunedImage: undefined,
   };
 }
 
@@ -1152,6 +1157,9 @@ export const KeptAt = {
     }
     if (message.followsSlot !== undefined) {
       writer.uint32(72).bool(message.followsSlot);
+    }
+    if (message.prunedImage !== undefined) {
+      writer.uint32(82).string(message.prunedImage);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1227,6 +1235,13 @@ export const KeptAt = {
 
           message.followsSlot = reader.bool();
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.prunedImage = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1253,6 +1268,7 @@ export const KeptAt = {
     message.isRenewed = object.isRenewed ?? undefined;
     message.hasImageFiles = object.hasImageFiles ?? undefined;
     message.followsSlot = object.followsSlot ?? undefined;
+    message.prunedImage = object.prunedImage ?? undefined;
     return message;
   },
 };

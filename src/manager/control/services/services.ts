@@ -39,6 +39,7 @@ import { restartService } from "../updates/restart.ts";
 import { putRevision } from "../updates/revisions.ts";
 import { type UpdateOptions, updateService } from "../updates/update.ts";
 import { recordDirectories } from "../volumes/mounted-directories.ts";
+import { markPrunedVolumes, settlePrunedVolumes } from "../volumes/pruned.ts";
 import { requireNoSuccessorAfterUpdate } from "../volumes/stopped-writers.ts";
 import { keepUnnamedVolumes, releaseUnnamedVolumes, renewUnnamedVolumes } from "../volumes/unnamed.ts";
 import { type DataValidation, validateMountedData } from "../volumes/validation.ts";
@@ -203,13 +204,20 @@ export class Services {
   }
 
   /** Deletes the service's row at once. The orchestrator then ends its tasks and deletes its revisions. */
-  async remove(requestId: string, input: string, releasesVolumes = false, stop?: StopOptions): Promise<void> {
+  async remove(
+    requestId: string,
+    input: string,
+    releasesVolumes = false,
+    stop?: StopOptions,
+    isPrune?: (spec: ServiceSpec) => boolean,
+  ): Promise<void> {
     let forgotten: Forgotten = [];
     await this.#modules.writes.once(requestId, (tx) => {
       const service = findService(tx, input);
       const spec = specOf(tx, service);
       forgotten = removeService(tx, service, releasesVolumes);
       overrideStops(tx, service.id, stop);
+      if (isPrune?.(spec)) markPrunedVolumes(tx, spec);
       if (releasesVolumes) releaseUnnamedVolumes(tx, spec, this.#now());
       return "";
     });
@@ -286,6 +294,7 @@ export function createService(
   checkPayloadsExist(tx, asked);
   checkSecretsNotRevoked(tx, asked);
   acceptFindings(validateMountedData(tx, asked, running));
+  settlePrunedVolumes(tx, asked, isRollback || running !== undefined);
   const checked = withCheckedEndpoint(
     tx,
     id,

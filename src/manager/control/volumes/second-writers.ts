@@ -69,7 +69,7 @@ function runs(view: View, spec: ServiceSpec): boolean {
   return service !== undefined && !isStopped(service) && [...view.table("task").by("service", service.id)].some(isLive);
 }
 
-function imageKeyOf({ task }: ServiceSpec): string | undefined {
+export function imageKeyOf({ task }: ServiceSpec): string | undefined {
   const image = task?.container?.image ?? "";
   // The repository of a build is named after its service, so a rename changes it.
   return isStoredImage(image) ? image.split("@")[1] : (parseImage(image)?.path ?? image);

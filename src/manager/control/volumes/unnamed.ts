@@ -182,7 +182,7 @@ function onlyRestarts(before: ServiceSpec, after: ServiceSpec): boolean {
   return replicasOf(after) === 0 || !replacesAllTasks(before, { ...after, task });
 }
 
-const accept = `to start without them, set the label ${dataLabel}=prefer`;
+export const accept = `to start without them, set the label ${dataLabel}=prefer`;
 
 function remedy(after: ServiceSpec, path: string): string {
   if (!hasOneTask(after))
