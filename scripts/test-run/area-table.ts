@@ -11,7 +11,7 @@ export interface Area {
   readonly isLarge?: boolean;
 }
 
-const internet = "networks/{cut-off,firewalls,peer-routes,providers,tunnel-faults,ufw,zones}";
+const internet = "networks/{cut-off,firewalld,firewalls,peer-routes,providers,tunnel-faults,ufw,zones}";
 const outages = "nodes/{mass-failure,new-manager,outage}";
 const disasters = "backups/{drill,host-loss,recovery,rolled-back-disk,survivor}";
 const projectFiles = "images/{indexed-files,large-project,power-cut,project-files,synced-files}";
@@ -82,7 +82,7 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["install/", "!install/machine."],
   },
   internet: {
-    names: ["host-firewall", "tunnel", "ufw", "zones"],
+    names: ["host-firewall", "input-rules", "tunnel", "zones"],
     tests: [internet, "cli/doctor-nat"],
   },
   // One file, which emulates a machine.

@@ -22,9 +22,9 @@ import {
   Attachments,
   Networks,
   NodeLocalNetworks,
+  PortGuard,
   PortListeners,
   publishedPorts,
-  UfwGuard,
   Warnings,
 } from "./network/index.ts";
 import { ProjectFiles } from "./project-files/project-files.ts";
@@ -58,7 +58,7 @@ export class Worker {
   readonly #nodeLocal: NodeLocalNetworks;
   readonly #warnings: Warnings;
   readonly #listeners: PortListeners;
-  readonly #ufw: UfwGuard | undefined;
+  readonly #portGuard: PortGuard | undefined;
   readonly #attachments: Attachments;
   readonly #sites: Sites;
   readonly #logs: LogReaders;
@@ -124,11 +124,11 @@ export class Worker {
         ask: (question) => this.#agent.askVisitors(question),
       });
     const call = modules.kernel?.call?.bind(modules.kernel);
-    this.#ufw =
+    this.#portGuard =
       call &&
-      modules.ufw &&
-      new UfwGuard({
-        ufw: modules.ufw,
+      modules.firewalls &&
+      new PortGuard({
+        firewalls: modules.firewalls,
         call,
         clock: modules.clock,
         ports: () => publishedPorts(this.#networks.rows.values(), this.#tasks.ports),
@@ -136,7 +136,7 @@ export class Worker {
         isEngineShared,
         changed: () => this.factsChanged(),
       });
-    const guardPorts = this.#ufw?.current.bind(this.#ufw);
+    const guardPorts = this.#portGuard?.current.bind(this.#portGuard);
     this.#tasks = new Tasks(
       { ...options, ...(name !== undefined && { name }) },
       {
@@ -386,7 +386,7 @@ export class Worker {
       this.#dockerGuard.run(signal),
       this.#imageCollector?.run(signal),
       this.#imageCollector?.tags.followPulls(signal),
-      this.#ufw?.run(signal),
+      this.#portGuard?.run(signal),
       this.#networks.run(signal),
       this.#nodeLocal.run(signal),
       this.#attachments.run(signal),
@@ -430,7 +430,7 @@ export class Worker {
     await this.#attachments.releaseAll(signal);
     await this.#nodeLocal.prune(signal);
     await this.#networks.removeAll(signal);
-    await this.#ufw?.remove();
+    await this.#portGuard?.remove();
   }
 
   /** Resolves when all changes so far are in the local state. Call it after `run`, before that is closed. */
@@ -468,7 +468,7 @@ export class Worker {
 
   #describe(): NodeDescription | undefined {
     const { info } = this.#engineWatch;
-    const { report } = this.#ufw ?? {};
+    const { report } = this.#portGuard ?? {};
     const faults = [...(report?.faults ?? []), ...this.#networks.firewallFaults];
     const firewall = report || faults.length > 0 ? { closedPorts: [], keptPorts: [], ...report, faults } : undefined;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown, firewall };

@@ -58,7 +58,13 @@ export { requireRoomForImage } from "./images.ts";
 export { findScheduledJob } from "./jobs.ts";
 export type { LoginRequest } from "./logins/logins.ts";
 export { LoginRefresher } from "./logins/refresher.ts";
-export { chosenPortWarnings, firewallOf, firewallWarnings, keptPortRemedies } from "./networks/firewall.ts";
+export {
+  chosenPortWarnings,
+  firewallName,
+  firewallOf,
+  firewallWarnings,
+  keptPortRemedies,
+} from "./networks/firewall.ts";
 export { defaultIngress } from "./networks/ingress.ts";
 export { predefinedNetworks } from "./networks/networks.ts";
 export { realNetworkWarning, realNetworkWarnings } from "./networks/real-networks.ts";

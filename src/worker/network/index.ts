@@ -11,7 +11,7 @@
  * - Unknown bridges and entries stay until a leader has sent all networks.
  * - Devices, rules and entries of other programs are never changed.
  * - A published port never takes traffic from a program that listens on it (port-listeners.ts).
- * - A published port opens only after the rules of an active ufw apply to it (ufw/).
+ * - A published port opens only after the rules of an active ufw or firewalld apply to it (input-rules/).
  * - A round can stop at any command. The next round reads the kernel and applies the rest.
  * - A sweep repairs everything that another program changed. Everything that is written must therefore be read back.
  * - A change is acknowledged to the leader only after it has been applied to the kernel.
@@ -44,6 +44,8 @@ export { Attachments } from "./attach/attachments.ts";
 export type { Balancer, BalancerChange, BalancerInterface, BalancerRules } from "./balancer/tables.ts";
 export { refuseHostGateways } from "./bridges.ts";
 export type { GatewayChange, GatewayTables } from "./gateway/tables.ts";
+export { PortGuard } from "./input-rules/guard.ts";
+export { publishedPorts, type TaskPorts } from "./input-rules/published.ts";
 export type {
   Change,
   DataPath,
@@ -60,6 +62,4 @@ export { type IngressState, type Joining, Networks, notJoining, type Place } fro
 export { NodeLocalNetworks } from "./node-local.ts";
 export type { SendProbes } from "./path-probe.ts";
 export { PortListeners, type PortSockets } from "./port-listeners.ts";
-export { UfwGuard } from "./ufw/guard.ts";
-export { publishedPorts, type TaskPorts } from "./ufw/published.ts";
 export { Warnings } from "./warnings.ts";

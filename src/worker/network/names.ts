@@ -25,12 +25,12 @@ import type { NameReport, NameUpdate, OutsideNames } from "./dns/protocol.ts";
 import type { DnsOffer } from "./dns/settings.ts";
 import { Shadowing, type ShadowingModules, type WriteResolvConf } from "./dns/shadowing.ts";
 import { ZoneFeed } from "./dns/zone-feed.ts";
+import type { HostFirewalls } from "./input-rules/read.ts";
 import type { Kernel } from "./kernel.ts";
 import type { SendProbes } from "./path-probe.ts";
 import type { PortSockets } from "./port-listeners.ts";
 import type { StateFile } from "./state-file.ts";
 import type { PairFile } from "./tunnel/paths.ts";
-import type { UfwHost } from "./ufw/guard.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** A connection to the name server's process. */
@@ -63,7 +63,7 @@ export interface HostNetwork {
   readonly sendProbes: SendProbes;
   readonly pairFile?: PairFile;
   readonly portSockets: PortSockets;
-  readonly ufw?: UfwHost;
+  readonly firewalls?: HostFirewalls;
   readonly uncheckedPeers?: StateFile<string>;
 }
 

@@ -9,11 +9,11 @@ import { Hosts } from "../support/hosts.ts";
 import { type Host, startHosts, web } from "../support/index.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
 import { docker, page, taskOn } from "../support/plain-containers.ts";
+import { addIpv6, office, openPorts, type Source } from "../support/port-scan.ts";
 import { hasRelease, lastRelease, releasedProgram } from "../support/release.ts";
 import { startSwarm } from "../support/swarm.ts";
 
 const create = "service create -d --no-resolve-image --stop-signal KILL";
-const office = "10.30.0.77";
 const patiently = { timeout: 60_000, interval: 300 };
 
 onRealHosts(...needs(["ufw", "curl"], "published ports on a host with ufw"), () => {
@@ -21,17 +21,7 @@ onRealHosts(...needs(["ufw", "curl"], "published ports on a host with ufw"), () 
   let [h1, client] = [] as unknown as [Host, Host];
   let checkout: readonly string[];
 
-  /** Those of the ports that answer. */
-  async function open(ports: readonly number[], from: "stranger" | "office" | "IPv6" = "stranger") {
-    const source = { stranger: client.address, office, IPv6: "2001:db8::2" }[from];
-    const target = from === "IPv6" ? "[2001:db8::1]" : h1.address;
-    const curl = `curl -sgf -o /dev/null --noproxy '*' --connect-timeout 1 -m 10 --interface ${source}`;
-    const found = await sh(
-      client,
-      `for p in ${ports.join(" ")}; do ${curl} http://${target}:$p/ && echo $p & done; wait`,
-    );
-    return (found.match(/\d+/g) ?? []).map(Number).sort((a, b) => a - b);
-  }
+  const open = (ports: readonly number[], from?: Source) => openPorts(client, h1, ports, from);
   const problems = async (): Promise<string> => {
     const { json } = await h1.daemon.http.ok("GET", "/skep/v1/problems?kind=firewall-bypassed");
     return (json as ProblemList).Problems.map(({ Message }) => Message).join("\n");
@@ -41,7 +31,6 @@ onRealHosts(...needs(["ufw", "curl"], "published ports on a host with ufw"), () 
     const all = stdout.trim().split("\n");
     return all.flatMap((line) => JSON.parse(line) as Diagnostic).filter(({ Check }) => Check === "firewall");
   };
-  const addIpv6 = (host: Host) => sh(host, `ip addr add 2001:db8::${host.number}/64 dev eth0 nodad`);
 
   beforeAll(async () => {
     hosts = await startHosts(2, { images: [web("1")] });
@@ -56,7 +45,7 @@ onRealHosts(...needs(["ufw", "curl"], "published ports on a host with ufw"), () 
   }, 300_000);
   afterEach(async ({ task }) => {
     if (task.result?.state === "fail")
-      console.error(h1.daemon.log(20), await sh(h1, "nft list table inet skep_ufw || :"));
+      console.error(h1.daemon.log(20), await sh(h1, "nft list table inet skep_input || :"));
   });
   afterAll(() => hosts?.end());
 
@@ -159,7 +148,7 @@ onRealHosts(...needs(["ufw", "curl"], "published ports on a host with ufw"), () 
     await expect.poll(() => open(all), patiently).toEqual(all);
     await sh(h1, "ufw --force enable");
     await expect.poll(() => open(all), patiently).toEqual([bridge]);
-    await sh(h1, "nft flush chain inet skep_ufw c_pre");
+    await sh(h1, "nft flush chain inet skep_input c_pre");
     await expect.poll(() => open(all), patiently).toEqual([bridge]);
   });
 
@@ -169,12 +158,12 @@ onRealHosts(...needs(["ufw", "curl"], "published ports on a host with ufw"), () 
     await expect.poll(problems, patiently).toMatch(/does not apply to 8080\/tcp: -A ufw-before-input .*-m length/);
     expect(await open([mesh])).toEqual([]);
     await sh(h1, `iptables -D ${rule}; ufw limit ${mesh}/tcp`);
-    await expect.poll(() => sh(h1, "nft list table inet skep_ufw"), patiently).toContain("update @recent_ipv4");
+    await expect.poll(() => sh(h1, "nft list table inet skep_input"), patiently).toContain("update @recent_ipv4");
     await expect.poll(problems, patiently).toBe("");
     expect(await open(Array(8).fill(mesh))).toHaveLength(5);
     expect(await doctor()).toMatchObject([{ Message: expect.not.stringContaining("8080") }]);
     await sh(h1, `ufw delete limit ${mesh}/tcp`);
-    await expect.poll(() => sh(h1, "nft list table inet skep_ufw"), patiently).not.toContain("update @");
+    await expect.poll(() => sh(h1, "nft list table inet skep_input"), patiently).not.toContain("update @");
   });
 
   test("the engine's own ports stay open, and doctor says so", async () => {

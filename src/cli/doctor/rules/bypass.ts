@@ -1,5 +1,5 @@
 // Compares the published ports of a host with what its ufw or firewalld allows. NAT takes their packets past the input
-// rules. The daemon copies ufw's rules for the ports of services, and nobody does for `docker run -p` or firewalld.
+// rules. The daemon copies those for the ports of services, and nobody does for `docker run -p`.
 import { addressFacing } from "../addresses.ts";
 import { type CheckResult, someOf, warning } from "../diagnostic.ts";
 import type { Host } from "../facts.ts";
@@ -26,8 +26,8 @@ export function firewallBypass(host: Host): { problems: readonly CheckResult[]; 
   const name = hasUfw ? "ufw" : "firewalld";
   const remedy = ([number, protocol]: readonly string[]): string =>
     hasUfw
-      ? `To keep it open, run 'ufw allow ${number}/${protocol}'. Otherwise publish it on 127.0.0.1, or see 'Published ports and ufw' in docs/reference/networking.md`
-      : `To keep it open, run 'firewall-cmd --permanent --add-port=${number}/${protocol} && firewall-cmd --reload'. Otherwise publish it on 127.0.0.1, or see 'Block a client' in docs/guides/networks.md`;
+      ? `To keep it open, run 'ufw allow ${number}/${protocol}'. Otherwise publish it on 127.0.0.1, or see 'Published ports and firewalls' in docs/reference/networking.md`
+      : `To keep it open, run 'firewall-cmd --permanent --add-port=${number}/${protocol} && firewall-cmd --reload'. Otherwise publish it on 127.0.0.1, or see 'Published ports and firewalls' in docs/reference/networking.md`;
   return {
     problems: [...open].map((port) =>
       warning(

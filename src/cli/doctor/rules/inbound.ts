@@ -213,8 +213,8 @@ function nftRulesOf(table: string, expr: readonly unknown[], packet: Packet): re
   const limits = statements.map(({ limit }) => limit).filter(isRecord);
   const isWithin = limits.map(({ inv }) => packet.stranger && inv !== true);
   const opaque = has("xt") ? [undefined] : [];
-  // In Skep's copy of ufw's rules, a rule that updates a set is a rate limit.
-  if (has("set") && table === "inet skep_ufw") return [];
+  // In Skep's copy of the input rules, a rule that updates a set is a rate limit.
+  if (has("set") && table === "inet skep_input") return [];
   return [
     {
       conditions: [...conditions, ...isWithin, ...opaque],

@@ -72,7 +72,7 @@ export function accessTo(host: Host, port: string, family: Family, objects: read
         return [];
       const name = `${chain.family} ${chain.table} ${chain.name}`;
       // The listings of iptables have the filter table of iptables-nft.
-      if (/^skep(?!_ufw)/.test(chain.table) || name === `${family} filter ${base}`) return [];
+      if (/^skep(?!_input)/.test(chain.table) || name === `${family} filter ${base}`) return [];
       const isEarly = chain.hook === "prerouting" && (chain.prio ?? 0) <= natPriority;
       return accessThrough(isEarly ? early : late, name, chain.policy ?? "accept");
     }),

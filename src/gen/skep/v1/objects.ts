@@ -302,7 +302,7 @@ export interface FirewallReport {
   /** What the node does not enforce, one sentence each. */
   readonly faults: readonly string[];
   /** The rules are those of firewalld, and not of ufw. */
-  readonly isFirewalld: boolean;
+  readonly isFirewalld?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -2449,7 +2449,7 @@ export const OverlayAbility = {
 };
 
 function createBaseFirewallReport(): FirewallReport {
-  return { closedPorts: [], keptPorts: [], faults: [], isFirewalld: false };
+  return { closedPorts: [], keptPorts: [], faults: [], isFirewalld: undefined };
 }
 
 export const FirewallReport = {
@@ -2463,7 +2463,7 @@ export const FirewallReport = {
     for (const v of message.faults) {
       writer.uint32(26).string(v!);
     }
-    if (message.isFirewalld !== false) {
+    if (message.isFirewalld !== undefined) {
       writer.uint32(32).bool(message.isFirewalld);
     }
     writeUnknown(message, writer);
@@ -2523,7 +2523,7 @@ export const FirewallReport = {
     message.closedPorts = object.closedPorts?.map((e) => e) || [];
     message.keptPorts = object.keptPorts?.map((e) => KeptPort.fromPartial(e)) || [];
     message.faults = object.faults?.map((e) => e) || [];
-    message.isFirewalld = object.isFirewalld ?? false;
+    message.isFirewalld = object.isFirewalld ?? undefined;
     return message;
   },
 };

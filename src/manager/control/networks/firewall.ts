@@ -1,4 +1,4 @@
-// Tells a deploy what the nodes' ufw does with its published ports. Each node applies its own rules.
+// Tells a deploy what the nodes' ufw or firewalld does with its published ports. Each node applies its own rules.
 
 import { listSome, rpcError } from "../../../base/index.ts";
 import { type FirewallReport, type KeptPort, type Node, NodeState } from "../../../gen/skep/v1/objects.ts";
@@ -28,21 +28,22 @@ function closedPortWarnings(view: View, ports: ReadonlySet<string>): readonly st
   if (ports.size === 0) return [];
   const nodes = [...view.table("node").all()].flatMap((node) => {
     const closed = [...ports].filter((port) => firewallOf(node)?.closedPorts.some((range) => includes(range, port)));
-    return closed.length > 0 ? { name: nodeName(node), closed } : [];
+    return closed.length > 0 ? { name: nodeName(node), closed, owner: firewallName(firewallOf(node)) } : [];
   });
-  return [...Map.groupBy(nodes, ({ closed }) => closed.join()).values()].map((all) => {
-    const closed = all[0]?.closed ?? [];
+  return [...Map.groupBy(nodes, ({ owner, closed }) => owner + closed.join()).values()].map((all) => {
+    const { closed = [], owner = "ufw" } = all[0] ?? {};
+    const port = closed.length === 1 ? `${closed[0]}` : "PORT";
     const names = listSome(all.map(({ name }) => name).sort(), namesMax);
     const [which, them] = closed.length === 1 ? ["port", "it"] : ["ports", "each"];
     return (
-      `On ${names}, ufw has no rule for the published ${which} ${listSome(closed, namesMax)}, and blocks clients from ` +
-      `outside. To open ${them}, run 'ufw allow ${closed.length === 1 ? closed[0] : "PORT"}' there.`
+      `On ${names}, ${owner} has no rule for the published ${which} ${listSome(closed, namesMax)}, and blocks clients from ` +
+      `outside. To open ${them}, run '${owner === "ufw" ? `ufw allow ${port}` : firewallCmd(`--add-port=${port}`)}' there.`
     );
   });
 }
 
 /**
- * Refuses new tasks for a service whose port is open despite ufw. A restart, a change of the replicas, and a spec that
+ * Refuses new tasks for a service whose port is open despite the firewall. A restart, a change of the replicas, and a spec that
  * no longer publishes the port to the outside all pass.
  */
 export function checkKeptPorts(view: View, serviceId: string, before: ServiceSpec, after: ServiceSpec): void {
@@ -51,7 +52,7 @@ export function checkKeptPorts(view: View, serviceId: string, before: ServiceSpe
   const kept = [...view.table("node").all()].flatMap((node) =>
     (firewallOf(node)?.keptPorts ?? [])
       .filter((each) => each.serviceId === serviceId && ports.has(each.port))
-      .map((each) => ({ ...each, node: nodeName(node) })),
+      .map((each) => ({ ...each, node: nodeName(node), owner: firewallName(firewallOf(node)) })),
   );
   const [first] = kept;
   const unforced = { ...after, task: after.task && { ...after.task, forceUpdate: before.task?.forceUpdate ?? 0 } };
@@ -59,14 +60,29 @@ export function checkKeptPorts(view: View, serviceId: string, before: ServiceSpe
   const nodes = listSome(kept.flatMap(({ port, node }) => (port === first.port ? node : [])).sort(), namesMax);
   throw rpcError(
     "FailedPrecondition",
-    `port ${first.port} of service ${after.annotations?.name} is open to everyone on ${nodes}, although ufw does not ` +
-      `allow that: run ${keptPortRemedies(first).join(", or ")}. Then try again in a few seconds`,
+    `port ${first.port} of service ${after.annotations?.name} is open to everyone on ${nodes}, although ${first.owner} does not ` +
+      `allow that: run ${keptPortRemedies(first, first.owner).join(", or ")}. Then try again in a few seconds`,
   );
 }
 
-/** Only a new rule makes the port follow ufw, and ufw skips a rule that it has. */
-export function keptPortRemedies({ port, isDenied }: KeptPort): readonly [string, ...string[]] {
+export function firewallName(report: FirewallReport | undefined): "ufw" | "firewalld" {
+  return report?.isFirewalld ? "firewalld" : "ufw";
+}
+
+/** A reload would drop the user's runtime rules, so the change is made twice. */
+const firewallCmd = (flag: string): string => `firewall-cmd ${flag} && firewall-cmd --permanent ${flag}`;
+
+/** Only a new rule makes the port follow the firewall, and ufw skips a rule that it has. */
+export function keptPortRemedies(
+  { port, isDenied }: KeptPort,
+  owner: "ufw" | "firewalld",
+): readonly [string, ...string[]] {
   const [number, protocol] = port.split("/");
+  if (owner === "firewalld")
+    return [
+      `'${firewallCmd(`--add-rich-rule="rule priority=1 port port=${number} protocol=${protocol} reject"`)}' there to close it to all whom no rule allows`,
+      `'${firewallCmd(`--zone=ZONE --add-port=${port}`)}' for each active zone to keep it open`,
+    ];
   const first = isDenied ? " and delete the rule that denies it," : "";
   return [
     `'ufw ${isDenied ? "reject" : "deny"} ${port}' there to close it to all whom no earlier rule allows`,

@@ -180,7 +180,8 @@ export const nodeKinds = {
     find: (node, { view }) => portConflicts(node, view),
   },
   "firewall-bypassed": {
-    about: "A published port does not follow the node's ufw, or the node accepts a peer's packets on any interface.",
+    about:
+      "A published port does not follow the node's firewall, or the node accepts a peer's packets on any interface.",
     find: (node, { view }) => firewallBypasses(node, view),
   },
   "no-overlay": {

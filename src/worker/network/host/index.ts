@@ -8,6 +8,7 @@ import type { HostNetwork } from "../names.ts";
 import { balancerAddress, uplinkAddress } from "../uplink.ts";
 import { BootRules } from "./boot-rules.ts";
 import { containerHost } from "./containers.ts";
+import { hostFirewalls } from "./firewalls.ts";
 import { HostKernel } from "./kernel.ts";
 import { ListFile } from "./list-file.ts";
 import { connectToNameServer } from "./name-server/link.ts";
@@ -16,7 +17,6 @@ import { Relay } from "./relay.ts";
 import { resolvFilesIn } from "./resolv-files.ts";
 import { Resolvers } from "./resolvers.ts";
 import { TunnelFiles } from "./tunnel-files.ts";
-import { hostUfw } from "./ufw.ts";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
 export function openHostNetwork(dataDir: string, log: Log): HostNetwork {
@@ -36,7 +36,7 @@ export function openHostNetwork(dataDir: string, log: Log): HostNetwork {
     containers: containerHost,
     sendProbes: (targets, onRoundTrip) => probes.send(targets, onRoundTrip),
     portSockets: relay,
-    ufw: hostUfw(dataDir, log),
+    firewalls: hostFirewalls(dataDir, log),
     uncheckedPeers: new ListFile(`${dataDir}/firewall/unchecked-peers.json`, log),
     names: {
       connect: connectToNameServer,

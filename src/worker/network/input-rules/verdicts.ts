@@ -1,7 +1,8 @@
-// Says what ufw's rules mean for a port. The kernel decides about each packet, so this serves only reports and the
+// Says what the input rules mean for a port. The kernel decides about each packet, so this serves only reports and the
 // choice of the ports that an upgrade keeps open.
 
-import { type Protocol, protocols, type UfwChains, type UfwRule, type UfwRules, userChains } from "./rules.ts";
+import { type InputChains, type InputRule, type InputRules, type Protocol, protocols } from "./rules.ts";
+import { userChains } from "./ufw.ts";
 
 export interface Port {
   readonly protocol: Protocol;
@@ -19,7 +20,7 @@ export interface Verdict {
 const rangesMax = 100;
 const lastPort = 65_535;
 
-export function verdictOn(chains: UfwChains, port: Port): Verdict {
+export function verdictOn(chains: InputChains, port: Port): Verdict {
   const skipped = new Set<string>();
   const walk = (chain: string): string => {
     for (const rule of (chains.get(chain) ?? []).filter((each) => covers(each, port))) {
@@ -38,13 +39,15 @@ export function verdictOn(chains: UfwChains, port: Port): Verdict {
 }
 
 /** The user's rules that name the port. */
-export function rulesFor({ ipv4, ipv6 }: UfwRules, port: Port): readonly UfwRule[] {
-  const all = [...(ipv4.get(userChains.ipv4) ?? []), ...(ipv6.get(userChains.ipv6) ?? [])];
+export function rulesFor({ owner, ipv4, ipv6 }: InputRules, port: Port): readonly InputRule[] {
+  const all = [...ipv4, ...ipv6].flatMap(([chain, rules]) =>
+    owner === "firewalld" || chain === userChains.ipv4 || chain === userChains.ipv6 ? rules : [],
+  );
   return all.filter((rule) => rule.ports !== undefined && covers(rule, port));
 }
 
-/** The ports that ufw closes to strangers without a rule that names them, such as `23-79/tcp`. */
-export function portsWithoutRule(rules: UfwRules): readonly string[] {
+/** The ports that the firewall closes to strangers without a rule that names them, such as `23-79/tcp`. */
+export function portsWithoutRule(rules: InputRules): readonly string[] {
   const ranges = [...rules.ipv4.values(), ...rules.ipv6.values()].flat().flatMap(({ ports }) => ports?.ranges ?? []);
   const edges = [...new Set([1, ...ranges.flatMap(([first, last]) => [first, last + 1])])]
     .filter((edge) => edge >= 1 && edge <= lastPort)
@@ -64,7 +67,7 @@ export function portsWithoutRule(rules: UfwRules): readonly string[] {
   });
 }
 
-function covers({ protocols: own, ports }: UfwRule, { protocol, number }: Port): boolean {
+function covers({ protocols: own, ports }: InputRule, { protocol, number }: Port): boolean {
   if (!own.includes(protocol)) return false;
   return !ports || ports.ranges.some(([first, last]) => first <= number && number <= last) !== ports.isNegated;
 }

@@ -1,11 +1,17 @@
-// How a node reads ufw's rules, and keeps its copy of them. test/e2e/networks/ufw.long.test.ts has the real programs.
+// How a node reads its firewall's rules, and keeps its copy of them. test/e2e/networks has the real programs.
 
 import { describe, expect, onTestFinished, test } from "vitest";
-import { copyText } from "../../../src/worker/network/ufw/copy.ts";
-import { UfwGuard } from "../../../src/worker/network/ufw/guard.ts";
-import type { KeptPort, PublishedPort } from "../../../src/worker/network/ufw/kept-ports.ts";
-import { ufwChainsIn } from "../../../src/worker/network/ufw/rules.ts";
-import { portsWithoutRule, verdictOn } from "../../../src/worker/network/ufw/verdicts.ts";
+import { copyText } from "../../../src/worker/network/input-rules/copy.ts";
+import { firewalldRulesIn } from "../../../src/worker/network/input-rules/firewalld.ts";
+import { PortGuard } from "../../../src/worker/network/input-rules/guard.ts";
+import {
+  type KeptPort,
+  type PublishedPort,
+  portsToKeep,
+  stillKept,
+} from "../../../src/worker/network/input-rules/kept-ports.ts";
+import { ufwChainsIn, ufwRulesIn } from "../../../src/worker/network/input-rules/ufw.ts";
+import { portsWithoutRule, verdictOn } from "../../../src/worker/network/input-rules/verdicts.ts";
 import { VirtualClock } from "../../simulator/index.ts";
 
 /** A rule without `-A` is one of the user's. */
@@ -31,10 +37,7 @@ function listing(rules: readonly string[], policy = "DROP"): string {
   ].join("\n");
 }
 
-const rulesOf = (...rules: readonly string[]) => ({
-  ipv4: ufwChainsIn(listing(rules), "ipv4"),
-  ipv6: ufwChainsIn("-P INPUT DROP", "ipv6"),
-});
+const rulesOf = (...rules: readonly string[]) => ufwRulesIn(listing(rules), "-P INPUT DROP");
 const allow = "-p tcp -m tcp --dport 80 -j ACCEPT";
 const deny = "-p tcp -m tcp --dport 80 -j DROP";
 const limit =
@@ -99,6 +102,107 @@ test("the ports without a rule are those that are neither allowed nor named", ()
   expect(portsWithoutRule(rules)).toEqual(["1-79/tcp", "82-65534/tcp", "1-65535/sctp"]);
 });
 
+describe("firewalld", () => {
+  const is = (name: string, right: unknown, op = "==") => {
+    const [protocol = "", field] = name.split(" ");
+    const left = ["meta", "ct"].includes(protocol) ? { [protocol]: { key: field } } : { payload: { protocol, field } };
+    return { match: { op, left, right } };
+  };
+  const accept = { accept: null };
+  const reject = { reject: { type: "icmpx" } };
+  const port = is("tcp dport", 80);
+  type Rules = readonly (readonly object[])[];
+  /** `inner`: the zone of eth1, if there is one. */
+  const zonesOf = (outer: Rules, inner?: Rules) => {
+    const chains: Readonly<Record<string, Rules>> = {
+      base: [
+        [is("ct state", { set: ["established", "related"] }), accept],
+        [is("ct status", "dnat", "in"), accept],
+        ...(inner ? [[is("meta iifname", "eth1"), { goto: { target: "inner" } }]] : []),
+        [{ goto: { target: "outer" } }],
+      ],
+      outer: [...outer, [reject]],
+      inner: [...(inner ?? []), [reject]],
+    };
+    const elem = [{ prefix: { addr: "192.0.2.0", len: 24 } }, { elem: { val: "198.51.100.7", timeout: 60 } }];
+    const nftables = [
+      { chain: { name: "base", type: "filter", hook: "input", policy: "accept" } },
+      { set: { name: "some", elem } },
+      { set: { name: "none" } },
+      ...Object.entries(chains).flatMap(([chain, rules]) => rules.map((expr) => ({ rule: { chain, expr } }))),
+    ];
+    return firewalldRulesIn(JSON.stringify({ nftables }));
+  };
+
+  test.each<[Rules, boolean, string]>([
+    [[], false, "drop"],
+    [
+      [
+        [port, { log: {} }],
+        [port, { "ct helper": "ftp" }],
+      ],
+      false,
+      "drop",
+    ],
+    [[[is("ct state", { set: ["new", "untracked"] }), port, accept]], true, "{ tcp } th dport { 80 } accept"],
+    [[[is("udp dport", { range: [70, 90] }), accept]], false, "{ udp } th dport { 70-90 } accept"],
+    [[[is("ip saddr", "@some"), port, accept]], false, "ip saddr { 192.0.2.0/24, 198.51.100.7 } accept"],
+    [
+      [
+        [is("ip saddr", "@none"), reject],
+        [port, accept],
+      ],
+      true,
+      "accept",
+    ],
+    [
+      [
+        [is("ip saddr", "@none", "!="), reject],
+        [port, accept],
+      ],
+      false,
+      "drop",
+    ],
+    [
+      [
+        [is("ip saddr", "192.0.2.7", "!="), port, reject],
+        [port, accept],
+      ],
+      false,
+      "ip saddr != 192.0.2.7 drop",
+    ],
+    [[[is("ip6 saddr", "2001:db8::7", "!="), accept]], false, "ip6 saddr != 2001:db8::7 accept"],
+    [
+      [
+        [is("meta nfproto", "ipv6"), accept],
+        [is("meta l4proto", "icmp"), accept],
+      ],
+      false,
+      "drop",
+    ],
+    [[[port, { limit: { rate: 5, per: "minute", burst: 5 } }, accept]], true, "rate 5/minute burst 5 packets accept"],
+  ])("with %j, 80/tcp is open: %s", (lines, isOpen, copied) => {
+    const rules = zonesOf(lines);
+    expect(verdictOn(rules.ipv4, http)).toEqual({ isOpen, skipped: [] });
+    expect(copyText(rules, [http], [])).toContain(copied);
+  });
+
+  test.each([is("meta mark", 1), is("meta iifname", 'a";flush'), is("ip saddr", "@missing"), { quota: {} }])(
+    "leaves out and names a rule with %j",
+    (statement) => {
+      const { ipv4 } = zonesOf([[statement, accept]]);
+      expect(verdictOn(ipv4, http)).toEqual({ isOpen: false, skipped: [expect.stringContaining("in outer")] });
+    },
+  );
+
+  test("an upgrade keeps a port open until every interface's zone allows it, or a new rule restricts it", () => {
+    const open = [[port, accept]];
+    const kept = portsToKeep(zonesOf(open, []), [http]);
+    const after = [zonesOf(open, []), zonesOf([], open), zonesOf(open, open), zonesOf(open, [[port, reject]])];
+    expect(after.map((rules) => stillKept(rules, kept).length)).toEqual([1, 1, 0, 0]);
+  });
+});
+
 class Host {
   readonly clock = new VirtualClock();
   /** Undefined: ufw is disabled. */
@@ -109,7 +213,7 @@ class Host {
   isBusy = false;
   isMigrating = false;
   broken = "";
-  guard!: UfwGuard;
+  guard!: PortGuard;
   #life = new AbortController();
 
   constructor(fields: Partial<Host> = {}) {
@@ -129,10 +233,11 @@ class Host {
   async start(): Promise<this> {
     this.#life.abort();
     this.#life = new AbortController();
-    this.guard = new UfwGuard({
-      ufw: {
-        setting: async () => (this.rules ? "enabled" : "disabled"),
-        isBusy: async () => this.isBusy,
+    this.guard = new PortGuard({
+      firewalls: {
+        hasFirewalld: async () => false,
+        ufwSetting: async () => (this.rules ? "enabled" : "disabled"),
+        isUfwBusy: async () => this.isBusy,
         keptPorts: { load: async () => this.file, save: (list) => Object.assign(this, { file: list }) },
       },
       call: async ({ command: [program], input }) => {
@@ -173,14 +278,16 @@ describe("the guard", () => {
     const host = await new Host({ file: [], ports: [http] }).start();
     expect((await host.change({ rules: undefined, isBusy: true })).guarded).toBe("80");
     expect((await host.change({ rules: [], isBusy: false, broken: "iptables" })).guarded).toBe("80");
-    expect(host.guard.report?.faults).toEqual([expect.stringMatching(/cannot read ufw's rules.*iptables failed/)]);
+    expect(host.guard.report?.faults).toEqual([
+      expect.stringMatching(/cannot read the firewall's rules.*iptables failed/),
+    ]);
     await host.change({ rules: undefined });
     expect([host.table, host.guard.report]).toEqual([undefined, undefined]);
   });
 
   test("reports a copy that cannot be written, and repairs one that was deleted", async () => {
     const host = await new Host({ file: [], ports: [http], broken: "nft" }).start();
-    expect(host.guard.report?.faults).toEqual([expect.stringContaining("cannot apply ufw's rules")]);
+    expect(host.guard.report?.faults).toEqual([expect.stringContaining("cannot apply the firewall's rules")]);
     expect([(await host.change({ broken: "" })).guarded, host.guard.report?.faults]).toEqual(["80", []]);
     expect((await host.change({ table: undefined })).guarded).toBe("80");
   });

@@ -1,41 +1,26 @@
-// Reads ufw's input rules from `iptables -S`, as far as they concern the first packet of a connection to the host.
+// Reads ufw's input rules from `iptables -S`.
 //
 //   -A ufw-user-input -s 192.0.2.0/24 -p tcp -m tcp --dport 5432 -j ACCEPT
 //   → for tcp 5432, if `ip saddr 192.0.2.0/24`, accept
 //
-// The rules in the kernel count, not ufw's files: they include before.rules and application profiles. A rule with a
-// match or a target that is not known here is marked, and never guessed at.
+// The rules in the kernel count, not ufw's files: they include before.rules and application profiles.
 
 import { unknownRule } from "../host-firewall/native-rules.ts";
-
-export type Family = "ipv4" | "ipv6";
-export type Protocol = "tcp" | "udp" | "sctp";
-export type PortRange = readonly [first: number, last: number];
-
-export const protocols: readonly Protocol[] = ["tcp", "udp", "sctp"];
-
-export interface UfwRule {
-  /** As iptables lists it. */
-  readonly text: string;
-  readonly protocols: readonly Protocol[];
-  /** Absent: all ports. */
-  readonly ports?: { readonly ranges: readonly PortRange[]; readonly isNegated: boolean };
-  /** The other conditions, as nft takes them. */
-  readonly matches: readonly string[];
-  /** Whether those hold for a *stranger*: a client that no rule names, on an interface that no rule names. */
-  readonly holdsForStranger: boolean;
-  readonly isUnderstood: boolean;
-  readonly target: "accept" | "drop" | "return" | { readonly chain: string; readonly isGoto: boolean };
-}
-
-/** By name. The walk starts at `INPUT`, which has only the jumps to ufw and the policy. */
-export type UfwChains = ReadonlyMap<string, readonly UfwRule[]>;
-export type UfwRules = Readonly<Record<Family, UfwChains>>;
+import {
+  decidingChains,
+  type Family,
+  type InputChains,
+  type InputRule,
+  type InputRules,
+  type PortRange,
+  protocols,
+  rangesText,
+} from "./rules.ts";
 
 /** The chain with the rules of `ufw allow` and `ufw deny`. It exists only while ufw is active. */
 export const userChains = { ipv4: "ufw-user-input", ipv6: "ufw6-user-input" } as const;
 
-const verdicts: Readonly<Record<string, UfwRule["target"]>> = {
+const verdicts: Readonly<Record<string, InputRule["target"]>> = {
   ACCEPT: "accept",
   DROP: "drop",
   REJECT: "drop",
@@ -53,40 +38,28 @@ export function isUfwActive(listing: string): boolean {
   return listing.split("\n").includes(`-N ${userChains.ipv4}`);
 }
 
-export function ufwChainsIn(listing: string, family: Family): UfwChains {
+export function ufwRulesIn(ipv4: string, ipv6: string): InputRules {
+  return { owner: "ufw", ipv4: ufwChainsIn(ipv4, "ipv4"), ipv6: ufwChainsIn(ipv6, "ipv6"), zones: [] };
+}
+
+/** Of `INPUT`, only the jumps to ufw and the policy count. */
+export function ufwChainsIn(listing: string, family: Family): InputChains {
   const names = new Set([...listing.matchAll(/^-N (\S+)$/gm)].map(([, name = ""]) => name));
   const texts = Map.groupBy(listing.match(/^-A .*$/gm) ?? [], (text) => text.split(" ")[1] ?? "");
   const policy = /^-P INPUT DROP$/m.test(listing) ? ["-A INPUT -j DROP"] : [];
   const jumps = (texts.get("INPUT") ?? []).filter((text) => /^-A INPUT -j ufw6?-\S+$/.test(text));
   texts.set("INPUT", [...jumps, ...policy]);
-  const chains = new Map<string, readonly UfwRule[]>();
-  // A chain that can only return, such as those that log, is left out with the jumps to it.
-  const decides = (chain: string): boolean => {
-    if (!chains.has(chain)) {
-      chains.set(chain, []);
-      const rules = (texts.get(chain) ?? []).flatMap((text) => ruleOf(text, family, names) ?? []);
-      chains.set(
-        chain,
-        rules.flatMap((rule) => {
-          if (typeof rule.target === "string" || decides(rule.target.chain)) return rule;
-          return rule.target.isGoto ? { ...rule, target: "return" as const } : [];
-        }),
-      );
-    }
-    return chains.get(chain)?.some(({ target }) => target !== "return") ?? false;
-  };
-  decides("INPUT");
-  return new Map([...chains].filter(([chain]) => chain === "INPUT" || decides(chain)));
+  return decidingChains((chain) => (texts.get(chain) ?? []).flatMap((text) => ruleOf(text, family, names) ?? []));
 }
 
 /** Undefined: the rule never decides about a first packet. */
-function ruleOf(text: string, family: Family, chains: ReadonlySet<string>): UfwRule | undefined {
+function ruleOf(text: string, family: Family, chains: ReadonlySet<string>): InputRule | undefined {
   const plain = text.replace(/"(\\.|[^"\\])*"/g, "text").replace(/--comment \S+/, "");
   const [, conditions = "", jump, name = ""] = /^-A \S+ (.*?)(?<!\S)-([jg]) (\S+)/.exec(plain) ?? [];
   if (passiveTargets.includes(name) && !text.endsWith(unknownRule)) return undefined;
   const target = verdicts[name] ?? (chains.has(name) ? { chain: name, isGoto: jump === "g" } : undefined);
   const address = family === "ipv4" ? "ip" : "ip6";
-  let rule: UfwRule = {
+  let rule: InputRule = {
     text,
     protocols,
     matches: [],
@@ -106,10 +79,16 @@ function ruleOf(text: string, family: Family, chains: ReadonlySet<string>): UfwR
 }
 
 /** Undefined: the option never holds. Only values of a known form get into `matches`. */
-function withOption(rule: UfwRule, flag: string, value: string, isNegated: boolean, ip: string): UfwRule | undefined {
+function withOption(
+  rule: InputRule,
+  flag: string,
+  value: string,
+  isNegated: boolean,
+  ip: string,
+): InputRule | undefined {
   const unknown = { ...rule, isUnderstood: false };
-  const constant = (holds: boolean): UfwRule | undefined => (holds === isNegated ? undefined : rule);
-  const match = (form: RegExp, left: string, right = value): UfwRule =>
+  const constant = (holds: boolean): InputRule | undefined => (holds === isNegated ? undefined : rule);
+  const match = (form: RegExp, left: string, right = value): InputRule =>
     form.test(value)
       ? {
           ...rule,
@@ -162,9 +141,4 @@ function rangesIn(list: string): readonly PortRange[] {
     const [first = 0, last = first] = each.split(":").map(Number);
     return [first, last];
   });
-}
-
-/** An nft set of ports. */
-export function rangesText(ranges: readonly PortRange[]): string {
-  return `{ ${ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(", ")} }`;
 }

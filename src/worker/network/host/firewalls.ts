@@ -1,15 +1,18 @@
-// What the files of this host tell about ufw.
+// What the files of this host tell about ufw and firewalld.
 
+import { existsSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import type { Log } from "../../../base/index.ts";
-import type { UfwHost } from "../ufw/guard.ts";
+import type { HostFirewalls } from "../input-rules/read.ts";
 import { ListFile } from "./list-file.ts";
 
-export function hostUfw(dataDir: string, log: Log): UfwHost {
-  return { setting, isBusy, keptPorts: new ListFile(`${dataDir}/firewall/kept-ports.json`, log) };
+export function hostFirewalls(dataDir: string, log: Log): HostFirewalls {
+  return { ufwSetting, isUfwBusy, hasFirewalld, keptPorts: new ListFile(`${dataDir}/firewall/kept-ports.json`, log) };
 }
 
-async function setting(): ReturnType<UfwHost["setting"]> {
+const hasFirewalld = async (): Promise<boolean> => existsSync("/run/firewalld");
+
+async function ufwSetting(): ReturnType<HostFirewalls["ufwSetting"]> {
   try {
     return /^ENABLED=["']?yes/im.test(await readFile("/etc/ufw/ufw.conf", "utf8")) ? "enabled" : "disabled";
   } catch (error) {
@@ -19,7 +22,7 @@ async function setting(): ReturnType<UfwHost["setting"]> {
 }
 
 /** Each command of ufw holds a lock on this file. /proc/locks names a file as `MAJOR:MINOR:INODE`. */
-async function isBusy(): Promise<boolean> {
+async function isUfwBusy(): Promise<boolean> {
   try {
     const { dev, ino } = await stat("/run/ufw.lock");
     const minor = ((dev & 0xff) | ((dev >>> 12) & 0xfff00)).toString(16).padStart(2, "0");

@@ -1,24 +1,24 @@
-// Writes the nft table that applies ufw's input rules to published ports, before NAT takes their packets past INPUT.
+// Writes the nft table that applies a firewall's input rules to published ports, before NAT takes their packets past INPUT.
 //
-// It is a copy, because a jump into ufw's chains makes `ufw reload` fail and leaves the host's input open. The host
-// and its containers are no clients from outside, so they pass.
+// It is a copy, because a jump into ufw's chains makes `ufw reload` fail and leaves the host's input open, and firewalld's
+// chains are in a table of its own. The host and its containers are no clients from outside, so they pass.
 
 import { noTableText } from "../nft.ts";
 import { uplinkName } from "../uplink.ts";
-import { type Family, protocols, rangesText, type UfwChains, type UfwRule, type UfwRules } from "./rules.ts";
+import { type Family, type InputChains, type InputRule, type InputRules, protocols, rangesText } from "./rules.ts";
 import type { Port } from "./verdicts.ts";
 
-export const ufwTable = "inet skep_ufw";
+export const copyTable = "inet skep_input";
 
 export interface GuardedPort extends Port {
-  /** NAT translates its IPv6 clients too. Those of the routing mesh reach a socket, so ufw itself sees them. */
+  /** NAT translates its IPv6 clients too. Those of the routing mesh reach a socket, so the firewall itself sees them. */
   readonly isHostPort: boolean;
 }
 
 /** The clients that the copy of `ufw limit` remembers. Further clients are not limited. */
 const recentMax = 65_535;
 
-export function copyText(rules: UfwRules, ports: readonly GuardedPort[], engineBridges: Iterable<string>): string {
+export function copyText(rules: InputRules, ports: readonly GuardedPort[], engineBridges: Iterable<string>): string {
   const local = [...new Set(["lo", uplinkName, "docker0", ...engineBridges])].sort().map((name) => `"${name}"`);
   const families = ["ipv4", "ipv6"] as const;
   const entries = families.flatMap((family) =>
@@ -49,7 +49,7 @@ export function copyText(rules: UfwRules, ports: readonly GuardedPort[], engineB
       ...entries,
     ]),
   ];
-  return `${noTableText(ufwTable)}table ${ufwTable} {\n  ${body.join("\n  ")}\n}\n`;
+  return `${noTableText(copyTable)}table ${copyTable} {\n  ${body.join("\n  ")}\n}\n`;
 }
 
 function chainLines(name: string, rules: readonly string[]): readonly string[] {
@@ -57,11 +57,11 @@ function chainLines(name: string, rules: readonly string[]): readonly string[] {
 }
 
 /** The number keeps names apart that differ only in characters that nft does not take. */
-function nameOf(chains: UfwChains, family: Family, chain: string): string {
+function nameOf(chains: InputChains, family: Family, chain: string): string {
   return `${family}_${[...chains.keys()].indexOf(chain)}_${chain.replace(/\W/g, "_")}`;
 }
 
-function ruleText({ protocols: own, ports, matches, target }: UfwRule, chains: UfwChains, family: Family): string {
+function ruleText({ protocols: own, ports, matches, target }: InputRule, chains: InputChains, family: Family): string {
   return [
     ...(own.length < protocols.length ? [`meta l4proto { ${own.join(", ")} }`] : []),
     ...(ports ? [`th dport ${ports.isNegated ? "!= " : ""}${rangesText(ports.ranges)}`] : []),
