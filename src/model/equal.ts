@@ -3,7 +3,7 @@
 import { parseImage } from "../base/index.ts";
 import { type Network, type Node, type Task, TaskState } from "../gen/skep/v1/objects.ts";
 import { EndpointMode, type Mount, PublishMode, type ServiceSpec } from "../gen/skep/v1/specs.ts";
-import { clientAddress, publicPortsOf } from "./networks/client-address.ts";
+import { clientAddress, isAsOpen, publicPortsOf } from "./networks/client-address.ts";
 import { parseConstraints, satisfiesAll } from "./placement/constraints.ts";
 import { defaultsLabel } from "./services/compose-defaults.ts";
 import { effectiveRestartPolicy } from "./services/policy.ts";
@@ -90,11 +90,18 @@ function compare(taskSpec: ServiceSpec, current: ServiceSpec): Differences {
     rest:
       differs(normalizedTaskSpec) ||
       differs(normalizedEndpoint) ||
+      opensPorts(taskSpec, current) ||
       differs(routedPortsOf) ||
       differs(tlsPortsOf) ||
       differs(labelledSource) ||
       gathersReplicas(taskSpec, current),
   };
+}
+
+/** The mesh leads no client of a new address to an old task, whose program may trust everyone who reaches it. */
+function opensPorts(from: ServiceSpec, to: ServiceSpec): boolean {
+  const own = Map.groupBy(from.endpoint?.ports ?? [], ({ targetPort }) => targetPort);
+  return (to.endpoint?.ports ?? []).some((port) => !own.get(port.targetPort)?.some((each) => isAsOpen(each, port)));
 }
 
 /**

@@ -46,10 +46,18 @@ test("a command says what to allow for a new port without a rule", async () => {
   expect((await skep("service create --no-resolve-image --name c -p 80 a")).err).toContain(advice("30000/tcp"));
 });
 
+test("with firewalld, it prints that program's command", async () => {
+  const { skep, report } = await start();
+  await report({ closedPorts: ["1-65535/tcp"], isFirewalld: true });
+  expect((await skep(`${create} a -p 8080:80 a`)).err).toContain(
+    "run 'firewall-cmd --add-port=8080/tcp && firewall-cmd --permanent --add-port=8080/tcp' there",
+  );
+});
+
 test.each(["stack", "compose"])("a %s deploy says it once, and not for a port on localhost", async (command) => {
   const { report, deploy } = await start();
   await report({ closedPorts: ["1-65535/tcp"] });
-  expect((await deploy(command, "a", "127.0.0.1:5433:5432")).out).not.toContain("ufw");
+  expect((await deploy(command, "a", "127.0.0.1:5432:5432")).out).not.toContain("ufw");
   const { exit, out } = await deploy(command, "a", "5432:5432");
   expect([exit, out.match(/ufw allow 5432\/tcp/g)?.length]).toEqual([0, 1]);
 });
@@ -74,4 +82,32 @@ test.each(["stack", "compose"])("a port that is open despite ufw stops only the 
   for (const line of [...passing, "service update --force shop_db", "stack restart shop"])
     expect(await skep(line), line).toMatchObject({ exit: 0 });
   expect(await deploy(command, "c", "127.0.0.1:5432:5432")).toMatchObject({ exit: 0 });
+});
+
+const backendsOf = ({ hosts }: SimCluster) => hosts[0]?.kernel.balancerRules?.frontends.get("tcp/5432") ?? [];
+
+test.each([
+  ["stack", "127.0.0.1:", "", true],
+  ["stack", "127.0.0.1:", "127.0.0.2:", true],
+  ["stack", "", "127.0.0.1:", false],
+  ["compose", "127.0.0.1:", "", true],
+])("after a %s deploy from %j to %j, the port has a task, which is new: %s", async (command, from, to, isNew) => {
+  const { cluster, deploy } = await start();
+  await deploy(command, "a", `${from}5432:5432`);
+  const [before] = backendsOf(cluster);
+  expect((await deploy(command, "a", `${to}5432:5432`)).exit).toBe(0);
+  await cluster.advance(10_000);
+  expect(backendsOf(cluster).map((each) => each !== before)).toEqual([isNew]);
+});
+
+test("a stack's paused task leaves its port until it is unpaused", async () => {
+  const { cluster, skep, deploy } = await start();
+  await deploy("stack", "a", "5432:5432");
+  const counts: number[] = [];
+  for (const verb of ["pause", "unpause"]) {
+    await skep(`compose -p shop ${verb}`);
+    await cluster.advance(30_000);
+    counts.push(backendsOf(cluster).length);
+  }
+  expect(counts).toEqual([0, 1]);
 });

@@ -52,7 +52,6 @@ describe("in both directions", () => {
       { Ports: [port({ Protocol: "udp" }), port()] },
       false,
     ],
-    ["the address of an ingress port", { Ports: [port()] }, { Ports: [port({ HostIP: "127.0.0.1" })] }, false],
     [
       "the address of a host port",
       { Ports: [port({ PublishMode: "host" })] },
@@ -62,6 +61,12 @@ describe("in both directions", () => {
   ])("%s", (_, one, other, isReplaced) => {
     expect([replaces(one, other), replaces(other, one)]).toEqual([isReplaced, isReplaced]);
   });
+});
+
+test("the address of an ingress port replaces a task only if it admits new clients", () => {
+  const everywhere = { Ports: [port()] };
+  const local = { Ports: [port({ HostIP: "127.0.0.1" })] };
+  expect([replaces(everywhere, local), replaces(local, everywhere)]).toEqual([false, true]);
 });
 
 test.each([

@@ -35,6 +35,11 @@ export function publicPortsOf(spec: ServiceSpec): readonly PortConfig[] {
   return spec.endpoint?.ports.filter(({ hostIp }) => !isLoopbackOnly(hostIp)) ?? [];
 }
 
+/** Whether `own` is published at every address of `port`, with the same protocol. */
+export function isAsOpen(own: PortConfig, port: PortConfig): boolean {
+  return own.protocol === port.protocol && ((own.hostIp || "0.0.0.0") === "0.0.0.0" || own.hostIp === port.hostIp);
+}
+
 export function isLoopbackOnly(hostIp = ""): boolean {
   return hostIp.startsWith("127.") || hostIp === "::1";
 }

@@ -4,7 +4,7 @@
 import type { MeshPort } from "../../../gen/skep/v1/dispatcher.ts";
 import type { Task } from "../../../gen/skep/v1/objects.ts";
 import type { PortConfig } from "../../../gen/skep/v1/specs.ts";
-import { ingressPortsOf } from "../../../model/index.ts";
+import { ingressPortsOf, isAsOpen } from "../../../model/index.ts";
 import { taskSpecOf, type View } from "../../../store/index.ts";
 
 /** Lists the ports that have another target in the task. The target 0 keeps the port away from it. */
@@ -13,10 +13,10 @@ export function olderPortsOf(view: View, task: Task): readonly MeshPort[] {
   const own = ingressPortsOf(taskSpecOf(view, task));
   const byNumber = Map.groupBy(own, (each) => each.publishedPort);
   const byTarget = Map.groupBy(own, (each) => each.targetPort);
-  return ports.flatMap(({ protocol, publishedPort, targetPort, hostIp }) => {
-    const isAsOpen = (each: PortConfig) =>
-      each.protocol === protocol && ((each.hostIp ?? "0.0.0.0") === "0.0.0.0" || each.hostIp === hostIp);
-    const match = byNumber.get(publishedPort)?.find(isAsOpen) ?? byTarget.get(targetPort)?.find(isAsOpen);
+  return ports.flatMap((port) => {
+    const { protocol, publishedPort, targetPort } = port;
+    const fits = (each: PortConfig): boolean => isAsOpen(each, port);
+    const match = byNumber.get(publishedPort)?.find(fits) ?? byTarget.get(targetPort)?.find(fits);
     const target = match?.targetPort ?? 0;
     return target === targetPort ? [] : { protocol, published: publishedPort, target };
   });

@@ -3,8 +3,9 @@
 // container crashed, and that counts as a break for this host.
 
 import { append } from "../../../../src/base/index.ts";
-import { ImportedPorts, type Service } from "../../../../src/gen/skep/v1/objects.ts";
-import type { RowChange, View } from "../../../../src/store/index.ts";
+import { ImportedPorts, type Service, type Task } from "../../../../src/gen/skep/v1/objects.ts";
+import type { PortConfig } from "../../../../src/gen/skep/v1/specs.ts";
+import { type RowChange, taskSpecOf, type View } from "../../../../src/store/index.ts";
 import type { BalancerRules } from "../../../../src/worker/index.ts";
 import { wasDown } from "../containers.ts";
 import type { SimHost } from "../host.ts";
@@ -80,12 +81,23 @@ function* backendsOf(
     if (address.endedAt) continue;
     const { spec, allocation } = view.table("network").get(address.networkId) ?? {};
     const published = imported?.ports === ImportedPorts.HELD ? [] : (endpoint?.ports ?? []);
-    const ports = published.map(({ publishedPort }) => `tcp/${publishedPort}`);
-    const frontends = spec?.ingress ? ports : [`ip/${allocation?.vni}/${ipOf(address)}`];
     const tasks = [...view.table("task").by("service", id)].filter(
       (task) => task.networkIds.includes(address.networkId) && serves(view, task),
     );
-    const ips = tasks.flatMap((task) => Array.from(addresses.by("owner", task.id), ipOf));
-    for (const frontend of frontends) yield* ips.map((ip) => [frontend, ip] as const);
+    const entries = (frontend: string, own: readonly Task[]) =>
+      own.flatMap((task) => Array.from(addresses.by("owner", task.id), (each) => [frontend, ipOf(each)] as const));
+    if (!spec?.ingress) yield* entries(`ip/${allocation?.vni}/${ipOf(address)}`, tasks);
+    else
+      for (const port of published)
+        yield* entries(
+          `tcp/${port.publishedPort}`,
+          tasks.filter((task) => !isNarrower(view, task, port)),
+        );
   }
+}
+
+/** An update that opens a port to more addresses does not open the old tasks to them. */
+function isNarrower(view: View, task: Task, { publishedPort, hostIp }: PortConfig): boolean {
+  const own = taskSpecOf(view, task).endpoint?.ports.filter((each) => each.publishedPort === publishedPort) ?? [];
+  return own.length > 0 && own.every((each) => ![undefined, "0.0.0.0", hostIp].includes(each.hostIp));
 }

@@ -37,6 +37,8 @@ export function ipOf({ id }: Address): string {
 /** Whether balancers should lead to the task. */
 export function serves(view: View, { status, desiredState, nodeId }: Task): boolean {
   if (status?.state !== TaskState.RUNNING || desiredState >= TaskState.SHUTDOWN) return false;
+  // A paused container is reported as unhealthy too.
+  if (status.container?.health === "unhealthy") return false;
   const node = view.table("node").get(nodeId);
   return node !== undefined && node.status?.state !== NodeState.DOWN;
 }
