@@ -139,7 +139,7 @@ describe.each(["the latest", "an older"])("%s snapshot", (which) => {
   test("admits no removed node", async () => {
     const worker = await nodes.start();
     await worker.join(first, "worker");
-    const [{ id = "" } = {}] = [...viewOf(first).table("node").all()].filter(({ manager }) => !manager);
+    const { id } = [...viewOf(first).table("node").all()].find(({ manager }) => !manager) ?? expect.unreachable();
     const { view } = await restoreAfter(() => must(first, `node rm --force ${id}`).then(untilSaved));
     expect([view.table("node").get(id), view.cluster?.removedNodes]).toMatchObject([undefined, [{ nodeId: id }]]);
   });

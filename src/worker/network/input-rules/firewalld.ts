@@ -102,7 +102,7 @@ function ruleOf(chain: string, statements: readonly Json[], table: Table, strang
 
 /** The copy counts for itself. A stranger's first packet is within every limit. */
 function withLimit(rule: InputRule, { rate, per, burst, ...rest }: Json): InputRule {
-  const text = `limit rate ${String(rate)}/${String(per)}${burst ? ` burst ${String(burst)} packets` : ""}`;
+  const text = `limit rate ${String(rate)}/${String(per)}${burst ? ` burst ${Number(burst)} packets` : ""}`;
   const isPlain = Object.keys(rest).length === 0 && /^limit rate \d+\/[a-z]+( burst \d+ packets)?$/.test(text);
   return isPlain ? { ...rule, matches: [...rule.matches, text] } : { ...rule, isUnderstood: false };
 }
