@@ -176,7 +176,6 @@ async function nodes(): Promise<readonly Figure[]> {
     nodeId: "m1",
     managers: () => ["m1", "m2", "m3"].map((id) => Node.fromPartial({ id })),
     time: new SwarmTime(clock, () => Array(1_000).fill(0)),
-    disksOf: () => [],
     measure: async () => measured,
   });
   history.run(end.signal).catch(() => undefined);

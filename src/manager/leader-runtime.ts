@@ -112,15 +112,13 @@ export class LeaderRuntime {
     this.logs = new LogBroker(modules);
     const agentSources = { managers: () => managerPeers(managerStatuses), logs: this.logs };
     this.execs = new ExecBroker({ ...modules, offer: (nodeId, offer) => this.dispatcher.offerExec(nodeId, offer) });
-    this.usage = new UsageCollector(modules);
+    this.usage = new UsageCollector({ ...modules, disksOf: (nodeId) => this.dispatcher.disksOf(nodeId) });
     const usageReported = this.usage.report.bind(this.usage);
-    const disksReported = this.usage.reportDisks.bind(this.usage);
     this.dispatcher = new Dispatcher({
       ...modulesOf("dispatcher"),
       ...agentSources,
       leaderId: modules.self.nodeId,
       usageReported,
-      disksReported,
     });
     this.volumes = this.dispatcher.volumes;
     const proxies = this.dispatcher.sites;

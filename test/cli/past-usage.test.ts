@@ -79,7 +79,7 @@ test("a killed leader costs at most 40 seconds, and no sum lacks a node", async 
   expect(rows.map((row) => row["NanoCPUs"])).toEqual([1.5e9, 1.5e9, 1.5e9]);
 });
 
-test("the history outlives a restart of all managers, and the service", async () => {
+test("the history outlives a restart of all managers, and the service [netdata#10611]", async () => {
   const { cluster, skep, rows } = await withWeb();
   const since = cluster.clock.now() / 1000;
   await cluster.advance(minuteMs + 20_000);

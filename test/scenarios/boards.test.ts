@@ -100,14 +100,14 @@ test("top shows how busy a host is with other programs, and its fullest disk", a
   const nodeId = [...feed.board.nodes.values()].find(({ Name }) => Name === "w1")?.ID ?? "";
   const { usage } = cluster.leading ?? expect.unreachable();
   usage.report(nodeId, { tasks: [], periodMs: 10_000, host: { cpuShare: 0.99, memoryShare: 0.5 } });
-  const disk = (use: string, freeGib: number) => ({
-    use,
-    path: `/${use}`,
-    totalBytes: 100 * 2 ** 30,
-    freeBytes: freeGib * 2 ** 30,
+  const disk = (Use: "skep" | "engine", freeGib: number) => ({
+    Use,
+    Path: `/${Use}`,
+    TotalBytes: 100 * 2 ** 30,
+    FreeBytes: freeGib * 2 ** 30,
   });
-  usage.reportDisks(nodeId, { fault: "", disks: [disk("skep", 80), disk("engine", 12)] });
-  const board = { ...feed.board, usage: usage.current({}) };
+  const Disks = { [nodeId]: [disk("skep", 80), disk("engine", 12)] };
+  const board = { ...feed.board, usage: { ...usage.current({}), Disks } };
   expect(screen([], board)).toMatch(/BUSY DISK.*\n(.*\n)*.* w1 .* 99% +88% /);
   expect(screen(["tab", "/", "w", "1", "enter", "enter"], board)).toContain(
     "host uses 99% of its CPUs, 50% of its memory · disk 12G of 100G free for /engine",

@@ -274,7 +274,7 @@ test("a release keeps its message, and a crash its entry, when the stack is remo
   ]);
 });
 
-test("an event joins only the latest entry of its object, whether a user or the swarm caused that", async () => {
+test("an event joins only the latest entry of its object, whether a user or the swarm caused that [longhorn#1449, kubernetes#61415]", async () => {
   const { cluster, skep, ok } = await start();
   const w1 = cluster.host("w1");
   const restart = async () => {

@@ -14,7 +14,7 @@ const zero = { readMs: 0, cpuNanos: 0, memoryBytes: 0, rxBytes: 0, txBytes: 0 };
 
 function sampling(count: number, failing = "", sidecars: readonly string[] = []) {
   const clock = new VirtualClock();
-  const seen = { clock, calls: 0, reports: [] as UsageReport[], warnings: [] as unknown[] };
+  const seen = { clock, calls: 0, startedMs: 0, reports: [] as UsageReport[], warnings: [] as unknown[] };
   const tasks = Array.from({ length: count }, (_, at) => ({
     assignment: TaskAssignment.fromPartial({
       id: `t${at}`,
@@ -25,7 +25,8 @@ function sampling(count: number, failing = "", sidecars: readonly string[] = [])
   const stats = async (id: string) => {
     seen.calls += 1;
     if (id === failing) throw new Error("the engine does not answer");
-    return { ...zero, readMs: clock.now(), rxBytes: clock.monotonic() };
+    const ageMs = clock.monotonic() - seen.startedMs;
+    return { ...zero, readMs: clock.now(), cpuNanos: ageMs, rxBytes: ageMs };
   };
   const end = new AbortController();
   const log: Log = { ...silentLog, warn: (_, fields) => void seen.warnings.push(fields) };
@@ -59,10 +60,18 @@ test("a failed reading leaves out only its own task", async () => {
   expect(reports).toMatchObject([{ tasks: [{ taskId: "t1", rxBytesPerSecond: 1_000 }] }]);
 });
 
-test("the traffic of a network namespace counts once, for its owner", async () => {
+test("the traffic of a network namespace counts once, for its owner [beszel#457, beszel#1410]", async () => {
   const { clock, reports } = sampling(4, "", ["", "web:network", "web:pid,ipc", "web:network,pid"]);
   await clock.advance(2_000);
   expect(reports[0]?.tasks.map(({ rxBytesPerSecond }) => rxBytesPerSecond)).toEqual([1_000, 0, 1_000, 0]);
+});
+
+test("a container that restarts skips one round, and reports no spike [beszel#48]", async () => {
+  const seen = sampling(1);
+  await seen.clock.advance(25_000);
+  seen.startedMs = seen.clock.monotonic();
+  await seen.clock.advance(20_000);
+  expect(seen.reports.map(({ tasks }) => tasks[0]?.rxBytesPerSecond)).toEqual([1_000, 1_000, 1_000, 1_000]);
 });
 
 test("the host is busy for the time in which its processors were not idle", () => {

@@ -20,7 +20,6 @@
 import { Ages, childController, type Gauge, millis, type Random, sleep, Wake, wallTime } from "../../base/index.ts";
 import type {
   AgentMessage,
-  DiskReport,
   DiskSpace,
   ManagerMessage,
   ManagerPeer,
@@ -84,7 +83,6 @@ export interface DispatcherModules extends LoopModules {
   /** The logs that nodes are asked for; absent: none. */
   readonly logs?: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
-  readonly disksReported?: (nodeId: string, report: DiskReport | undefined) => void;
 }
 
 export class Dispatcher {

@@ -82,7 +82,6 @@ export interface SessionsModules extends Omit<LoopModules, "writer"> {
   readonly states: SessionStates;
   readonly logs: LogRequests;
   readonly usageReported?: (nodeId: string, report: UsageReport) => void;
-  readonly disksReported?: (nodeId: string, report: DiskReport | undefined) => void;
   readonly calls: NodeCalls;
   readonly feeds: NetworkFeeds;
   readonly attachments: AttachmentReports;
@@ -355,7 +354,6 @@ export class Sessions {
 
   /** True if the node's status changes. */
   #noteDisks(nodeId: string, report: DiskReport | undefined): boolean {
-    this.#modules.disksReported?.(nodeId, report);
     const { liveness, rows, store } = this.#modules;
     liveness.diskSpaces.set(nodeId, report?.disks.slice(0, reportedDisksMax) ?? []);
     return liveness.disks(nodeId, report?.fault ?? "") || rows.isStale(store, nodeId);

@@ -8,11 +8,12 @@ import {
   type UsageHistory,
   type UsageSample,
 } from "../../docker/index.ts";
-import type { DiskReport, TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.ts";
+import type { DiskSpace, TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.ts";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.ts";
-import { reportedDisksMax, usagePeriodMs, usageTasksMax } from "../../model/index.ts";
+import { usagePeriodMs, usageTasksMax } from "../../model/index.ts";
 import type { Store } from "../../store/index.ts";
 import { Histories } from "./histories.ts";
+import { diskUseOf } from "./past/series.ts";
 import { noHistory } from "./series.ts";
 import { noUsage, Totals } from "./totals.ts";
 
@@ -35,6 +36,7 @@ export interface UsageCollectorModules {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
+  readonly disksOf?: (nodeId: string) => readonly DiskSpace[];
 }
 
 interface Filter {
@@ -56,7 +58,6 @@ export class UsageCollector {
   readonly #modules: UsageCollectorModules;
   readonly #wakeup = new Wake();
   readonly #reports = new Map<string, Report>();
-  readonly #disks = new Map<string, readonly DiskUsage[]>();
   readonly #histories = {
     node: this.#newHistories("node", sumHistoriesMax, 1),
     service: this.#newHistories("service", sumHistoriesMax, 1),
@@ -79,22 +80,6 @@ export class UsageCollector {
     const sinceMs = Math.min(atMs - periodMs, this.#reports.get(nodeId)?.atMs ?? atMs);
     this.#reports.set(nodeId, { tasks: tasks.slice(0, usageTasksMax), host, sinceMs, atMs, validUntilMs });
     this.#wakeup.notify();
-  }
-
-  /** Replaces the node's disks. They count for as long as the node is ready. */
-  reportDisks(nodeId: string, report: DiskReport | undefined): void {
-    const disks = (report?.disks ?? [])
-      .slice(0, reportedDisksMax)
-      .map(({ use, path, totalBytes, freeBytes }): DiskUsage => {
-        return {
-          Use: use === "skep" || use === "data" ? use : "engine",
-          Path: path,
-          TotalBytes: totalBytes,
-          FreeBytes: freeBytes,
-        };
-      });
-    if (disks.length > 0) this.#disks.set(nodeId, disks);
-    else this.#disks.delete(nodeId);
   }
 
   /** Counts only the tasks that match the filter. */
@@ -123,9 +108,11 @@ export class UsageCollector {
   }
 
   #disksOf(nodeId: string | undefined): readonly (readonly [string, readonly DiskUsage[]])[] {
-    const nodes = this.#modules.store.table("node");
-    for (const id of this.#disks.keys()) if (nodes.get(id) === undefined) this.#disks.delete(id);
-    return [...this.#disks].filter(([id]) => (nodeId ?? id) === id && nodes.get(id)?.status?.state === NodeState.READY);
+    const { store, disksOf } = this.#modules;
+    return [...store.table("node").all()].flatMap(({ id, status }) => {
+      const disks = (nodeId ?? id) === id && status?.state === NodeState.READY ? (disksOf?.(id) ?? []) : [];
+      return disks.length > 0 ? [[id, disks.map(encodeDisk)] as const] : [];
+    });
   }
 
   /** The samples of all tasks by their id. It yields to other work meanwhile. */
@@ -215,4 +202,8 @@ export class UsageCollector {
     this.#reports.delete(nodeId);
     return [];
   }
+}
+
+function encodeDisk({ use, path, totalBytes, freeBytes }: DiskSpace): DiskUsage {
+  return { Use: diskUseOf(use), Path: path, TotalBytes: totalBytes, FreeBytes: freeBytes };
 }

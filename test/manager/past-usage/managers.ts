@@ -85,7 +85,6 @@ export class HistoryManagers {
       nodeId: leader.node.id,
       managers: () => this.all.map(({ node }) => node),
       time: new SwarmTime(leader.clock, () => this.all.filter(({ copy }) => copy).map(offsetOf)),
-      disksOf: () => [],
       measure: async () => {
         const tick = Math.floor(this.clock.now() / 10_000) - 1;
         return { Nodes: {}, Services: {}, Sites: {}, ...this.#measure(tick) };

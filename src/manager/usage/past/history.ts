@@ -26,10 +26,7 @@ const edgeMs = 5 * 60_000;
 const witnessesMax = 20;
 const pulse = seriesName("node", pulseKey);
 
-export interface PastUsageModules extends CopiesModules, Pick<RecorderModules, "measure"> {
-  /** The disks that the node has now. */
-  readonly disksOf: (nodeId: string) => readonly Pick<PastDisk, "Use" | "Path">[];
-}
+export type PastUsageModules = CopiesModules & Pick<RecorderModules, "measure">;
 
 export class PastUsageReader {
   readonly copies: Copies;
@@ -63,8 +60,8 @@ export class PastUsageReader {
     // A history below format 11 has no pulse, so its nodes stand in.
     const others = measured[0]?.includes(0) ? (await this.keys("node")).slice(0, witnessesMax) : [];
     measured.push(...(await Promise.all(others.map(read))));
-    const gaps =
-      range.sinceMs < nowMs - keptMs - edgeMs ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs) }] : [];
+    const isTooOld = range.sinceMs < Math.min(range.untilMs, nowMs - keptMs - edgeMs);
+    const gaps = isTooOld ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs) }] : [];
     for (const [at, time] of periods.Times.entries()) {
       if (measured.some((seconds) => seconds[at])) continue;
       const continued = (gaps.at(-1)?.untilMs ?? 0) >= time * 1000 ? gaps.pop() : undefined;
@@ -82,15 +79,13 @@ export class PastUsageReader {
   }
 
   async disks(nodeId: string, range: PastRange, periods = this.#periodsOf(range)) {
-    const { own, disksOf } = this.#modules;
-    const stored = (await own.names()).filter((name) => name.startsWith(seriesName("disk", `${nodeId}.`)));
-    const disks = new Map<string, Pick<PastDisk, "Use" | "Path">>();
-    for (const { Use, Path } of [...disksOf(nodeId), ...stored.reverse().map(diskOf)]) {
-      const key = diskKey(nodeId, { Use, Path });
-      if (!disks.has(key) && disks.size < disksMax) disks.set(key, { Use, Path });
-    }
+    const names = await (range.isLocal ? this.#modules.own.names() : this.copies.names());
+    // The series that were written last come last.
+    const stored = names.filter((name) => name.startsWith(seriesName("disk", `${nodeId}.`))).slice(-disksMax);
     const all: readonly PastDisk[] = await Promise.all(
-      [...disks].map(async ([key, disk]) => ({ ...disk, ...(await this.#read("disk", key, periods, range)) })),
+      stored
+        .map(diskOf)
+        .map(async (disk) => ({ ...disk, ...(await this.#read("disk", diskKey(nodeId, disk), periods, range)) })),
     );
     return { ...periods, Disks: all.filter(({ MeasuredSeconds }) => MeasuredSeconds.some(Boolean)) };
   }

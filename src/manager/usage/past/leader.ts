@@ -35,12 +35,11 @@ export function swarmTimeOf(
 }
 
 export function pastUsageOf(modules: Modules): PastUsageReader {
-  const { store, usage } = modules;
+  const { store } = modules;
   const sites = new Map<string, Site>();
   return new PastUsageReader({
     ...modules,
     managers: () => [...store.table("node").by("manager", anyManager)].filter(({ role }) => role === NodeRole.MANAGER),
-    disksOf: (id) => usage.current({ nodeId: id }).Disks?.[id] ?? [],
     measure: (step, signal) => measure(modules, sites, step, signal),
   });
 }

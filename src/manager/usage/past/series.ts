@@ -39,5 +39,7 @@ export function diskKey(nodeId: string, { Use, Path }: Pick<DiskUsage, "Use" | "
 
 export function diskOf(name: string): Pick<DiskUsage, "Use" | "Path"> {
   const [, , use, path = ""] = name.split(".");
-  return { Use: use === "skep" || use === "data" ? use : "engine", Path: Buffer.from(path, "base64url").toString() };
+  return { Use: diskUseOf(use), Path: Buffer.from(path, "base64url").toString() };
 }
+
+export const diskUseOf = (use = ""): DiskUsage["Use"] => (use === "skep" || use === "data" ? use : "engine");
