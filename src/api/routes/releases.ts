@@ -9,7 +9,15 @@ import {
   type StackRollback,
   toJson,
 } from "../../docker/index.ts";
-import { previewOf, requireStackOrNewName, Stack, shownHoldOf, stackStates } from "../../manager/control/index.ts";
+import {
+  hasRecovered,
+  previewOf,
+  requireStackOrNewName,
+  Stack,
+  shownHoldOf,
+  stackStates,
+  undoOf,
+} from "../../manager/control/index.ts";
 import { acceptFindings, managesStack, withAllowed } from "../../model/index.ts";
 import type { DeployerRule } from "../access/deployer-rules.ts";
 import { isDeployer } from "../access/permits.ts";
@@ -52,8 +60,8 @@ const rollsStackBack: DeployerRule = {
   ...ownStack,
   specs(call) {
     const stack = new Stack(call.control.view, call.id);
-    const { to } = optionsOf(call);
-    const target = to === undefined ? stack.rollbackTarget : stack.release(to);
+    const { to, isAutomatic } = optionsOf(call);
+    const target = isAutomatic ? undoOf(stack)?.target : to === undefined ? stack.rollbackTarget : stack.release(to);
     const returning = target?.services.filter(({ name }) => stack.changesSince(target, name).length > 0) ?? [];
     const present = returning.flatMap(({ name }) => stack.services.get(name) ?? []);
     return { stored: present.map((each) => stack.specOf(each)), asked: returning.map((each) => stack.specOf(each)) };
@@ -95,6 +103,7 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
     isRun: body.flag("Run"),
     declared: isRemoval ? undefined : decodeDeclaration(body.object("Declared")),
     preview: isRemoval ? undefined : await previewRequest(call, body),
+    recovered: isRemoval || body.flag("Run") ? undefined : await recoveredRelease(call),
   };
   const { token, skipped, held, needsRelease, manual } = await control.releases.lock(request.id, nameOf(call), asked);
   const answer: StackLockResponse = {
@@ -138,7 +147,7 @@ async function renew(call: LeaderCall): Promise<ApiResponse> {
 
 async function start(call: LeaderCall): Promise<ApiResponse> {
   const services = decodeDeployedServices(readBody(call.request, "DeployStartRequest"));
-  const deploy = { services, wasConverged: await isWorking(call) };
+  const deploy = { services, wasConverged: await isWorking(call), replaced: [] };
   await call.control.releases.start(call.request.id, nameOf(call), tokenOf(call), deploy);
   return done();
 }
@@ -206,6 +215,15 @@ async function rollBack(call: LeaderCall): Promise<ApiResponse> {
   const answer = encodeRollback({ ...started, warnings: plan.warnings }, started.release);
   const holds = started.release > 0 && !tokenOf(call) && shownHoldOf(new Stack(control.view, call.id));
   return jsonText(toJson({ ...answer, ...(holds && { Holds: true }) } satisfies StackRollback));
+}
+
+async function recoveredRelease({ control, id, shared }: LeaderCall): Promise<number | undefined> {
+  const insight = await shared.modules.insight();
+  const stack = new Stack(control.view, id);
+  const [newest] = stack.releases;
+  if (newest?.result !== "failed") return undefined;
+  const evaluate = insight.releaseEvaluator(control, shared.modules.clock.now());
+  return hasRecovered(stack, newest, evaluate) ? newest.number : undefined;
 }
 
 /** Whether the stack is in a state that is worth returning to. */

@@ -36,7 +36,7 @@ export const buildFlags = {
 export const releaseFlags = {
   auto: autoFlag,
   message: messageFlag,
-  "rollback-on-failure": toggle("Roll the whole stack back to its last successful release if the deploy fails"),
+  "rollback-on-failure": toggle("Undo the changes of this deploy if it fails"),
 };
 
 export const expiresFlag = validity(

@@ -142,7 +142,8 @@ function declarationOf({
  * false if there is nothing to tell.
  */
 async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandContext): Promise<boolean> {
-  if (!changesServices(plan) && !lock.answer.NeedsRelease) return false;
+  const rotates = operationsOf(plan, "payload").some(({ action }) => action === "rotate");
+  if (!changesServices(plan) && !rotates && !lock.answer.NeedsRelease) return false;
   const left = operationsOf(plan, "leave service");
   const Services = [
     ...serviceOperations(plan).map(({ name, action, dependencies }) => ({
@@ -199,23 +200,22 @@ async function afterFailure(
   return new CliError([...lines, ...state.lines, step].filter(Boolean).join("\n"), error.exitCode, error);
 }
 
-/** Hands the lock over to a rollback, so that no other deploy comes between. */
+/** Hands the lock over to a rollback, so that no other deploy comes between. The leader knows what to undo. */
 async function rollBack(
   lock: StackLock,
   { stack, isQuiet }: ReleaseOptions,
   context: CommandContext,
 ): Promise<readonly string[]> {
   const { Releases, Services } = await readStackHistory(stack, context.client);
-  const newest = Releases[0];
-  const good = Releases.find(({ Result }) => Result === "converged");
-  if (good === undefined || good === newest) return [];
+  const [newest, previous] = Releases;
+  if (previous === undefined || newest?.Result === "converged") return [];
   const convergences = await new ConvergencePoller({ stack }, context).poll();
   const starting = Services.find(({ ID }) => convergences.get(ID)?.StartsWithData);
   if (starting)
     throw new CliError(
       `nothing was rolled back, because ${starting.Name} is still starting and may be migrating its data`,
     );
-  const body = { To: good.Number, Message: `release ${newest?.Number} failed` };
+  const body = { Message: `release ${newest?.Number} failed` };
   const request = () => lock.client.post<StackRollback>(stackPath(stack, "rollback"), { body });
   const started = await whenUnlocked(stack, request, undefined, context.io);
   lock.forget();

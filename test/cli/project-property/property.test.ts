@@ -10,12 +10,12 @@ import { drawSteps, type Shape, shapes, startsShape } from "./steps.ts";
 
 const commandsPerSeed = 14;
 /**
- * `files`: a restart beside newer files, `up --no-deps` of a sidecar, a rollback after a run or a refusal, and
- * `stack deploy` after a run.
+ * `files`: a restart beside newer files, `up --no-deps` of a sidecar, a rollback after a run or a refusal,
+ * `stack deploy` after a run, and a deploy that changes only an allowlist.
  * `derived`: a start after a failed step, a scale, and `up --no-deps` of one of two changed sidecars.
  * `starts`: a migration of another release, an earlier crash, a rollback beside a stopped owner, and `down` of a long name.
  */
-const fixedSeeds = { files: [120, 4, 2233, 187397852], derived: [249, 65, 75], starts: [1019, 1013, 1015] };
+const fixedSeeds = { files: [120, 4, 2233, 187397852, 227092448], derived: [249, 65, 75], starts: [1019, 1013, 1015] };
 
 /** What each seed is drawn from, so that a number alone repeats a run. */
 function settingOf(seed: number): Shape & { readonly name: string } {

@@ -51,7 +51,11 @@ export interface Release {
   /** The versions of the synced directories when the release converged. */
   readonly files: readonly DeployedFiles[];
   /** A stop has interrupted it. The next start opens it again. */
-  readonly awaitsStart?: boolean | undefined;
+  readonly awaitsStart?:
+    | boolean
+    | undefined;
+  /** Its deploy ended before it had sent all services. */
+  readonly isPartial?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -137,6 +141,8 @@ export interface StartedDeploy {
   readonly services: readonly DeployedService[];
   /** Whether the stack worked before the deploy. */
   readonly wasConverged: boolean;
+  /** The services that the deploy has changed, as they were before. An empty `service_id`: the deploy created it. */
+  readonly replaced: readonly ReleasedService[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -283,6 +289,7 @@ function createBaseRelease(): Release {
     precedesRefusal: undefined,
     files: [],
     awaitsStart: undefined,
+    isPartial: undefined,
   };
 }
 
@@ -335,6 +342,9 @@ export const Release = {
     }
     if (message.awaitsStart !== undefined) {
       writer.uint32(7216).bool(message.awaitsStart);
+    }
+    if (message.isPartial !== undefined) {
+      writer.uint32(11440).bool(message.isPartial);
     }
     writeUnknown(message, writer);
     return writer;
@@ -459,6 +469,13 @@ export const Release = {
 
           message.awaitsStart = reader.bool();
           continue;
+        case 1430:
+          if (tag !== 11440) {
+            break;
+          }
+
+          message.isPartial = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -494,6 +511,7 @@ export const Release = {
     message.precedesRefusal = object.precedesRefusal ?? undefined;
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
     message.awaitsStart = object.awaitsStart ?? undefined;
+    message.isPartial = object.isPartial ?? undefined;
     return message;
   },
 };
@@ -973,7 +991,7 @@ export const StackLock = {
 };
 
 function createBaseStartedDeploy(): StartedDeploy {
-  return { services: [], wasConverged: false };
+  return { services: [], wasConverged: false, replaced: [] };
 }
 
 export const StartedDeploy = {
@@ -983,6 +1001,9 @@ export const StartedDeploy = {
     }
     if (message.wasConverged !== false) {
       writer.uint32(16).bool(message.wasConverged);
+    }
+    for (const v of message.replaced) {
+      ReleasedService.encode(v!, writer.uint32(11442).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -1009,6 +1030,13 @@ export const StartedDeploy = {
 
           message.wasConverged = reader.bool();
           continue;
+        case 1430:
+          if (tag !== 11442) {
+            break;
+          }
+
+          message.replaced.push(ReleasedService.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1026,6 +1054,7 @@ export const StartedDeploy = {
     copyUnknown(object, message);
     message.services = object.services?.map((e) => DeployedService.fromPartial(e)) || [];
     message.wasConverged = object.wasConverged ?? false;
+    message.replaced = object.replaced?.map((e) => ReleasedService.fromPartial(e)) || [];
     return message;
   },
 };

@@ -9,6 +9,7 @@ import { lookAgainAtSites } from "../certificates/look-again.ts";
 import { openPreview, type PreviewRequest } from "../previews/open.ts";
 import { hasManualSpecs, heldText } from "./hold.ts";
 import { noteRefusal, noteRun, supersededText } from "./order.ts";
+import { confirmRelease } from "./record.ts";
 import { Stack } from "./stack.ts";
 
 /** @limit Stacks: concurrent deploys and rollbacks */
@@ -21,6 +22,8 @@ export interface LockRequest {
   readonly isRun?: boolean;
   readonly declared?: ProjectDeclaration | undefined;
   readonly preview?: PreviewRequest | undefined;
+  /** The number of the newest release, if it has failed and works now. */
+  readonly recovered?: number | undefined;
 }
 
 /** The request gets no lock, but its transaction stands. */
@@ -52,6 +55,7 @@ export function takeLock(
     return { held };
   }
   noteRun(tx, id, run, nowMs);
+  confirmRelease(tx, stack, request.recovered);
   // The release of a partial deploy takes in the other services as they are, with changes that its commit lacks.
   const isDirty = origin.isDirty || (request.isPartial === true && hasManualSpecs(stack));
   tx.put(

@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import {
   type ChangeFinding,
   isActive,
+  type PayloadKind,
   payloadUses,
   proxyPorts,
   type Risk,
@@ -29,9 +30,10 @@ import { databaseOf, mayHaveWritten } from "./data.ts";
 import { isAutomaticRun } from "./manual.ts";
 import { restoredSpec } from "./specs.ts";
 import { memberOf, releaseChanges, type Stack } from "./stack.ts";
+import { type Undo, undoOf } from "./undo.ts";
 
 export interface RollbackOptions {
-  /** Undefined: the last release that worked. */
+  /** Undefined: the last release that worked. An automatic rollback ignores it. */
   readonly to: number | undefined;
   /** The services that stay, with or without the stack's prefix. */
   readonly except: readonly string[];
@@ -61,18 +63,29 @@ interface Inputs extends RollbackOptions {
 }
 
 export function planRollback(stack: Stack, options: RollbackOptions, facts: NodeFacts, nowMs: number): RollbackPlan {
-  const target = findTarget(stack, options.to);
+  const undo = options.isAutomatic ? undoOf(stack) : undefined;
+  if (options.isAutomatic && undo === undefined)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `nothing was rolled back, because this is the first deploy of ${stack.name}`,
+    );
+  const target = undo?.target ?? findTarget(stack, options.to);
   const inputs = { ...options, stack, target, facts, nowMs };
   const except = options.except.map((name) => fullName(inputs, name));
   const isIncluded = ({ name }: { name: string }): boolean => !except.includes(name);
   const added = [...stack.services.values()].filter(({ name }) => !memberOf(target, name));
   const parts = [
     ...added.filter(isIncluded).map((service) => planRemoval(inputs, service)),
-    ...target.services.filter(isIncluded).map((member) => planReturn(inputs, member)),
+    ...target.services
+      .filter(isIncluded)
+      .map((member) =>
+        undo?.undone.has(member.name) === false ? planUnsent(stack, member, undo) : planReturn(inputs, member),
+      ),
   ];
   const steps = new Map(parts.flatMap(({ steps = [] }) => steps).map((step) => [`${step.action} ${step.id}`, step]));
   const warnings = [
     ...(target.result === "converged" ? [] : [`Release ${target.number} did not converge when it was deployed.`]),
+    ...(undo?.overtaken.map((name) => `${name} is not rolled back, because it was changed during the deploy.`) ?? []),
     ...migrationWarnings(inputs),
     ...new Set(parts.flatMap(({ warnings = [] }) => warnings)),
   ];
@@ -174,6 +187,20 @@ function planReturn(inputs: Inputs, member: ReleasedService): Part {
     steps: [...steps, ...own],
     warnings: [...warnings, ...tagWarnings(name, present, spec), ...(leaves ? [`${name} will ${leaves}.`] : [])],
   };
+}
+
+/** The deploy may have rotated a secret or config of a service that it did not reach. */
+function planUnsent(stack: Stack, member: ReleasedService, { since }: Undo): Part {
+  const { view } = stack;
+  const present = stack.specOf(member);
+  const { steps = [] } = planPayloads(
+    stack,
+    present,
+    withoutRevoked(view, restoredSpec(view, present, present, false)),
+  );
+  const isRotated = ({ kind, name }: PlannedStep): boolean =>
+    (versionsOf(view, kind as PayloadKind, name)[0]?.meta?.version ?? 0) > since;
+  return { steps: stack.runsOnce(member) ? [] : steps.filter(isRotated) };
 }
 
 /** Warns if a release has only the tag of its image, and a later deploy has used that tag again. */

@@ -35,6 +35,12 @@ export function conclusionOf(stack: Stack, release: Release, evaluate: ServiceEv
   return failed.length === 0 ? { result: "converged" } : failure(failed);
 }
 
+/** Whether a release that has failed, as for a late DNS record or a timeout, works now with all that it was to send. */
+export function hasRecovered(stack: Stack, release: Release, evaluate: ServiceEvaluator): boolean {
+  if (release.isPartial || release.origin === undefined || release.changed.length === 0) return false;
+  return stack.matches(release) && conclusionOf(stack, release, evaluate)?.result === "converged";
+}
+
 /** The steps that may run now, or the rollback's result. */
 export function nextOfRollback(
   stack: Stack,
@@ -45,7 +51,10 @@ export function nextOfRollback(
   const early = steps.filter(({ isLast }) => !isLast);
   if (early.length === 0) {
     const conclusion = conclusionOf(stack, release, evaluate);
-    return conclusion?.result === "converged" && steps.length > 0 ? steps : (conclusion ?? []);
+    // A service that was broken before the failed deploy must not keep that deploy's new services in the stack.
+    const own = { ...release, services: release.services.filter(({ name }) => release.changed.includes(name)) };
+    const decisive = release.isRequested ? conclusion : conclusion && conclusionOf(stack, own, evaluate);
+    return decisive?.result === "converged" && steps.length > 0 ? steps : (conclusion ?? []);
   }
   // Only the services that the rollback changes hold others back.
   const progressOf = (name: string): ServiceProgress | "pending" => {

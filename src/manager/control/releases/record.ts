@@ -3,12 +3,20 @@
 import { type Service, TaskState } from "../../../gen/skep/v1/objects.ts";
 import type { DeployedFiles } from "../../../gen/skep/v1/projects.ts";
 import { Release, type ReleasedService, type StackLock } from "../../../gen/skep/v1/releases.ts";
-import { RestartCondition } from "../../../gen/skep/v1/specs.ts";
-import { effectiveRestartPolicy, isTerminal, type ReleaseResult, replicasOf, stateOf } from "../../../model/index.ts";
+import { RestartCondition, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
+import {
+  effectiveRestartPolicy,
+  isTerminal,
+  type ReleaseResult,
+  replicasOf,
+  sitePayloads,
+  stateOf,
+} from "../../../model/index.ts";
 import { projectOf, releaseId, releasesOf, type Transaction } from "../../../store/index.ts";
 import { withSettledFiles } from "../projects/files.ts";
 import { updateProject } from "../projects/record.ts";
 import { isMinor, memberOf, releaseChanges, Stack } from "./stack.ts";
+import { withReplaced } from "./undo.ts";
 
 /** @limit Stacks: releases in `stack history`, besides the last two that converged */
 const releasesKept = 10;
@@ -23,14 +31,18 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   const after = new Stack(tx, lock.id);
   const names = new Set([...before.services.keys(), ...after.services.keys()]);
   const written = [...names].filter((name) => before.services.get(name) !== after.services.get(name));
-  if (written.length === 0) return result;
-  const returned = lock.rollback ? [] : written.filter((name) => down.has(name) && isAsReleased(after, name, lock));
-  const changed = written.filter((name) => {
+  const ofSites = lock.rollback ? [] : withChangedSites(tx, after, written);
+  if (written.length + ofSites.length === 0) return result;
+  const returned = lock.rollback
+    ? []
+    : written.filter((name) => down.has(name) && !ofSites.includes(name) && isAsReleased(after, name, lock));
+  const respecified = written.filter((name) => {
     const old = before.services.get(name);
     const now = after.services.get(name);
     if (returned.includes(name)) return false;
     return lock.rollback || !old || !now || releaseChanges(before.specOf(old), after.specOf(now)).length > 0;
   });
+  const changed = [...new Set([...respecified, ...ofSites])];
   const opens = changed.length > 0 && !lock.isRun;
   const release = before.release(lock.release) ?? (opens ? openRelease(tx, before, lock) : undefined);
   // What a run starts, or `up` brings back, joins the newest release, so that the next rollback keeps its target.
@@ -43,10 +55,32 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
   const isSent = (name: string): boolean => written.includes(name) && after.services.has(name);
   const deploy = lock.deploy && {
     ...lock.deploy,
+    replaced: lock.rollback || lock.isRun ? [] : withReplaced(lock, before, changed, down),
     services: lock.deploy.services.map((each) => (isSent(each.name) ? { ...each, isPending: false } : each)),
   };
   tx.put("stackLock", { ...lock, deploy, release: release?.number ?? 0 });
   return result;
+}
+
+/**
+ * The services whose sites the transaction changes in a way that no spec need show. A rollback restores the label of
+ * an access rule but not the rule, and the proxy reads passwords, pages and certificates by name.
+ */
+function withChangedSites(tx: Transaction, stack: Stack, written: readonly string[]): readonly string[] {
+  const changes = tx.pending ?? [];
+  const hasNewRule = changes.some((change) => change.kind !== "status" && change.table === "protection");
+  const payloads = changes.flatMap((change) =>
+    change.kind === "put" && (change.table === "secret" || change.table === "config")
+      ? { kind: change.table, name: change.row.spec?.annotations?.name }
+      : [],
+  );
+  const readsNewPayload = ({ sites }: ServiceSpec): boolean =>
+    [...sitePayloads, { kind: "secret", field: "certificate" } as const].some(({ kind, field }) =>
+      payloads.some((each) => each.kind === kind && each.name === sites?.[field]),
+    );
+  return [...stack.services].flatMap(([name, service]) =>
+    (hasNewRule && written.includes(name)) || readsNewPayload(stack.specOf(service)) ? name : [],
+  );
 }
 
 /** A run needs a service to own its task, and creates it without replicas. */
@@ -72,7 +106,7 @@ export function openRelease(tx: Transaction, stack: Stack, lock: StackLock, targ
   if (newest?.result === "deploying") tx.put("release", { ...newest, result: "superseded" });
   const present = [...stack.services.values()];
   const wasConverged = lock.deploy?.wasConverged === true;
-  if (present.length > 0 && (newest === undefined || (stack.hasDrifted && wasConverged))) {
+  if (present.length > 0 && (newest === undefined || (stack.hasDrifted && (wasConverged || !target)))) {
     addRelease(tx, stack.name, {
       result: wasConverged ? "converged" : "failed",
       services: present.map((each) => ({ ...memberFor(each, lock), hasCompleted: hasCompleted(stack, each) })),
@@ -102,6 +136,11 @@ export function concludeRelease(tx: Transaction, release: Release, result: Relea
   tx.put("release", { ...release, services, files, error, result: isBack ? "rolled back" : result });
   const undone = result === "converged" && release.rollbackTo ? stack.release(release.number - 1) : undefined;
   if (undone?.result === "failed") tx.put("release", { ...undone, result: "rolled back" });
+}
+
+/** failed → converged, for a release that has begun to work by itself. Otherwise a later rollback would undo it too. */
+export function confirmRelease(tx: Transaction, { releases: [newest] }: Stack, number: number | undefined): void {
+  if (newest?.result === "failed" && newest.number === number) concludeRelease(tx, newest, "converged");
 }
 
 /** deploying → interrupted. A stopped service has converged, which says nothing about a release that is on its way. */
@@ -137,7 +176,8 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
   // The holder has seen somebody else's change converge, which says nothing about its own release.
   const other = result === "converged" && release?.changed.find((name) => !isMinor(stack.changesSince(release, name)));
   if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed in the meantime`);
-  if (release && (result || isPartial)) return concludeRelease(tx, release, result ?? "interrupted", error);
+  if (release && (result || isPartial))
+    return concludeRelease(tx, { ...release, isPartial: isPartial || undefined }, result ?? "interrupted", error);
   if (result === "failed" && !lock.rollback) return recordRefusal(tx, stack, lock);
   if (result !== "converged") return;
   // A deploy without a change has seen the last release work after all, for example after a timeout.

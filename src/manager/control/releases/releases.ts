@@ -182,7 +182,7 @@ export class Releases {
         id: name,
         token: newId(random),
         origin: ReleaseOrigin.fromPartial({ ...target.origin, author, message }),
-        deploy: { services, wasConverged },
+        deploy: { services, wasConverged, replaced: [] },
         rollback: { ...caller, steps: steps.map(({ changes: _changes, spec: _spec, ...step }) => step) },
       };
       const release = openRelease(tx, stack, lock, target);

@@ -176,6 +176,7 @@ const owners: Readonly<
       unsent: ["control"],
       precedesRefusal: ["control"],
       awaitsStart: ["control"],
+      isPartial: ["control"],
       previous: ["control"],
       files: ["control"],
     },
