@@ -38,7 +38,7 @@ export type {
   SwarmNode,
   SwarmNodeState,
 } from "./modules.ts";
-export { quorumAdvice } from "./no-leader.ts";
+export { quorumAdvice, refusalText } from "./no-leader.ts";
 export type { RelayedRequest } from "./relay/manager.ts";
 export { TaskApi } from "./relay/task-api.ts";
 export { remoteExecPrefix } from "./remote-containers.ts";

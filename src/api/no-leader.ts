@@ -11,6 +11,8 @@ const listedManagersMax = 7;
 export function noLeaderText(quorum: Quorum | undefined, nodeId: string): string {
   if (quorum === undefined || quorum.managers.length === 0) return noLeaderMessage;
   const { managers } = quorum;
+  const refusal = refusalText(quorum);
+  if (refusal) return `${noLeaderMessage}\n${refusal}`;
   const unreachable = managers.filter((manager) => !manager.reachable);
   const count = countText(managers);
   if (unreachable.length === 0) return `${noLeaderMessage}\n${count}: a leader should be elected shortly.`;
@@ -42,7 +44,10 @@ function timeOfDay(wallMs: number): string {
 }
 
 /** How the swarm gets a leader again. `nodeId`: the manager that is asked. */
-export function quorumAdvice({ managers }: Quorum, nodeId: string): string {
+export function quorumAdvice(quorum: Quorum, nodeId: string): string {
+  const { managers } = quorum;
+  const refusal = refusalText(quorum);
+  if (refusal) return refusal;
   const own = managers.find((manager) => manager.nodeId === nodeId);
   const unreachable = managers.filter((manager) => !manager.reachable).length;
   const needed = Math.floor(managers.length / 2) + 1 - (managers.length - unreachable);
@@ -51,6 +56,15 @@ export function quorumAdvice({ managers }: Quorum, nodeId: string): string {
   const back = needed === 1 ? "one of them" : `${needed} of them`;
   const lost = unreachable === 1 ? "it is" : unreachable === 2 ? "both are" : "they are";
   return `Bring ${unreachable === 1 ? "it" : back} back; if ${lost} permanently lost, run ${here}: skep swarm init --force-new-cluster`;
+}
+
+/** A new cluster would split a swarm that only refuses this manager. Undefined: no manager does. */
+export function refusalText({ managers }: Quorum): string | undefined {
+  const other = managers.find(({ refusal }) => refusal);
+  return (
+    other &&
+    `${managerName(other)} is still running, and refuses this manager (${other.refusal}). The swarm may be working without it: run 'skep node ls' on ${managerName(other)}.`
+  );
 }
 
 /** For `/info`: the answer comes from this manager alone. */

@@ -1,13 +1,16 @@
 // The relation of this host to a swarm, with its transitions: inactive → pending → active → inactive.
 
-import type { ApiResponse, ForwardedRequest, LeaderParts } from "../api/index.ts";
 import {
+  type ApiResponse,
+  type ForwardedRequest,
   type InitOptions,
   type JoinOptions,
   joinTimeout,
+  type LeaderParts,
   type LeaderProxy,
   managerStarting,
   type RestoreOptions,
+  refusalText,
   type SwarmNode,
   type SwarmNodeState,
 } from "../api/index.ts";
@@ -255,6 +258,10 @@ export class LocalNode implements SwarmNode {
   async #forceNewCluster(known: SwarmMembership, options: InitOptions): Promise<string> {
     const { state, starter, log } = this.#modules;
     if (known.raftId === undefined) throw new SwarmError("FailedPrecondition", texts.notManager);
+    const quorum = this.quorum();
+    const refusal = quorum && refusalText(quorum);
+    if (refusal)
+      throw new SwarmError("FailedPrecondition", `${refusal} To force a new cluster, stop that daemon first.`);
     const before = this.member;
     this.#restartAttempt("a new cluster is forced");
     this.#setPhase({ kind: "pending", nodeAddr: options.advertiseAddr });

@@ -19,7 +19,7 @@ import { type Interfaces, newAddressOf } from "./connection/own-address.ts";
 import { adopt, type IdentityModules, joinSwarm, loadIdentity, type NodeIdentity } from "./identity/index.ts";
 import { KeyRing, sealerFor } from "./keys/index.ts";
 import { loadManager } from "./load-manager.ts";
-import { type Bootstrap, findOriginal, ManagerSupervisor, newRaftId } from "./managing/index.ts";
+import { type Bootstrap, findManager, findOriginal, ManagerSupervisor, newRaftId } from "./managing/index.ts";
 import { isManager, Member, type MemberModules, type MemberOptions } from "./member.ts";
 import { sha256 } from "./storage/digest.ts";
 import { MembershipRecord, withAdvertiseAddr } from "./storage/membership-record.ts";
@@ -143,10 +143,26 @@ export class MemberStarter {
     const { state } = this.#modules;
     const read = await this.#readBackup(options, backup);
     const { nodeId, clusterId, dataPathAddr } = worker.membership;
-    if (read.header.clusterId !== clusterId || read.store.table("node").get(nodeId) === undefined)
+    if (read.header.clusterId !== clusterId)
       throw new SwarmError(
         "FailedPrecondition",
-        "this node is not in the backup, which is older than its join or belongs to another swarm. Run 'skep swarm leave --force', which stops its tasks but keeps its volumes, and restore again",
+        "the backup belongs to another swarm than this node: choose a backup of its own swarm",
+      );
+    // A worker also lacks a session while its engine is down, or while the managers have no quorum.
+    const running = await findManager(
+      worker.knownManagers.managers,
+      worker.identity.current,
+      new AbortController().signal,
+    );
+    if (running)
+      throw new SwarmError(
+        "FailedPrecondition",
+        `a manager of this swarm is still running at ${running}, so a restore would split the swarm. Run 'skep system status' there, or shut that host down first`,
+      );
+    if (read.store.table("node").get(nodeId) === undefined)
+      throw new SwarmError(
+        "FailedPrecondition",
+        "this node is not in the backup, which is older than its join. Run 'skep swarm leave --force', which stops its tasks but keeps its volumes, and restore again",
       );
     return async (signal) => {
       const own = { nodeId, taskIds: worker.taskIds, dataPathAddr: options.dataPathAddr || dataPathAddr };

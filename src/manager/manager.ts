@@ -324,6 +324,11 @@ export class Manager {
     this.#raft.connectionBroken(raftId);
   }
 
+  /** This member runs, and has refused a connection. */
+  refusedBy(raftId: number, reason: string): void {
+    this.#peerActivity.markRefusing(raftId, reason);
+  }
+
   /** Whether a raft id is marked as removed and is no member any more. Until then its messages still count. */
   isRemoved(raftId: number): boolean {
     if (!this.store.cluster?.removedRaftIds.includes(raftId)) return false;

@@ -1,7 +1,12 @@
 // Whole managers in this process: how they join and leave, and what remains after a crash in between.
 
+import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { noLeaderText } from "../../src/api/no-leader.ts";
+import { systemClock, systemRandom } from "../../src/base/host/index.ts";
 import { openState, type State } from "../../src/daemon/storage/state.ts";
+import { openEngine, parseEngineAddress } from "../../src/engine/index.ts";
+import { NodeRole, NodeSpec } from "../../src/gen/skep/v1/specs.ts";
 import { LocalNodes, type TestNode } from "../support/local-nodes.ts";
 
 let nodes: LocalNodes;
@@ -129,4 +134,52 @@ test("only a manager can force a new cluster", async () => {
   await worker.join(first, "worker");
   await expect(worker.init({ forceNewCluster: true })).rejects.toThrow(/only a manager can force/);
   expect(worker.node.state()).toMatchObject({ local: "active", manager: "no" });
+});
+
+describe("a node whose engine is down, beside a swarm that works", () => {
+  let silence: PromiseWithResolvers<void>;
+  afterEach(() => silence.resolve());
+
+  /** Until the engine has answered, the worker opens no session, and so learns nothing. */
+  async function resumeWithoutEngine({ directory }: TestNode): Promise<TestNode> {
+    silence = Promise.withResolvers();
+    const engine = openEngine(parseEngineAddress("embedded:"), { clock: systemClock, random: systemRandom });
+    const info = engine.info.bind(engine);
+    engine.info = (signal) => silence.promise.then(() => info(signal));
+    nodes.modulesOf = () => ({ engine });
+    const again = await nodes.start(directory);
+    await again.node.resume();
+    return again;
+  }
+
+  test("a removed manager advises no new cluster, and forces none", async () => {
+    const [second, third] = await Promise.all([nodes.start(), nodes.start()]);
+    for (const each of [second, third]) await each.join(first, "manager");
+    await expect.poll(() => reachable()).toBe(3);
+    const id = idOf(third);
+    await third.stop();
+    const control = first.node.control() ?? expect.unreachable();
+    const row = () => control.view.table("node").get(id);
+    const spec = NodeSpec.fromPartial({ ...row()?.spec, desiredRole: NodeRole.WORKER });
+    await control.nodes.update("demote", id, row()?.meta?.version ?? 0, spec);
+    await expect.poll(() => row()?.role).toBe(NodeRole.WORKER);
+    await control.nodes.remove("remove", id, true);
+    const again = await resumeWithoutEngine(third);
+    const advice = () => noLeaderText(again.node.quorum(), id);
+    await expect.poll(advice).toContain("was removed from swarm");
+    expect(advice()).not.toContain("force-new-cluster");
+    await expect(again.init({ forceNewCluster: true })).rejects.toThrow("is still running");
+    expect(again.node.control()).toBeUndefined();
+  });
+
+  test("a worker restores no second swarm", async () => {
+    const worker = await nodes.start();
+    await worker.join(first, "worker");
+    const pieces = await Array.fromAsync(await first.node.backup());
+    await worker.stop();
+    const { node, addr } = await resumeWithoutEngine(worker);
+    const options = { listenAddr: addr, advertiseAddr: addr, dataPathAddr: "", unlockKey: undefined };
+    await expect(node.restore(options, Readable.from(pieces))).rejects.toThrow(`is still running at ${first.addr}`);
+    expect(node.state()).toMatchObject({ local: "active", manager: "no" });
+  });
 });

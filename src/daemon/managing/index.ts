@@ -9,6 +9,6 @@
  * Start at supervisor.ts (when they run), then runtime.ts (what runs) and announce.ts (how other managers find out).
  */
 
-export { findOriginal } from "./original.ts";
+export { findManager, findOriginal } from "./original.ts";
 export type { Bootstrap, ManagerRuntime } from "./runtime.ts";
 export { ManagerSupervisor, newRaftId } from "./supervisor.ts";

@@ -15,8 +15,18 @@ export async function findOriginal(
 ): Promise<string | undefined> {
   const listed = managerAddresses?.find((manager) => manager.nodeId === nodeId);
   const addrs = [...new Set([advertiseAddr, ...(listed ? [listed.addr, ...listed.otherAddrs] : [])])];
+  return findManager(addrs, credentials, signal, nodeId);
+}
+
+/** The first address at which a manager of this swarm responds, or the one with the ID `nodeId`. */
+export async function findManager(
+  addrs: readonly string[],
+  credentials: Credentials,
+  signal: AbortSignal,
+  nodeId?: string,
+): Promise<string | undefined> {
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(searchMs)]);
   const found = await Promise.all(addrs.map((addr) => managerAt(addr, credentials, bounded).catch(() => undefined)));
   signal.throwIfAborted();
-  return addrs[found.indexOf(nodeId)];
+  return addrs[found.findIndex((id) => id !== undefined && id === (nodeId ?? id))];
 }

@@ -187,6 +187,7 @@ export class ManagerRuntime {
         peers: () => (this.#isLoaded ? this.#otherRaftIds : []),
         unreachable: (raftId) => this.manager.unreachable(raftId),
         connectionBroken: (raftId) => this.manager.connectionBroken(raftId),
+        refused: (by, reason) => this.manager.refusedBy(by, reason),
         removed: (by) => {
           this.#removedBy = this.manager.addressOf(by);
         },

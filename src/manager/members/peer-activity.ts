@@ -15,6 +15,7 @@ export class PeerActivity {
   readonly #last = new Map<number, Instant>();
   /** Connections that broke, each until the next message from its member. */
   readonly #disconnected = new Map<number, Instant>();
+  readonly #refusals = new Map<number, { readonly reason: string; readonly monotonicMs: number }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -31,6 +32,16 @@ export class PeerActivity {
   markDisconnected(raftId: number): void {
     if (this.#disconnected.has(raftId)) return;
     this.#disconnected.set(raftId, { monotonicMs: this.#clock.monotonic(), wallMs: this.#clock.now() });
+  }
+
+  markRefusing(raftId: number, reason: string): void {
+    this.#refusals.set(raftId, { reason, monotonicMs: this.#clock.monotonic() });
+  }
+
+  /** Why the member has refused a connection within the last `ms`. */
+  refusalWithin(raftId: number, ms: number): string | undefined {
+    const last = this.#refusals.get(raftId);
+    return last && this.#clock.monotonic() - last.monotonicMs <= ms ? last.reason : undefined;
   }
 
   isDisconnected(raftId: number): boolean {
@@ -59,5 +70,6 @@ export class PeerActivity {
   forget(raftId: number): void {
     this.#last.delete(raftId);
     this.#disconnected.delete(raftId);
+    this.#refusals.delete(raftId);
   }
 }

@@ -66,7 +66,8 @@ export class QuorumWatch {
         !peerActivity.wasActiveWithin(raftId, silenceTimeoutMs) && !peerActivity.startedWithin(silenceTimeoutMs);
       const isGone = peerActivity.isDisconnected(raftId) || isSilent;
       const isUnreachable = raftId !== self && isGone && (isLeader || !hasLeader);
-      const known = { nodeId, hostname, addr, reachable: !isUnreachable };
+      const refusal = hasLeader ? undefined : peerActivity.refusalWithin(raftId, silenceTimeoutMs);
+      const known = { nodeId, hostname, addr, reachable: !isUnreachable, ...(refusal && { refusal }) };
       return isUnreachable ? { ...known, unreachableSince: peerActivity.lastWallMs(raftId) } : known;
     });
   }

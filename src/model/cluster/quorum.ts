@@ -14,4 +14,6 @@ export interface QuorumManager {
   readonly reachable: boolean;
   /** Wall time, milliseconds. */
   readonly unreachableSince?: number;
+  /** Why it does not accept this manager. It is not lost then, and may belong to a swarm that works. */
+  readonly refusal?: string;
 }

@@ -27,6 +27,8 @@ const backoffMaxMs = 500;
 const stableMs = 1_000;
 /** A usual probe ends before a manager on another continent can answer. So some probes wait longer. */
 const patientProbe = { every: 4, ms: 1_000 };
+/** The answers of a manager of this swarm to a member that was removed or replaced, or whose certificate has expired. */
+const refusalKinds: readonly SwarmError["kind"][] = ["AlreadyExists", "PermissionDenied", "FailedPrecondition"];
 
 export interface RaftLinkModules {
   readonly clock: Clock;
@@ -42,6 +44,8 @@ export interface RaftLinkModules {
   readonly broken: () => void;
   /** The other side says that this member was removed for good. */
   readonly removed: () => void;
+  /** The other side runs, and does not accept this member. */
+  readonly refused: (reason: string) => void;
 }
 
 export class RaftLink {
@@ -200,6 +204,7 @@ export class RaftLink {
     if (dial.timedOut) this.#timeouts += 1;
     const reason = error === undefined ? "ended by the peer" : error.message;
     if (error?.kind === "AlreadyExists") this.#modules.removed();
+    if (error && refusalKinds.includes(error.kind)) this.#modules.refused(reason);
     const { uptimeMs } = dial;
     if (uptimeMs === undefined) {
       this.#droppedCount += dial.sentBeforeOpen;

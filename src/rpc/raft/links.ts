@@ -38,6 +38,8 @@ export interface RaftLinksModules extends Omit<Environment, "random"> {
   connectionBroken(raftId: number): void;
   /** Another member says that the owner of these links was removed for good. It is called repeatedly. */
   removed?(by: number): void;
+  /** Another member runs, and does not accept the owner of these links. It is called at each attempt. */
+  refused?(by: number, reason: string): void;
 }
 
 export class RaftLinks {
@@ -130,6 +132,7 @@ export class RaftLinks {
         warningLog: new ThrottledLog(modules, warningIntervalMs),
         broken: () => modules.connectionBroken(raftId),
         removed: () => modules.removed?.(raftId),
+        refused: (reason) => modules.refused?.(raftId, reason),
         dropped: (messages) => {
           this.#dropped.add(messages, peer);
           modules.unreachable(raftId);
