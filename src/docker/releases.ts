@@ -99,6 +99,8 @@ export interface StackLockResponse {
   readonly Preview?: true;
   /** The deploy must announce its services even if it changes none, because its release ends a hold. */
   readonly NeedsRelease?: true;
+  /** The service of this stack in whose container the client runs. */
+  readonly ClientService?: string;
   /** For an automatic deploy: a user has deployed another commit, which the deploy's own commit must contain. */
   readonly ManualRelease?: { readonly Author: string; readonly Commit: string };
 }
@@ -172,6 +174,8 @@ export interface StackLockRequest extends ReleaseSource {
   readonly Auto?: number;
   /** Nanoseconds. It makes a new name a preview, and each deploy of a preview needs it. */
   readonly ExpiresIn?: number;
+  /** The client's hostname, by which the leader finds a client that runs in one of the stack's containers. */
+  readonly Hostname?: string;
 }
 
 export function encodeStackState({

@@ -30,7 +30,7 @@ export const additions = {
   "node.description.logsDeletedAt": 11,
   "node.description.overlay.firewall": 11,
   "node.description.usageDeletedAt": 11,
-  "release.isPartial": 11,
+  "release.pending": 11,
   revocation: 11,
   "revision.spec.sharesVolumes": 11,
   "stackLock.deploy.replaced": 11,

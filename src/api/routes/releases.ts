@@ -14,6 +14,7 @@ import {
   previewOf,
   requireStackOrNewName,
   Stack,
+  serviceOfClient,
   shownHoldOf,
   stackStates,
   undoOf,
@@ -106,6 +107,7 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
     recovered: isRemoval || body.flag("Run") ? undefined : await recoveredRelease(call),
   };
   const { token, skipped, held, needsRelease, manual } = await control.releases.lock(request.id, nameOf(call), asked);
+  const ClientService = serviceOfClient(new Stack(control.view, call.id), body.text("Hostname"));
   const answer: StackLockResponse = {
     ...(token && { Token: token }),
     ...(skipped && { Skipped: skipped }),
@@ -113,6 +115,7 @@ async function lock(call: LeaderCall): Promise<ApiResponse> {
     ...(origin.auto !== undefined && { Auto: origin.auto }),
     ...(previewOf(control.view, call.id) && { Preview: true }),
     ...(needsRelease && { NeedsRelease: true }),
+    ...(ClientService && { ClientService }),
     ...(manual && { ManualRelease: { Author: manual.author, Commit: manual.commit } }),
   };
   return jsonText(toJson(answer));

@@ -8,6 +8,7 @@ import { CliError } from "../errors.ts";
 import { warn } from "../io.ts";
 import { allInOrder } from "../parallel.ts";
 import { unlessSkipped } from "../releases/auto.ts";
+import type { StackLock } from "../releases/lock.ts";
 import { type Applied, applyPlan, untilSurplusStops } from "./apply/apply.ts";
 import { uncheckedImagesError } from "./decide/images.ts";
 import { withResolvableLinks } from "./decide/links.ts";
@@ -43,8 +44,10 @@ export async function deployStack(
       loan = await prepareLoan(plan, request, context);
       return plan;
     },
-    apply: (plan: ProjectPlan, locked: CommandContext, lost: AbortSignal) =>
-      withLoan(loan, locked, (lending) => applyPlan(plan, lending, request, lost)),
+    apply: (plan: ProjectPlan, locked: CommandContext, { lost, answer }: StackLock) =>
+      withLoan(loan, locked, (lending) =>
+        applyPlan(plan, lending, { ...request, ownService: answer.ClientService }, lost),
+      ),
   };
   const done = await unlessSkipped(asRelease(file, request, phases, context), context.io);
   if (done && request.command !== "stack deploy") await untilSurplusStops(done.plan, context);

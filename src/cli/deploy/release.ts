@@ -27,8 +27,8 @@ import type { DeployRequest } from "./request.ts";
 interface Phases {
   /** Changes no service. */
   plan(): Promise<ProjectPlan>;
-  /** The writes of `locked` carry the lock. `lost` aborts when the deploy no longer has it. */
-  apply(plan: ProjectPlan, locked: CommandContext, lost: AbortSignal): Promise<Applied>;
+  /** The writes of `locked` carry the lock. */
+  apply(plan: ProjectPlan, locked: CommandContext, lock: StackLock): Promise<Applied>;
 }
 
 interface ReleaseOptions extends FollowOptions {
@@ -56,7 +56,7 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
       isQuiet: request.isQuiet,
       rollsBack: request.flags["rollback-on-failure"] === true,
     };
-    const applied = await phases.apply(plan, { client: lock.client, io }, lock.lost).catch(async (error: unknown) => {
+    const applied = await phases.apply(plan, { client: lock.client, io }, lock).catch(async (error: unknown) => {
       throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
     });
     // Such a command fails although it has changed nothing, so it counts as aborted.
@@ -105,6 +105,7 @@ async function lockRequestOf(request: DeployRequest, { io }: CommandContext): Pr
     Message: message,
     ...((targets.length > 0 || flags["no-recreate"]) && { Partial: true }),
     ...(command === "run" && { Run: true }),
+    ...(io.env["HOSTNAME"] && { Hostname: io.env["HOSTNAME"] }),
     ...(auto !== undefined && { Auto: auto }),
     ...(expires !== undefined && { ExpiresIn: expires }),
   };

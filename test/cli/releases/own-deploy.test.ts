@@ -63,6 +63,21 @@ test("what users change during the deploy stays", async () => {
   ]);
 });
 
+// https://github.com/helm/helm/issues/1193, https://github.com/openshift/origin/issues/8256,
+// https://github.com/openshift/origin/issues/2854
+test("it brings back a pruned service and keeps a scale, and the good file then changes nothing else", async () => {
+  const { cluster, release, beginDeploy, ok, pass, image } = await startShop();
+  const good = ["web: {image: a}", "old: {image: a}"];
+  await release(good);
+  await ok("service scale shop_old=2");
+  const deploy = await beginDeploy(["web: {image: b}", `new: {image: b, ${slow}}`], `--prune --timeout=20s ${undo}`);
+  await pass(10_000);
+  await ok("service scale -d shop_web=3");
+  expect((await deploy.end()).exit).toBe(1);
+  expect([...["web", "old", "new"].map(image), cluster.running("shop_web").length]).toEqual(["a", "a", undefined, 3]);
+  expect((await release(good, "--prune")).out).not.toMatch(/Creating|Removing/);
+});
+
 test.each([
   ["has failed", crash, ""],
   ["waits for the promotion of its canary", "", 'labels: {skep.canary: "1"}'],

@@ -29,7 +29,9 @@ export interface Applied {
 export async function applyPlan(
   plan: ProjectPlan,
   context: CommandContext,
-  waiting?: Pick<DeployRequest, "command" | "until" | "monitorMs" | "timeoutMs" | "isQuiet">,
+  waiting?: Pick<DeployRequest, "command" | "until" | "monitorMs" | "timeoutMs" | "isQuiet"> & {
+    readonly ownService?: string | undefined;
+  },
   lost?: AbortSignal,
 ): Promise<Applied> {
   const { name: stack } = plan;
@@ -53,6 +55,7 @@ export async function applyPlan(
       failsWithDependency: waiting.command !== "stack deploy",
       timeoutMs: waiting.timeoutMs,
       isQuiet: waiting.isQuiet,
+      ownService: waiting.ownService,
     },
     context,
   );

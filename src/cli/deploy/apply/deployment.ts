@@ -8,6 +8,7 @@
 //   dependency that is not required only order the start: if the dependency fails or is stuck, the service starts with
 //   a warning.
 // - A service that is unchanged and not stopped waits for no dependency.
+// - The service in which the command itself runs is sent when the others are done. They do not wait for it, since it runs.
 // - A detached command ends when the last service is sent. It therefore still waits for dependencies.
 // - The command fails when no service that was sent can make progress, or at its timeout. Only without a timeout does
 //   it also give up on crash loops and stalled services.
@@ -39,6 +40,7 @@ import { humanDuration } from "../../words.ts";
 import { hasPassedShortMonitor, isShortMonitor, LongMonitor } from "../decide/monitor.ts";
 import { type DeployedChange } from "../decide/operations.ts";
 import { routeSuccessors } from "./moved-routes.ts";
+import { lastServices } from "./own-service.ts";
 
 export interface DeploymentOptions<Change> {
   readonly verb: "deploy" | "start" | "restart";
@@ -57,6 +59,8 @@ export interface DeploymentOptions<Change> {
   readonly suffices?: ((convergence: Convergence) => boolean) | undefined;
   /** Replaces the 5 s for which tasks are watched, by the rules of `decide/monitor.ts`. */
   readonly monitorMs?: number | undefined;
+  /** The service in whose container this command runs. */
+  readonly ownService?: string | undefined;
 }
 
 interface Member<Change = DeployedChange> {
@@ -86,6 +90,7 @@ export class Deployment<Change extends DeployedChange> {
   readonly #context: CommandContext;
   readonly #members: ReadonlyMap<string, Member<Change>>;
   readonly #successors: ReadonlyMap<string, readonly string[]>;
+  readonly #last: ReadonlySet<string>;
   readonly #lines: ServiceLines;
   readonly #view: ProgressView;
   readonly #hints: HintWatcher;
@@ -99,6 +104,7 @@ export class Deployment<Change extends DeployedChange> {
       options.changes.map((change) => [change.name, { change, monitor: new LongMonitor(options.monitorMs) }]),
     );
     this.#successors = routeSuccessors(options.detaches ? [] : options.changes);
+    this.#last = lastServices(options.changes, options.ownService, this.#successors);
     this.#lines = new ServiceLines(parts.io, options.isQuiet);
     this.#view = this.#lines.view;
     this.#hints = new HintWatcher(briefHints, this.#view, parts);
@@ -130,9 +136,7 @@ export class Deployment<Change extends DeployedChange> {
     const startMs = io.monotonic();
     const poller = new ConvergencePoller({ stack: this.#options.stack }, this.#context);
     const warn = warningPrinter(this.#view, io);
-    const { verb, suffices = isDeployed, monitorMs } = this.#options;
-    const isDone = ({ convergence }: Member): boolean =>
-      convergence !== undefined && (suffices(convergence) || hasPassedShortMonitor(convergence, monitorMs));
+    const { verb, monitorMs } = this.#options;
     const endsSoon = verb === "restart" || isShortMonitor(monitorMs);
     await this.#sendReady();
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
@@ -141,7 +145,7 @@ export class Deployment<Change extends DeployedChange> {
       const exited = this.#options.suffices && this.#exitedDependency();
       if (exited) throw await this.#failure(`failed, because the dependency ${exited} exited with an error`);
       await this.#sendReady();
-      if (this.#allMembers.every(isDone) && !this.#awaitsJob()) {
+      if (this.#allMembers.every((member) => this.#isDone(member)) && !this.#awaitsJob()) {
         this.#show(true);
         this.#printHints();
         await this.#awaitSites(poller, startMs);
@@ -163,6 +167,11 @@ export class Deployment<Change extends DeployedChange> {
       if (!this.#allMembers.some(({ change, sent, convergence }) => !isAwaited(change) && sent && !convergence))
         await io.sleep(endsSoon ? shortPollMs(io.monotonic() - startMs) : pollMs, signal);
     }
+  }
+
+  #isDone({ convergence }: Member): boolean {
+    const { suffices = isDeployed, monitorMs } = this.#options;
+    return convergence !== undefined && (suffices(convergence) || hasPassedShortMonitor(convergence, monitorMs));
   }
 
   async #awaitSites(poller: ConvergencePoller, startMs: number): Promise<void> {
@@ -254,8 +263,11 @@ export class Deployment<Change extends DeployedChange> {
     const takers = this.#successors
       .get(change.name)
       ?.filter((name) => !isDeployed(this.#members.get(name)?.convergence));
+    const isAhead = (other: Member): boolean =>
+      !this.#last.has(other.change.name) && !(this.#options.detaches ? other.sent : this.#isDone(other));
+    const ahead = this.#last.has(change.name) ? this.#allMembers.filter(isAhead).map((each) => each.change.name) : [];
     return [
-      ...this.#dependenciesAt(change, "closed"),
+      ...new Set([...this.#dependenciesAt(change, "closed"), ...ahead]),
       ...(takers ?? []),
       ...blockers.map((name) => `a port of ${name}`),
     ];
@@ -270,6 +282,7 @@ export class Deployment<Change extends DeployedChange> {
     return dependencies.flatMap((dependency) => {
       const other = this.#members.get(dependency.service);
       if (dependency.isOwner) return other && !other.sent && gate === "closed" ? [dependency.service] : [];
+      if (this.#last.has(dependency.service)) return [];
       if (other && this.#options.failsWithDependency && dependency.condition === "service_healthy" && isUnproven(other))
         return gate === "closed" ? [dependency.service] : [];
       return other && dependencyGate(dependency, other.convergence) === gate ? [dependency.service] : [];

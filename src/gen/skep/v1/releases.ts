@@ -54,8 +54,8 @@ export interface Release {
   readonly awaitsStart?:
     | boolean
     | undefined;
-  /** Its deploy ended before it had sent all services. */
-  readonly isPartial?: boolean | undefined;
+  /** The names of the services that its deploy had yet to send when it ended. */
+  readonly pending: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -289,7 +289,7 @@ function createBaseRelease(): Release {
     precedesRefusal: undefined,
     files: [],
     awaitsStart: undefined,
-    isPartial: undefined,
+    pending: [],
   };
 }
 
@@ -343,8 +343,8 @@ export const Release = {
     if (message.awaitsStart !== undefined) {
       writer.uint32(7216).bool(message.awaitsStart);
     }
-    if (message.isPartial !== undefined) {
-      writer.uint32(11440).bool(message.isPartial);
+    for (const v of message.pending) {
+      writer.uint32(11442).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -470,11 +470,11 @@ export const Release = {
           message.awaitsStart = reader.bool();
           continue;
         case 1430:
-          if (tag !== 11440) {
+          if (tag !== 11442) {
             break;
           }
 
-          message.isPartial = reader.bool();
+          message.pending.push(reader.string());
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -511,7 +511,7 @@ export const Release = {
     message.precedesRefusal = object.precedesRefusal ?? undefined;
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
     message.awaitsStart = object.awaitsStart ?? undefined;
-    message.isPartial = object.isPartial ?? undefined;
+    message.pending = object.pending?.map((e) => e) || [];
     return message;
   },
 };

@@ -3,10 +3,10 @@
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { Release } from "../../../gen/skep/v1/releases.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
-import { isWanted } from "../../../model/index.ts";
-import { taskSpecOf } from "../../../store/index.ts";
+import { isWanted, stackOf } from "../../../model/index.ts";
+import { releasesOf, specOf, taskSpecOf, type View } from "../../../store/index.ts";
 import { isTaskRunning, isUpToDate } from "../services/status.ts";
-import { isMinor, type Stack } from "./stack.ts";
+import { isMinor, memberOf, Stack } from "./stack.ts";
 
 export function currentRelease(stack: Stack): Release | undefined {
   const matching = goodFirst(stack, stack.recent).filter((release) => stack.matches(release));
@@ -34,6 +34,25 @@ export function releasesRunBy(stack: Stack, service: Service) {
   );
   const running = Map.groupBy(tasks, (task) => (isUpToDate(view, task) ? wanted : numberOf(taskSpecOf(view, task))));
   return { wanted, running };
+}
+
+/**
+ * Whether the job belongs to the release that its stack runs, and to that of each service that waits for it. A rollback
+ * leaves a job alone, so its spec may be the very migration that the user has undone, which no message may suggest running.
+ */
+export function isJobInEffect(view: View, job: Service): boolean {
+  const name = stackOf(specOf(view, job)) ?? "";
+  if (!releasesOf(view, name).some((release) => memberOf(release, job.name))) return true;
+  const stack = new Stack(view, name);
+  const ofWaiting = (stack.releases[0]?.services ?? []).flatMap(({ name, after }) => {
+    const service = after.includes(job.name) ? stack.services.get(name) : undefined;
+    return (service && stack.release(releasesRunBy(stack, service).wanted)) ?? [];
+  });
+  const deployOf = (release: Release | undefined): Release | undefined =>
+    release?.rollbackTo ? deployOf(stack.release(release.rollbackTo)) : release;
+  return [currentRelease(stack), ...ofWaiting].every(
+    (each) => stack.changesSince(deployOf(each), job.name).length === 0,
+  );
 }
 
 /** What a failed release has not changed still counts as the good release. */

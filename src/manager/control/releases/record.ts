@@ -171,13 +171,13 @@ export function endLock(tx: Transaction, lock: StackLock, result?: ReleaseResult
   tx.delete("stackLock", lock.id);
   if (lock.isRun) return;
   const release = tx.table("release").get(releaseId(lock.id, lock.release));
-  const isPartial = lock.deploy?.services.some(({ isPending }) => isPending);
+  const pending = lock.deploy?.services.flatMap(({ name, isPending }) => (isPending ? name : [])) ?? [];
   const stack = new Stack(tx, lock.id);
   // The holder has seen somebody else's change converge, which says nothing about its own release.
   const other = result === "converged" && release?.changed.find((name) => !isMinor(stack.changesSince(release, name)));
   if (release && other) return concludeRelease(tx, release, "superseded", `${other} was changed in the meantime`);
-  if (release && (result || isPartial))
-    return concludeRelease(tx, { ...release, isPartial: isPartial || undefined }, result ?? "interrupted", error);
+  if (release && (result || pending.length > 0))
+    return concludeRelease(tx, { ...release, pending }, result ?? "interrupted", error);
   if (result === "failed" && !lock.rollback) return recordRefusal(tx, stack, lock);
   if (result !== "converged") return;
   // A deploy without a change has seen the last release work after all, for example after a timeout.

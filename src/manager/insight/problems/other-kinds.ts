@@ -13,6 +13,7 @@ import { massFailureKinds } from "../mass-failure.ts";
 import { previewKinds } from "../previews.ts";
 import { splitVolumeKinds } from "../volumes/problems.ts";
 import type { ProblemKinds, ProblemReport } from "./kind.ts";
+import { releaseKinds } from "./release-kinds.ts";
 import { webhookProblemKinds } from "./webhook-kinds.ts";
 
 const namesMax = 5;
@@ -112,6 +113,7 @@ export const swarmKinds = {
   },
   ...swarmBackupKinds,
   ...previewKinds,
+  ...releaseKinds,
   ...credentialKinds,
 } satisfies ProblemKinds<Cluster>;
 

@@ -176,7 +176,7 @@ const owners: Readonly<
       unsent: ["control"],
       precedesRefusal: ["control"],
       awaitsStart: ["control"],
-      isPartial: ["control"],
+      pending: ["control"],
       previous: ["control"],
       files: ["control"],
     },

@@ -1,0 +1,27 @@
+// Finds the services that a deploy sends last, because the command runs in a container that their update ends. Pure.
+
+import type { DeployedChange } from "../decide/operations.ts";
+
+type Change = Pick<DeployedChange, "name" | "action" | "dependencies" | "after">;
+
+/**
+ * The command's own service and its owners, with the services that cannot be sent before them: sidecars, and those that
+ * wait for a port or a route. `successors`: see moved-routes.ts.
+ */
+export function lastServices(
+  changes: readonly Change[],
+  own: string | undefined,
+  successors: ReadonlyMap<string, readonly string[]>,
+): ReadonlySet<string> {
+  const byName = new Map(changes.map((change) => [change.name, change]));
+  const ownersOf = (name: string) =>
+    byName.get(name)?.dependencies.flatMap(({ service, isOwner }) => (isOwner ? service : [])) ?? [];
+  const last = new Set(own === undefined ? [] : [own]);
+  for (const name of last) for (const owner of ownersOf(name)) last.add(owner);
+  if ([...last].every((name) => (byName.get(name)?.action ?? "keep") === "keep")) return new Set();
+  for (const name of last)
+    for (const each of changes)
+      if ([...ownersOf(each.name), ...each.after, ...(successors.get(each.name) ?? [])].includes(name))
+        last.add(each.name);
+  return last;
+}
