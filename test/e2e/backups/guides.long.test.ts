@@ -42,6 +42,16 @@ onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the example", { t
     await swarm.until("PostgreSQL answers", () => swarm.skep("service exec shop_db pg_isready -h 127.0.0.1"));
   }
 
+  /** A new name stands for the other swarm, which does not know the volume. */
+  async function handOver(): Promise<void> {
+    const { text } = exampleOf("restore#restore-in-another-swarm");
+    for (const block of blocksOf(text, "sh")) await project.run(block);
+    const [, restore = "false"] = /`(skep volume restore .+?)`/.exec(text) ?? [];
+    await project.run(restore.replace("shop_data", "received").replace("NODE", swarm.manager.name));
+    expect(await project.run("skep volume backup received | tar -t")).toContain("PG_VERSION");
+    await project.run("skep volume rm handover received");
+  }
+
   beforeAll(async () => {
     swarm = await BackupSwarm.start([postgresWithClients]);
     s3 = await swarm.server.startS3();
@@ -64,5 +74,6 @@ onRealHosts(...needs(["restic", "weed", "postgres", "rsync"], "the example", { t
       console.info(`$ ${command}\n${output}`);
       expect.soft(shapesOf(output)).toEqual(expect.arrayContaining(shapesOf(shown)));
     }
+    if (page === "restore") await handOver();
   });
 });

@@ -127,6 +127,8 @@ function takeOverQuestion({ LastWrite }: Partial<BackupTargetUse>): string {
   const when = LastWrite ? `, last saved by ${LastWrite.Hostname} at ${LastWrite.At.slice(0, 19)}Z` : "";
   return (
     `WARNING! The target already contains the backups of a swarm${when}.\n` +
+    "This swarm's admins will be able to read all of them, with every project's data and secrets. " +
+    "To move only some volumes, use 'skep volume backup' in that swarm instead.\n" +
     "If that swarm is still running, it will stop making backups. " +
     "If this swarm was restored from it, its managers will also stop starting tasks that write data.\n" +
     "Its existing backups are kept, " +
