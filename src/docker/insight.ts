@@ -172,6 +172,8 @@ export interface UpdateExplanation {
 }
 
 export interface JobExplanation {
+  /** Only with failures: the job comes from a release that has failed or was rolled back. */
+  readonly Outdated?: true;
   readonly Iteration: number;
   readonly Completed: number;
   /** For replicated jobs. A global job completes once on every node. */

@@ -13,7 +13,7 @@ const pingsMax = 3;
 const recheckMs = 500;
 
 const inSwarmError =
-  "this engine is itself a member of a Docker swarm; to take over its services, run: skep move start; to leave it, run: docker swarm leave --force";
+  "this engine is itself a member of a Docker swarm; to take over its services, run: skep move start; to leave it, run: docker swarm leave";
 
 export interface EngineWatchModules extends EngineModules {
   /** The engine became unresponsive, recovered, or changed its description. */

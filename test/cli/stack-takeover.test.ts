@@ -174,7 +174,7 @@ test("existing networks with other options share one warning", async () => {
   await stack("deploy -d", file("", ""));
   expect((await stack("plan", file("internal: true", "attachable: true, labels: [x=y]"))).err).toBe(
     "WARNING: compose.yaml:3: networks.a: the network shop_a already exists, so the changed options (internal) are ignored. " +
-      "To apply them, run 'skep stack rm shop' and deploy again, or rename the network. The same applies to: shop_b (attachable, labels)\n",
+      "To apply them, rename the network, or run 'skep stack rm shop' and deploy again, which keeps no anonymous volume. The same applies to: shop_b (attachable, labels)\n",
   );
 });
 

@@ -56,12 +56,12 @@ describe("three nodes, a label, one replica each, and a port in use", () => {
     );
     expect(text).toMatch(/ {2}w1 .*max-replicas-per-node: it has 1 task of the service, and the limit is 1 per node\n/);
     expect(text).toMatch(
-      /\nPossible fix: 'skep node update --label-add disk=ssd w3', or 'skep service rm old-web'\.\n$/,
+      /\nPossible fix: 'skep node update --label-add disk=ssd w3', or publish a port that old-web does not use\.\n$/,
     );
 
     await cluster.do(cluster.user.setLabel("w3", "disk", "ssd"));
     await cluster.eventually("two run", () => cluster.running("web").length === 2);
-    expect(explained(cluster)).toContain("\nPossible fix: 'skep service rm old-web'.\n");
+    expect(explained(cluster)).toContain("\nPossible fix: publish a port that old-web does not use.\n");
     await cluster.do(cluster.user.remove("old-web"));
     await cluster.eventually("three run", () => cluster.running("web").length === 3);
     await cluster.eventually("all is well", () =>

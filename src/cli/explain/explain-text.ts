@@ -265,7 +265,9 @@ export function failureLine(
   const where = Ended === 1 ? `on ${Node}` : `${Ended} times, last on ${Node}`;
   const givenUp = Job?.Schedule
     ? `It will not be retried in this run. Use 'skep job run ${Name}' to start a new run.`
-    : `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
+    : Job?.Outdated
+      ? "It belongs to a release that the stack does not run: deploy again to retry it."
+      : `Its restart policy allows no more restarts: 'skep service update --force ${Name}' starts it again.`;
   const restart = NextAt === undefined ? "It was restarted." : `It will be restarted at ${timeText(NextAt, nowMs)}.`;
   const next = GivenUp ? givenUp : restart;
   const words = State === "rejected" ? "was rejected" : State;

@@ -21,7 +21,7 @@ export function lostTaskNotes(view: View, service: Service): readonly { readonly
   );
   if (lost.length === 0) return [];
   const nodes = listSome([...new Set(lost.map(({ nodeId }) => hostname(view, nodeId)))].sort(), namesMax);
-  const message = `The run is lost: no status from ${nodes}, and restart condition none does not allow a retry. Wait for the node, or start a new run with 'skep service update --force ${service.name}'.`;
+  const message = `The run is lost: no status from ${nodes}, and restart condition none does not allow a retry. Wait for the node, or once it is powered off, start a new run with 'skep service update --force ${service.name}'.`;
   return [
     { note: { feature: "job", kind: "warning", reason: "lost", message }, atMs: millis(lost[0]?.outage?.startedAt) },
   ];

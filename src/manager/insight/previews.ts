@@ -19,7 +19,7 @@ export const previewKinds = {
         severity: "warning",
         message: `The removal of ${listSome(names, 3)} is blocked: ${listSomeClauses([...blockers], 3)}. A preview's name cannot be reused until it is removed.`,
         remedies: [
-          "bring any down node back online, or run 'skep node rm NODE'",
+          "bring any down node back online, or run 'skep node rm NODE' if it is permanently gone",
           "remove references to the preview's resources from other services",
         ],
         sinceMs: Math.min(...stuck.map(({ since }) => millis(since))),

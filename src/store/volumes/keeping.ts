@@ -207,7 +207,7 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
   }
   const { service, path } = row.keptAt;
   const message = left.includes(name)
-    ? `${service} started with its previous files at ${path} instead of the image's, because volume ${name} was in use, was written by a pre_start step with another image, or could not be emptied. Remove the cause, then repeat 'skep compose down' and 'up'`
+    ? `${service} started with its previous files at ${path} instead of the image's, because volume ${name} was in use, was written by a pre_start step with another image, or could not be emptied. Remove the cause, then repeat your 'down' and 'up'`
     : `${service} started without its previous files at ${path}, because volume ${name} already has files with the same names. They remain on ${nodeNameById(tx, task.nodeId)}, in a volume or a set-aside copy that 'skep volume ls' lists`;
   const warning = left.length > 0 ? { message, at } : row.warning;
   tx.put("volume", {

@@ -171,7 +171,7 @@ test("a crash loop in a kept container names --force-recreate", async () => {
   const { cluster, skep } = await start('web: {image: web, command: "false"}');
   await skep("compose up -d");
   await cluster.advance(30_000);
-  const command = "'skep compose up -d --force-recreate web'";
+  const command = "'skep compose -p shop up -d --force-recreate web'";
   expect((await skep("service explain shop_web")).out).toContain(command);
   const [problem] = scan({ view: cluster.store, managers: new Map(), nowMs: cluster.clock.now() });
   expect(problem?.remedies.join()).toContain(command);

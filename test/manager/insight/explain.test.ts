@@ -92,7 +92,10 @@ describe("a task that finds no node", () => {
       { Filter: "constraint", Nodes: 1 },
       { Filter: "max-replicas-per-node", Nodes: 1 },
     ]);
-    expect(answer.WouldHelp).toEqual(["'skep node update --label-add disk=ssd h3'", "'skep service rm old-web'"]);
+    expect(answer.WouldHelp).toEqual([
+      "'skep node update --label-add disk=ssd h3'",
+      "publish a port that old-web does not use",
+    ]);
   });
 
   const cases: readonly [string, ServiceOptions, NodeOptions, string][] = [

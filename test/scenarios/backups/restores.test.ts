@@ -154,7 +154,7 @@ describe("backup restore", () => {
     const { exit, err } = await w.skep("backup restore data", { stdin: "y\n" });
     expect([exit, err]).toEqual([
       0,
-      expect.stringMatching(/downloading.*previous data is in volume data\.skep-aside.*volume prune/s),
+      expect.stringMatching(/downloading.*previous data is in volume data\.skep-aside.*volume rm data\.skep-aside/s),
     ]);
     await w.runs();
     expect(w.copies()).toEqual([`${w.home.name}:data`, `${w.home.name}:data.skep-aside`]);

@@ -50,7 +50,7 @@ function rotationProgress(swarm: Swarm, nodes: readonly Node[]): string | undefi
   const count = `${name}: ${nodes.length - late.length}/${nodes.length} nodes`;
   const away = late.filter(({ Status }) => Status.State !== "ready");
   if (away.length > 0)
-    return `${count}, waiting for ${nodeNamesText(away)} (down: start the node, or use \`skep node rm\`)`;
+    return `${count}, waiting for ${nodeNamesText(away)} (down: start the node, or use \`skep node rm\` if it is gone for good)`;
   return late.length > 0 ? `${count}, waiting for ${nodeNamesText(late)}` : count;
 }
 

@@ -21,6 +21,6 @@ export function lastWriteText({ Usage }: SwarmVolumeCopy, nowMs: number): string
 
 /** Says where a restore has left the data that it replaced. */
 export function previousDataText(id: string, hostname: string): string {
-  const removal = isBindDirectory(id) ? `delete it on ${hostname}` : "run 'skep volume prune'";
+  const removal = isBindDirectory(id) ? `delete it on ${hostname}` : `run 'skep volume rm ${id}'`;
   return `The previous data is in ${dataName(id)}.\nWhen you no longer need it, ${removal}.\n`;
 }

@@ -74,8 +74,7 @@ export async function removeVolumes(
   const errors = nodes.flatMap(({ Hostname, Errors }) =>
     Errors.map((text) => `Failed to remove volumes on ${Hostname}: ${text}\n`),
   );
-  const command = only ? "skep compose down --volumes" : `skep stack rm --volumes ${stack}`;
-  if (errors.length > 0) throw new CliError(`${errors.join("")}Run '${command}' again later.`);
+  if (errors.length > 0) throw new CliError(`${errors.join("")}Run the same command again later.`);
   return removed.length;
 }
 

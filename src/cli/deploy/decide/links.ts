@@ -15,7 +15,7 @@ export function withResolvableLinks(
   // The list lacks the IDs that the swarm has for the engines' own networks.
   const isOfEngine = (id: string): boolean => !networks.some(({ Id, Scope }) => Id === id && Scope === "swarm");
   if (members.some(({ Spec }) => bridged.includes(Spec.Name ?? "") && targetsOf(Spec).some(isOfEngine)))
-    return { file, warnings: [`${problem}. To leave it, run 'skep compose down' and then 'up'`] };
+    return { file, warnings: [`${problem}. To leave it, run 'skep compose -p ${file.name} down' and then 'up'`] };
   const moved = new Map(offBridge.services.map(({ name, spec }) => [name, spec.TaskTemplate.Networks]));
   const services = file.services.map((each) => ({
     ...each,

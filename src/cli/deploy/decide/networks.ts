@@ -22,9 +22,9 @@ export function networkFindings(stack: Stack, request: DeployRequest, all: reado
     return options ? { name, origin, options, isOwn: present?.Labels?.[stackLabel] === stack.name } : [];
   });
   if (first === undefined) return { warnings: [], refusals };
-  const removal = isCompose(request) ? "skep compose down" : `skep stack rm ${stack.name}`;
+  const removal = isCompose(request) ? `skep compose -p ${stack.name} down` : `skep stack rm ${stack.name}`;
   const fix = first.isOwn
-    ? `To apply them, run '${removal}' and deploy again, or rename the network.`
+    ? `To apply them, rename the network, or run '${removal}' and deploy again, which keeps no anonymous volume.`
     : "Rename it to create a new network.";
   const listed = others.map(({ name, options }) => `${name} (${options})`).join(", ");
   const warning =

@@ -42,7 +42,7 @@ export function preflight({ stack }: Selection, request: DeployRequest, snapshot
     warnings: [
       ...handover.warnings,
       ...networks.warnings,
-      ...changedVolumeWarnings(stack, request, volumes.Volumes),
+      ...changedVolumeWarnings(stack, volumes.Volumes),
       ...(flags.compatibility ? [names] : []),
     ],
     refusals: refusals.flatMap((text) => text || []),

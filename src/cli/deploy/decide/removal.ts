@@ -38,7 +38,7 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
   }
   const chosen = chooseRemoved(project, request, members);
   const staying = members.flatMap((each) => (chosen.includes(each) ? [] : keyOf(each.Spec))).join(", ");
-  const fix = "To remove the whole project, run 'skep compose --profile \"*\" down --remove-orphans'";
+  const fix = `To remove the whole project, run 'skep compose -p ${name} --profile "*" down --remove-orphans'`;
   if (deletesVolumes && (staying || targets.length > 0)) {
     const refusal =
       `--volumes deletes all volumes of ${name}, so every service must be removed${staying && `, including ${staying}`}. Nothing was changed.\n` +

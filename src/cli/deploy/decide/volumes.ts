@@ -2,7 +2,6 @@
 import type { Stack } from "../../../compose/index.ts";
 import { type Mount, mountsOf, type Service, type SwarmVolume, type SwarmVolumeList } from "../../../docker/index.ts";
 import { deepEqual, isVolumeName, redactOptions } from "../../../model/index.ts";
-import { type DeployRequest, isCompose } from "../request.ts";
 
 /** The external volumes that the deploy would give their first task. A template is no name: each task expands it. */
 export function addedExternalVolumes({ services, externalVolumes }: Stack, members: readonly Service[]): string[] {
@@ -69,7 +68,7 @@ export function mayDifferFromVolumes(stack: Stack, members: readonly Service[]):
 }
 
 /** An engine applies the driver and its options only when it creates a volume. The values may be secret. */
-export function changedVolumeWarnings(stack: Stack, request: DeployRequest, volumes: readonly SwarmVolume[]): string[] {
+export function changedVolumeWarnings(stack: Stack, volumes: readonly SwarmVolume[]): string[] {
   const byName = new Map(ownVolumes(stack).map((each) => [each.mount.Source, each]));
   return volumes.flatMap(({ Name, Copies }) => {
     const { mount, origin } = byName.get(Name) ?? {};
@@ -86,11 +85,10 @@ export function changedVolumeWarnings(stack: Stack, request: DeployRequest, volu
       ),
     };
     const keys = Object.entries(isSame).flatMap(([key, same]) => (same ? [] : key));
-    const removal = isCompose(request) ? "skep compose down" : `skep stack rm ${stack.name}`;
     return keys.length === 0
       ? []
       : `${origin}: the volume ${Name} already exists, so its changed settings (${keys.join(", ")}) are ignored. ` +
-          `To apply them, rename the volume, or run '${removal}' and delete it with 'skep volume rm ${Name}'.`;
+          "They apply only to a new volume: give it another name, and copy the data.";
   });
 }
 

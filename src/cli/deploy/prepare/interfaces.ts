@@ -25,7 +25,7 @@ export async function withInterfaceNames(
     const present = presentOf(service);
     const isInEffect = present?.TaskTemplate.Networks?.some(({ DriverOpts }) => DriverOpts?.[interfaceNameOption]);
     const reason = present
-      ? !isInEffect && "the service was created without it. Run 'skep compose down' first"
+      ? !isInEffect && `the service was created without it. Run 'skep compose -p ${file.name} down' first`
       : obstacle;
     if (reason) {
       ignored.push(...interfaces.map(({ origin }) => `${origin}: ignored: ${reason}`));

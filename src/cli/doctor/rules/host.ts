@@ -45,7 +45,7 @@ export function engine(host: Host, { besideDockerSwarm, hosts }: Context): reado
   // A node of Skep that shares its engine with Docker's swarm is either migrating, or reported as Down.
   const isExpected = skepOf(host)?.status.Node.State === "active";
   if (!["", "inactive"].includes(Swarm?.LocalNodeState ?? "") && !besideDockerSwarm) {
-    const remedy = "Migrate its services with 'skep move', or stop its tasks with: docker swarm leave --force";
+    const remedy = "Migrate its services with 'skep move', or stop its tasks with: docker swarm leave";
     problems.push((isExpected ? warning : failure)("engine-in-swarm", "The engine is in a Docker swarm", remedy));
   }
   return orOk(problems, `Docker Engine ${version}`);

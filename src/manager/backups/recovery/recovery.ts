@@ -496,7 +496,7 @@ function requireUnused(view: View, query: Parameters<typeof holdersOf>[0]): void
   const row = view.table("volume").get(volume);
   const hasData = row !== undefined && row.home !== "" && !row.copy?.isAbsent;
   if (!hasData && holdersOf(query).length === 0) return;
-  const text = `volume ${volume} already exists: choose another name for --as, or remove it with 'skep volume rm ${shellQuote(volume)}'`;
+  const text = `volume ${volume} already exists: choose another name for --as`;
   throw new SwarmError("AlreadyExists", text);
 }
 

@@ -115,10 +115,7 @@ function convertibleUsersOf(view: View, directory: string): readonly Service[] {
 function requireFreeName(view: View, volume: string, answers: readonly NodeCopies[]): void {
   const exists = answers.some(({ copies }) => copies?.some(({ name }) => name === volume));
   if (!exists && !view.table("volume").get(volume) && !volumeUsers(view).has(volume)) return;
-  throw new SwarmError(
-    "AlreadyExists",
-    `volume ${volume} already exists: choose a different name, or remove it with 'skep volume rm ${volume}'`,
-  );
+  throw new SwarmError("AlreadyExists", `volume ${volume} already exists: choose a different name`);
 }
 
 /** The one node that has the data: the home, the node of the writers, or the only node with files. */

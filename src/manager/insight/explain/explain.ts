@@ -17,7 +17,7 @@ import {
   unreadTraefikLabels,
 } from "../../../model/index.ts";
 import { allSpecsOf, slotKeyOf, specOf, type View } from "../../../store/index.ts";
-import { countTasks, findService, isTaskRunning, lostProtectionWarning } from "../../control/index.ts";
+import { countTasks, findService, isJobInEffect, isTaskRunning, lostProtectionWarning } from "../../control/index.ts";
 import { convergenceOf } from "../convergence.ts";
 import { loginHints } from "../images/login-hints.ts";
 import { silenceBlocking } from "../mass-failure.ts";
@@ -66,6 +66,7 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     ...(FailedTask ? [FailedTask] : []),
   ]);
   const start = dataStartOf(view, service, nowMs);
+  const isOutdated = isJob(spec) && failures.length > 0 && !isJobInEffect(view, service);
   const recreate = recreateCommand(spec, failures);
   const Hints = [
     isStopped(service) ? `The ${stoppedText(spec)}.` : [],
@@ -86,7 +87,9 @@ export function explain(view: View, input: string, nowMs: number): Explanation {
     Verdict: { State, ...(Reason && { Reason }) },
     Running: tasks.filter((task) => isWanted(task) && isTaskRunning(view, task)).length,
     Desired: counts.desired,
-    ...(isJob(spec) ? { Job: jobOf(service, spec, counts.completed) } : {}),
+    ...(isJob(spec)
+      ? { Job: { ...jobOf(service, spec, counts.completed), ...(isOutdated && { Outdated: true }) } }
+      : {}),
     ...(update === undefined ? {} : { Update: { ...update, ...(FailedTask && { FailedTask }) } }),
     Waits: waits,
     Failures: failures,

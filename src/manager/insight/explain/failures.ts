@@ -20,6 +20,7 @@ import {
   satisfiesAll,
   serviceRestartPolicy,
   shownState,
+  stackOf,
   stateOf,
   statusAtMs,
   wasCutShort,
@@ -87,7 +88,8 @@ function failureOf(view: View, service: Service, tasks: readonly Task[], nowMs: 
 export function recreateCommand(spec: ServiceSpec, failures: readonly ExplainedFailure[]): string | undefined {
   const isLooping = failures.some(({ Ended, ExitCode, Recovered }) => Ended > 1 && ExitCode && !Recovered);
   const key = spec.task?.container?.labels[composeServiceLabel];
-  return isLooping && key && keepsContainers(spec) ? `'skep compose up -d --force-recreate ${key}'` : undefined;
+  const command = `'skep compose -p ${stackOf(spec)} up -d --force-recreate ${key}'`;
+  return isLooping && key && keepsContainers(spec) ? command : undefined;
 }
 
 /** Whether a global service no longer belongs on the task's node, so that no task is meant to follow. */

@@ -197,7 +197,7 @@ function affinityHint({ view, request, subject, node }: HintContext): Hint {
 function hostPortHint({ view, subject }: HintContext, { failure }: FilterResult): Hint {
   const holder = serviceOfTask(view, failure?.holderId ?? "");
   if (holder !== undefined && holder.name !== subject.serviceName)
-    return { rank: 2, text: `'skep service rm ${holder.name}'` };
+    return { rank: 2, text: `publish a port that ${holder.name} does not use` };
   return { rank: 6, text: "add a node, because each node can run only one task with this port" };
 }
 

@@ -92,7 +92,7 @@ export const nodeKinds = {
         message: `${name} cannot accept new tasks, because ${fault}.${fillText(node, swarm, fault)}${volumesText(node, swarm)}`,
         remedies: [
           ...diskRemedies(node, swarm),
-          `free some space on ${name}, for example with 'docker image prune -a'`,
+          `free some space on ${name}, for example with 'docker builder prune'`,
           `'df -h', 'df -i' and 'dmesg' on ${name}`,
         ],
         sinceMs: statusSinceMs(node),

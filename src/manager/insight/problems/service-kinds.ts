@@ -43,7 +43,7 @@ import {
   unhealthyError,
 } from "../../../model/index.ts";
 import { canRollBack, taskSpecOf } from "../../../store/index.ts";
-import { isTaskRunning } from "../../control/index.ts";
+import { isJobInEffect, isTaskRunning } from "../../control/index.ts";
 import { adminSocketOf } from "../access.ts";
 import { certificateKinds } from "../certificates/problems.ts";
 import { explain } from "../explain/explain.ts";
@@ -263,17 +263,15 @@ export const serviceKinds = {
       const [failure] = facts.failures;
       const text = note?.Message ?? (failure && failureText(failure));
       if (text === undefined) return undefined;
-      const again = isScheduled(service) ? "skep job run" : "skep service update --force";
+      const rerun = isJobInEffect(view, service) ? `'skep service update --force ${service.name}'` : "deploy again";
+      const again = isScheduled(service) ? `'skep job run ${service.name}'` : rerun;
       const [pullHint, ...otherHints] = loginHints(view, failure ? [failure] : []);
       // A run that works is not blamed for the run before it.
       const isLastWord = note !== undefined && runIn(service, "running") === undefined;
       return {
         severity: isLastWord || failure?.GivenUp ? "failure" : "warning",
         message: `The job ${service.name} has failed. ${text}`,
-        remedies: [
-          pullHint ?? `'skep service logs ${service.name}' to find the cause, and '${again} ${service.name}'`,
-          ...otherHints,
-        ],
+        remedies: [pullHint ?? `'skep service logs ${service.name}' to find the cause, and ${again}`, ...otherHints],
         sinceMs: note ? Date.parse(note.At) : firstFailureMs(facts),
       };
     },
