@@ -139,6 +139,7 @@ const removals: readonly (readonly [flag: string, Removal])[] = [
   ["container-label-rm", { ...pairs("label"), removes: [], misnames: ["gone"] }],
   ["publish-rm", port("8080:80", ["80", "80/TCP", "8080:80", "target=80", "79-81"], ["8080", "80/udp", "8080:8080"])],
   ["publish-rm", port("8080:80/udp", ["80/udp", "8080:80/udp"], ["80", "8080:80", "8080/udp"])],
+  // https://github.com/moby/moby/issues/46921
   ["publish-rm", port("mode=host,published=8080,target=80", ["80", "8080:80"], ["8080", "mode=ingress,target=80"])],
   ["publish-rm", port("127.0.0.1:8080:80", ["80", "127.0.0.1:8080:80"], ["8080"])],
   [
@@ -355,6 +356,12 @@ describe("flags that remove something", () => {
   });
 
   test.each([
+    // https://github.com/moby/swarmkit/issues/1396
+    ["-p 81:80 -p 82:80", "--publish-rm 81:80", 0, "so it removes 82:80"],
+    // https://github.com/moby/moby/issues/25338
+    ["-p 81:80", "--publish-rm 81", 1, "use --publish-rm 80/tcp"],
+    // https://github.com/moby/moby/pull/28943
+    ["-p mode=host,published=81,target=80", "--publish-rm 80 --publish-add 81:80", 0, /^$/],
     ["-p 53:53 -p 53:53/udp", "--publish-rm 53", 0, "use --publish-rm 53/udp"],
     [
       "--label com.docker.stack.namespace=shop --container-label skep.sidecar=shop_web",
@@ -369,7 +376,7 @@ describe("flags that remove something", () => {
     ["--cap-add SYS_ADMIN", "--cap-drop ALL", 0, "keeps CAP_SYS_ADMIN"],
     ["--cap-add SYS_ADMIN", "--cap-drop SYS_ADMIN", 0, /^$/],
     ["--cap-add SYS_ADMIN", "--cap-drop ALL --cap-add SYS_ADMIN", 0, /^$/],
-  ])("access that stays is named: %s, then %s", async (has, flags, exit, text) => {
+  ])("says what stays, and what else goes: %s, then %s", async (has, flags, exit, text) => {
     const { name, update } = await create(has.split(" "));
     expect(await update(...flags.split(" "))).toMatchObject({ exit, err: expect.stringMatching(text) });
     await swarm.ok(`service rm ${name}`);

@@ -8,8 +8,9 @@
 // - A value that the same command adds is no mistake: that is how a script replaces an entry that may be absent.
 
 import { goQuote, listSome, shellQuote, truncate } from "../../../base/index.ts";
-import { keptCapabilities, type ServiceSpec } from "../../../docker/index.ts";
+import { keptCapabilities, type PortConfig, type ServiceSpec } from "../../../docker/index.ts";
 import { CliError } from "../../errors.ts";
+import { parsePublish } from "../../flags/publish.ts";
 import { type Entry, type RemovalFlag, removables } from "./removable.ts";
 import type { UpdateValues } from "./update-flags.ts";
 
@@ -38,6 +39,7 @@ export interface Change {
 export function checkRemovals(flags: UpdateValues, change: Change): readonly string[] {
   return [
     ...flagNames.flatMap((flag) => (flags[flag] ?? []).flatMap((text) => checkRemoval(flag, text, change))),
+    ...portWarnings(flags, change),
     ...capabilityWarnings(flags, change.after),
   ];
 }
@@ -74,6 +76,19 @@ function isMatch({ name, is }: Entry, text: string): boolean {
 
 function flagsFor(flag: RemovalFlag, entries: readonly Entry[]): string {
   return listSome([...new Set(entries.map(({ name }) => `--${flag} ${shellQuote(name)}`))], namesMax);
+}
+
+/** As in Docker, `--publish-rm 81:80` removes every port with the target 80. */
+function portWarnings(flags: UpdateValues, { before, after }: Change): readonly string[] {
+  const asked = (flags["publish-rm"] ?? []).flatMap(parsePublish);
+  const has = (ports: readonly PortConfig[], { TargetPort, PublishedPort }: PortConfig): boolean =>
+    ports.some((each) => each.TargetPort === TargetPort && (each.PublishedPort ?? PublishedPort) === PublishedPort);
+  return (before.EndpointSpec?.Ports ?? [])
+    .filter((port) => port.PublishedPort && !has([...asked, ...(after.EndpointSpec?.Ports ?? [])], port))
+    .map(
+      ({ PublishedPort, TargetPort }) =>
+        `--publish-rm matches by target port, so it removes ${PublishedPort}:${TargetPort}`,
+    );
 }
 
 /** As in Docker, `--cap-drop` undoes an earlier `--cap-add`, and no flag limits a privileged container. */
