@@ -619,6 +619,18 @@ export interface Operations {
     };
     answer: Bytes;
   };
+  /** Puts a file or directory of a volume's backup back in its place. The response is a progress stream. */
+  "POST /backups/{id}/restore-path": {
+    query: SnapshotChoice & {
+      /** A path from the root of the volume. */
+      path: string;
+      /** Overwrites files that the volume has. */
+      replace?: boolean;
+      /** Only reports whether the volume has the path. */
+      dryRun?: boolean;
+    };
+    answer: Bytes;
+  };
   /** Lists the retained backup generations, which never expire. The response is a progress stream. */
   "GET /kept-backups": {
     query: {

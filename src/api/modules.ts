@@ -19,6 +19,7 @@ import {
   type PlannedRebalance,
   type ProblemFilter,
   type ProblemList,
+  type RestoredFile,
   type RestorePlan,
   type RunStatus,
   type SiteHistory,
@@ -45,6 +46,7 @@ import {
   type BackupTarget,
   type Execs,
   type FileRequest,
+  type FileRestoreRequest,
   type ImageIntake,
   type ImagePresence,
   type LentLogin,
@@ -284,6 +286,7 @@ export interface BackupRestores {
   readonly files: {
     list(request: FileRequest, depth: ListingDepth, signal: AbortSignal): AsyncIterable<ArchiveEvent<FoundFile>>;
     download(request: FileRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotInfo>>;
+    restore(request: FileRestoreRequest, signal: AbortSignal): AsyncIterable<ArchiveEvent<RestoredFile>>;
   };
   /** `id`: a volume's name, or `stateId`. */
   snapshots(id: string, signal: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>>;

@@ -14,6 +14,7 @@ import {
   type SaveCall,
   type SavedDraft,
   type SavedFile,
+  type SavedName,
   type SnapshotFacts,
 } from "../model/index.ts";
 import { placeOf, ResticFailure } from "./failures.ts";
@@ -156,6 +157,16 @@ export class MemoryRestic implements Restic {
 
   async *readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     yield contentOf(await this.#open("readStream", repository, signal), repository, snapshotId);
+  }
+
+  async listNames(
+    repository: Repository,
+    id: string,
+    _path: string,
+    signal: AbortSignal,
+  ): Promise<readonly SavedName[]> {
+    contentOf(await this.#open("listNames", repository, signal), repository, id);
+    return [{ name: fileName, type: "file", target: "" }];
   }
 
   async *listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile> {

@@ -41,6 +41,12 @@ export interface FoundFile {
   readonly File: SavedFileInfo;
 }
 
+export interface RestoredFile extends FoundFile {
+  readonly Node: VolumeNode;
+  /** The volume already had the path. */
+  readonly Replaces: boolean;
+}
+
 /** Snapshots that never expire, because the volume is gone or has other data now. */
 export interface KeptGeneration {
   readonly Name: string;

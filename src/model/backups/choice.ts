@@ -130,3 +130,8 @@ export interface FileRequest {
   /** From `savedPathOf`. */
   readonly path: string;
 }
+
+export interface FileRestoreRequest extends FileRequest {
+  readonly mayReplace: boolean;
+  readonly isDryRun: boolean;
+}

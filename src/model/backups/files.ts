@@ -1,4 +1,7 @@
 // The files in a snapshot of a volume.
+//
+// A name need not be UTF-8. In an *exact* path, each other byte is a lone surrogate: 0xE9 is U+DCE9. A listing shows
+// U+FFFD for it, and a user may type either that or `\xe9`.
 
 import { escapeControls, SwarmError, truncate } from "../../base/index.ts";
 
@@ -14,10 +17,19 @@ export interface SavedFile {
   readonly modifiedMs: number;
 }
 
+/** An entry of a saved directory. */
+export interface SavedName {
+  /** Exact. */
+  readonly name: string;
+  readonly type: SavedFile["type"];
+  /** Of a symlink. */
+  readonly target: string;
+}
+
 /** What a listing has of a directory. */
 export type ListingDepth = "none" | "children" | "all";
 
-/** @limit Backups: characters in the path of `backup files` */
+/** @limit Backups: characters in the path of `backup files` or `backup restore` */
 const pathLengthMax = 4_096;
 
 /** Returns a user's path as `SavedFile` has it. @throws SwarmError unless it stays in the volume */
@@ -29,4 +41,37 @@ export function savedPathOf(text: string): string {
   if (names.includes("..") || text.includes("\0"))
     throw invalid('give a path from the root of the volume, without ".." or a NUL character');
   return names.join("/");
+}
+
+const strayByteBase = 0xdc00;
+
+/** How an exact path has this byte, if it is not part of a UTF-8 sequence. */
+export function exactByte(byte: number): string {
+  return String.fromCharCode(byte < 0x80 ? byte : strayByteBase + byte);
+}
+
+export function bytesOfPath(exact: string): Buffer {
+  const bytesOf = (char: string) =>
+    char.isWellFormed() ? [...Buffer.from(char)] : char.charCodeAt(0) - strayByteBase;
+  return Buffer.from([...exact].flatMap(bytesOf));
+}
+
+/** An exact path as a user can type it. */
+export function typedPathOf(exact: string): string {
+  return exact.replace(/\p{Cs}/gu, (char) => `\\x${(char.charCodeAt(0) - strayByteBase).toString(16)}`);
+}
+
+/** Whether a user's path may stand for names that are not UTF-8. */
+export function mayBeInexact(path: string): boolean {
+  return /\ufffd|\\x[89a-f]/.test(path);
+}
+
+/** The entries that a user may mean by a name. */
+export function entriesNamed(entries: readonly SavedName[], typed: string): readonly SavedName[] {
+  // Decoders differ in how many bytes they replace at once.
+  const shown = (name: string): string => name.toWellFormed().replace(/\ufffd+/g, "\ufffd");
+  const found = [(name: string) => name, typedPathOf, shown].map((spell) =>
+    entries.filter(({ name }) => spell(name) === spell(typed)),
+  );
+  return found.find(({ length }) => length > 0) ?? [];
 }

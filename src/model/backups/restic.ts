@@ -6,7 +6,7 @@
 import type { Repository, SavedTree, UploadedSnapshot } from "../../gen/skep/v1/transfer.ts";
 import { isBindDirectory } from "../volumes/data.ts";
 import { directoryKey } from "../volumes/directories.ts";
-import type { SavedFile } from "./files.ts";
+import type { SavedFile, SavedName } from "./files.ts";
 import type { BackupTarget } from "./target.ts";
 
 /** The first release with `--stdin-from-command`, and with exit codes that tell failures apart. */
@@ -62,6 +62,13 @@ export interface Restic {
   ): Promise<string | undefined>;
   /** The bytes of `saveStream`. Throws at the end unless they were complete. Writes nothing. */
   readStream(repository: Repository, snapshotId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** The entries of a saved directory. This method and the next two take an exact path. */
+  listNames(
+    repository: Repository,
+    snapshotId: string,
+    path: string,
+    signal: AbortSignal,
+  ): Promise<readonly SavedName[]>;
   /** Yields a path of a saved directory first, and then what it contains. Yields nothing if the snapshot lacks it. */
   listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile>;
   /**
@@ -111,6 +118,8 @@ export interface RestoreCall extends ResticCall {
   readonly size?: { readonly lengthBytes: number; readonly diskBytesMax: number } | undefined;
   /** Reads the restored files again, and compares their content with the snapshot. */
   readonly verifies?: boolean;
+  /** Restores only this path from the volume's root, and the directories that lead to it. */
+  readonly only?: Uint8Array;
 }
 
 export interface DraftPass extends Pick<SnapshotFacts, "timeMs" | "hostname"> {

@@ -23,11 +23,20 @@ import {
   type SaveCall,
   type SavedDraft,
   type SavedFile,
+  type SavedName,
   type SnapshotFacts,
   stateRepositoryName,
 } from "../../model/index.ts";
 import { hasFailedWith, ResticFailure } from "../failures.ts";
-import { attachmentName, parseSavedFile, snapshotPathOf, treeName } from "../files.ts";
+import {
+  attachmentName,
+  parseSavedFile,
+  parseSavedNames,
+  patternOf,
+  snapshotPathOf,
+  treeName,
+  withPaths,
+} from "../files.ts";
 import { type Lock, mayBeInterrupted, parseLock, unlockMethod } from "../locks.ts";
 import {
   countOf,
@@ -230,10 +239,20 @@ export class HostRestic implements Restic {
     yield* this.#run({ repository, args: ["dump", checkedId(snapshotId), `/${streamName}`], isReadOnly: true, signal });
   }
 
+  async listNames(
+    repository: Repository,
+    id: string,
+    path: string,
+    signal: AbortSignal,
+  ): Promise<readonly SavedName[]> {
+    const command = withPaths(["cat", "tree"], [`${checkedId(id)}:${snapshotPathOf(path)}`]);
+    return parseSavedNames(tryParseJson(await this.#text({ repository, ...command, isReadOnly: true, signal })));
+  }
+
   async *listFiles(repository: Repository, snapshotId: string, path: string, call: ListCall): AsyncIterable<SavedFile> {
     const flags = ["--json", ...(call.recurses ? ["--recursive"] : [])];
-    const args = ["ls", ...flags, checkedId(snapshotId), snapshotPathOf(path)];
-    for await (const message of this.#messages({ repository, args, isReadOnly: true, signal: call.signal })) {
+    const command = withPaths(["ls", ...flags, checkedId(snapshotId)], [snapshotPathOf(path)]);
+    for await (const message of this.#messages({ repository, ...command, isReadOnly: true, signal: call.signal })) {
       const file = parseSavedFile(message, path);
       if (file) yield file;
     }
@@ -242,8 +261,8 @@ export class HostRestic implements Restic {
   /** `ID:PARENT` makes the names in an archive start at the directory, instead of at the snapshot's root. */
   readFile(repository: Repository, snapshotId: string, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const whole = snapshotPathOf(path);
-    const args = ["dump", `${checkedId(snapshotId)}:${dirname(whole)}`, `/${basename(whole)}`];
-    return this.#run({ repository, args, isReadOnly: true, signal });
+    const command = withPaths(["dump"], [`${checkedId(snapshotId)}:${dirname(whole)}`, `/${basename(whole)}`]);
+    return this.#run({ repository, ...command, isReadOnly: true, signal });
   }
 
   /** Lists the snapshots afterwards, because restic's exit code does not tell of a refused deletion. */
@@ -317,7 +336,9 @@ export class HostRestic implements Restic {
       await restoreHoles({ entries, read: (path) => this.#run(reading("dump", id, path)) }, target, size.diskBytesMax);
     }
     const flags = ["--json", "--sparse", ...(verifies ? ["--verify"] : []), `--target=${target}`];
-    for await (const message of this.#messages(reading("restore", ...flags, id))) {
+    const args = ["restore", ...flags, id];
+    const command = call.only ? withPaths([...args, "--include"], [patternOf(call.only)]) : { args };
+    for await (const message of this.#messages({ ...reading(), ...command })) {
       const doneBytes = countOf(message, "bytes_restored") + countOf(message, "bytes_skipped");
       onProgress?.({ doneBytes, totalBytes: countOf(message, "total_bytes") });
     }

@@ -160,6 +160,7 @@ export class BackupSteps {
       attachment = await restic.restoreDirectory(repository, order.snapshotId, path, {
         size,
         verifies,
+        ...(order.entry && { only: order.entry.path }),
         signal,
         onProgress,
       });

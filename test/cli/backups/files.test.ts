@@ -9,8 +9,9 @@ import { describe, expect, test } from "vitest";
 import { frameOf } from "../../../src/base/index.ts";
 import { runCli } from "../../../src/cli/index.ts";
 import { archiveFrames } from "../../../src/docker/index.ts";
-import { savedPathOf } from "../../../src/model/index.ts";
-import { parseSavedFile } from "../../../src/restic/files.ts";
+import { findSavedPath } from "../../../src/manager/backups/recovery/saved-path.ts";
+import { bytesOfPath, savedPathOf } from "../../../src/model/index.ts";
+import { parseSavedFile, parseSavedNames } from "../../../src/restic/files.ts";
 import { startSwarm } from "../../scenarios/previews/support.ts";
 import { SeededRandom } from "../../simulator/index.ts";
 import { newDirectory, writeTree } from "../../support/project-files.ts";
@@ -42,6 +43,57 @@ test("only an admin reads a snapshot's files, and each download is audited", asy
   ] as const)
     expect(await run(`backup files ${line}`), line).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
   expect(readdirSync(directory)).toEqual(["content"]);
+
+  const refuses = async (run: typeof skep, line: string, text: string) =>
+    expect(await run(`backup restore ${line}`), line).toMatchObject({ exit: 1, err: expect.stringContaining(text) });
+  await refuses(ci.skep, "shop_data content", "permission denied");
+  // An older leader must not take the request for that of the whole volume.
+  await refuses(commandLineOf(cluster, { lacks: /restore-path$/ }), "-y shop_data content", "needs a newer Skep");
+  await refuses(skep, "shop_data nosuch", 'has no "nosuch"');
+  await refuses(skep, "shop_data ../content", 'without ".."');
+  await refuses(skep, "-y shop_data ", "must not be empty");
+  await refuses(skep, "--as copy shop_data content", "--as applies to a whole volume");
+  await refuses(skep, "--overwrite shop_data content", "--overwrite applies to a whole volume");
+});
+
+describe("a user's path", () => {
+  const trees: Readonly<Record<string, readonly (readonly [name: string, type: string, linktarget?: string])[]>> = {
+    "": [
+      ["caf\\xe9", "dir"],
+      ["x\\xe8", "file"],
+      ["x\\xe9", "file"],
+      ["y\\\\xe9", "file"],
+      ["y\\xe9", "file"],
+      ["etc", "symlink", "/etc"],
+      ["out", "symlink", "../a"],
+    ],
+    "caf\udce9": [
+      ["\\xe2\\x82\\n\\u00a0é", "file"],
+      ["now", "symlink", "../v1/./"],
+    ],
+  };
+  const find = (path: string) =>
+    findSavedPath(path, "it", async (directory) =>
+      parseSavedNames({ nodes: trees[directory]?.map(([name, type, linktarget]) => ({ name, type, linktarget })) }),
+    );
+
+  test.each([
+    ["caf\ufffd", "636166e9"],
+    ["caf\\xe9/\ufffd\n\u00a0é", "636166e92fe2820ac2a0c3a9"],
+    ["x\\xe8", "78e8"],
+    ["y\\xe9", "795c786539"],
+  ])("%j finds its bytes", async (path, hex) => {
+    expect(Buffer.from(bytesOfPath(await find(path))).toString("hex")).toBe(hex);
+  });
+
+  test.each([
+    ["x\ufffd", /several names .* give one of .*xe8.*xe9/],
+    ["caf\ufffd/now/a/b", "give the path v1/a/b"],
+    ["etc/passwd", 'symlink to "/etc", and follows no symlink: give the real path'],
+    ["out/b", "give the real path"],
+    ["x\\xe8/a", "as a file, not as a directory"],
+    ["caf", 'has no "caf"'],
+  ])("%j is refused with advice that applies", (path, text) => expect(find(path)).rejects.toThrow(text));
 });
 
 test("no path of a user or of restic leaves the volume", async () => {

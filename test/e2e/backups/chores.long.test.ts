@@ -109,10 +109,10 @@ onRealHosts(...needs(programs, "the recipe", { timeout }), () => {
     const before = await sent();
     await type("restore#restore-one-file");
     const bytes = (await sent()) - before;
-    console.info(`the target sent ${bytes} bytes for the listing and the download`);
+    console.info(`the target sent ${bytes} bytes for the listing and the restore`);
     expect(bytes).toBeGreaterThan(1_000_000);
     expect(bytes).toBeLessThan(20_000_000);
-    await project.run(/`(skep compose cp .+?)`/.exec(exampleOf("restore#restore-one-file").text)?.[1] ?? "false");
+    expect(await swarm.inVolume("shop_uploads", "stat -c %u:%g invoices/1042.pdf")).toBe("999:999\n");
     expect(await swarm.inVolume("shop_uploads", "md5sum < invoices/1042.pdf")).toBe(digest);
     expect(await project.run("skep backup files -q shop_uploads 7 -o . && ls 7 | wc -l")).toBe("7\n200\n");
     expect(await swarm.worker.containers()).toEqual(containers);

@@ -38,7 +38,7 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
     await sh(`echo '${JSON.stringify({ services, volumes: { rows: {} } })}' > /srv/shop/compose.yaml`);
     await skep("stack deploy --resolve-image never -c /srv/shop/compose.yaml shop");
     const files = `${join(host.directory, "docker/volumes/shop_rows/_data/f")} /srv/app/f /srv/app/uploads/f`;
-    await sh(`echo saved | tee ${files}`);
+    await sh(`echo saved | tee ${files}; chown -R 33:33 /srv/app/uploads; chmod 600 /srv/app/uploads/f`);
 
     await skep(`backup init ${url} --env-file ${envFile}`);
     const listed = async () =>
@@ -51,6 +51,10 @@ onRealHosts(...needs(["restic", "rclone", "rsync"], "an idle group", { timeout: 
 
     await skep(`backup files -q /srv/app/uploads / -o ${host.directory}/got`);
     expect(await sh(`cat ${host.directory}/got/f`)).toBe("saved\n");
+
+    await sh("rm /srv/app/uploads/f");
+    await skep("backup restore -q --yes /srv/app/uploads f");
+    expect(await sh("stat -c '%u:%g %a' /srv/app/uploads/f; cat /srv/app/uploads/f")).toBe("33:33 600\nsaved\n");
 
     await skep("service scale shop_db=0 shop_app=0");
     await until("the volume is gone", () => host.engine.http.ok("DELETE", "/volumes/shop_rows"));

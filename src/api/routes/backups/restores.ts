@@ -31,6 +31,7 @@ export const backupRestoreRoutes: readonly Route[] = [
   streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "admin"], dump),
   streamAtLeader("GET", "/skep/v1/backups/{id}/files", ["read", "volume", "admin"], files),
   streamAtLeader("POST", "/skep/v1/backups/{id}/download", ["reveal", "volume", "admin"], download),
+  streamAtLeader("POST", "/skep/v1/backups/{id}/restore-path", ["restore", "volume", "admin"], restorePath),
   streamAtLeader("GET", "/skep/v1/lost-volumes", ["read", "volume", "admin"], lostVolumes),
   streamAtLeader("GET", "/skep/v1/kept-backups", ["read", "volume", "admin"], kept),
   streamAtLeader("POST", "/skep/v1/backups/{id}/forget", ["remove", "backups", "admin"], forget),
@@ -72,6 +73,13 @@ function files(call: LeaderCall): ApiResponse {
 function download(call: LeaderCall): ApiResponse {
   const request = decodeFileRequest(call);
   return archiveAnswer(call, leaderPart(call, "recovery").files.download(request, call.request.closed()));
+}
+
+function restorePath(call: LeaderCall): ApiResponse {
+  const { query } = call;
+  if (query.get("path") === "") throw invalid('path is required: "/" is the whole volume');
+  const request = { ...decodeFileRequest(call), mayReplace: query.flag("replace"), isDryRun: query.flag("dryRun") };
+  return archiveAnswer(call, leaderPart(call, "recovery").files.restore(request, call.request.closed()));
 }
 
 function decodeFileRequest({ id, query }: LeaderCall) {

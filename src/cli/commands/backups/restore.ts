@@ -11,22 +11,27 @@ import { dataIdOf } from "../volumes/data-id.ts";
 import { nodeFlag } from "../volumes/flags.ts";
 import { waitForRestoredTasks } from "../volumes/restored-tasks.ts";
 import { restoreAll } from "./restore-all.ts";
+import { restorePath } from "./restore-path.ts";
 import { requireHomesOff, restoreSnapshots } from "./restore-snapshot.ts";
 import { snapshotFlags, snapshotQuery, snapshotText } from "./snapshot-flags.ts";
 import { askTarget, backupPath } from "./target-request.ts";
 
 export const restore = verb({
   name: "restore",
-  use: "[OPTIONS] VOLUME | --all",
-  about: "Restore a volume from the backup target, or write its database dump to STDOUT",
+  use: "[OPTIONS] VOLUME [PATH] | --all",
+  about: "Restore a volume, or one of its files or directories, or write its database dump to STDOUT",
   examples: [
     { about: "Replace a volume's data with its latest backup", command: "skep backup restore shop_data" },
+    {
+      about: "Put a deleted file back, with its owner and mode",
+      command: "skep backup restore shop_uploads invoices/1042.pdf",
+    },
     {
       about: "Restore the data from two days ago into a new volume",
       command: "skep backup restore --at 2d --as shop_data_old shop_data",
     },
   ],
-  args: { min: 0, max: 1 },
+  args: { min: 0, max: 2 },
   offers: { names: ["volume"] },
   flags: {
     ...snapshotFlags,
@@ -66,6 +71,13 @@ export const restore = verb({
       return restoreAll({ quiet, yes }, context);
     }
     if (volume === "" || as === "") throw new CliError("the volume name must not be empty");
+    const [, path] = args;
+    if (path !== undefined) {
+      const given = (["as", "into", "node", "overwrite", "stdout"] as const).find((name) => flags[name] !== undefined);
+      if (given) throw new CliError(`--${given} applies to a whole volume and cannot be used with a PATH`);
+      if (path === "") throw new CliError('the PATH must not be empty: "/" is the whole volume');
+      return restorePath(volume, { path, choice: snapshotQuery(flags, io.now()), quiet, yes }, context);
+    }
     const query = { ...snapshotQuery(flags, io.now()), as, into, node, overwrite, dump: flags.stdout };
     const plan = await askTarget<RestorePlan>(
       { method: "POST", path: backupPath(volume, "plan"), query, quiet },

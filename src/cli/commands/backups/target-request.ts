@@ -43,7 +43,7 @@ export function streamFromTarget<Result>(
   return { bytes: read(), result };
 }
 
-type Action = "snapshots" | "plan" | "restore" | "dump" | "files" | "download" | "forget";
+type Action = "snapshots" | "plan" | "restore" | "restore-path" | "dump" | "files" | "download" | "forget";
 
 export function backupPath(id: string, action: Action): string {
   return `/skep/v1/backups/${segment(dataIdOf(id))}/${action}`;

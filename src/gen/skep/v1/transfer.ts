@@ -76,6 +76,8 @@ export const TransferStep = {
   RESTORE_PATHS: 41,
   /** CHECK_TARGET - Fails unless the node has the programs for the repository, and mounts its directory. It concerns no volume. */
   CHECK_TARGET: 42,
+  /** PUT_BACK - Copies one entry of a snapshot into the volume, which may be in use. Without `snapshot_id`, it only checks the path. */
+  PUT_BACK: 50,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -107,6 +109,7 @@ export namespace TransferStep {
   export type SAVE_PATHS = typeof TransferStep.SAVE_PATHS;
   export type RESTORE_PATHS = typeof TransferStep.RESTORE_PATHS;
   export type CHECK_TARGET = typeof TransferStep.CHECK_TARGET;
+  export type PUT_BACK = typeof TransferStep.PUT_BACK;
 }
 
 export const SendScope = {
@@ -208,7 +211,11 @@ export interface TransferOrder {
     | ProjectPaths
     | undefined;
   /** PACK: as in `NewSnapshot`. */
-  readonly replicaHostnames?: string | undefined;
+  readonly replicaHostnames?:
+    | string
+    | undefined;
+  /** PUT_BACK. */
+  readonly entry?: VolumeEntry | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -221,6 +228,16 @@ export interface TransferOrder_LabelsEntry {
 export interface TransferOrder_ParentsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A file or directory in a volume. */
+export interface VolumeEntry {
+  /** From the volume's root, which is empty. Names need not be UTF-8. */
+  readonly path: Buffer;
+  readonly isDirectory: boolean;
+  /** The volume may have the path already. */
+  readonly mayReplace: boolean;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -392,7 +409,7 @@ export interface TransferResult {
   readonly shortBytes?:
     | number
     | undefined;
-  /** PREPARE of a restore: the volume has files, which INSTALL will set aside. */
+  /** PREPARE of a restore: the volume has files, which INSTALL will set aside. PUT_BACK: the path was there. */
   readonly hasFiles?:
     | boolean
     | undefined;
@@ -483,6 +500,7 @@ function createBaseTransferOrder(): TransferOrder {
     expectsIdle: undefined,
     paths: undefined,
     replicaHostnames: undefined,
+    entry: undefined,
   };
 }
 
@@ -580,6 +598,9 @@ export const TransferOrder = {
     }
     if (message.replicaHostnames !== undefined) {
       writer.uint32(2082).string(message.replicaHostnames);
+    }
+    if (message.entry !== undefined) {
+      VolumeEntry.encode(message.entry, writer.uint32(2162).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -815,6 +836,13 @@ export const TransferOrder = {
 
           message.replicaHostnames = reader.string();
           continue;
+        case 270:
+          if (tag !== 2162) {
+            break;
+          }
+
+          message.entry = VolumeEntry.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -883,6 +911,9 @@ export const TransferOrder = {
       ? ProjectPaths.fromPartial(object.paths)
       : undefined;
     message.replicaHostnames = object.replicaHostnames ?? undefined;
+    message.entry = (object.entry !== undefined && object.entry !== null)
+      ? VolumeEntry.fromPartial(object.entry)
+      : undefined;
     return message;
   },
 };
@@ -999,6 +1030,75 @@ export const TransferOrder_ParentsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseVolumeEntry(): VolumeEntry {
+  return { path: Buffer.alloc(0), isDirectory: false, mayReplace: false };
+}
+
+export const VolumeEntry = {
+  encode(message: VolumeEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.path.length !== 0) {
+      writer.uint32(10).bytes(message.path);
+    }
+    if (message.isDirectory !== false) {
+      writer.uint32(16).bool(message.isDirectory);
+    }
+    if (message.mayReplace !== false) {
+      writer.uint32(24).bool(message.mayReplace);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumeEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumeEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.path = reader.bytes() as Buffer;
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.isDirectory = reader.bool();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.mayReplace = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<VolumeEntry>): VolumeEntry {
+    return VolumeEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<VolumeEntry>): VolumeEntry {
+    const message = createBaseVolumeEntry() as any;
+    copyUnknown(object, message);
+    message.path = object.path ?? Buffer.alloc(0);
+    message.isDirectory = object.isDirectory ?? false;
+    message.mayReplace = object.mayReplace ?? false;
     return message;
   },
 };

@@ -1,26 +1,45 @@
-// Lists and downloads single files of a snapshot. The leader reads the target, so no node or task is involved.
+// Lists, downloads and restores single files of a snapshot. The leader reads the target, so only a restore needs a node.
 
-import { escapeControls, SwarmError, shellQuote } from "../../../base/index.ts";
-import { encodeSavedFile, encodeSnapshot, type FoundFile, type SnapshotInfo } from "../../../docker/index.ts";
-import type { Repository } from "../../../gen/skep/v1/transfer.ts";
+import { newId, type Random, SwarmError, shellQuote } from "../../../base/index.ts";
+import {
+  encodeSavedFile,
+  encodeSnapshot,
+  encodeVolumeNode,
+  type FoundFile,
+  type RestoredFile,
+  type SnapshotInfo,
+} from "../../../docker/index.ts";
+import type { Node } from "../../../gen/skep/v1/objects.ts";
+import { type Repository, TransferStep } from "../../../gen/skep/v1/transfer.ts";
 import {
   type ArchiveEvent,
   type BackupSnapshot,
+  bytesOfPath,
   type FileRequest,
+  type FileRestoreRequest,
   isCheckoutId,
   type ListingDepth,
+  mayBeInexact,
+  nodeName,
+  nodeRepository,
   type Restic,
   type SavedFile,
   type SnapshotChoice,
   shortSnapshotId,
 } from "../../../model/index.ts";
-import type { Archives } from "../../volumes/transfer/index.ts";
+import type { View } from "../../../store/index.ts";
+import { type Archives, requireSameIds, requireUnconverted, type TransferJobs } from "../../volumes/transfer/index.ts";
+import { liveHome } from "./node.ts";
+import { findSavedPath, notSaved } from "./saved-path.ts";
 
 /** The length at which the lines of a listing are sent. */
 const batchLength = 64 * 1024;
 
 export interface SnapshotFilesModules {
-  readonly archives: Pick<Archives, "follow">;
+  readonly archives: Pick<Archives, "follow" | "locks">;
+  readonly store: View;
+  readonly random: Random;
+  readonly jobs: Pick<TransferJobs, "run">;
   snapshotOf(volume: string, choice: SnapshotChoice, signal: AbortSignal): Promise<BackupSnapshot>;
   open(volume: string): { readonly restic: Restic; readonly repository: Repository };
 }
@@ -34,21 +53,16 @@ export class SnapshotFiles {
 
   /** Sends a line of JSON for each entry below the path. The result describes the path itself. */
   list(request: FileRequest, depth: ListingDepth, client: AbortSignal): AsyncIterable<ArchiveEvent<FoundFile>> {
-    const { volume, path } = request;
     return this.#modules.archives.follow(async ({ signal, send }) => {
       const snapshot = await this.#snapshotOf(request, signal);
-      const { restic, repository } = this.#modules.open(volume);
-      let top: SavedFile | undefined;
       let lines = "";
-      for await (const file of restic.listFiles(repository, snapshot.id, path, { signal, recurses: depth === "all" })) {
-        if (top) lines += `${JSON.stringify(encodeSavedFile(file))}\n`;
-        top ??= file;
-        if (depth === "none") break;
-        if (lines.length < batchLength) continue;
+      const add = async (file: SavedFile): Promise<void> => {
+        lines += `${JSON.stringify(encodeSavedFile(file))}\n`;
+        if (lines.length < batchLength) return;
         await send(Buffer.from(lines));
         lines = "";
-      }
-      if (top === undefined) throw notSaved(request, snapshot);
+      };
+      const { top } = await this.#find(request, snapshot, signal, depth === "none" ? undefined : { depth, add });
       if (lines !== "") await send(Buffer.from(lines));
       return { Snapshot: encodeSnapshot(snapshot), File: encodeSavedFile(top) };
     }, client);
@@ -59,14 +73,98 @@ export class SnapshotFiles {
     return this.#modules.archives.follow(async ({ signal, send, progress }) => {
       const snapshot = await this.#snapshotOf(request, signal);
       const { restic, repository } = this.#modules.open(request.volume);
+      const exact = mayBeInexact(request.path) ? await this.#walk(request, snapshot, signal) : request.path;
       let doneBytes = 0;
-      for await (const bytes of restic.readFile(repository, snapshot.id, request.path, signal)) {
+      for await (const bytes of restic.readFile(repository, snapshot.id, exact, signal)) {
         doneBytes += bytes.length;
         progress("downloading", doneBytes, 0);
         await send(bytes);
       }
       return encodeSnapshot(snapshot);
     }, client);
+  }
+
+  /** Has the volume's home put a file or directory back in its place, while the tasks keep running. */
+  restore(request: FileRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<RestoredFile>> {
+    const { archives, store, jobs, random } = this.#modules;
+    const { volume, isDryRun } = request;
+    return archives.follow(async ({ signal, progress }) => {
+      const snapshot = await this.#snapshotOf(request, signal);
+      const { top, exact } = await this.#find(request, snapshot, signal);
+      const { restic, repository } = this.#modules.open(volume);
+      const key = { volume, moveId: newId(random) };
+      const entry = {
+        path: bytesOfPath(exact),
+        isDirectory: top.type === "directory",
+        mayReplace: request.mayReplace || isDryRun,
+      };
+      const source = {
+        snapshotId: snapshot.id,
+        repository: nodeRepository(restic, repository, store.table("backup").get(volume)?.nodeKeyId),
+      };
+      return archives.locks.during([volume], async () => {
+        const home = this.#homeOf(volume);
+        const { idMapping } = await jobs.run(home.id, { ...key, step: TransferStep.CHECK }, signal);
+        requireSameIds(snapshot.idMapping, idMapping, nodeName(home));
+        const { hasFiles = false } = await jobs.run(
+          home.id,
+          {
+            ...key,
+            ...(!isDryRun && source),
+            step: TransferStep.PUT_BACK,
+            entry,
+            onProgress: ({ doneBytes, totalBytes }) => progress("downloading", doneBytes, totalBytes),
+          },
+          signal,
+        );
+        // The last pass of a move may have come before the files.
+        const row = store.table("volume").get(volume);
+        if (row?.move || row?.home !== home.id)
+          throw new SwarmError("Aborted", `volume ${volume} began to move meanwhile: run the restore again`);
+        const Node = encodeVolumeNode(home.id, store.table("node"));
+        return { Snapshot: encodeSnapshot(snapshot), File: encodeSavedFile(top), Node, Replaces: hasFiles };
+      });
+    }, client);
+  }
+
+  #homeOf(volume: string): Node {
+    const { store } = this.#modules;
+    requireUnconverted(store, volume, volume);
+    const row = store.table("volume").get(volume);
+    if (row?.move) throw new SwarmError("FailedPrecondition", `volume ${volume} is being moved, backed up or restored`);
+    const home = liveHome(store, row);
+    if (home) return home;
+    const text = `no running node has the data of ${volume}: restore the whole volume, or download the path with 'skep backup files'`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
+
+  /** Describes the path, and passes what it contains to `below`. Most paths need only one call of restic. */
+  async #find(
+    request: FileRequest,
+    snapshot: BackupSnapshot,
+    signal: AbortSignal,
+    below?: { readonly depth: ListingDepth; readonly add: (file: SavedFile) => Promise<void> },
+  ): Promise<{ readonly top: SavedFile; readonly exact: string }> {
+    const { volume, path } = request;
+    const { restic, repository } = this.#modules.open(volume);
+    const exact = mayBeInexact(path) ? await this.#walk(request, snapshot, signal) : path;
+    const call = { signal, recurses: below?.depth === "all" };
+    let top: SavedFile | undefined;
+    for await (const file of restic.listFiles(repository, snapshot.id, exact, call)) {
+      if (top) await below?.add(file);
+      top ??= { ...file, path };
+      if (!below) break;
+    }
+    if (top) return { top, exact };
+    // The walk knows a better reason, if there is one.
+    await this.#walk(request, snapshot, signal);
+    throw notSaved(path, nameOf(request, snapshot));
+  }
+
+  #walk(request: FileRequest, snapshot: BackupSnapshot, signal: AbortSignal): Promise<string> {
+    const { restic, repository } = this.#modules.open(request.volume);
+    const entriesIn = (directory: string) => restic.listNames(repository, snapshot.id, directory, signal);
+    return findSavedPath(request.path, nameOf(request, snapshot), entriesIn);
   }
 
   async #snapshotOf({ volume, choice }: FileRequest, signal: AbortSignal): Promise<BackupSnapshot> {
@@ -81,10 +179,5 @@ export class SnapshotFiles {
   }
 }
 
-function notSaved({ volume, path }: FileRequest, { id }: BackupSnapshot): SwarmError {
-  return new SwarmError(
-    "NotFound",
-    `the snapshot ${shortSnapshotId(id)} of ${volume} has no "${escapeControls(path)}": ` +
-      "give a path from the root of the volume, not of the container, or choose an older snapshot with --at",
-  );
-}
+const nameOf = ({ volume }: FileRequest, { id }: BackupSnapshot): string =>
+  `the snapshot ${shortSnapshotId(id)} of ${volume}`;

@@ -68,7 +68,7 @@ const plannedMs = 10_000;
 
 export interface RecoveryModules extends CheckoutModules {
   readonly clock: Clock;
-  readonly archives: Pick<Archives, "follow" | "recorded" | "restoreFrom">;
+  readonly archives: Pick<Archives, "follow" | "locks" | "recorded" | "restoreFrom">;
   readonly taskAssignment: AssignmentOf;
   readonly restic?: Restic | undefined;
 }
@@ -90,7 +90,7 @@ export class Recovery {
   constructor(modules: RecoveryModules) {
     this.#modules = modules;
     this.files = new SnapshotFiles({
-      archives: modules.archives,
+      ...modules,
       snapshotOf: async (id, choice, signal) => this.#choose(id, await this.#snapshotsOf(id, signal), choice),
       open: (id) => this.#open(id),
     });

@@ -3,7 +3,7 @@
  * relays their data. Only a restore writes to the store, to set the home.
  *
  * Invariants:
- * T1  No step modifies the source, or deletes anything but a staging copy.
+ * T1  No step modifies the source, except to restore a path that a user has named, or deletes anything but a staging copy.
  * T2  A staging copy takes the volume's name only once verified and flushed, and only at a confirmed leader's request.
  * T3  A node receives data only for the job that the leader assigned to it.
  * T4  The leader reads from the sender only as fast as the receiver consumes the data.
@@ -21,6 +21,6 @@ export type { ProgressReporter } from "./events.ts";
 export { TransferJobs } from "./jobs.ts";
 export type { VolumeLocks } from "./locks.ts";
 export type { Order, StepOrder } from "./orders.ts";
-export { type RestoreOrder, type RestoreSource, requireReplaceable, successorOf } from "./restore.ts";
+export { type RestoreOrder, type RestoreSource, requireReplaceable, requireSameIds, successorOf } from "./restore.ts";
 export { overwriteHint } from "./restore-room.ts";
 export { StagingSnapshot } from "./staging-snapshot.ts";

@@ -44,6 +44,7 @@ const resticSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.DRAFT,
   TransferStep.PUBLISH,
   TransferStep.TEST_RESTORE,
+  TransferStep.PUT_BACK,
 ]);
 
 export interface TransferJobsModules {

@@ -30,6 +30,7 @@ export type StepOrder =
   | Step<TransferStep.SAVE_PATHS, "repository" | "snapshot" | "paths">
   | Step<TransferStep.RESTORE_PATHS, "repository" | "snapshotId" | "paths" | "labels">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
+  | Step<TransferStep.PUT_BACK, "entry", "repository" | "snapshotId">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">
   | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree" | "load">;

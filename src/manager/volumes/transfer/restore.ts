@@ -183,11 +183,7 @@ export class Restore {
   #stagingOf(target: TransferResult, keptFree?: TransferOrder["keptFree"]): Staging {
     const { jobs } = this.#modules;
     const { nodeId } = this.#order;
-    const requireIdMapping = (idMapping: string): void => {
-      if (idMapping === target.idMapping) return;
-      const ids = `${idMapping || "none"} in the backup, ${target.idMapping || "none"} on ${jobs.nameOf(nodeId)}`;
-      throw new SwarmError("FailedPrecondition", `the engines map user ids differently (userns-remap): ${ids}`);
-    };
+    const requireIdMapping = (saved: string): void => requireSameIds(saved, target.idMapping, jobs.nameOf(nodeId));
     return { nodeId, order: { ...this.#common, keptFree }, requireIdMapping };
   }
 
@@ -317,4 +313,11 @@ export function requireReplaceable(view: View, { volume, nodeId, isHomeOff }: Re
 export function successorOf(view: View, volume: string): Task | undefined {
   const task = view.table("task").get(view.table("volume").get(volume)?.successor ?? "");
   return task && isOnNode(task) && isWanted(task) ? task : undefined;
+}
+
+/** Throws unless a node's engine maps user ids as the engine of a backup did. */
+export function requireSameIds(saved: string, present: string, node: string): void {
+  if (saved === present) return;
+  const ids = `${saved || "none"} in the backup, ${present || "none"} on ${node}`;
+  throw new SwarmError("FailedPrecondition", `the engines map user ids differently (userns-remap): ${ids}`);
 }

@@ -7,6 +7,7 @@ import type {
   TransferProgress,
   TransferResult,
   TreeSize,
+  VolumeEntry,
 } from "../../../gen/skep/v1/transfer.ts";
 import { type HostDirectories } from "./directories.ts";
 
@@ -80,6 +81,8 @@ export interface VolumeFiles {
   readonly increments?: Increments;
   /** Absent: the host has no bind directories. */
   readonly checkouts?: CheckoutFiles;
+  /** Absent: volumes have no files. */
+  readonly entries?: VolumeEntries;
   /** Throws if this host lacks a program, a right, or the volume's directory. */
   check(volume: EngineVolume | undefined): Promise<void>;
   /** The space for volumes below an engine's data root. Undefined: the host cannot tell. */
@@ -133,6 +136,13 @@ export interface VolumeFiles {
 /** The files of a staging copy lie beside its volume's directory, where no mount reaches them. */
 export function stagingTreePath(mountpoint: string): string {
   return mountpoint.replace(/[^/]*$/, "tree");
+}
+
+export interface VolumeEntries {
+  /** Whether the volume has the path. Throws if the entry cannot be put there. */
+  check(volume: EngineVolume, entry: VolumeEntry): Promise<boolean>;
+  /** Copies the entry from a staging copy that has nothing else. It deletes nothing that the entry lacks. */
+  putBack(staging: EngineVolume, volume: EngineVolume, entry: VolumeEntry, signal: AbortSignal): Promise<void>;
 }
 
 export interface PathSurvey {

@@ -188,6 +188,8 @@ export class TransferSteps {
         return this.#publish(step);
       case TransferStep.TEST_RESTORE:
         return this.#testRestore(step);
+      case TransferStep.PUT_BACK:
+        return this.#putBack(step);
       case TransferStep.PULL:
         return this.#pull(step);
       case TransferStep.DISCARD:
@@ -259,12 +261,42 @@ export class TransferSteps {
 
   /** Leaves the volume's other staging copies alone, so it needs no lock and delays no restore or move. */
   async #testRestore(step: Step): Promise<StepResult> {
+    const live = step.order.load && (await this.#volumes.source(step));
+    return this.#withScratchCopy(step, (staging, own) => this.#backups.testRestore(staging, own, live));
+  }
+
+  /** Writes to the volume only once the whole entry is on this node. */
+  async #putBack(step: Step): Promise<StepResult> {
+    const { entries } = this.#modules.files;
+    const { entry, snapshotId } = step.order;
+    if (entry === undefined || Buffer.from(entry.path).toString().split("/").includes(".."))
+      throw new SwarmError("InvalidArgument", "the request specifies no path in the volume");
+    if (entries === undefined) throw new SwarmError("Unimplemented", "its volumes have no files");
+    const check = async (): Promise<boolean> => {
+      const isThere = await entries.check(await this.#volumes.source(step), entry);
+      if (isThere && !entry.mayReplace)
+        throw new SwarmError("AlreadyExists", "the volume has this path: use --yes to confirm overwriting it");
+      return isThere;
+    };
+    const hasFiles = await check();
+    if (snapshotId === "") return { hasFiles };
+    return this.#withScratchCopy(step, async (staging, own) => {
+      await this.#backups.download(staging, own);
+      const outcome = { hasFiles: await check() };
+      await entries.putBack(staging, await this.#volumes.source(own), entry, own.signal);
+      return outcome;
+    });
+  }
+
+  async #withScratchCopy(
+    step: Step,
+    work: (staging: EngineVolume, own: Step) => Promise<StepResult>,
+  ): Promise<StepResult> {
     const { order, signal } = step;
-    const live = order.load && (await this.#volumes.source(step));
     const staging = await this.#volumes.create(stagingName(order), scratchLabels, signal);
     await this.#watch(order, staging);
     try {
-      return await this.#watched(step, (own) => this.#backups.testRestore(staging, own, live));
+      return await this.#watched(step, (own) => work(staging, own));
     } catch (error) {
       // A prune may have taken the files, which says nothing about the backup.
       throw isKind(error, "ResourceExhausted") || (await this.#volumes.find(staging.name, signal))

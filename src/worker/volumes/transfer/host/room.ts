@@ -1,6 +1,8 @@
 // Ends a copy before it fills the disk. The tasks write to the same disk, and may have grown since the copy began.
 
+import { statfs } from "node:fs/promises";
 import { childController, SwarmError } from "../../../../base/index.ts";
+import type { TreeSize } from "../../../../gen/skep/v1/transfer.ts";
 import { copyReserveBytes, megabytes } from "../../../../model/index.ts";
 
 const pollMs = 20;
@@ -37,4 +39,9 @@ export async function whileRoomIsLeft(
     clearInterval(timer);
     bounded.abort();
   }
+}
+
+export async function freeBytesAt(path: string): Promise<TreeSize> {
+  const { bavail, bsize, files, ffree } = await statfs(path);
+  return { bytes: bavail * bsize, files: files > 0 ? Math.min(Math.max(1, ffree), Number.MAX_SAFE_INTEGER) : 0 };
 }

@@ -16,7 +16,7 @@
 //    which `installed` can tell after a crash whether the rename has happened.
 
 import { mkdirSync, renameSync } from "node:fs";
-import { chmod, chown, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { chmod, chown, mkdir, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { makeDirectories } from "../../../../base/host/index.ts";
@@ -27,6 +27,7 @@ import { isBindDirectory } from "../../../../model/index.ts";
 import type { ArchiveFacts, Installation, Step, StepResult, TransferKey, VolumeFiles, WhileStill } from "../files.ts";
 import { hostCheckouts } from "./checkouts.ts";
 import { hostDirectories } from "./directories.ts";
+import { hostEntries } from "./entries.ts";
 import { HostIncrements } from "./increments.ts";
 import { inside } from "./jail.ts";
 import {
@@ -44,7 +45,7 @@ import { canClone, copyAll, copyChanges, copySparse, type LocalPass } from "./lo
 import { absent, flush, made, Notes, readNote, writeNote } from "./notes.ts";
 import { addOtherNames } from "./placeholders.ts";
 import { requirePrograms, run } from "./programs.ts";
-import { whileRoomIsLeft } from "./room.ts";
+import { freeBytesAt, whileRoomIsLeft } from "./room.ts";
 import { receive, send } from "./rsync.ts";
 import {
   commit,
@@ -78,6 +79,7 @@ interface Installing {
 export class HostVolumeFiles implements VolumeFiles {
   readonly directories = hostDirectories;
   readonly checkouts = hostCheckouts;
+  readonly entries = hostEntries;
   readonly increments: HostIncrements;
   readonly #notes: Notes;
 
@@ -439,11 +441,6 @@ async function whileFlushing<T>(staging: EngineVolume, writing: Promise<T>, sign
   await refuseFull(staging);
   for (const end of ends) if (end.status === "rejected") throw end.reason;
   return writing;
-}
-
-async function freeBytesAt(path: string): Promise<TreeSize> {
-  const { bavail, bsize, files, ffree } = await statfs(path);
-  return { bytes: bavail * bsize, files: files > 0 ? Math.min(Math.max(1, ffree), Number.MAX_SAFE_INTEGER) : 0 };
 }
 
 async function refuseFull({ mountpoint }: EngineVolume): Promise<void> {
