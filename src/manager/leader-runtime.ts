@@ -146,7 +146,7 @@ export class LeaderRuntime {
         ...modulesOf("control"),
         ca: this.ca,
         time,
-        handOver: (leavingId, staying) => this.pastUsage?.copies.handOver(leavingId, staying),
+        handOver: (...request) => this.pastUsage?.copies.handOver(...request),
         proxies: () => proxies,
         diskContentsOf: (id) => volumeMeter.of(id),
       },

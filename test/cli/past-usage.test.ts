@@ -132,6 +132,13 @@ test("a demotion right after a promotion hands the history over, or is refused",
   expect([before > 0, secondsIn(await measured(line))]).toEqual([true, before]);
 });
 
+test("a manager that has just died is demoted without its copy", async () => {
+  const { cluster, skep } = await withWeb();
+  const { name } = cluster.hosts.find((host) => host !== leaderOf(cluster)) ?? expect.unreachable();
+  cluster.host(name).powerOff();
+  expect(await skep(`node demote ${name}`)).toMatchObject({ exit: 0 });
+});
+
 test("a period lists the services, sites and nodes that existed in it, and says where the history begins", async () => {
   const { cluster, id, skep, measured } = await withWeb({ managers: 1, hosts: 1, areManagersHosts: true });
   await skep("service update -d --label-add skep.http=http://shop.test:80 web");

@@ -24,8 +24,12 @@ export function demotionError(node: Node, view: View, managerStatuses: ManagerSt
   return rpcError("FailedPrecondition", "can't remove member from the raft: this would result in a loss of quorum");
 }
 
-/** Copies the usage history to one of the managers that stay. False: none has all of it yet. */
-export type HandOverUsage = (leavingId: string, staying: readonly Node[]) => Promise<boolean> | undefined;
+/** Copies the usage history to one of the managers that stay, for as long as `isNeeded`. False: none has all of it yet. */
+export type HandOverUsage = (
+  leavingId: string,
+  staying: readonly Node[],
+  isNeeded: () => boolean,
+) => Promise<boolean> | undefined;
 
 /** A demotion deletes the manager's copy of the usage, so it waits for another. A dead manager's is out of reach. */
 export async function handOverUsage(
@@ -34,12 +38,18 @@ export async function handOverUsage(
   managerStatuses: ManagerStatuses,
   handOver: HandOverUsage | undefined,
 ): Promise<void> {
-  const status = managerStatuses.all().get(node.id);
-  const answers = status?.leader || (status?.reachability === "reachable" && node.status?.state === NodeState.READY);
-  if (!answers || status.isLearner || !isDesiredManager(node) || demotionError(node, view, managerStatuses)) return;
+  if (!isDesiredManager(node) || demotionError(node, view, managerStatuses)) return;
+  // A manager that has just stopped counts as reachable for a moment.
+  const isInReach = (): boolean => {
+    const status = managerStatuses.all().get(node.id);
+    const isReady = view.table("node").get(node.id)?.status?.state === NodeState.READY;
+    return (
+      status !== undefined && !status.isLearner && (status.leader || (status.reachability === "reachable" && isReady))
+    );
+  };
   const managers = [...view.table("node").by("manager", anyManager)];
   const staying = managers.filter((each) => each.id !== node.id && isDesiredManager(each));
-  if ((await handOver?.(node.id, staying)) !== false) return;
+  if ((await handOver?.(node.id, staying, isInReach)) !== false) return;
   throw rpcError(
     "FailedPrecondition",
     `${nodeName(node)} may be the only manager with the usage history: try again in a minute, and check that another manager is ready and has free disk space`,

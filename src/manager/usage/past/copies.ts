@@ -72,17 +72,18 @@ export class Copies {
     await this.#pullAll(this.#modules.managers(), name, file, readWaitMs);
   }
 
-  /** Whether one of the `staying` managers has got all that the leaving one has. If not, the copying continues. */
-  async handOver(leavingId: string, staying: readonly Node[]): Promise<boolean> {
+  /** Waits until one of the `staying` managers has all that the leaving one has. False: the copying continues. */
+  async handOver(leavingId: string, staying: readonly Node[], isNeeded: () => boolean): Promise<boolean> {
     const { clock, signal } = this.#modules;
     const untilMs = clock.monotonic() + handOverWaitMs;
-    while (clock.monotonic() < untilMs) {
+    while (isNeeded()) {
+      if (clock.monotonic() >= untilMs) return false;
       this.#isAwaited = true;
       const compared = await atMost(clock, untilMs - clock.monotonic(), this.#compared());
-      if (compared?.some(({ id }) => id === leavingId) && staying.some(({ id }) => this.#whole.has(id))) return true;
+      if (compared?.some(({ id }) => id === leavingId) && staying.some(({ id }) => this.#whole.has(id))) break;
       await sleep(clock, handOverRetryMs, signal);
     }
-    return false;
+    return true;
   }
 
   /** Rejects with the signal's reason. */
