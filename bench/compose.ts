@@ -1,5 +1,7 @@
 // Everyday commands on a project of six services, beside Docker Compose. Each side has one host, and they take turns.
 //   npm run bench -- compose [--rounds 5] [--only commands,trips] [--steps restart,ps] [--beside COMMIT]
+//   npm run bench -- compose --only growth [--rounds 5] [--steps status,plan,running,project] [--beside COMMIT]
+// `growth` compares the leader's CPU time in a small and a large swarm instead (support/growth.ts).
 // A commit without `skep compose` runs the equivalent commands for stacks and services.
 // The checkout runs its deploys a second time with `--wait-monitor 0`. In those rows, the other sides have no such flag.
 // Exits 1 when an aim is missed. Meant for a quiet machine.
@@ -12,6 +14,7 @@ import { programPath } from "../test/support/programs.ts";
 import { besideOption, versionsOf } from "./support/beside.ts";
 import { median } from "./support/cluster.ts";
 import { image, plainFile, shopFile } from "./support/compose-files.ts";
+import { measureGrowth } from "./support/growth.ts";
 import { align, type Measured, note } from "./support/report.ts";
 import { countRoundTrips } from "./support/round-trips.ts";
 import { skep, type Version } from "./support/side.ts";
@@ -79,12 +82,14 @@ const unmonitored = steps
     compose: `${step.compose} ${noMonitor}`,
   }));
 
+const versions = versionsOf(flags.beside);
+if (flags.only === "growth")
+  process.exit((await measureGrowth(versions, Number(flags.rounds), flags.steps?.split(","))) ? 0 : 1);
 const found = realHosts();
 if (!found.ok) {
   console.error(`no real hosts: ${found.why}`);
   process.exit(2);
 }
-const versions = versionsOf(flags.beside);
 const measured: Measured = new Map();
 {
   await using hosts = await startHosts(versions.length + 1, { images: [busybox] });

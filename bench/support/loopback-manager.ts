@@ -17,6 +17,8 @@ export interface LoopbackManagerOptions {
   readonly directory: string;
   /** More arguments for node. They override those of the program itself. */
   readonly nodeFlags: readonly string[];
+  /** Absent: that of the checkout. */
+  readonly program?: readonly string[];
 }
 
 /** The longest the loop was late, in milliseconds. */
@@ -33,14 +35,17 @@ export class LoopbackManager {
   readonly #logPath: string;
   readonly #process: ChildProcess;
 
-  private constructor({ name, directory, nodeFlags }: LoopbackManagerOptions, port: number) {
+  private constructor(
+    { name, directory, nodeFlags, program: whole = skepProgram }: LoopbackManagerOptions,
+    port: number,
+  ) {
     this.name = name;
     this.addr = `127.0.0.1:${port}`;
     mkdirSync(directory, { recursive: true });
     this.#lagPath = join(directory, "lag");
     this.http = new DockerHttp(join(directory, "skep.sock"));
     const preload = `file://${resolve("bench/support/loop-turns.mjs")}?out=${encodeURIComponent(this.#lagPath)}`;
-    const [node = "node", ...own] = skepProgram;
+    const [node = "node", ...own] = whole;
     const ownFlags = own.slice(0, own.indexOf("--"));
     const program = own.slice(own.indexOf("--"));
     this.#logPath = join(directory, "skep.log");

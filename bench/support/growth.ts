@@ -1,0 +1,176 @@
+// The leader's CPU time for commands at two sizes, and its longest stall. The leader is the real daemon with an embedded
+// engine, so this needs neither root nor a quiet machine.
+
+import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { eventually } from "../../test/e2e/support/eventually.ts";
+import { median } from "./cluster.ts";
+import { LoopbackManager } from "./loopback-manager.ts";
+import { align } from "./report.ts";
+import type { Version } from "./side.ts";
+
+const stallMsMax = 200;
+const commandMs = 600_000;
+/** Longer than the leader reuses a scan for problems. */
+const pauseMs = 1_500;
+/** By then the daemon has written its last delay. */
+const lagLineMs = 300;
+const image = "busybox:latest";
+const command = ["sleep", "1000000"];
+
+interface Command {
+  readonly line: string;
+  /** The services in its Compose file, given the size. */
+  readonly services?: (size: number) => number;
+  readonly variable?: string;
+  /** It changes the swarm, so it runs once. */
+  readonly isChange?: boolean;
+  readonly growthMax?: number;
+  readonly msMax?: number;
+}
+
+interface Case {
+  readonly sizes: readonly [number, number];
+  /** The replicas of each service that exists before the commands. Absent: the swarm is empty. */
+  readonly replicas?: number;
+  readonly commands: readonly Command[];
+}
+
+const up = "compose up -d --pull never";
+const dryUp = "compose --dry-run up -d --pull never";
+const cases: Readonly<Record<string, Case>> = {
+  status: { sizes: [100, 2_000], replicas: 0, commands: [{ line: "system status", growthMax: 25 }] },
+  plan: { sizes: [100, 1_000], commands: [{ line: dryUp, services: (size) => size, msMax: 10_000 }] },
+  running: {
+    sizes: [50, 500],
+    replicas: 1,
+    commands: [
+      { line: "system status" },
+      { line: "service explain stack0_s0" },
+      { line: "node update --availability drain --plan m1" },
+      { line: up, services: () => 3, isChange: true },
+      { line: "compose down", services: () => 3, isChange: true },
+    ],
+  },
+  project: {
+    sizes: [30, 300],
+    commands: [
+      { line: up, services: (size) => size, isChange: true },
+      { line: dryUp, services: (size) => size, variable: "changed" },
+      { line: "compose down", services: (size) => size, isChange: true },
+    ],
+  },
+};
+
+interface Cost {
+  readonly ms: number;
+  readonly stallMs: number;
+}
+
+/** Returns whether the first version has met its aims. `names`: the cases to run, or else all. */
+export async function measureGrowth(versions: readonly Version[], rounds: number, names = Object.keys(cases)) {
+  const rows: string[][] = [];
+  for (const [name, each] of Object.entries(cases).filter(([key]) => names.includes(key)))
+    for (const version of versions) {
+      const small = await costsOf(version, each, each.sizes[0], rounds);
+      const large = await costsOf(version, each, each.sizes[1], rounds);
+      for (const [at, { line, growthMax = Infinity, msMax = Infinity }] of each.commands.entries()) {
+        const from = small[at]?.ms ?? Number.NaN;
+        const { ms = Number.NaN, stallMs = Number.NaN } = large[at] ?? {};
+        const isMet = ms / from <= growthMax && ms <= msMax && stallMs <= stallMsMax;
+        const figures = [from, ms, stallMs].map((value) => `${value.toFixed(0)} ms`);
+        const growth = `${(ms / from).toFixed(1)}×`;
+        rows.push([version.name, name, line, each.sizes.join(", "), ...figures, growth, isMet ? "met" : "MISSED"]);
+      }
+    }
+  console.log(align([["version", "case", "command", "services", "small", "large", "stall", "growth", ""], ...rows]));
+  return !rows.some((row) => row[0] === versions[0]?.name && row.includes("MISSED"));
+}
+
+async function costsOf({ program }: Version, { sizes, replicas, commands }: Case, size: number, rounds: number) {
+  using root = mkdtempDisposableSync(join(process.env["SKEP_BENCH_DIR"] ?? tmpdir(), "skep-growth-"));
+  const profiles = process.env["SKEP_BENCH_PROFILES"];
+  const nodeFlags = profiles ? ["--cpu-prof", "--cpu-prof-dir", profiles] : [];
+  const manager = await LoopbackManager.start({ name: "m1", directory: root.path, nodeFlags, program });
+  const cwd = join(root.path, "shop");
+  mkdirSync(cwd);
+  const env = { ...process.env, SKEP_HOST: `unix://${manager.http.socketPath}` };
+  const [node = "node", ...own] = program;
+  try {
+    await manager.http.ok("POST", "/swarm/init", { body: { ListenAddr: manager.addr, AdvertiseAddr: manager.addr } });
+    if (replicas !== undefined) await fill(manager, size, replicas);
+    // The watch takes CPU time too, so it counts against the large swarm.
+    const isWatched = size === sizes[1];
+    if (isWatched) manager.watchLag();
+    const costs: Cost[] = [];
+    for (const { line, services, variable = "", isChange } of commands) {
+      if (services) writeFileSync(join(cwd, "compose.yaml"), composeFile(services(size), variable));
+      const sinceMs = Date.now();
+      const ms: number[] = [];
+      while (ms.length < (isChange ? 1 : rounds)) {
+        await delay(pauseMs);
+        const beforeMs = cpuMsOf(manager.pid);
+        await promisify(execFile)(node, [...own, ...line.split(" ")], {
+          cwd,
+          env,
+          timeout: commandMs,
+          maxBuffer: 2 ** 28,
+        }).then(
+          () => ms.push(cpuMsOf(manager.pid) - beforeMs),
+          ({ stderr }) => {
+            console.log(`${line} failed with ${size} services: ${String(stderr).trim().slice(-300)}`);
+            ms.push(Number.NaN);
+          },
+        );
+      }
+      await delay(lagLineMs);
+      costs.push({ ms: median(ms), stallMs: isWatched ? manager.lagSince(sinceMs).itsOwn : 0 });
+    }
+    return costs;
+  } finally {
+    await manager.end();
+  }
+}
+
+/** Of the main thread, in finer steps than `useOf` gives. */
+function cpuMsOf(pid: number): number {
+  return Number(readFileSync(`/proc/${pid}/schedstat`, "latin1").split(" ", 1)[0]) / 1e6;
+}
+
+/** Stacks of five services, each with a volume of its own. */
+async function fill({ http }: LoopbackManager, size: number, Replicas: number): Promise<void> {
+  for (let at = 0; at < size; at += 1) {
+    const stack = `stack${Math.floor(at / 5)}`;
+    const Labels = { "com.docker.stack.namespace": stack };
+    const Name = `${stack}_s${at % 5}`;
+    const Mounts = [{ Type: "volume", Source: `${Name}-data`, Target: "/data", VolumeOptions: { Labels } }];
+    const TaskTemplate = { ContainerSpec: { Image: image, Command: command, Mounts } };
+    const body = { Name, Labels, TaskTemplate, Mode: { Replicated: { Replicas } } };
+    await http.ok("POST", "/services/create", { body });
+  }
+  const allRun = async (): Promise<boolean> => {
+    const tasks = (await http.ok("GET", "/tasks")).json as readonly { Status: { State: string } }[];
+    return tasks.filter(({ Status }) => Status.State === "running").length === size * Replicas;
+  };
+  await eventually(allRun, { what: "all tasks run", withinMs: commandMs, everyMs: 2_000 });
+}
+
+/** Each service has a volume. The embedded engine has no networks. */
+function composeFile(count: number, variable: string): string {
+  const names = Array.from({ length: count }, (_, at) => `s${at}`);
+  const service = (name: string) => ({
+    image,
+    command,
+    environment: { VARIABLE: variable },
+    volumes: [`${name}:/data`],
+    network_mode: "none",
+  });
+  return JSON.stringify({
+    services: Object.fromEntries(names.map((name) => [name, service(name)])),
+    volumes: Object.fromEntries(names.map((name) => [name, {}])),
+  });
+}
