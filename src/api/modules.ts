@@ -126,7 +126,7 @@ export interface Insight {
   /** `service`: id, name or id prefix. `nowMs`: wall time. */
   explain(view: View, service: string, nowMs: number): Explanation;
   /** Evaluates the routes of services by the state at this moment. */
-  sites(control: Control, nowMs: number): { routesOf(service: Service): readonly SiteRoute[] };
+  sites(control: Control, nowMs: number, view?: View): { routesOf(service: Service): readonly SiteRoute[] };
   siteHistory(control: Control, service: Service, nowMs: number): SiteHistory;
   siteChanges(view: View, service: Service): SiteHistory["Changes"];
   releaseEvaluator(control: Control, nowMs: number, options?: { readonly isBeforeDeploy?: boolean }): ServiceEvaluator;
@@ -151,6 +151,8 @@ export interface Insight {
     nodes?: Pick<NodeVolumes, "list">,
   ): Promise<DrainPlan>;
   planRebalance(view: View, serviceIds: readonly string[], nowMs: number): Promise<PlannedRebalance>;
+  /** Scans a large swarm in turns. Await it right before `problems`, or the changes of an overview, with the same arguments. */
+  prepareProblems(control: Control, visible: View, nowMs: number): Promise<void>;
   /** `visible`: the state with only the errors that the caller may read. */
   problems(control: Control, visible: View, filter: ProblemFilter, nowMs: number): ProblemList;
   /** Joins the rows of volumes with the copies that the nodes have reported. */

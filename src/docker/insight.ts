@@ -201,6 +201,8 @@ export interface PlanRequest {
   readonly Spec: unknown;
   /** The spec with the networks that do not exist yet. Only a deployer's rights to it are checked. */
   readonly FinalSpec?: unknown;
+  /** Leaves out where the tasks and their data would go, which takes a pass over all tasks. A stack's plan ignores it. */
+  readonly SkipPlacement?: boolean;
 }
 
 /** POST /skep/v1/stacks/plan. */

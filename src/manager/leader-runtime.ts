@@ -26,7 +26,7 @@ import { Dispatcher, findOnNodes, findTaggedOnNodes, findTagOnNodes, taskAssignm
 import { ExecBroker, OneOffReaper, TaskContainers } from "./exec/index.ts";
 import type { ManagerFiles, ManagerHost } from "./host-modules.ts";
 import { ImageKeeper, type ImageReplica, Intake } from "./images/index.ts";
-import { listPaths, publicProblems, releaseEvaluator, webhookProblems } from "./insight/index.ts";
+import { listPaths, publicProblemsInTurns, releaseEvaluator, webhookProblems } from "./insight/index.ts";
 import { type Election, JournalRecorder } from "./journal/index.ts";
 import { LogBroker } from "./logs/index.ts";
 import {
@@ -154,7 +154,7 @@ export class LeaderRuntime {
     this.members = new Members({ ...modulesOf("members"), signal: this.#scope.signal });
     const { control, usage, volumes, copier } = this;
     const { signal } = this.#scope;
-    const problems = (ageMaxMs?: number) => publicProblems(control, modules.clock.now(), ageMaxMs);
+    const problems = (ageMaxMs?: number) => publicProblemsInTurns(control, modules.clock.now(), ageMaxMs);
     const journal = new JournalRecorder({ ...modulesOf("journal"), time, problems });
     const core = { signal, volumes, copier, jobs: this.transfers, hooks: control.hooks, journal };
     this.mover = new Mover({ ...modulesOf("mover"), ...core });
@@ -219,10 +219,8 @@ export class LeaderRuntime {
       previews: new PreviewLoop({
         ...featureOf("control"),
         control,
-        isClockWrong: () =>
-          publicProblems(control, modules.clock.now()).some(
-            ({ Kind, Object: { ID } }) => Kind === "clock-skew" && ID === modules.self.nodeId,
-          ),
+        isClockWrong: async () =>
+          (await problems()).some(({ Kind, Object: { ID } }) => Kind === "clock-skew" && ID === modules.self.nodeId),
       }),
       sharedDirectories: new SharedDirectoryWatcher(featureOf("control")),
       provisionalHomes: this.provisionalHomes,

@@ -4,7 +4,6 @@
  *
  * Invariants: every function is pure, and each swarm rule is defined here exactly once. Start at tasks/task.ts.
  */
-
 export { ipv4Text, isAddress, parseIpv4 } from "../base/index.ts";
 export * from "./access/confinement/index.ts";
 export * from "./access/credentials.ts";
@@ -139,7 +138,7 @@ export {
   traefikProtectionFault,
   unreadTraefikLabels,
 } from "./sites/traefik.ts";
-export { traefikRestrictions } from "./sites/traefik-restrictions.ts";
+export { hasTraefikLabels, traefikRestrictions } from "./sites/traefik-restrictions.ts";
 export * from "./tasks/compose-labels.ts";
 export {
   drainMsOf,

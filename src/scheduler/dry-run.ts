@@ -4,6 +4,7 @@ import type { Node, Service, Task } from "../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
 import { hasLocalMounts, isGlobal, isOnNode, isWanted } from "../model/index.ts";
 import {
+  atOnce,
   dataUserForSpec,
   dataUserOf,
   groupMembersOf,
@@ -11,6 +12,7 @@ import {
   isGrouped,
   networkIdsOf,
   nodeIdsOfMembers,
+  nodeOfGroup,
   requiredMembersOf,
   revisionId,
   specOf,
@@ -27,7 +29,7 @@ import { NodeInfo } from "./decide/node-info.ts";
 import type { NodeSet } from "./decide/node-set.ts";
 import { type Group, place, reserveOnNode } from "./decide/place.ts";
 import { StackZones } from "./decide/zones.ts";
-import { groupNeedsOf } from "./groups/needs.ts";
+import { groupNameOf, groupNeedsOf } from "./groups/needs.ts";
 import { decidePlacement } from "./groups/placement.ts";
 import { nothingFound } from "./homes/decision.ts";
 import type { Blocker, DataWait } from "./homes/waits.ts";
@@ -76,11 +78,14 @@ export function withGroup(
   const spec = service && specOf(view, service);
   if (spec === undefined || isGlobal(spec) || !isGrouped(view, spec)) return request;
   const all = groupMembersOf(view, serviceId);
-  const members = (nodeIdsOfMembers(view, all).length > 1 && requiredMembersOf(view, all, serviceId)) || all;
-  const whole = groupNeedsOf(view, members, { serviceId, slot }, census);
-  const node = groupNodeOf(view, members, slot);
+  const required = requiredMembersOf(view, all, serviceId);
+  const members = required && nodeIdsOfMembers(view, all).length > 1 ? required : all;
+  const node = members === all ? nodeOfGroup(view, serviceId, slot) : groupNodeOf(view, members, slot);
   const nodeId = view.table("task").get(ownerTaskId ?? "")?.nodeId ?? (node?.data && node.nodeId);
-  return { serviceId, needs: { ...needs, group: nodeId ? { ...whole, nodeId, others: [] } : whole } };
+  const group = nodeId
+    ? { name: groupNameOf(members), nodeId, others: [] }
+    : groupNeedsOf(view, members, { serviceId, slot }, census);
+  return { serviceId, needs: { ...needs, group } };
 }
 
 /**
@@ -102,11 +107,7 @@ export function nodeInfoOf(view: View, node: Node, known: Map<string, Needs> = n
 
 /** All nodes with their tasks and recent failures. It reads every node and task, so do not call it for each event. */
 export function nodeSetOf(view: View, nowMs: number): NodeSet {
-  const steps = buildNodeSetInSteps(view, nowMs);
-  for (;;) {
-    const { done, value } = steps.next();
-    if (done) return value;
-  }
+  return atOnce(buildNodeSetInSteps(view, nowMs));
 }
 
 /** The same in steps of a few rows. Changes that come meanwhile may be in the result or not. */
@@ -128,6 +129,7 @@ export function dataWaitOf(view: View, task: Task, nodes: NodeSet, nowMs: number
     task,
     locations: nothingFound,
     nowMs,
+    isPlan: true,
   });
   return decision.kind === "wait" && decision.wait.cause !== "group" ? decision.wait : undefined;
 }
@@ -207,7 +209,7 @@ function placeRun(view: View, run: readonly PlannedTask[], nodes: NodeSet, nowMs
     const group = replacingOn(shared, beside ? [beside] : []);
     if (slot === undefined || !isTied) return placeIgnoringData([task], group, nodes, nowMs);
     const user = dataUserForSpec(view, { serviceId, slot }, spec);
-    const decision = decidePlacement(user, { view, nodes, group, locations: nothingFound, nowMs });
+    const decision = decidePlacement(user, { view, nodes, group, locations: nothingFound, nowMs, isPlan: true });
     if (decision.kind === "wait")
       return [
         {

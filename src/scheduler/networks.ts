@@ -26,5 +26,12 @@ export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: rea
   const joinsOverlay = networks.some((network) => network?.spec);
   const drivers = networks.flatMap((network) => (network?.spec ? [] : [network?.driver ?? ""]));
   const encryption = networks.some((network) => isEncrypted(network?.spec));
-  return needsOf(spec, drivers, { joinsOverlay, encryption });
+  return needsBySpec
+    .getOrInsertComputed(spec, () => new Map())
+    .getOrInsertComputed(`${joinsOverlay} ${encryption} ${drivers}`, () =>
+      needsOf(spec, drivers, { joinsOverlay, encryption }),
+    );
 }
+
+/** Each decision in a group asks for the needs of all members. Specs never change. */
+const needsBySpec = new WeakMap<ServiceSpec, Map<string, Needs>>();

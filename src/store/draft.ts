@@ -6,7 +6,8 @@ import { invariant } from "../base/index.ts";
 import type { Cluster, Task, TaskStatus } from "../gen/skep/v1/objects.ts";
 import { advancesVersion, type Change, withStatus } from "./change.ts";
 import { clusterLevel, newestLevel, withoutNewerFields } from "./format.ts";
-import { type Indexes, type Rows, type TableName, tableNames } from "./schema.ts";
+import { type OverlayEntry, OverlayTable, tombstone } from "./overlay-table.ts";
+import { type Rows, type TableName, tableNames } from "./schema.ts";
 import { type ReadTable, Table } from "./table.ts";
 import type { View } from "./view.ts";
 
@@ -32,14 +33,16 @@ export interface Transaction extends View {
 
 export type Tables = { readonly [T in TableName]: Table<T> };
 
+export type ReadTables = { readonly [T in TableName]: ReadTable<T> };
+
 export function newTables(): Tables {
   return Object.fromEntries(tableNames.map((name) => [name, new Table(name)])) as unknown as Tables;
 }
 
 export class Draft implements Transaction {
-  readonly #base: Tables;
+  readonly #base: ReadTables;
   /** The tables that were read or written: most transactions touch two or three. */
-  readonly #tables: Partial<Record<TableName, DraftTable<TableName>>> = {};
+  readonly #tables: Partial<Record<TableName, OverlayTable<TableName>>> = {};
   readonly #baseVersion: number;
   readonly #now: WallTime;
   readonly #baseLevel: number;
@@ -49,7 +52,7 @@ export class Draft implements Transaction {
   #changes: Change[] = [];
   #undo: Undo[] = [];
 
-  constructor(tables: Tables, version: number, now: WallTime) {
+  constructor(tables: ReadTables, version: number, now: WallTime) {
     this.#base = tables;
     this.#baseVersion = version;
     this.#now = now;
@@ -130,16 +133,16 @@ export class Draft implements Transaction {
     return this.#baseLevel >= newestLevel ? this.#baseLevel : clusterLevel(this.cluster);
   }
 
-  #table<T extends TableName>(name: T): DraftTable<T> {
+  #table<T extends TableName>(name: T): OverlayTable<T> {
     const known = this.#tables[name];
-    if (known !== undefined) return known as unknown as DraftTable<T>;
-    const created = new DraftTable<T>(name, this.#base[name] as Table<T>);
-    this.#tables[name] = created as unknown as DraftTable<TableName>;
+    if (known !== undefined) return known as unknown as OverlayTable<T>;
+    const created = new OverlayTable<T>(name, this.#base[name] as ReadTable<T>);
+    this.#tables[name] = created as unknown as OverlayTable<TableName>;
     return created;
   }
 
   #write<T extends TableName>(
-    target: DraftTable<T>,
+    target: OverlayTable<T>,
     id: string,
     row: Rows[T] | typeof tombstone,
     exists: boolean,
@@ -148,94 +151,8 @@ export class Draft implements Transaction {
   }
 }
 
-/** The draft's own entry for an id: none, a row, or the mark that the row is gone. */
-type OverlayEntry<T extends TableName> = Rows[T] | typeof tombstone | undefined;
-const tombstone = null;
-
 interface Undo {
   readonly target: { restore(id: string, before: OverlayEntry<TableName>): void };
   readonly id: string;
   readonly before: OverlayEntry<TableName>;
-}
-
-/** A table with the draft's writes layered over it. */
-class DraftTable<T extends TableName> implements ReadTable<T> {
-  readonly #name: T;
-  readonly #base: Table<T>;
-  readonly #overlay = new Map<string, Rows[T] | typeof tombstone>();
-  /** The rows of `#overlay` with their indexes, once somebody asked for one: most transactions never do. */
-  #indexed: Table<T> | undefined;
-  #sizeDelta = 0;
-
-  constructor(name: T, base: Table<T>) {
-    this.#name = name;
-    this.#base = base;
-  }
-
-  get size(): number {
-    return this.#base.size + this.#sizeDelta;
-  }
-
-  get(id: string): Rows[T] | undefined {
-    const entry = this.#overlay.get(id);
-    return entry === undefined ? this.#base.get(id) : (entry ?? undefined);
-  }
-
-  oldest(): Rows[T] | undefined {
-    for (const row of this.#base.all()) if (!this.#overlay.has(row.id)) return row;
-    for (const row of this.#overlay.values()) if (row !== tombstone) return row;
-    return undefined;
-  }
-
-  all(): Iterable<Rows[T]> {
-    return this.#merge(this.#base.all(), this.#indexedOverlay().all());
-  }
-
-  by(index: Indexes[T], key: string): Iterable<Rows[T]> {
-    if (this.#overlay.size === 0) return [...this.#base.by(index, key)];
-    return this.#merge(this.#base.by(index, key), this.#indexedOverlay().by(index, key));
-  }
-
-  byPrefix(prefix: string): Iterable<Rows[T]> {
-    return this.#merge(this.#base.byPrefix(prefix), this.#indexedOverlay().byPrefix(prefix));
-  }
-
-  /** Writes or deletes a row; `exists` says whether it exists now. Returns the former entry, for `restore`. */
-  set(id: string, row: Rows[T] | typeof tombstone, exists: boolean): OverlayEntry<T> {
-    const before = this.#overlay.get(id);
-    this.#sizeDelta += Number(row !== tombstone) - Number(exists);
-    this.#overlay.set(id, row);
-    this.#index(id, row);
-    return before;
-  }
-
-  /** `before`: the value that `set` returned. */
-  restore(id: string, before: OverlayEntry<TableName>): void {
-    const exists = this.get(id) !== undefined;
-    if (before === undefined) this.#overlay.delete(id);
-    else this.#overlay.set(id, before as Rows[T] | typeof tombstone);
-    this.#index(id, before as OverlayEntry<T>);
-    this.#sizeDelta += Number(this.get(id) !== undefined) - Number(exists);
-  }
-
-  #index(id: string, row: OverlayEntry<T>): void {
-    if (row === undefined || row === tombstone) this.#indexed?.delete(id);
-    else this.#indexed?.set(row);
-  }
-
-  #indexedOverlay(): Table<T> {
-    if (this.#indexed !== undefined) return this.#indexed;
-    const indexed = new Table(this.#name);
-    for (const row of this.#overlay.values()) if (row !== tombstone) indexed.set(row);
-    this.#indexed = indexed;
-    return indexed;
-  }
-
-  /** Merges the draft's rows with the stored rows. A copy, so that a transaction may write while it walks. */
-  #merge(base: Iterable<Rows[T]>, written: Iterable<Rows[T]>): readonly Rows[T][] {
-    const rows: Rows[T][] = [];
-    for (const row of base) if (!this.#overlay.has(row.id)) rows.push(row);
-    for (const row of written) rows.push(row);
-    return rows;
-  }
 }

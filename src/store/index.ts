@@ -56,6 +56,7 @@ export {
 } from "./certificates/certificates.ts";
 export { checkDnsToken, type DnsLogin, dnsLoginOf } from "./certificates/dns-token.ts";
 export { type ControlLoop, type LoopModules, runControlLoop, type WriterModules } from "./control-loop.ts";
+export { derived } from "./derived.ts";
 export type { Transaction } from "./draft.ts";
 export { ChangeTooLarge } from "./entry.ts";
 export { addressConflictsOf, addressConflictWarnings } from "./fixed-addresses.ts";
@@ -81,6 +82,7 @@ export {
   revisionsByImage,
   syncsOneFile,
 } from "./images.ts";
+export { belowKey, exactKey, keyOf } from "./index-keys.ts";
 export {
   allSpecsOf,
   autoscaledReplicasAfterRollback,
@@ -88,8 +90,11 @@ export {
   nodeNameById,
   predecessorOf,
   revisionOf,
+  servicesBy,
+  servicesThatHad,
   servingTaskBeside,
   specOf,
+  specsOfStack,
   taskSpecOf,
 } from "./joins.ts";
 export * from "./journal.ts";
@@ -99,6 +104,7 @@ export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from 
 export { mappedView } from "./mapped-view.ts";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.ts";
 export { isEndedRun } from "./one-offs.ts";
+export { pinned } from "./pinned-view.ts";
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.ts";
 export {
   claimedFilesOf,
@@ -129,15 +135,16 @@ export * from "./sites/protection.ts";
 export { claimFor, opening, rowsOfLabels } from "./sites/protection-by-labels.ts";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.ts";
 export { type Closure, type RoutesOfName, signInRouteOf } from "./sites/sign-in.ts";
-export { claimsOfRevision, type ServiceClaim, type Site, sitesOf } from "./sites/sites.ts";
+export { claimsOfRevision, type ServiceClaim, type Site, siteNamed, sitesAround, sitesOf } from "./sites/sites.ts";
 export { Store, type Writer } from "./store.ts";
 export { lacksNode, type PullState, pullingNodeFor, pullStateOf, successorToPullFor } from "./successors.ts";
-export { Turns } from "./turns.ts";
+export { atOnce, mapInSteps, Turns } from "./turns.ts";
 export type { View } from "./view.ts";
 export { isVisitor, taskTakenOverBy, visitorsCutOffFrom } from "./visitors.ts";
 export {
   anonymousVolumesOf,
   nestedVolumes,
+  nestedVolumesOf,
   removedAnonymousMax,
   rowsWithAnonymousPaths,
 } from "./volumes/anonymous.ts";
@@ -175,5 +182,6 @@ export {
 } from "./volumes/moves.ts";
 export { isProjectPath, type MountedPath, mountedPathsOf, mountsOneFile, type PathUse } from "./volumes/paths.ts";
 export * from "./volumes/trees.ts";
+export { possibleUsersOf } from "./volumes/users.ts";
 export * from "./volumes/write-conflicts.ts";
 export type { Batch, Reader, RowChange } from "./watch.ts";

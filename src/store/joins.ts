@@ -15,7 +15,8 @@ import {
   subnetSize,
   withAutoscaledReplicas,
 } from "../model/index.ts";
-import { revisionId, slotKey, slotKeyOf } from "./schema.ts";
+import { derived } from "./derived.ts";
+import { type Indexes, revisionId, slotKey, slotKeyOf } from "./schema.ts";
 import type { View } from "./view.ts";
 import { specInSlot, withKeptVolumes } from "./volumes/kept.ts";
 
@@ -105,6 +106,31 @@ export function nodeNameById(view: View, id: string): string {
   const node = view.table("node").get(id);
   return node === undefined ? id : nodeName(node);
 }
+
+/** The services whose current revision has one of these keys in the index, sorted by name. */
+export function servicesBy(
+  view: View,
+  index: Indexes["revision"],
+  keys: string | readonly string[],
+): readonly Service[] {
+  const services = new Map<string, Service>();
+  for (const key of new Set([keys].flat()))
+    for (const { serviceId, number } of view.table("revision").by(index, key)) {
+      const service = view.table("service").get(serviceId);
+      if (service?.revision === number) services.set(serviceId, service);
+    }
+  return [...services.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** The services with one of these keys in any revision, which a task may still have or a rollback may bring back. */
+export function servicesThatHad(view: View, index: Indexes["revision"], keys: readonly string[]): Service[] {
+  const ids = keys.flatMap((key) => Array.from(view.table("revision").by(index, key), ({ serviceId }) => serviceId));
+  return [...new Set(ids)].flatMap((id) => view.table("service").get(id) ?? []);
+}
+
+export const specsOfStack = derived((view, stack): readonly ServiceSpec[] =>
+  servicesBy(view, "stack", stack).map((service) => specOf(view, service)),
+);
 
 /** The current specs of all services. */
 export function allSpecsOf(view: View): readonly ServiceSpec[] {

@@ -1,5 +1,6 @@
 // A view that shows other rows in place of the stored rows. It follows the view below it.
 
+import { pinned } from "./pinned-view.ts";
 import type { Rows, TableName } from "./schema.ts";
 import type { ReadTable } from "./table.ts";
 import type { View } from "./view.ts";
@@ -19,6 +20,10 @@ export function mappedView(view: View, maps: RowMaps): View {
       const map = maps[name];
       return map ? mappedTable(view.table(name), map) : view.table(name);
     },
+    pin() {
+      const below = pinned(view);
+      return Object.assign(mappedView(below, maps), { [Symbol.dispose]: () => below[Symbol.dispose]() });
+    },
   };
 }
 
@@ -30,6 +35,9 @@ function mappedTable<T extends TableName>(table: ReadTable<T>, map: (row: Rows[T
   return {
     get size() {
       return table.size;
+    },
+    get writes() {
+      return table.writes;
     },
     get: (id) => one(table.get(id)),
     oldest: () => one(table.oldest()),

@@ -1,9 +1,9 @@
 // Look-ups for the routing mesh: the ingress network, and the services that publish ports.
 
 import type { Network, Service } from "../gen/skep/v1/objects.ts";
-import type { PortProtocol, ServiceSpec } from "../gen/skep/v1/specs.ts";
+import type { PortConfig, PortProtocol, ServiceSpec } from "../gen/skep/v1/specs.ts";
 import { type PortHolder, usesMesh } from "../model/index.ts";
-import { specOf } from "./joins.ts";
+import { servicesBy, specOf } from "./joins.ts";
 import { isEndedRun } from "./one-offs.ts";
 import { inMesh } from "./schema.ts";
 import type { View } from "./view.ts";
@@ -22,7 +22,7 @@ export function isMeshUsed(view: View): boolean {
 
 /** The service that has received this port. */
 export function publisherOfPort(view: View, number: number, protocol: PortProtocol): Service | undefined {
-  for (const service of view.table("service").by("mesh", inMesh)) {
+  for (const service of view.table("service").by("port", String(number))) {
     if (service.endpoint?.ports.some((port) => port.publishedPort === number && port.protocol === protocol))
       return service;
   }
@@ -36,9 +36,11 @@ export function networkIdsOf(view: View, spec: ServiceSpec): readonly string[] {
   return ingress ? [ingress.id, ...named] : named;
 }
 
-/** The other services, with the ports they ask for and the ports they got. */
-export function* portHolders(view: View, exceptId: string): Iterable<PortHolder> {
-  for (const service of view.table("service").all()) {
+/** The other services that ask for one of these ports or got it, with all such ports of theirs. */
+export function* portHolders(view: View, exceptId: string, wanted: readonly PortConfig[]): Iterable<PortHolder> {
+  const keys = wanted.flatMap(({ publishedPort }) => (publishedPort ? String(publishedPort) : []));
+  const given = keys.flatMap((key) => [...view.table("service").by("port", key)]);
+  for (const service of new Set([...given, ...servicesBy(view, "port", keys)])) {
     if (service.id === exceptId || isEndedRun(view, service)) continue;
     const asked = specOf(view, service).endpoint?.ports ?? [];
     const ports = [...asked, ...(service.endpoint?.ports ?? [])];

@@ -27,8 +27,25 @@ import type { Project } from "../gen/skep/v1/projects.ts";
 import type { Protection } from "../gen/skep/v1/protection.ts";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.ts";
 
-import type { LeftFolders, MountedFolder, ReplicaCopies, Volume } from "../gen/skep/v1/volume.ts";
-import { groupKeyOf, isOrBecomesManager, nodesToProtect, payloadName, sidecarIn } from "../model/index.ts";
+import {
+  type LeftFolders,
+  type MountedFolder,
+  MovePhase,
+  type ReplicaCopies,
+  type Volume,
+} from "../gen/skep/v1/volume.ts";
+import {
+  groupKeyOf,
+  isBindDirectory,
+  isOrBecomesManager,
+  nodesToProtect,
+  payloadKinds,
+  payloadName,
+  referencesOf,
+  sidecarIn,
+  stackOf,
+} from "../model/index.ts";
+import { dataKeys, pathKeys, portKeys, siteKeys, traitKeys } from "./index-keys.ts";
 
 /** Row type per table. */
 export interface Rows {
@@ -75,9 +92,13 @@ export interface Indexes {
   cluster: never;
   node: "hostname" | "manager" | "raft";
   /** Names are unique without regard to case: look them up through `nameKey`. */
-  service: "name" | "mesh";
-  /** `group`: see `groupKeyOf`. `owner`: the service that a sidecar names, through `nameKey`. */
-  revision: "service" | "group" | "owner";
+  service: "name" | "mesh" | "port" | "oneOffOf";
+  /**
+   * `group`: see `groupKeyOf`. `owner`: the service that a sidecar names, through `nameKey`. `data`, `site` and `port`:
+   * see index-keys.ts. `payload`: the id of a secret or config. `trait`: see `traitKeys`.
+   * `servicesBy` finds services through these indexes.
+   */
+  revision: "service" | "group" | "owner" | "stack" | "data" | "site" | "port" | "payload" | "trait";
   task: "service" | "node" | "slot" | "revision";
   /** As with services; networks that were removed are not in it. */
   network: "name" | "mesh";
@@ -103,8 +124,11 @@ export interface Indexes {
   outbox: never;
   acmeAccount: never;
   certificate: never;
-  /** `home`: a node's id. `move`: the id of a move that is under way. */
-  volume: "home" | "move" | "keeper" | "protected" | "pruned";
+  /**
+   * `home`: a node's id. `move`: the id of a move that is under way. `service`: the name of its service, and of each
+   * service with anonymous volumes below it. `path`: see index-keys.ts. `switching`: the home, during that phase of a move.
+   */
+  volume: "home" | "move" | "keeper" | "protected" | "service" | "path" | "switching" | "pruned";
   backup: never;
   journal: never;
   audit: never;
@@ -115,8 +139,8 @@ export interface Indexes {
 
 /** One index of a table. */
 export interface IndexRule<Row> {
-  /** The key of a row; "" keeps it out of the index. */
-  readonly key: (row: Row) => string;
+  /** The key or the keys of a row; "" keeps it out of the index. */
+  readonly key: (row: Row) => string | readonly string[];
   /** Whether two versions of a row certainly have the same key. This is cheaper than making both keys. */
   readonly same: (a: Row, b: Row) => boolean;
 }
@@ -133,11 +157,21 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   service: {
     name: { key: (service) => nameKey(service.name), same: (a, b) => a.name === b.name },
     mesh: byField((service) => (service.endpoint?.ports.length || service.hidden ? inMesh : "")),
+    oneOffOf: byField((service) => service.oneOffOf ?? ""),
+    port: { key: portKeys, same: (a, b) => a.endpoint === b.endpoint },
   },
   revision: {
     service: byField((revision) => revision.serviceId),
     group: byField(({ spec }) => (spec ? groupKeyOf(spec) : "")),
     owner: byField(({ spec }) => nameKey(sidecarIn(spec?.task?.container)?.owner ?? "")),
+    stack: byField(({ spec }) => stackOf(spec) ?? ""),
+    data: bySpec(dataKeys),
+    site: bySpec(siteKeys),
+    payload: bySpec(({ spec }) =>
+      payloadKinds.flatMap((kind) => referencesOf(spec?.task?.container, kind).map(({ id }) => id)),
+    ),
+    trait: bySpec(traitKeys),
+    port: bySpec(({ spec }) => portKeys(spec)),
   },
   task: {
     service: byField((task) => task.serviceId),
@@ -185,8 +219,14 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     home: byField((volume) => volume.home),
     move: byField((volume) => volume.move?.id ?? ""),
     protected: byField((volume) => (nodesToProtect(volume).length > 0 ? anyProtectedCopy : "")),
+    switching: byField(({ home, move }) => (move?.phase === MovePhase.SWITCHING ? home : "")),
     keeper: byField((volume) => volume.keptAt?.service ?? ""),
     pruned: byField(({ keptAt }) => (keptAt?.prunedImage === undefined ? "" : keptAt.stack)),
+    service: {
+      key: ({ service, anonymous }) => [service, ...anonymous.map((each) => each.service)],
+      same: (a, b) => a.service === b.service && a.anonymous.length + b.anonymous.length === 0,
+    },
+    path: { key: ({ id }) => (isBindDirectory(id) ? pathKeys(id) : ""), same: () => true },
   },
   backup: {},
   journal: {},
@@ -198,6 +238,10 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
 
 function byField<Row>(key: (row: Row) => string): IndexRule<Row> {
   return { key, same: (a, b) => key(a) === key(b) };
+}
+
+function bySpec(key: (revision: Revision) => readonly string[]): IndexRule<Revision> {
+  return { key, same: (a, b) => a.spec === b.spec };
 }
 
 export const tableNames = Object.keys(indexRules) as readonly TableName[];

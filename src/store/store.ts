@@ -11,7 +11,7 @@ import {
 } from "../base/index.ts";
 import type { Cluster } from "../gen/skep/v1/objects.ts";
 import { advancesVersion, type Change, withStatus } from "./change.ts";
-import { Draft, newTables, type Tables, type Transaction } from "./draft.ts";
+import { Draft, newTables, type ReadTables, type Tables, type Transaction } from "./draft.ts";
 import {
   ChangeTooLarge,
   decodeEntry,
@@ -25,6 +25,7 @@ import { clusterLevel } from "./format.ts";
 import { deepFreeze } from "./freeze.ts";
 import { JobQueue } from "./job-queue.ts";
 import { NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.ts";
+import { PinnedView } from "./pinned-view.ts";
 import { type AnyRow, type TableName, tableNames } from "./schema.ts";
 import { readSnapshot, writeSnapshot } from "./snapshot.ts";
 import type { ReadTable, Table } from "./table.ts";
@@ -99,6 +100,7 @@ export class Store implements View {
   readonly #nextTurn: StoreModules["nextTurn"];
   readonly #tables: Tables = newTables();
   readonly #watches: Watches;
+  readonly #pins = new Set<PinnedView>();
   readonly #updateSeconds: Histogram;
   readonly #queueSize: Gauge;
   #version = initialVersion;
@@ -134,12 +136,20 @@ export class Store implements View {
     return this.#tables[name];
   }
 
+  pin(): PinnedView {
+    const view = new PinnedView(this, this.#tables, () => this.#pins.delete(view));
+    this.#pins.add(view);
+    return view;
+  }
+
   /**
    * Runs `fn` on a draft of the applied state and throws the draft away. It shows what a write would do, or how it
-   * would be refused. Nothing is written, and this member need not lead.
+   * would be refused. Nothing is written, and this member need not lead. A draft that outlives its turn needs a pinned
+   * `base`.
    */
-  dryRun<T>(fn: (tx: Transaction) => T): T {
-    return fn(new Draft(this.#tables, this.#version, wallTime(this.#clock.now())));
+  dryRun<T>(fn: (tx: Transaction) => T, base: View = this): T {
+    const tables = Object.fromEntries(tableNames.map((name) => [name, base.table(name)])) as ReadTables;
+    return fn(new Draft(tables, base.version, wallTime(this.#clock.now())));
   }
 
   /** Everything committed from this call on. To miss nothing, call it and `view` without an await between them. */
@@ -182,6 +192,10 @@ export class Store implements View {
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const tables = newTables();
     const version = await readSnapshot(chunks, tables, (row) => this.#freezeIfEnabled(row));
+    for (const pin of this.#pins)
+      for (const name of tableNames)
+        for (const { id } of [...this.#tables[name].all(), ...tables[name].all()])
+          pin.keep(name, id, this.#tables[name].get(id));
     // All tables change in one synchronous step: a loop sees either the old state or the new one.
     for (const name of tableNames) replaceTable(name, this.#tables, tables);
     this.#version = version;
@@ -332,6 +346,7 @@ export class Store implements View {
       delete(id: string): void;
     };
     const previous = target.get(id);
+    for (const pin of this.#pins) pin.keep(table, id, previous);
     if (row) target.set(this.#freezeIfEnabled(row));
     else target.delete(id);
     return { table, id, row, previous } as RowChange;

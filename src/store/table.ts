@@ -5,12 +5,14 @@ import { type Indexes, type IndexRule, indexRules, type Rows, type TableName } f
 /** A table as its readers see it. Iterables are live: consume them before the next await. */
 export interface ReadTable<T extends TableName> {
   readonly size: number;
+  /** It rises with each change of a row, so equal numbers mean equal rows. */
+  readonly writes: number;
   get(id: string): Rows[T] | undefined;
   /** The row that has been there longest. */
   oldest(): Rows[T] | undefined;
   /** All rows, in no promised order. */
   all(): Iterable<Rows[T]>;
-  /** The rows whose `index` has this key. */
+  /** The rows that have this key in `index`. */
   by(index: Indexes[T], key: string): Iterable<Rows[T]>;
   /** The rows whose id starts with `prefix`. This scans the table; the API uses it to find objects by a short id. */
   byPrefix(prefix: string): Iterable<Rows[T]>;
@@ -25,6 +27,7 @@ interface Index<Row> extends IndexRule<Row> {
 export class Table<T extends TableName> implements ReadTable<T> {
   #rows = new Map<string, Rows[T]>();
   #indexes: readonly Index<Rows[T]>[];
+  #writes = 0;
 
   constructor(table: T) {
     const rules = Object.entries(indexRules[table]) as [string, IndexRule<Rows[T]>][];
@@ -33,6 +36,10 @@ export class Table<T extends TableName> implements ReadTable<T> {
 
   get size(): number {
     return this.#rows.size;
+  }
+
+  get writes(): number {
+    return this.#writes;
   }
 
   get(id: string): Rows[T] | undefined {
@@ -64,13 +71,13 @@ export class Table<T extends TableName> implements ReadTable<T> {
   set(row: Rows[T]): void {
     const previous = this.#rows.get(row.id);
     this.#rows.set(row.id, row);
+    this.#writes += 1;
     for (const index of this.#indexes) {
       if (previous !== undefined) {
         if (index.same(previous, row)) continue;
         remove(index.ids, index.key(previous), row.id);
       }
-      const key = index.key(row);
-      if (key !== "") insert(index.ids, key, row.id);
+      insert(index.ids, index.key(row), row.id);
     }
   }
 
@@ -78,6 +85,7 @@ export class Table<T extends TableName> implements ReadTable<T> {
     const row = this.#rows.get(id);
     if (row === undefined) return;
     this.#rows.delete(id);
+    this.#writes += 1;
     for (const index of this.#indexes) remove(index.ids, index.key(row), id);
   }
 
@@ -85,6 +93,7 @@ export class Table<T extends TableName> implements ReadTable<T> {
   replaceWith(other: Table<T>): void {
     this.#rows = other.#rows;
     this.#indexes = other.#indexes;
+    this.#writes += 1;
   }
 
   *#rowsOf(ids: Iterable<string>): Iterable<Rows[T]> {
@@ -95,14 +104,17 @@ export class Table<T extends TableName> implements ReadTable<T> {
   }
 }
 
-function insert(ids: Map<string, string | Set<string>>, key: string, id: string): void {
+function insert(ids: Map<string, string | Set<string>>, key: string | readonly string[], id: string): void {
+  if (typeof key !== "string") return key.forEach((each) => insert(ids, each, id));
+  if (key === "") return;
   const known = ids.get(key);
   if (known === undefined) ids.set(key, id);
   else if (typeof known !== "string") known.add(id);
   else if (known !== id) ids.set(key, new Set([known, id]));
 }
 
-function remove(ids: Map<string, string | Set<string>>, key: string, id: string): void {
+function remove(ids: Map<string, string | Set<string>>, key: string | readonly string[], id: string): void {
+  if (typeof key !== "string") return key.forEach((each) => remove(ids, each, id));
   const known = ids.get(key);
   if (known === undefined) return;
   if (typeof known === "string") {

@@ -51,6 +51,33 @@ export class Turns {
     let turn = await this.next(signal);
     for (const _ of steps) if (turn.isOver()) turn = await this.next(signal);
   }
+
+  /** The same for steps that each handle a whole object, and have a result. The first turn begins at once. */
+  async finish<T>(steps: Generator<void, T>, signal = new AbortController().signal): Promise<T> {
+    for (let turn = new Turn(this.#clock, this.#steps); ;) {
+      const { done, value } = steps.next();
+      if (done) return value;
+      if (turn.isOver(clockSteps)) turn = await this.next(signal);
+    }
+  }
+}
+
+/** Takes all steps without a pause, and returns their result. */
+export function atOnce<T>(steps: Generator<void, T>): T {
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+/** As `map`, with one item a step. */
+export function* mapInSteps<T, U>(items: Iterable<T>, map: (item: T) => U): Generator<void, U[]> {
+  const results: U[] = [];
+  for (const item of items) {
+    results.push(map(item));
+    yield;
+  }
+  return results;
 }
 
 /** One turn. Its owner asks after each step whether it is over, and then asks for the next turn. */

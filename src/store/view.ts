@@ -11,4 +11,6 @@ export interface View {
   /** The one cluster row, once there is a cluster. */
   readonly cluster: Cluster | undefined;
   table<T extends TableName>(name: T): ReadTable<T>;
+  /** Only a view that follows the store has it. Call `pinned`. */
+  pin?(): View & Disposable;
 }

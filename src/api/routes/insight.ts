@@ -22,6 +22,8 @@ import {
   droppedHotfixes,
   findNode,
   findService,
+  mapInSteps,
+  pinned,
   previousSpecOf,
   type ServiceRequest,
   Stack,
@@ -56,20 +58,20 @@ export const insightRoutes: readonly Route[] = [
 /** The convergence statuses for `?service=`, the services of `?stack=`, or all services. */
 async function convergence(call: LeaderCall): Promise<ApiResponse> {
   const { query, shared } = call;
-  const view = viewWithPublicErrors(call);
   const insight = await shared.modules.insight();
+  using view = pinned(viewWithPublicErrors(call));
   const input = query.get("service");
   const stack = query.get("stack");
   const services = (input === "" ? [...view.table("service").all()] : [findService(view, input)]).filter(
     (service) => stack === "" || (!service.oneOffOf && specOf(view, service).annotations?.labels[stackLabel] === stack),
   );
   const nowMs = shared.modules.clock.now();
-  const sites = insight.sites(call.control, nowMs);
+  const sites = insight.sites(call.control, nowMs, view);
   const convergenceOf = (service: Service) => ({
     ...insight.convergence(view, service, nowMs),
     ...unlessEmpty(sites.routesOf(service)),
   });
-  return jsonText(toJson(services.map(convergenceOf)));
+  return jsonText(toJson(await call.control.turns.finish(mapInSteps(services, convergenceOf))));
 }
 
 const unlessEmpty = (Sites: readonly SiteRoute[]) => Sites.length > 0 && { Sites };
@@ -81,6 +83,7 @@ async function explain(call: LeaderCall): Promise<ApiResponse> {
   const insight = await shared.modules.insight();
   const visible = viewWithPublicErrors(call);
   const nowMs = clock.now();
+  await insight.prepareProblems(control, visible, nowMs);
   const all = insight.problems(control, visible, {}, nowMs);
   const { Problems } = insight.problems(control, visible, { service: id }, nowMs);
   const OtherProblems = all.Problems.length + all.LeftOut - Problems.length;
@@ -108,28 +111,39 @@ async function planStack(call: LeaderCall): Promise<ApiResponse> {
   const insight = await call.shared.modules.insight();
   const nowMs = call.shared.modules.clock.now();
   const body = readBody(call.request, "StackPlanRequest");
-  const asked = body
-    .objects("Services")
-    .map((each) => ({ ...decodeServiceChange(call, each, nowMs), after: each.texts("After") }));
-  const changes = await Promise.all(asked.map((each) => validated(call, each)));
+  const { turns } = call.control;
+  const asked = await turns.finish(
+    mapInSteps(body.objects("Services"), (each) => ({
+      ...decodeServiceChange(call, each, nowMs),
+      after: each.texts("After"),
+    })),
+  );
+  // The validations wait for the nodes side by side. They are settled, so that an early refusal is not left unhandled.
+  const settled = await turns.finish(mapInSteps(asked, (each) => Promise.allSettled([validated(call, each)])));
+  const changes = (await Promise.all(settled)).map(([each]) => {
+    if (each.status === "rejected") throw each.reason;
+    return each.value;
+  });
   const planned = await insight.planStack(
     call.control,
     { removals: body.texts("Remove"), changes },
     nowMs,
     call.shared.modules.node.leading()?.volumes,
   );
-  const Dropped = droppedBy(call, { removals: body.texts("Remove"), changes }, body.texts("Rotate"));
+  const Dropped = await droppedBy(call, { removals: body.texts("Remove"), changes }, body.texts("Rotate"));
   const answer: StackPlan = {
     ...(Dropped.length > 0 && { Dropped }),
-    Plans: planned.map((each, at) => answerOf(each, warningsOf(changes[at]))),
+    Plans: await turns.finish(mapInSteps(planned.entries(), ([at, each]) => answerOf(each, warningsOf(changes[at])))),
   };
   return jsonText(toJson(answer));
 }
 
-function droppedBy({ control }: LeaderCall, request: StackRequest, rotated: readonly string[]): readonly string[] {
-  const stack = new Stack(control.view, stackOf(request.changes[0]?.spec) ?? "");
+async function droppedBy({ control }: LeaderCall, request: StackRequest, rotated: readonly string[]) {
+  using view = pinned(control.view);
+  const stack = new Stack(view, stackOf(request.changes[0]?.spec) ?? "");
   if (!stack.hasDrifted) return [];
-  return droppedHotfixes(stack, new Stack(control.services.dryRunAll(request).draft, stack.name), rotated);
+  const { draft } = await control.turns.finish(control.services.dryRunAll(request, view));
+  return droppedHotfixes(stack, new Stack(draft, stack.name), rotated);
 }
 
 async function validated<T extends ServiceRequest>(call: LeaderCall, request: T): Promise<T> {
@@ -192,6 +206,7 @@ function decodeServiceChange({ control, version }: LeaderCall, body: Reader, now
           ? stored
           : preserveServiceFields(requested(), stored, version),
     options: { rollback, registryAuthFrom: "spec", nowMs },
+    skipsPlacement: body.flag("SkipPlacement"),
     finalLabels: body.object("FinalSpec")?.textMap("Labels"),
   };
 }

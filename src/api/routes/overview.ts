@@ -25,13 +25,17 @@ const turnMs = 4;
 async function* batches(call: LeaderCall): AsyncGenerator<Uint8Array, void, void> {
   const { control, request, shared } = call;
   const { clock, node } = shared.modules;
-  const overview = (await shared.modules.insight()).overview(control, viewWithPublicErrors(call));
+  const insight = await shared.modules.insight();
+  const visible = viewWithPublicErrors(call);
+  const overview = insight.overview(control, visible);
   let sentAtMs = Number.NEGATIVE_INFINITY;
   do {
+    const nowMs = clock.now();
+    await insight.prepareProblems(control, visible, nowMs);
     let turnAtMs = clock.monotonic();
     let isDue = turnAtMs - sentAtMs >= heartbeatMs;
     let text = "";
-    for (const change of overview.changes(clock.now())) {
+    for (const change of overview.changes(nowMs)) {
       isDue = true;
       text += `${JSON.stringify(change)}\n`;
       if (clock.monotonic() - turnAtMs < turnMs) continue;

@@ -26,6 +26,9 @@ export async function problemsFromLeader(call: Call): Promise<ProblemList | unde
 }
 
 async function problemsFor(call: LeaderCall, filter: ProblemFilter): Promise<ProblemList> {
-  const { insight, clock } = call.shared.modules;
-  return (await insight()).problems(call.control, viewWithPublicErrors(call), filter, clock.now());
+  const insight = await call.shared.modules.insight();
+  const visible = viewWithPublicErrors(call);
+  const nowMs = call.shared.modules.clock.now();
+  await insight.prepareProblems(call.control, visible, nowMs);
+  return insight.problems(call.control, visible, filter, nowMs);
 }

@@ -13,7 +13,7 @@ import {
   summarizeData,
   summarizeTasks,
 } from "../../manager/insight/index.ts";
-import type { View } from "../../store/index.ts";
+import { pinned, type View } from "../../store/index.ts";
 import type { Member } from "../member.ts";
 import { tooOldNodesIn } from "../too-old.ts";
 import { leftoverWarnings, noSessionText, withoutManagers } from "./warnings.ts";
@@ -40,17 +40,13 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
   const [engine, workerWarnings] = await Promise.all([engineStatus(modules), containerWarnings(modules)]);
   const member = modules.member();
   const manager = member?.manager;
-  const view = manager?.caughtUpStore;
-  const data = view?.cluster && summarizeData(view);
+  const store = manager?.caughtUpStore;
+  using view = store && pinned(store);
+  const counted = view?.cluster && (await store?.turns.finish(countsOf(view, modules.clock.now())));
+  const { data, Tasks } = counted ?? {};
   const AdminSockets = view ? adminSockets(view) : [];
   return {
-    ...(manager &&
-      view?.cluster && {
-        Swarm: swarmSummary(view, manager),
-        Tasks: summarizeTasks(view.table("task").all(), failuresIn(view, modules.clock.now()), [
-          ...view.table("node").all(),
-        ]),
-      }),
+    ...(manager && view && Tasks && { Swarm: swarmSummary(view, manager), Tasks }),
     ...(data && { Data: data.summary }),
     ...(AdminSockets.length > 0 && { AdminSockets }),
     ...(member && !manager && { Member: memberStatus(member) }),
@@ -77,6 +73,12 @@ export async function systemStatus(modules: StatusModules): Promise<SystemStatus
       ...(data?.warnings ?? []),
     ],
   };
+}
+
+function* countsOf(view: View, nowMs: number) {
+  const data = yield* summarizeData(view);
+  const failures = yield* failuresIn(view, nowMs);
+  return { data, Tasks: summarizeTasks(view.table("task").all(), failures, [...view.table("node").all()]) };
 }
 
 function memberStatus({ membership, knownManagers }: Member): NonNullable<SystemStatus["Member"]> {

@@ -4,7 +4,7 @@ import { type Log, newId, type Random } from "../../base/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import { MigrationControl } from "../../migration/control/index.ts";
 import { type DiskContents, type ProxyFacts } from "../../model/index.ts";
-import type { Batch, View, WriterModules } from "../../store/index.ts";
+import type { Batch, Turns, View, WriterModules } from "../../store/index.ts";
 import { guardedFor } from "./access/confinement/guard.ts";
 import { Credentials, type CredentialsModules } from "./access/credentials.ts";
 import { Trail } from "./audit/trail.ts";
@@ -138,6 +138,11 @@ export class Control {
   /** Converts a time of this manager's clock to that of most nodes, which the history has. */
   swarmTime(ms = this.#modules.clock.now()): number {
     return ms + (this.#modules.time?.offsetMs ?? 0);
+  }
+
+  /** For a reader of many rows. It pins the view, or else sees changes between its turns. */
+  get turns(): Turns {
+    return this.#modules.store.turns;
   }
 
   /** What the nodes have reported about their sites. */

@@ -20,7 +20,7 @@ export { createInsight } from "./insight.ts";
 export { sizeText } from "./names.ts";
 export { listPaths } from "./networks/paths.ts";
 export { plan } from "./plan/plan.ts";
-export { publicProblems, webhookProblems } from "./problems/public-list.ts";
+export { publicProblems, publicProblemsInTurns, webhookProblems } from "./problems/public-list.ts";
 export { problemKinds, scan } from "./problems/scan.ts";
 export { watchProblems } from "./problems/watch.ts";
 export { releaseEvaluator } from "./releases.ts";

@@ -34,7 +34,7 @@ export function createInsight(turn: Turn) {
     siteChanges,
     backups: listBackups,
     outputs: outputsOf,
-    sites: (control: Control, nowMs: number) => new SiteEvaluator(control.view, control.proxies(), nowMs),
+    sites: (control: Control, nowMs: number, view = control.view) => new SiteEvaluator(view, control.proxies(), nowMs),
     plan: (control: Control, request: ServiceRequest, nowMs: number, nodes?: AskedNodes) =>
       withMoveFacts(
         control.view,
@@ -52,6 +52,7 @@ export function createInsight(turn: Turn) {
     planNode: (control: Control, request: NodeRequest, nowMs: number, nodes?: AskedNodes) =>
       planNode(control, request, nowMs, turn, nodes),
     planRebalance: (view: View, ids: readonly string[], nowMs: number) => rebalancePlan(view, ids, nowMs, turn),
+    prepareProblems: (source: ProblemSource, visible: View, nowMs: number) => trackerOf(source).prepare(nowMs, visible),
     problems: (source: ProblemSource, visible: View, filter: ProblemFilter, nowMs: number) =>
       selectProblems(visible, trackerOf(source).list(nowMs, visible), filter, nowMs),
     overview: (source: ProblemSource, view: View) =>

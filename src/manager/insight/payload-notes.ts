@@ -22,8 +22,10 @@ export function oldPayloadNotes(view: View, { task }: ServiceSpec): readonly Not
 
 /** Names the removed secrets and configs whose values stay for the service. */
 export function removedPayloadNotes(view: View, service: Service): readonly Note[] {
+  const specs = Array.from(view.table("revision").by("service", service.id), ({ spec }) => spec);
   return payloadKinds.flatMap((kind) =>
-    [...view.table(kind).all()]
+    [...new Set(specs.flatMap((spec) => referencesOf(spec?.task?.container, kind).map(({ id }) => id)))]
+      .flatMap((id) => view.table(kind).get(id) ?? [])
       .filter((row) => row.removedAt && servicesKeeping(view, kind, row).includes(service.name))
       .map((row) => ({
         feature: kind,

@@ -19,10 +19,12 @@ import {
 } from "../../model/index.ts";
 import { groupNameOf, placementRequest, replacingOn, ruleName } from "../../scheduler/index.ts";
 import {
+  type GroupMember,
   groupMembersOf,
   isGrouped,
   nameKey,
   nodeNameById,
+  perGroup,
   requiredMembersOf,
   slotKeyOf,
   specOf,
@@ -76,12 +78,20 @@ const namedMax = 5;
 export function splitGroupNote(view: View, service: Service): Note | undefined {
   if (groupKeyOf(specOf(view, service)) === "") return undefined;
   const all = groupMembersOf(view, service.id);
-  const members = requiredMembersOf(view, all, service.id) ?? all;
+  const required = requiredMembersOf(view, all, service.id);
+  const nodes = required ? splitNodesOf(view, required) : splitNodesOfGroup(view, service.id, 1);
+  if (nodes.length === 0) return undefined;
+  const message = `The group ${groupNameOf(required ?? all)} is split across ${listSome(nodes, namedMax)}. Move its data to one node that fits all members.`;
+  return { feature: "group", kind: "warning", reason: "split", message };
+}
+
+const splitNodesOfGroup = perGroup(splitNodesOf);
+
+/** The names of the members' nodes, if they have settled on several. */
+function splitNodesOf(view: View, members: readonly GroupMember[]): readonly string[] {
   const tasks = members.flatMap((each) => [...view.table("task").by("service", each.service.id)].filter(isLive));
   const nodes = [...new Set(tasks.map(({ nodeId }) => nodeNameById(view, nodeId)))].sort();
-  if (nodes.length < 2 || !tasks.every(isServing)) return undefined;
-  const message = `The group ${groupNameOf(members)} is split across ${listSome(nodes, namedMax)}. Move its data to one node that fits all members.`;
-  return { feature: "group", kind: "warning", reason: "split", message };
+  return nodes.length > 1 && tasks.every(isServing) ? nodes : [];
 }
 
 /** Why a service with the label does not rebalance now. The swarm's default would put such a note on most services. */

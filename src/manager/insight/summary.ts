@@ -4,7 +4,7 @@ import { millis } from "../../base/index.ts";
 import { countFailing, type TasksSummary } from "../../docker/index.ts";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { isActive, shownState } from "../../model/index.ts";
-import { type View } from "../../store/index.ts";
+import { mapInSteps, type View } from "../../store/index.ts";
 import { type Failures } from "./explain/failures.ts";
 import { timeText } from "./names.ts";
 import { ServiceFacts } from "./problems/service-facts.ts";
@@ -56,8 +56,8 @@ export function summarizeTasks(
 }
 
 /** The failures of each service, as the list of problems sees them. */
-export function failuresIn(view: View, nowMs: number): readonly Failures[] {
-  return [...view.table("service").all()].map((service) => {
+export function failuresIn(view: View, nowMs: number): Generator<void, readonly Failures[]> {
+  return mapInSteps(view.table("service").all(), (service) => {
     const { failures, failuresLeftOut } = new ServiceFacts(service, { view, nowMs, managers: new Map() });
     return { failures, leftOut: failuresLeftOut };
   });

@@ -38,7 +38,7 @@ export interface JournalModules extends LoopModules {
   readonly time: Pick<SwarmTime, "offsetMs">;
   readonly election?: (() => Election | undefined) | undefined;
   /** The open problems as a viewer sees them, the most urgent first. */
-  readonly problems: (ageMaxMs: number) => readonly Problem[];
+  readonly problems: (ageMaxMs: number) => Promise<readonly Problem[]>;
 }
 
 export class JournalRecorder extends LeaderLoop<JournalModules> {
@@ -93,7 +93,8 @@ export class JournalRecorder extends LeaderLoop<JournalModules> {
     try {
       if (clock.monotonic() >= this.#nextLookMs && this.#writes.length < batchWritesMax) {
         this.#nextLookMs = clock.monotonic() + lookEveryMs;
-        this.#writes.push(...this.#looks.next(store, this.modules.problems(scanAgeMaxMs), clock.now()));
+        const problems = await this.modules.problems(scanAgeMaxMs);
+        this.#writes.push(...this.#looks.next(store, problems, clock.now()));
       }
       const batch = this.#writes.splice(0, batchWritesMax);
       if (batch.length > 0) await writer.update((tx) => this.#write(tx, batch));

@@ -23,7 +23,7 @@ const messageMax = 400;
 export interface NotifierModules extends LoopModules {
   readonly webhooks: Pick<Webhooks, "urlOf" | "call">;
   /** The open problems as a viewer sees them, the most urgent first. */
-  readonly problems: () => readonly Problem[];
+  readonly problems: () => Promise<readonly Problem[]>;
   readonly readIndex: () => Promise<unknown>;
 }
 
@@ -64,13 +64,13 @@ export class Notifier extends LeaderLoop<NotifierModules> {
 
   async #notify(secret: string, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.modules;
+    const open = await this.#openProblems();
     const before = this.#outbox;
     // Another webhook knows none of the open problems.
     const stored =
       before.secret === secret
         ? before.alerts
         : afterDelivery(before.alerts).map((alert) => ({ ...alert, isSent: false }));
-    const open = this.#openProblems();
     const timed = open ? this.#alertTimer.next(stored, open, clock.monotonic(), clock.now()) : stored;
     const outage = outageAlert(store);
     // Skip an outage from before this webhook was set, or the setting was turned on.
@@ -91,9 +91,10 @@ export class Notifier extends LeaderLoop<NotifierModules> {
   }
 
   /** Undefined: the scan failed. That must not stop the leader's other loops. */
-  #openProblems(): readonly Alert[] | undefined {
+  async #openProblems(): Promise<readonly Alert[] | undefined> {
     try {
-      return this.modules.problems().flatMap((problem) => (problem.Kind === "notify-failing" ? [] : alertOf(problem)));
+      const problems = await this.modules.problems();
+      return problems.flatMap((problem) => (problem.Kind === "notify-failing" ? [] : alertOf(problem)));
     } catch (error) {
       // @log Bug. No new alerts are sent to the webhook until a scan succeeds.
       this.modules.log.error("the scan for notifications failed", { error });

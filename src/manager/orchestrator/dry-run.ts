@@ -28,7 +28,7 @@ export function updateSkips(before: View, draft: View, service: Service): (task:
 export function* dryRun(
   tx: Transaction,
   serviceId: string,
-  inputs: Pick<ReconcileInputs, "nowMs" | "newId">,
+  inputs: Pick<ReconcileInputs, "nowMs" | "newId" | "groups">,
 ): Generator<void, void> {
   // The wait for a task that stops changes only when the slot's next task starts, not which task that is.
   const now: ReconcileInputs = { ...inputs, waitLeftMs: () => 0, isLate: () => false, isDryRun: true };

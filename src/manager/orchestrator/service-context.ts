@@ -156,6 +156,8 @@ export interface ReconcileInputs {
   readonly isLate: () => boolean;
   /** No node hears of the changes, so none will pull an image. */
   readonly isDryRun?: boolean;
+  /** A plan of many services reads their groups from a state that its writes do not change, and so only once. */
+  readonly groups?: View | undefined;
 }
 
 /** The context of one service, from a view of the store. */
@@ -193,7 +195,7 @@ function revisionContext(
   // Each rule for a slot asks again. A context lasts for one step, which changes no node and no revision.
   const knownNodes = new Map<string, Node | undefined>();
   const knownSpecs = new Map([[`${service.id}.${service.revision}`, stored]]);
-  const group = groupFactsOf(view, service, spec);
+  const group = groupFactsOf(view, service, spec, inputs.groups ?? view);
   return {
     service,
     spec,
@@ -222,7 +224,7 @@ function revisionContext(
       constraints ??= placementConstraints(spec);
       return satisfiesAll(node, constraints);
     },
-    volumesToMove: (slot) => volumesToMove(view, spec, { serviceId: service.id, slot }),
+    volumesToMove: (slot) => volumesToMove(inputs.groups ?? view, spec, { serviceId: service.id, slot }),
     awaitsCopy: (task) => isDraining(view.table("node").get(task.nodeId)) && usesTreeOfNode(view, task),
     switchingVolume: (task) => switchingVolumeOf(view, task),
     bindingVolumes: (task) => {

@@ -54,11 +54,13 @@ export function blockerOf(view: View, service: Service): Blocker | undefined {
 
 /** A group moves behind its first member, and only if each member could move by itself. */
 function groupBlocker(view: View, service: Service, spec: ServiceSpec): Blocker | undefined {
+  const members = isGrouped(view, spec) ? groupMembersOf(view, service.id) : [];
+  const leads = (each: GroupMember): boolean =>
+    each.service.name < service.name && !sidecarLabel.of(each.spec) && hasLastingTasks(view, each);
+  const leader = sidecarLabel.of(spec)?.owner ?? members.find(leads)?.service.name;
+  if (leader !== undefined) return lasting("group", `its tasks move with those of ${leader}`);
   const others = otherMembersOf(view, service);
   const peers = others.filter((each) => !sidecarLabel.of(each.spec));
-  const leader = sidecarLabel.of(spec)?.owner ?? peers.find((each) => each.service.name < service.name)?.service.name;
-  if (leader !== undefined) return lasting("group", `its tasks move with those of ${leader}`);
-  const members = isGrouped(view, spec) ? groupMembersOf(view, service.id) : [];
   const pinned = members.find(
     (each) => each.service.id !== service.id && wantedTasks(view, each.service).some((task) => keepsData(view, task)),
   );
@@ -75,8 +77,12 @@ function groupBlocker(view: View, service: Service, spec: ServiceSpec): Blocker 
 export function otherMembersOf(view: View, service: Service): readonly GroupMember[] {
   if (!isGrouped(view, specOf(view, service))) return [];
   return groupMembersOf(view, service.id).filter(
-    (each) => each.service.id !== service.id && !isJob(each.spec) && wantedTasks(view, each.service).length > 0,
+    (each) => each.service.id !== service.id && hasLastingTasks(view, each),
   );
+}
+
+function hasLastingTasks(view: View, { service, spec }: GroupMember): boolean {
+  return !isJob(spec) && wantedTasks(view, service).length > 0;
 }
 
 /** A blocker that also ends a step under way. */

@@ -49,7 +49,7 @@ export function importService(tx: Transaction, id: string, request: ImportReques
   const homes = homesOf(tx, request);
   const ports = assignedPorts(request);
   createService(tx, id, spec, inputs.now, { running: spec });
-  checkPortConflicts(ports, portHolders(tx, id));
+  checkPortConflicts(ports, portHolders(tx, id, ports));
   const service = tx.table("service").get(id);
   invariant(service !== undefined, "a service exists after it was created", { id });
   tx.put("service", {

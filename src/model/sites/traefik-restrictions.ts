@@ -91,6 +91,10 @@ export function traefikRestrictions({ own, others, proxies, routes }: TraefikSet
   return [...new Map(found.map((each) => [`${each.name} ${each.guard}`, each])).values()];
 }
 
+export function hasTraefikLabels(spec: ServiceSpec): boolean {
+  return labelsOf(spec).length > 0;
+}
+
 function labelsOf({ annotations, task }: ServiceSpec): Labels {
   return [annotations?.labels, task?.container?.labels]
     .flatMap((labels) => Object.entries(labels ?? {}))

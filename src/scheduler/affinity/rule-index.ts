@@ -3,7 +3,7 @@
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { type DeclaredRule, declaredRulesOf, deepEqual, localDataOf, placementStrategy } from "../../model/index.ts";
-import { nameKey, specOf, type View } from "../../store/index.ts";
+import { derived, nameKey, servicesBy, specOf, type View } from "../../store/index.ts";
 import type { Needs } from "../decide/needs.ts";
 import { Affinity, type Rule } from "./affinity.ts";
 import type { Census } from "./census.ts";
@@ -128,30 +128,9 @@ export function withCurrentCycle(view: View, serviceId: string, rule: Rule): Rul
   return { ...rule, cycle: index.cycle(serviceId, rule.serviceId) };
 }
 
-interface KnownIndex {
-  readonly index: RuleIndex;
-  /** The revision of each service that the index has read. */
-  readonly revisions: Map<string, number>;
-  version: number;
-}
-
-const indexes = new WeakMap<View, KnownIndex>();
-
-/** For readers that follow no changes. It reads the labels only of the services that are new to it, or have changed. */
-export function ruleIndexOf(view: View): RuleIndex {
-  let known = indexes.get(view);
-  if (known === undefined)
-    indexes.set(view, (known = { index: new RuleIndex(view), revisions: new Map(), version: -1 }));
-  const { index, revisions, version } = known;
-  if (version === view.version) return index;
-  known.version = view.version;
-  const services = view.table("service");
-  for (const { id, revision } of services.all()) {
-    if (revisions.get(id) === revision) continue;
-    revisions.set(id, revision);
-    index.sync(id);
-  }
-  if (revisions.size > services.size)
-    for (const id of revisions.keys()) if (services.get(id) === undefined && revisions.delete(id)) index.sync(id);
+/** For readers that follow no changes. */
+export const ruleIndexOf = derived((view) => {
+  const index = new RuleIndex(view);
+  for (const { id } of servicesBy(view, "trait", "rules")) index.sync(id);
   return index;
-}
+});

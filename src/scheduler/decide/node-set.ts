@@ -13,6 +13,8 @@ export class NodeSet {
   readonly census: Census;
   /** Undefined without a view of the store. A plan replaces it, to read its draft. */
   zones: StackZones | undefined;
+  /** It rises whenever a node or its tasks change. */
+  changes = 0;
   readonly #infos = new Map<string, NodeInfo>();
   /** The nodes with active tasks of each service. */
   readonly #holders = new Map<string, Set<NodeInfo>>();
@@ -49,6 +51,7 @@ export class NodeSet {
 
   /** A new node, or a new row of a known one. */
   put(node: Node): NodeInfo {
+    this.changes += 1;
     this.census.forgetAll();
     this.#lostPaths = undefined;
     this.zones?.nodesChanged();
@@ -66,6 +69,7 @@ export class NodeSet {
     this.census.forgetAll();
     this.#lostPaths = undefined;
     this.zones?.nodesChanged();
+    this.changes += 1;
     info.leave();
     this.#infos.delete(nodeId);
     this.failures.forgetNode(info);
@@ -78,6 +82,7 @@ export class NodeSet {
   /** Puts a task on a node, and takes it off the node where it was before. */
   occupy(info: NodeInfo, occupant: Occupant): void {
     this.vacate(occupant.taskId);
+    this.changes += 1;
     info.add(occupant);
     this.#nodeByTask.set(occupant.taskId, info);
     if (!occupant.isActive) return;
@@ -91,6 +96,7 @@ export class NodeSet {
     if (info === undefined) return undefined;
     const { serviceId = "", isActive = false } = info.occupants.get(taskId) ?? {};
     if (isActive) this.census.add(serviceId, info.node, -1);
+    this.changes += 1;
     info.remove(taskId);
     this.#nodeByTask.delete(taskId);
     const holders = this.#holders.get(serviceId);

@@ -12,7 +12,7 @@ import {
   stackOf,
   zoneOf,
 } from "../../model/index.ts";
-import { boundVolumesOf, slotKeyOf, specOf, type View } from "../../store/index.ts";
+import { boundVolumesOf, servicesBy, slotKeyOf, specOf, type View } from "../../store/index.ts";
 import { homesOf } from "../affinity/census.ts";
 import type { PlacementRequest } from "./needs.ts";
 import type { NodeInfo, Occupant } from "./node-info.ts";
@@ -28,7 +28,6 @@ export class StackZones {
   readonly #view: View;
   readonly #nodes: Nodes;
   #hasSeveralZones: boolean | undefined;
-  #stacks: { readonly version: number; readonly services: ReadonlyMap<string | undefined, Service[]> } | undefined;
 
   constructor(view: View, nodes: Nodes) {
     this.#view = view;
@@ -70,11 +69,7 @@ export class StackZones {
     const service = this.#hasSeveralZones ? view.table("service").get(serviceId) : undefined;
     const stack = service && stackOf(specOf(view, service));
     if (stack === undefined) return [];
-    if (this.#stacks?.version !== view.version) {
-      const services = Map.groupBy(view.table("service").all(), (each) => stackOf(specOf(view, each)));
-      this.#stacks = { version: view.version, services };
-    }
-    const members = this.#stacks.services.get(stack) ?? [];
+    const members = servicesBy(view, "stack", stack);
     return members.filter((each) => each.id !== serviceId && replicasOf(specOf(view, each)) !== undefined);
   }
 
@@ -103,12 +98,12 @@ export class StackZones {
   }
 }
 
-/** Like `StackZones.withData`, for a caller without a node set. It reads every service. */
+/** Like `StackZones.withData`, for a caller without a node set. */
 export function dataZonesOf(view: View, service: Service): ReadonlySet<string> {
   const stack = stackOf(specOf(view, service));
   if (stack === undefined) return none;
-  const isSibling = (each: Service): boolean => each.id !== service.id && stackOf(specOf(view, each)) === stack;
-  return mainZoneOf(view, [...view.table("service").all()].filter(isSibling));
+  const siblings = servicesBy(view, "stack", stack).filter(({ id }) => id !== service.id);
+  return mainZoneOf(view, siblings);
 }
 
 /** The zone in which most of the services have data. In a tie, a node that joined later does not attract tasks. */

@@ -17,6 +17,7 @@ import {
   replacedIdOf,
   sidecarLabel,
   targetNodeOf,
+  volumesFrom,
 } from "../../model/index.ts";
 import {
   type DataUser,
@@ -25,13 +26,16 @@ import {
   type GroupNode,
   groupMembersOf,
   groupNodeOf,
+  groupVolumesOf,
   hasStartingSource,
   homedVolumesOf,
   isGrouped,
   memberTasksOf,
   nodeIdsOfMembers,
   nodeNameById,
+  nodeOfGroup,
   ownersOf,
+  podMembersOf,
   requiredMembersOf,
   servingTaskBeside,
   switchingVolumeOf,
@@ -42,20 +46,46 @@ import { Candidates } from "../decide/candidates.ts";
 import { activeFilters, countRejections, explain, type Filter } from "../decide/filters.ts";
 import type { GroupNeeds } from "../decide/needs.ts";
 import { isOnlyPaused, type NodeInfo } from "../decide/node-info.ts";
+import type { NodeSet } from "../decide/node-set.ts";
 import { type Group, mayExceedLimit } from "../decide/place.ts";
 import { comparator } from "../decide/scorers.ts";
 import { anyNode, type DataPlacement, type PlacementContext } from "../homes/decision.ts";
 import { decideDataPlacement } from "../homes/placement.ts";
 import { blockerFor, type DataWait, dataWait } from "../homes/waits.ts";
-import { expectedNodeOf, groupNeedsOf } from "./needs.ts";
+import { expectedNodeOf, groupNameOf, groupNeedsOf } from "./needs.ts";
 
 /** As `decideDataPlacement`, for a task that may belong to a group. */
 export function decidePlacement(user: DataUser, context: PlacementContext): DataPlacement {
   const { view, task } = context;
   const isSidecar = sidecarLabel.of(task ? taskSpecOf(view, task) : user.spec) !== undefined;
   if (!isSidecar && (isGlobal(user.spec) || !isGrouped(view, user.spec))) return decideDataPlacement(user, context);
-  return new GroupDecision(user, context).choose(isSidecar);
+  const key = groupKeyOf(user.spec);
+  if (!context.isPlan || key === "") return new GroupDecision(user, context).choose(isSidecar);
+  // A planned move of data may change the node of any group.
+  const planKey = `${view.table("volume").writes} ${key}`;
+  const verdicts = verdictsByPlan.getOrInsertComputed(context.nodes, () => new Map());
+  const known = verdicts.get(planKey);
+  const followed = known && new GroupDecision(user, context, podMembersOf(view, user.serviceId)).follow(known);
+  if (followed) return followed;
+  const decision = new GroupDecision(user, context);
+  const placement = decision.choose(isSidecar);
+  verdicts.set(planKey, decision.verdictOf(placement));
+  return placement;
 }
+
+/**
+ * What the check of a whole group has shown to a plan. Without it, each of 1,000 members would check the other 999. A
+ * member for which the verdict does not hold gets the whole check again.
+ */
+type Verdict =
+  | { readonly nodeId: string }
+  /**
+   * No node takes the group, until the nodes change. `refusal` names the member that does not fit, and is undefined if
+   * that was the member which asked.
+   */
+  | { readonly refusal: DataPlacement | undefined; readonly changes: number };
+
+const verdictsByPlan = new WeakMap<NodeSet, Map<string, Verdict | undefined>>();
 
 /** Stands for the tasks of a service in `watched`. */
 export const tasksKey = (serviceId: string): string => `tasks of ${serviceId}`;
@@ -66,22 +96,27 @@ interface Search extends Partial<GroupNeeds> {
   readonly waived?: readonly Filter["name"][];
 }
 
+function isRefusal(placement: DataPlacement): boolean {
+  return placement.kind === "wait" && placement.wait.cause === "group";
+}
+
 class GroupDecision {
   readonly #user: DataUser;
   readonly #context: PlacementContext;
   readonly #members: readonly GroupMember[];
-  readonly #needs: GroupNeeds;
+  readonly #countsExpected: boolean;
+  #knownOthers: GroupNeeds["others"] | undefined;
   readonly #node: GroupNode | undefined;
   readonly #watched = new Set([anyNode]);
 
   /** `only`: the members that count, if not all do. */
   constructor(user: DataUser, context: PlacementContext, only?: readonly GroupMember[]) {
-    const { view, nodes } = context;
+    const { view } = context;
     this.#user = user;
     this.#context = context;
     this.#members = only ?? groupMembersOf(view, user.serviceId);
-    this.#needs = groupNeedsOf(view, this.#members, user, nodes.census, only === undefined);
-    this.#node = groupNodeOf(view, this.#members, user.slot);
+    this.#countsExpected = only === undefined;
+    this.#node = only ? groupNodeOf(view, only, user.slot) : nodeOfGroup(view, user.serviceId, user.slot);
   }
 
   choose(isSidecar: boolean): DataPlacement {
@@ -92,6 +127,47 @@ class GroupDecision {
     const group = { ownerTaskId: owner?.id, nodeId: this.#node?.nodeId };
     const watched = [...this.#watched, ...members, this.#node?.data ?? anyNode];
     return { ...placement, watched, inputs: { ...placement.inputs, group } };
+  }
+
+  /** Applies the verdict to this decision's members, which are one pod. Undefined: it does not hold for them. */
+  follow(verdict: Verdict): DataPlacement | undefined {
+    if ("nodeId" in verdict) {
+      if (this.#node?.data && this.#node.nodeId !== verdict.nodeId) return undefined;
+      const placement = this.#search(verdict);
+      return placement.kind === "node" && placement.inputs.blocker === undefined ? placement : undefined;
+    }
+    if (verdict.changes !== this.#context.nodes.changes || this.#node) return undefined;
+    const alone = this.#search({});
+    if (isRefusal(alone)) return alone;
+    return alone.kind === "node" ? verdict.refusal : undefined;
+  }
+
+  /** Undefined: the placement says nothing about the other members, as when the group is split. */
+  verdictOf(placement: DataPlacement): Verdict | undefined {
+    const { view, nodes } = this.#context;
+    const homes = groupVolumesOf(view, this.#user).map(({ home }) => home);
+    if (placement.kind === "node") {
+      const nodeId = placement.info.id;
+      // Tasks follow the data, wherever they are now.
+      const deciding = homes.length > 0 ? homes : nodeIdsOfMembers(view, this.#members);
+      return deciding.every((id) => id === nodeId) ? { nodeId } : undefined;
+    }
+    const isFree = this.#node === undefined && this.#undecidedNode() === undefined;
+    const hasDivisible = this.#members.some(({ spec }) => volumesFrom.of(spec) ?? sidecarLabel.of(spec));
+    if (!isRefusal(placement) || !isFree || hasDivisible) return undefined;
+    return { refusal: isRefusal(this.#search({ others: [] })) ? undefined : placement, changes: nodes.changes };
+  }
+
+  /** The needs of the other members. A task that follows its data or its owner never asks for them. */
+  get #others(): GroupNeeds["others"] {
+    const { view, nodes } = this.#context;
+    return (this.#knownOthers ??= groupNeedsOf(
+      view,
+      this.#members,
+      this.#user,
+      nodes.census,
+      this.#countsExpected,
+    ).others);
   }
 
   #awaitMove(): DataPlacement | undefined {
@@ -142,11 +218,11 @@ class GroupDecision {
   #withGroupOrApart(): DataPlacement {
     const { view, task } = this.#context;
     const together = this.#withGroup();
-    const isRefused = together.kind === "wait" && together.wait.cause === "group";
-    if (!isRefused && nodeIdsOfMembers(view, this.#members).length <= 1) return together;
+    const isRefused = isRefusal(together);
     const required = requiredMembersOf(view, this.#members, this.#user.serviceId);
+    if (required === undefined || (!isRefused && nodeIdsOfMembers(view, this.#members).length <= 1)) return together;
     const dataNode = this.#node?.data && { nodeId: this.#node.nodeId };
-    if (required === undefined || this.#search({ ...dataNode, ignoresOwn: true }).kind === "node") return together;
+    if (this.#search({ ...dataNode, ignoresOwn: true }).kind === "node") return together;
     if (task && hasStartingSource(view, required)) return this.#wait("waiting for the services in its volumes_from");
     if (!isRefused) return together;
     const apart = new GroupDecision(this.#user, this.#context, required);
@@ -197,7 +273,7 @@ class GroupDecision {
    * because a later step of the same deploy may free them.
    */
   #searchPreferred(): DataPlacement | undefined {
-    const { others } = this.#needs;
+    const others = this.#others;
     if (!others.some(({ preferred }) => preferred)) return undefined;
     const placement = this.#search({
       others: others.map((each) => ({ ...each, needs: each.preferred ?? each.needs })),
@@ -209,7 +285,7 @@ class GroupDecision {
   #near(nodeId: string): DataPlacement {
     const { view, task } = this.#context;
     const { spec } = this.#user;
-    const there = this.#on(nodeId, `its group ${this.#needs.name} is`, false);
+    const there = this.#on(nodeId, `its group ${groupNameOf(this.#members)} is`, false);
     // Only one node has the directory, and nothing can move it.
     if (there.kind === "wait" && there.wait.cause === "directory") return this.#search({ others: [] });
     if (spec.task?.isOneOff)
@@ -233,9 +309,9 @@ class GroupDecision {
     const { view, nodes } = this.#context;
     const info = nodes.get(nodeId);
     if (info === undefined) return this.#wait(`${subject} on a node that has left the swarm`);
-    const awaitsMove = volumesToMove(view, this.#user.spec, this.#user).length > 0;
+    const awaitsMove = (): boolean => volumesToMove(view, this.#user.spec, this.#user).length > 0;
     const isUp = info.node.status?.state === NodeState.READY && !info.node.status.suspended;
-    const isKept = isUp && !info.isReady && (isBesideOwner || awaitsMove || isOnlyPaused(info.node));
+    const isKept = isUp && !info.isReady && (isBesideOwner || awaitsMove() || isOnlyPaused(info.node));
     const search = { nodeId, others: [], waived: isKept ? (["ready"] as const) : [] };
     const placement = this.#search(search);
     if (placement.kind === "node" && isKept) placement.inputs.keptHome = nodeId;
@@ -252,8 +328,9 @@ class GroupDecision {
     const { view, nodes, nowMs } = this.#context;
     const group = this.#request(search);
     const { slot } = this.#user;
+    const otherIds = new Set(group.needs.group?.others.map(({ serviceId }) => serviceId));
     const companions = this.#members
-      .filter(({ service }) => group.needs.group?.others.some(({ serviceId }) => serviceId === service.id))
+      .filter(({ service }) => otherIds.has(service.id))
       .map(({ service, spec }) => dataUserForSpec(view, { serviceId: service.id, slot }, spec));
     const placement = decideDataPlacement(this.#user, { ...this.#context, group, companions });
     for (const id of placement.watched) this.#watched.add(id);
@@ -263,9 +340,9 @@ class GroupDecision {
     return this.#wait(explain(countRejections(nodes.all(), group)));
   }
 
-  #request({ ignoresOwn, waived = [], ...narrowed }: Search): Group {
+  #request({ ignoresOwn, waived = [], others = this.#others, ...narrowed }: Search): Group {
     const { group, task } = this.#context;
-    const needs = { ...group.needs, group: { ...this.#needs, ...narrowed } };
+    const needs = { ...group.needs, group: { name: groupNameOf(this.#members), others, ...narrowed } };
     const own = ignoresOwn ? this.#tasks(() => true).map(({ id }) => id) : [];
     const adapted = (filter: Filter): Filter => ({
       ...filter,

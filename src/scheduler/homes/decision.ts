@@ -12,6 +12,8 @@ import { type DirectoryAnswers } from "./directories.ts";
 import { type Blocker, type DataWait, dataWait } from "./waits.ts";
 
 export interface PlacementContext {
+  /** Nothing is written, so a whole group is checked once for all its members. */
+  readonly isPlan?: boolean;
   readonly view: View;
   readonly nodes: NodeSet;
   readonly group: Group;

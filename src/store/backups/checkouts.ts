@@ -11,8 +11,9 @@ import {
   isDataMount,
   isOnNode,
   isWanted,
-  isWithin,
   savesCheckouts,
+  withParents,
+  withPlainSlashes,
 } from "../../model/index.ts";
 import type { View } from "../view.ts";
 import { type MountedPath, mountedPathsOf } from "../volumes/paths.ts";
@@ -47,9 +48,9 @@ export function homedDirectories(view: View): readonly string[] {
 export function checkoutsOf(view: View): readonly Checkout[] {
   const isOn = savesCheckouts(view.cluster);
   const mounted = mountedPathsOf(view);
-  const homed = mounted.length > 0 ? homedDirectories(view) : [];
+  const homed = new Set(mounted.length > 0 ? homedDirectories(view).map(withPlainSlashes) : []);
   return [...Map.groupBy(mounted, ({ stack }) => stack)].map(([stack, own]) => {
-    const all = own.filter(({ path }) => !homed.some((each) => isWithin(path, each))).map(withServices);
+    const all = own.filter(({ path }) => !withParents(path).some((each) => homed.has(each))).map(withServices);
     const wanted = all.filter(({ isInProject, isDeclined }) => isOn && isInProject && !isDeclined);
     const nodeId = busiestNode(view, wanted);
     const isHere = (each: CheckoutPath) => {

@@ -2,7 +2,7 @@
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
-import { groupMembersOf, isGrouped } from "../groups/members.ts";
+import { groupServicesOf, isGrouped } from "../groups/members.ts";
 import { specOf } from "../joins.ts";
 import type { View } from "../view.ts";
 
@@ -34,6 +34,6 @@ export function backupGroupsOf(
 }
 
 function firstMemberOf(view: View, service: Service): Service {
-  const [first] = isGrouped(view, specOf(view, service)) ? groupMembersOf(view, service.id) : [];
+  const [first] = isGrouped(view, specOf(view, service)) ? groupServicesOf(view, service.id) : [];
   return first?.service ?? service;
 }

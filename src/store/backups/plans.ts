@@ -36,6 +36,7 @@ import {
   stateId,
 } from "../../model/index.ts";
 import { specOf } from "../joins.ts";
+import { nameKey } from "../schema.ts";
 import type { View } from "../view.ts";
 import { backupRecordOf } from "./backups.ts";
 import { type Checkout, checkoutsOf } from "./checkouts.ts";
@@ -77,8 +78,9 @@ export function backupPlansOf(view: View): readonly BackupPlan[] {
   const writersOf = writersIn(view);
   const rows = [...view.table("volume").all()].filter(({ id }) => !isBindDirectory(id) || savesDirectory(id));
   const checkouts = checkoutsOf(view).flatMap((each) => (each.paths.length > 0 ? checkoutPlan(view, each) : []));
+  const checkoutIds = new Set(checkouts.map(({ id }) => id));
   const left = [...view.table("backup").all()].filter(
-    ({ id }) => id !== stateId && !view.table("volume").get(id) && !checkouts.some((plan) => plan.id === id),
+    ({ id }) => id !== stateId && !view.table("volume").get(id) && !checkoutIds.has(id),
   );
   const groupOf = backupGroupsOf(view, rows, writersOf);
   const volumes = [
@@ -219,9 +221,9 @@ function blockerOf(view: View, row: Volume | undefined): BackupBlocker | undefin
 
 /** Whether the volume's first task has yet to start. The engine makes the volume with the first container. */
 function isAwaitingTask(view: View, { home, service }: Volume): boolean {
-  const tasks = [...view.table("task").by("node", home)].filter(
-    ({ serviceId }) => view.table("service").get(serviceId)?.name === service,
-  );
+  const tasks = [...view.table("service").by("name", nameKey(service))]
+    .flatMap(({ id }) => [...view.table("task").by("service", id)])
+    .filter(({ nodeId }) => nodeId === home);
   return tasks.length > 0 && tasks.every(({ status }) => !status?.container?.containerId);
 }
 

@@ -1,7 +1,7 @@
 // Finds the services and tasks that run together. An owner with its sidecars is a *pod*, of which each slot has one. A
 // *group* consists of the pods with the same `skep.group`, or of one pod without that label.
 
-import type { Revision, Service, Task } from "../../gen/skep/v1/objects.ts";
+import type { Service, Task } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
   expectedMembersLabel,
@@ -16,7 +16,8 @@ import {
   sidecarLabel,
   stackOf,
 } from "../../model/index.ts";
-import { specOf, taskSpecOf } from "../joins.ts";
+import { derived } from "../derived.ts";
+import { servicesBy, specOf, taskSpecOf } from "../joins.ts";
 import { nameKey, slotKeyOf } from "../schema.ts";
 import type { View } from "../view.ts";
 
@@ -35,19 +36,68 @@ export function isGrouped(view: View, spec: ServiceSpec): boolean {
 
 /** All services of the group, including this one. A `service run` joins a group, but the others do not count it. */
 export function groupMembersOf(view: View, serviceId: string): readonly GroupMember[] {
-  const self = view.table("service").get(serviceId);
-  if (self === undefined) return [];
-  const root = ownersOf(view, specOf(view, self)).at(-1) ?? self;
-  const key = groupKeyOf(specOf(view, root));
-  const roots = key === "" ? [root] : currentServices(view, view.table("revision").by("group", key));
-  return roots.flatMap((first) => {
-    const pod = new Map([[first.id, first]]);
-    for (const each of pod.values())
-      for (const sidecar of sidecarsOf(view, specOf(view, each))) pod.set(sidecar.id, sidecar);
-    return [...pod.values()]
-      .filter(({ id, oneOffOf }) => !oneOffOf || id === serviceId)
-      .map((service) => ({ service, spec: specOf(view, service), isInPod: first.id === root.id }));
+  const { rootId, pods } = groupOf(view, serviceId);
+  return membersIn(pods, rootId, serviceId);
+}
+
+/** The members that belong to the service's own pod. */
+export function podMembersOf(view: View, serviceId: string): readonly GroupMember[] {
+  const rootId = rootOf(view, serviceId)?.id ?? "";
+  return membersIn(podOf(view, rootId), rootId, serviceId);
+}
+
+/** All services of the group, with each `service run` that has joined it. The members get the same array. */
+export function groupServicesOf(view: View, serviceId: string): readonly { readonly service: Service }[] {
+  return groupOf(view, serviceId).pods;
+}
+
+/**
+ * Shares a result between the members of a group. `compute` gets the members as one of them sees them, so it must not
+ * read `isInPod`.
+ */
+export function perGroup<T>(compute: (view: View, members: readonly GroupMember[], slot: number) => T) {
+  const shared = derived((view, key) => {
+    const [slot = "", serviceId = ""] = key.split(/ (.*)/s);
+    return compute(view, groupMembersOf(view, serviceId), Number(slot));
   });
+  return (view: View, serviceId: string, slot: number): T => {
+    const isRun = view.table("service").get(serviceId)?.oneOffOf;
+    const first = isRun ? undefined : groupServicesOf(view, serviceId).find(({ service }) => !service.oneOffOf);
+    return shared(view, `${slot} ${first?.service.id ?? serviceId}`);
+  };
+}
+
+interface InPod extends Omit<GroupMember, "isInPod"> {
+  /** The owner at the top of its pod. */
+  readonly rootId: string;
+}
+
+function groupOf(view: View, serviceId: string): { readonly rootId: string; readonly pods: readonly InPod[] } {
+  const root = rootOf(view, serviceId);
+  if (root === undefined) return { rootId: "", pods: [] };
+  const key = groupKeyOf(specOf(view, root));
+  return { rootId: root.id, pods: key === "" ? podOf(view, root.id) : podsWithKey(view, key) };
+}
+
+function rootOf(view: View, serviceId: string): Service | undefined {
+  const self = view.table("service").get(serviceId);
+  return self && (ownersOf(view, specOf(view, self)).at(-1) ?? self);
+}
+
+const podsWithKey = derived((view, key) => servicesBy(view, "group", key).flatMap(({ id }) => podOf(view, id)));
+
+function podOf(view: View, rootId: string): readonly InPod[] {
+  const root = view.table("service").get(rootId);
+  const pod = new Map(root ? [[rootId, root]] : []);
+  for (const each of pod.values())
+    for (const sidecar of sidecarsOf(view, specOf(view, each))) pod.set(sidecar.id, sidecar);
+  return [...pod.values()].map((service) => ({ service, spec: specOf(view, service), rootId }));
+}
+
+function membersIn(pods: readonly InPod[], ownRootId: string, serviceId: string): readonly GroupMember[] {
+  return pods
+    .filter(({ service }) => !service.oneOffOf || service.id === serviceId)
+    .map(({ service, spec, rootId }) => ({ service, spec, isInPod: rootId === ownRootId }));
 }
 
 /** The member's tasks that belong on one node with this slot. */
@@ -91,7 +141,7 @@ export function sidecarsOf(view: View, spec: ServiceSpec): readonly Service[] {
 
 /** The services whose label names this owner, in any stack. */
 export function sidecarsNaming(view: View, owner: string): readonly Service[] {
-  return currentServices(view, view.table("revision").by("owner", nameKey(owner)));
+  return servicesBy(view, "owner", nameKey(owner));
 }
 
 /** The tasks of the sidecars that follow this task, directly or through another sidecar, with their history. */
@@ -127,13 +177,4 @@ function lacksSidecar(view: View, task: Task): boolean {
   );
   const running = new Set(wanted.filter(isReady).map(({ serviceId }) => serviceId));
   return wanted.some(({ serviceId }) => !running.has(serviceId));
-}
-
-function currentServices(view: View, revisions: Iterable<Revision>): readonly Service[] {
-  const services: Service[] = [];
-  for (const { serviceId, number } of revisions) {
-    const service = view.table("service").get(serviceId);
-    if (service?.revision === number) services.push(service);
-  }
-  return services.sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -17,7 +17,7 @@ import {
 import { taskSpecOf } from "../joins.ts";
 import type { View } from "../view.ts";
 import { dataUserForSpec, homedVolumesOf } from "../volumes/homes.ts";
-import { type GroupMember, memberTasksOf } from "./members.ts";
+import { type GroupMember, groupMembersOf, memberTasksOf, perGroup, podMembersOf } from "./members.ts";
 
 export interface GroupNode {
   readonly nodeId: string;
@@ -32,13 +32,33 @@ export function groupNodeOf(view: View, members: readonly GroupMember[], slot: n
   const own = dataNodeOf(view, pod, slot);
   if (own || !members.some(({ spec }) => groupKeyOf(spec))) return own;
   const others = members.filter(({ isInPod }) => !isInPod);
+  const withData = dataNodeOf(view, others, slot) ?? finishedSourceOf(view, members, slot);
+  if (withData) return withData;
   const [latest] = stayingTasks(view, members, slot).sort(
     (a, b) => (b.groupEpoch ?? 0) - (a.groupEpoch ?? 0) || (a.nodeId < b.nodeId ? -1 : 1),
   );
-  return (
-    dataNodeOf(view, others, slot) ?? finishedSourceOf(view, members, slot) ?? (latest && { nodeId: latest.nodeId })
-  );
+  return latest && { nodeId: latest.nodeId };
 }
+
+/** The same for the whole group of a service. Its members share the search. */
+export function nodeOfGroup(view: View, serviceId: string, slot: number): GroupNode | undefined {
+  const pod = podMembersOf(view, serviceId);
+  const own = slot === 0 ? undefined : dataNodeOf(view, pod, slot);
+  if (own || !pod.some(({ spec }) => groupKeyOf(spec))) return own;
+  // Of its own pod only the slot's tasks count, which matters while it has others, as after a scale down.
+  const tasks = pod.flatMap(({ service }) => [...view.table("task").by("service", service.id)]);
+  return tasks.every((task) => task.slot === slot)
+    ? sharedNodeOf(view, serviceId, slot)
+    : groupNodeOf(view, groupMembersOf(view, serviceId), slot);
+}
+
+const sharedNodeOf = perGroup((view, members, slot) =>
+  groupNodeOf(
+    view,
+    members.map((member) => ({ ...member, isInPod: false })),
+    slot,
+  ),
+);
 
 /** The epoch for a task that is placed on this node now. It outranks the group's tasks on all other nodes. */
 export function nextGroupEpoch(view: View, members: readonly GroupMember[], slot: number, nodeId: string): number {

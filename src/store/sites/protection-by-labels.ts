@@ -76,7 +76,10 @@ function staysClosed(view: View, sites: ReadonlyMap<string, Site>, id: string, l
 }
 
 /** Returns the route that gets the requests of an address. */
-export function claimFor(sites: ReadonlyMap<string, Site>, { name, path }: SiteAddress): ServiceClaim | undefined {
+export function claimFor(
+  sites: Pick<ReadonlyMap<string, Site>, "get">,
+  { name, path }: SiteAddress,
+): ServiceClaim | undefined {
   const claim = routeFor((sites.get(name) ?? sites.get(wildcardOver(name)))?.claims ?? [], path);
   return claim?.redirectTo === undefined ? claim : undefined;
 }

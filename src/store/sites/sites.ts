@@ -2,8 +2,9 @@
 
 import { append, millis } from "../../base/index.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
-import { claimsCollide, type SiteClaim, siteClaimsOf, stackOf } from "../../model/index.ts";
-import { revisionOf } from "../joins.ts";
+import { claimsCollide, type SiteClaim, siteClaimsOf, stackOf, wildcardOver } from "../../model/index.ts";
+import { belowKey } from "../index-keys.ts";
+import { revisionOf, servicesBy } from "../joins.ts";
 import type { View } from "../view.ts";
 
 /** Everything that is served under one name. */
@@ -34,6 +35,21 @@ export function sitesOf(view: View): readonly Site[] {
     for (const claim of claimsOfRevision(view, service, service.revision)) append(byName, claim.name, claim);
   }
   return [...byName].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, claims]) => siteOf(name, claims));
+}
+
+export function siteNamed(view: View, name: string): Site | undefined {
+  const claims = servicesBy(view, "site", name).flatMap((each) => claimsOfRevision(view, each, each.revision));
+  const own = claims.filter((claim) => claim.name === name);
+  return own.length > 0 ? siteOf(name, own) : undefined;
+}
+
+/** The sites that may take requests from these names or lose requests to them, including their own. Sorted by name. */
+export function sitesAround(view: View, names: readonly string[]): readonly Site[] {
+  const below = servicesBy(view, "site", names.map(belowKey)).flatMap((service) =>
+    claimsOfRevision(view, service, service.revision).map(({ name }) => name),
+  );
+  const all = new Set([...names, ...names.map(wildcardOver), ...below]);
+  return [...all].sort().flatMap((name) => siteNamed(view, name) ?? []);
 }
 
 export function claimsOfRevision(view: View, service: Service, revision: number): readonly ServiceClaim[] {

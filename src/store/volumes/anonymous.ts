@@ -65,10 +65,12 @@ export function anonymousVolumesOf(
 
 /** Finds the anonymous volumes below named volumes. It reads every service. */
 export function nestedVolumes(view: View): readonly NestedVolume[] {
-  return [...view.table("service").all()].flatMap((service) => {
-    const spec = specOf(view, service);
-    return hasNamedMount(spec) ? anonymousVolumesOf(view, service, spec).nested : [];
-  });
+  return [...view.table("service").all()].flatMap((service) => nestedVolumesOf(view, service));
+}
+
+export function nestedVolumesOf(view: View, service: Service): readonly NestedVolume[] {
+  const spec = specOf(view, service);
+  return hasNamedMount(spec) ? anonymousVolumesOf(view, service, spec).nested : [];
 }
 
 /** The rows that a task's new status changes. */
@@ -112,7 +114,7 @@ function imagePathsOf(view: View, service: Service, spec: ServiceSpec, tasks: re
   if (running.length > 0) return running.flatMap(pathsOf);
   const hasImage = (task: Task): boolean =>
     taskSpecOf(view, task).task?.container?.image === spec.task?.container?.image;
-  const remembered = (hasNamedMount(spec) ? [...view.table("volume").all()] : [])
+  const remembered = (hasNamedMount(spec) ? [...view.table("volume").by("service", service.name)] : [])
     .flatMap(({ anonymous }) => anonymous)
     .filter((each) => each.service === service.name && each.isFromImage);
   return [...tasks.filter(hasImage).flatMap(pathsOf), ...remembered.map(({ path }) => path)];
@@ -131,6 +133,6 @@ function hasNamedMount(spec: ServiceSpec): boolean {
 }
 
 function slotsOf(view: View, { name }: Service, tasks: readonly Task[]): readonly number[] {
-  const rows = [...view.table("volume").all()].filter(({ service }) => service === name);
+  const rows = [...view.table("volume").by("service", name)].filter(({ service }) => service === name);
   return [...new Set([1, ...[...tasks, ...rows].map(({ slot }) => Math.max(1, slot))])];
 }

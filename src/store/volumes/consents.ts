@@ -10,7 +10,8 @@ import type { Project, ReplaceConsent } from "../../gen/skep/v1/projects.ts";
 import type { Mount, ServiceSpec, TaskSpec } from "../../gen/skep/v1/specs.ts";
 import { isWanted, preStartOfLabel, projectEntriesMax, stackOf, stateOf } from "../../model/index.ts";
 import type { Transaction } from "../draft.ts";
-import { specOf, taskSpecOf } from "../joins.ts";
+import { exactKey } from "../index-keys.ts";
+import { servicesBy, specOf, taskSpecOf } from "../joins.ts";
 import type { View } from "../view.ts";
 
 interface SpecChange {
@@ -42,8 +43,8 @@ export function consentsAfter(
 /** Bounds a long list by the stack's mounts. No task will use the consent of a mount that no service has. */
 function withoutUnmounted(view: View, stack: string, after: ServiceSpec, all: readonly ReplaceConsent[]) {
   if (all.length <= projectEntriesMax) return all;
-  const specs = [...view.table("service").all()].map((each) => specOf(view, each));
-  const mounts = [after, ...specs.filter((spec) => stackOf(spec) === stack)].flatMap(mountsOf);
+  const specs = servicesBy(view, "stack", stack).map((each) => specOf(view, each));
+  const mounts = [after, ...specs].flatMap(mountsOf);
   const bySource = Map.groupBy(mounts, ({ source }) => source);
   return all.filter((consent) => bySource.get(consent.source)?.some((mount) => isSame(mount, consent)));
 }
@@ -88,7 +89,7 @@ function consentsOf(view: View, task: Task): readonly ReplaceConsent[] {
 }
 
 function servicesWith(view: View, stack: string, mount: Consented) {
-  return [...view.table("service").all()].filter((service) => {
+  return servicesBy(view, "data", exactKey(mount.source)).filter((service) => {
     const spec = specOf(view, service);
     return !service.oneOffOf && stackOf(spec) === stack && mountsOf(spec).some((each) => isSame(each, mount));
   });

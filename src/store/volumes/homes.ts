@@ -124,7 +124,7 @@ function writesHome(view: View, service: Service, slot: number): boolean {
 
 /** The slots that may have data although they have no task. */
 export function slotsWithData(view: View, service: Service): readonly number[] {
-  const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").all()] : [];
+  const rows = hasSlotData(specOf(view, service)) ? [...view.table("volume").by("service", service.name)] : [];
   return [...new Set([1, ...rows.flatMap((row) => (row.service === service.name && row.slot > 0 ? row.slot : []))])];
 }
 

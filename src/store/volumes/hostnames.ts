@@ -18,11 +18,12 @@ import {
   keepsContainers,
   stackOf,
 } from "../../model/index.ts";
+import { keyOf } from "../index-keys.ts";
 import { specOf, taskSpecOf } from "../joins.ts";
 import { nameKey, slotKeyOf } from "../schema.ts";
 import type { View } from "../view.ts";
 import { dataUserForSpec, dataUserOf } from "./homes.ts";
-import { keyOf } from "./write-conflicts.ts";
+import { possibleUsersOf } from "./users.ts";
 
 type Hostnames = Readonly<Record<string, string>>;
 
@@ -91,7 +92,7 @@ export function hostnameWarnings(view: View, id: string, nodeId: string, hostnam
 
 /** For each service with Compose's defaults, the task that has the container of its replica on that copy. */
 function replicasWriting(view: View, id: string, nodeId: string): readonly Task[] {
-  return [...view.table("service").all()].flatMap((service) => {
+  return possibleUsersOf(view, id).flatMap((service) => {
     const spec = specOf(view, service);
     if (service.oneOffOf || !keepsContainers(spec) || !hasLocalMounts(spec)) return [];
     const tasks = [...view.table("task").by("service", service.id)].sort((a, b) => createdAtMs(a) - createdAtMs(b));
@@ -118,7 +119,7 @@ function hostnameAmong(view: View, task: Task, id: string, hostnames: Hostnames)
   const key = keyOf(taskSpecOf(view, task));
   if (Object.hasOwn(hostnames, key)) return hostnames[key];
   const [only, ...others] = Object.values(hostnames);
-  const isShared = [...view.table("service").all()].some((service) => {
+  const isShared = possibleUsersOf(view, id).some((service) => {
     if (service.id === task.serviceId || service.oneOffOf) return false;
     const { data } = dataUserForSpec(view, { serviceId: service.id, slot: task.slot || 1 }, specOf(view, service));
     return data.some((each) => each.id === id && each.isWritten);

@@ -31,7 +31,8 @@ import {
 } from "../../model/index.ts";
 import type { Transaction } from "../draft.ts";
 import { mayWrite, nodeLevel } from "../format.ts";
-import { nodeNameById, specOf, taskSpecOf } from "../joins.ts";
+import { stepKey } from "../index-keys.ts";
+import { nodeNameById, servicesBy, specOf, taskSpecOf } from "../joins.ts";
 import { nameKey } from "../schema.ts";
 import type { View } from "../view.ts";
 import { type KeptVolume, keptVolumesOf, mayRetain, mayRetainInSlot, ownerNameOf, ownMountOf } from "./kept.ts";
@@ -162,7 +163,7 @@ function rowsFromSteps(view: View, spec: ServiceSpec, planned: readonly Volume[]
 function completedStepsOf(view: View, spec: ServiceSpec): readonly Task[] {
   const name = ownerNameOf(spec);
   const [owner] = view.table("service").by("name", nameKey(name));
-  return [...view.table("service").all()].flatMap((job) => {
+  return servicesBy(view, "data", stepKey(name)).flatMap((job) => {
     if (!job.jobStatus || job.specVersion <= (owner?.specVersion ?? 0) || job.name === spec.annotations?.name)
       return [];
     const step = specOf(view, job);

@@ -21,6 +21,7 @@ import {
   stackOf,
   withKeptMounts,
 } from "../../model/index.ts";
+import { stepKey } from "../index-keys.ts";
 import { nameKey, revisionId, slotKey } from "../schema.ts";
 import type { View } from "../view.ts";
 import type { RowChange } from "../watch.ts";
@@ -113,8 +114,13 @@ export function impliedServiceChanges(view: View, changes: readonly RowChange[])
     for (const each of [row, previous]) if (each?.keptAt) owners.add(each.keptAt.service);
   }
   if (owners.size === 0) return [];
-  return [...view.table("service").all()].flatMap((row): readonly RowChange[] => {
-    const spec = storedSpecOf(view, row);
+  const ids = [...owners].flatMap((name) => [
+    ...Array.from(view.table("service").by("name", nameKey(name)), ({ id }) => id),
+    ...Array.from(view.table("revision").by("data", stepKey(name)), ({ serviceId }) => serviceId),
+  ]);
+  return [...new Set(ids)].flatMap((id): readonly RowChange[] => {
+    const row = view.table("service").get(id);
+    const spec = row && storedSpecOf(view, row);
     return spec && owners.has(ownerNameOf(spec)) ? [{ table: "service", id: row.id, row, previous: row }] : [];
   });
 }

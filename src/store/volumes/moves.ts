@@ -17,8 +17,9 @@ import {
   satisfiesAll,
   volumesFrom,
 } from "../../model/index.ts";
-import { groupMembersOf, isGrouped } from "../groups/members.ts";
-import { groupNodeOf, memberVolumesOf } from "../groups/node.ts";
+import { derived } from "../derived.ts";
+import { groupMembersOf, isGrouped, perGroup } from "../groups/members.ts";
+import { memberVolumesOf, nodeOfGroup } from "../groups/node.ts";
 import { specOf, taskSpecOf } from "../joins.ts";
 import { nameKey, slotKey } from "../schema.ts";
 import type { View } from "../view.ts";
@@ -45,22 +46,35 @@ function groupVolumesToMove(
   spec: ServiceSpec,
   { serviceId, slot }: Pick<Task, "serviceId" | "slot">,
 ): readonly Volume[] {
-  const members = groupMembersOf(view, serviceId);
-  const home = view.table("node").get(groupNodeOf(view, members, slot)?.nodeId ?? "");
+  // Finding the group's node may read the tasks of all members, so what needs no node is ruled out first.
+  const leaving = hasDrainedHome(view) ? leavingVolumesOfGroup(view, serviceId, slot) : [];
+  const mayObject = !isJob(spec) && placementConstraints(spec).length > 0;
+  if (leaving.length === 0 && !(mayObject && volumesOfGroup(view, serviceId, slot).length > 0)) return [];
+  const home = view.table("node").get(nodeOfGroup(view, serviceId, slot)?.nodeId ?? "");
   if (home === undefined || home.status?.state === NodeState.DOWN) return [];
   const isThere = (volume: Volume): boolean => volume.home === home.id;
-  if (home.spec?.availability === NodeAvailability.DRAIN)
-    return members
-      .flatMap((each) => ownVolumesToMove(view, each.spec, { serviceId: each.service.id, slot }))
-      .filter(isThere);
+  if (home.spec?.availability === NodeAvailability.DRAIN) return leaving.filter(isThere);
   if (isJob(spec) || satisfiesAll(home, placementConstraints(spec))) return [];
   const hasRun =
     view.table("service").get(serviceId)?.lastGoodRevision !== undefined ||
     [...view.table("task").by("slot", slotKey(serviceId, slot, ""))].some(({ nodeId }) => nodeId === home.id);
-  const volumes = members.flatMap((each) => memberVolumesOf(view, each, slot)).filter(isThere);
-  const follows = members.every((each) => dataPolicyOf(each.spec, view.cluster) === "follow");
+  const volumes = volumesOfGroup(view, serviceId, slot).filter(isThere);
+  const follows = groupMembersOf(view, serviceId).every((each) => dataPolicyOf(each.spec, view.cluster) === "follow");
   return hasRun && follows && !volumes.some(({ id }) => isBindDirectory(id)) ? volumes : [];
 }
+
+const volumesOfGroup = perGroup((view, members, slot) => members.flatMap((each) => memberVolumesOf(view, each, slot)));
+
+const leavingVolumesOfGroup = perGroup((view, members, slot) =>
+  members.flatMap(({ service, spec }) => ownVolumesToMove(view, spec, { serviceId: service.id, slot })),
+);
+
+const hasDrainedHome = derived((view) =>
+  [...view.table("node").all()].some(
+    ({ id, spec }) =>
+      spec?.availability === NodeAvailability.DRAIN && Iterator.from(view.table("volume").by("home", id)).some(Boolean),
+  ),
+);
 
 function ownVolumesToMove(
   view: View,
@@ -85,10 +99,12 @@ function ownVolumesToMove(
 
 /** The directories above or below the mounts of the slot's task on a drained node. The task stays until they have moved. */
 function drainedTreeOf(view: View, user: DataUser): readonly Volume[] {
+  const nested = nestedHomesOf(view, user);
+  if (nested.length === 0) return [];
   const task = [...view.table("task").by("slot", slotKey(user.serviceId, user.slot, ""))].find(isOnNode);
   const node = view.table("node").get(task?.nodeId ?? "");
   if (node?.spec?.availability !== NodeAvailability.DRAIN || node.status?.state === NodeState.DOWN) return [];
-  return nestedHomesOf(view, user).filter(
+  return nested.filter(
     (row) => row.home === node.id && (node.spec?.movesDirectories || !onlyReadsChildrenOf(user, row)),
   );
 }
@@ -123,7 +139,8 @@ export function hasOwner(view: View, { id, service, slot }: Volume): boolean {
 
 /** The volume for which the task must stop now. The task of a global service has its node's own copy, and stays. */
 export function switchingVolumeOf(view: View, task: Task): Volume | undefined {
-  if (task.nodeId === "" || task.slot === 0 || view.table("volume").size === 0) return undefined;
+  const [anySwitching] = view.table("volume").by("switching", task.nodeId);
+  if (task.slot === 0 || anySwitching === undefined) return undefined;
   const isSwitching = (volume: Volume | undefined): boolean =>
     volume?.home === task.nodeId && volume.move?.phase === MovePhase.SWITCHING;
   // The group stops for a move. For a restore, only those stop that may have the volume through `volumes_from`.
@@ -131,8 +148,7 @@ export function switchingVolumeOf(view: View, task: Task): Volume | undefined {
   const own = localDataOf(taskSpecOf(view, task), task.serviceId, task.slot).map(({ id }) =>
     view.table("volume").get(id),
   );
-  const mayOverlap = own.length > 0 && [...view.table("volume").by("home", task.nodeId)].some(isSwitching);
-  const inTree = mayOverlap ? switchingTreeOf(view, dataUserOf(view, task)) : [];
+  const inTree = own.length > 0 ? switchingTreeOf(view, dataUserOf(view, task)) : [];
   return (
     own.find(isSwitching) ??
     inTree.find(isSwitching) ??
@@ -158,5 +174,5 @@ export function switchingTreeOf(view: View, user: DataUser): readonly Volume[] {
 export function groupVolumesOf(view: View, { serviceId, slot }: Pick<Task, "serviceId" | "slot">): readonly Volume[] {
   const service = view.table("service").get(serviceId);
   if (slot === 0 || service === undefined || !isGrouped(view, specOf(view, service))) return [];
-  return groupMembersOf(view, serviceId).flatMap((member) => memberVolumesOf(view, member, slot));
+  return volumesOfGroup(view, serviceId, slot);
 }

@@ -26,11 +26,11 @@ import {
   whyReplicasSpread,
   writesData,
 } from "../../model/index.ts";
-import { nodeNameById, specOf } from "../joins.ts";
+import { overlapKeys } from "../index-keys.ts";
+import { nodeNameById, servicesBy, specOf } from "../joins.ts";
 import { nameKey } from "../schema.ts";
 import type { View } from "../view.ts";
 import type { DataUser } from "./homes.ts";
-import { PathIndex } from "./path-index.ts";
 
 /**
  * The slot's bind mounts that must see their whole tree. Tasks that are meant to run on several nodes each see their
@@ -45,14 +45,12 @@ export function treeMountsOf(view: View, { spec, data }: Pick<DataUser, "spec" |
 
 /** The directories with a home that overlap the path, including its own. */
 export function homesInTree(view: View, path: string): readonly Volume[] {
-  return directories
-    .overlapping(view, path)
-    .filter(
-      (row) =>
-        view.table("node").get(row.home) !== undefined &&
-        !isCopyLost(row) &&
-        !(row.copy?.isAbsent && !isAboutToExist(view, row)),
-    );
+  return directoriesInTree(view, path).filter(
+    (row) =>
+      view.table("node").get(row.home) !== undefined &&
+      !isCopyLost(row) &&
+      !(row.copy?.isAbsent && !isAboutToExist(view, row)),
+  );
 }
 
 /** The homes above and below the slot's bind mounts, on the nodes that its constraints allow. */
@@ -84,7 +82,7 @@ export interface TreeNeighbour {
 
 /** Finds the placed tasks that write what this mount shows, or see what it writes. */
 export function treeNeighboursOf(view: View, serviceName: string, own: LocalData): readonly TreeNeighbour[] {
-  return services.overlapping(view, own.id).flatMap((other) => {
+  return servicesBy(view, "data", overlapKeys(own.id)).flatMap((other) => {
     const { id, name: service } = other;
     const spec = specOf(view, other);
     if (service === serviceName || !hasOneSlot(spec)) return [];
@@ -97,7 +95,7 @@ export function treeNeighboursOf(view: View, serviceName: string, own: LocalData
 
 /** Whether a service gets project files at this path, or in one of its parents. */
 export function isInSyncedTree(view: View, path: string): boolean {
-  return services.overlapping(view, path).some((service) => syncsTreeOf(specOf(view, service), path));
+  return servicesBy(view, "data", overlapKeys(path)).some((service) => syncsTreeOf(specOf(view, service), path));
 }
 
 /** A directory in a mount's tree that is on one node. */
@@ -131,17 +129,10 @@ export const splitTreeRemedies = [
   "add a constraint such as node.hostname==NAME, or use mode: global, to see only one node's files",
 ] as const;
 
-const directories = new PathIndex(
-  (view) => view.table("volume").all(),
-  (_, { id }) => [id].filter(isBindDirectory),
-);
-const services = new PathIndex(
-  (view) => view.table("service").all(),
-  (view, service) =>
-    localDataOf(specOf(view, service), service.id, 1)
-      .map(({ id }) => id)
-      .filter(isBindDirectory),
-);
+/** The rows of the directories at, above and below the path. */
+export function directoriesInTree(view: View, path: string): readonly Volume[] {
+  return overlapKeys(path).flatMap((key) => [...view.table("volume").by("path", key)]);
+}
 
 function placedTasksOf(view: View, serviceId: string): readonly Task[] {
   return [...view.table("task").by("service", serviceId)].filter((task) => isLive(task) && isOnNode(task));

@@ -1,7 +1,7 @@
 // Finds the services of other stacks that may write the same files, as when one Compose file is deployed under two
 // names. Two database servers destroy the directory that they share. Pure.
 
-import { isStoredImage, parseImage, shellQuote } from "../../base/index.ts";
+import { isStoredImage, shellQuote } from "../../base/index.ts";
 import type { RivalFolder } from "../../gen/skep/v1/dispatcher.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
@@ -23,9 +23,13 @@ import {
   withPlainSlashes,
   writtenDataOf,
 } from "../../model/index.ts";
-import { specOf } from "../joins.ts";
+import { derived } from "../derived.ts";
+import { keyOf, overlapKeys, programOf, twinKeys } from "../index-keys.ts";
+import { servicesBy, specOf } from "../joins.ts";
+import { nameKey } from "../schema.ts";
 import type { View } from "../view.ts";
 import { hasFirmHome } from "./homes.ts";
+import { directoriesInTree } from "./trees.ts";
 
 /** Directories of other stacks that a node compares with those of a task. */
 const conflictingDirectoriesMax = 200;
@@ -61,9 +65,8 @@ export function newWriteConflictsOf(
 }
 
 /** Whether the conflict is a lasting problem: the data has a home, or the same service seems to write it twice. */
-export function isContested(view: View, { ids, target, hasHome, isSameService }: WriteConflict): boolean {
-  const isOnlyRead = ids.some((id) => view.table("mountedFolder").get(id)?.isOnlyRead);
-  return hasHome || (isSameService && !bringsSettings(target) && !isOnlyRead);
+function isContested(view: View, { ids, target, hasHome, isSameService }: WriteConflict): boolean {
+  return hasHome || (isSameService && !bringsSettings(target) && !ids.some((id) => isOnlyRead(view, id)));
 }
 
 export function conflictRemedies({ id }: WriteConflict): readonly [string, ...string[]] {
@@ -82,13 +85,9 @@ export function conflictRemedies({ id }: WriteConflict): readonly [string, ...st
  * conflicting writers.
  */
 export function directoriesToResolve(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] {
-  const directoriesOf = (each: ServiceSpec) => [...writtenBy(each).keys()].filter(isBindDirectory);
   const own = directoriesOf(spec);
   if (own.every((id) => before && writtenBy(before).has(id))) return [];
-  const others = [...view.table("service").all()]
-    .map((service) => specOf(view, service))
-    .filter((other) => stackOf(other) !== stackOf(spec) && isSameService(spec, other, true))
-    .flatMap(directoriesOf);
+  const others = twinsOf(view, spec).flatMap(({ spec: other }) => directoriesOf(other));
   return others.length === 0 ? [] : [...own, ...others];
 }
 
@@ -96,7 +95,8 @@ export function directoriesToResolve(view: View, spec: ServiceSpec, before?: Ser
 export function conflictingDirectoriesOf(view: View, spec: ServiceSpec): readonly RivalFolder[] {
   if (![...writtenBy(spec).keys()].some(isBindDirectory)) return [];
   const rivals: RivalFolder[] = [];
-  for (const conflict of writeConflictsOf(view, spec, (id) => (isBindDirectory(id) ? "/same" : id))) {
+  const realPathOf: RealPathOf = (id) => (isBindDirectory(id) ? "/same" : id);
+  for (const conflict of conflictsWith(view, spec, twinsOf(view, spec), realPathOf)) {
     if (rivals.length === conflictingDirectoriesMax) break;
     const [own, other] = conflict.ids;
     const isRival = conflict.isSameService && !bringsSettings(conflict.target) && isContested(view, conflict);
@@ -108,11 +108,87 @@ export function conflictingDirectoriesOf(view: View, spec: ServiceSpec): readonl
 /**
  * Lists each service that writes the same data, or into data with a home, and the same service on nested directories.
  */
-export function writeConflictsOf(
+function writeConflictsOf(view: View, spec: ServiceSpec, realPathOf?: RealPathOf): readonly WriteConflict[] {
+  const ids = [...writtenBy(spec).keys()];
+  const others = writersOf(view, spec, realPathOf ? [...ids, ...ids.map(realPathOf)] : ids);
+  // The nodes have resolved the directories of these too.
+  const twins = realPathOf ? twinsOf(view, spec) : [];
+  return [...conflictsWith(view, spec, distinct([...others, ...twins]), realPathOf)];
+}
+
+/**
+ * The conflict that is a lasting problem, preferably one with the same service. It looks only where one can be, because
+ * every stack may write one directory, such as that of the logs.
+ */
+export function contestedConflictOf(view: View, spec: ServiceSpec): WriteConflict | undefined {
+  const written = [...writtenBy(spec)];
+  const rowsAround = (id: string) => (isBindDirectory(id) ? directoriesInTree(view, id) : [{ id }]);
+  const homed = written.flatMap(([id]) => (rowsAround(id).some((row) => hasFirmHome(view, row.id)) ? id : []));
+  const changed = written.flatMap(([id, target]) => (bringsSettings(target) || isOnlyRead(view, id) ? [] : id));
+  const contested = (others: readonly Writer[]) =>
+    conflictsWith(view, spec, others).filter((each) => isContested(view, each));
+  const twins = twinsWriting(view, spec, [...homed, ...changed]);
+  return (
+    contested(twins).find(({ isSameService }) => isSameService) ?? contested(writersOf(view, spec, homed)).next().value
+  );
+}
+
+/** The spec's data without a home that the same service of another stack may write too. */
+export function dataSharedWithTwins(view: View, spec: ServiceSpec): readonly string[] {
+  return [...writtenBy(spec).keys()].flatMap(
+    (id) =>
+      conflictsWith(view, spec, twinsWriting(view, spec, [id])).find(
+        ({ ids, hasHome, isSameService }) => ids[0] === id && isSameService && !hasHome,
+      )?.ids ?? [],
+  );
+}
+
+interface Writer {
+  readonly name: string;
+  readonly spec: ServiceSpec;
+  readonly keys: readonly string[];
+}
+
+/** The services that write something, and have this key in the `data` index or keep a volume with this key. */
+const writersWith = derived((view, key): readonly Writer[] => {
+  const keeper = key.startsWith("=") && view.table("volume").get(key.slice(1))?.keptAt?.service;
+  const keepers = keeper ? view.table("service").by("name", nameKey(keeper)) : [];
+  return [...servicesBy(view, "data", key), ...keepers].flatMap((service) => {
+    const spec = specOf(view, service);
+    return writtenBy(spec).size === 0 ? [] : { name: service.name, spec, keys: twinKeys(spec) };
+  });
+});
+
+/** The services of other stacks that may write at, above or below these paths. */
+function writersOf(view: View, spec: ServiceSpec, ids: readonly string[]): readonly Writer[] {
+  return ofOtherStacks(view, spec, ids.flatMap(overlapKeys));
+}
+
+/** The services of other stacks that have directories, and seem to be this service. */
+function twinsOf(view: View, spec: ServiceSpec): readonly Writer[] {
+  return ofOtherStacks(view, spec, twinKeys(spec));
+}
+
+function twinsWriting(view: View, spec: ServiceSpec, ids: readonly string[]): readonly Writer[] {
+  const own = twinKeys(spec);
+  return writersOf(view, spec, ids).filter(({ keys }) => keys.some((key) => own.includes(key)));
+}
+
+function ofOtherStacks(view: View, spec: ServiceSpec, keys: readonly string[]): readonly Writer[] {
+  const all = [...new Set(keys)].flatMap((key) => writersWith(view, key));
+  return distinct(all.filter((each) => stackOf(each.spec) !== stackOf(spec) && each.name !== spec.annotations?.name));
+}
+
+const distinct = (all: readonly Writer[]) => [...new Map(all.map((each) => [each.name, each])).values()];
+const directoriesOf = (spec: ServiceSpec) => [...writtenBy(spec).keys()].filter(isBindDirectory);
+const isOnlyRead = (view: View, id: string) => view.table("mountedFolder").get(id)?.isOnlyRead === true;
+
+function conflictsWith(
   view: View,
   spec: ServiceSpec,
+  others: readonly Writer[],
   realPathOf: RealPathOf = (id) => id,
-): readonly WriteConflict[] {
+): IteratorObject<WriteConflict, undefined> {
   // With a final slash, a path is a prefix of exactly the paths within it.
   const resolved = (each: ServiceSpec) =>
     Array.from(writtenBy(each), ([id, target]) => ({ id, target, real: `${withPlainSlashes(realPathOf(id))}/` }));
@@ -122,9 +198,7 @@ export function writeConflictsOf(
   const ownAndAbove = new Set([...ownPaths].flatMap(withParents));
   const mayOverlap = (path: string) => ownAndAbove.has(path) || withParents(path).some((each) => ownPaths.has(each));
   const isHomed = (id: string): boolean => hasFirmHome(view, id);
-  return (own.length === 0 ? [] : [...view.table("service").all()]).flatMap((service) => {
-    const other = specOf(view, service);
-    if (stackOf(other) === stackOf(spec) || service.name === spec.annotations?.name) return [];
+  return others.values().flatMap(({ name, spec: other }) => {
     const pairs = resolved(other)
       .filter(({ real }) => mayOverlap(real.slice(0, -1)))
       .flatMap((theirs) =>
@@ -144,7 +218,7 @@ export function writeConflictsOf(
       const isSame =
         (isBindDirectory(id) || hasSameKey) && isSameIf[hasHome && target === theirs.target ? "sameUse" : "otherUse"];
       return isSame || mine.real === theirs.real || isHomed(id)
-        ? { service: service.name, id, ids, target, hasHome, isSameService: isSame }
+        ? { service: name, id, ids, target, hasHome, isSameService: isSame }
         : [];
     });
   });
@@ -156,7 +230,7 @@ export function writeConflictsOf(
  */
 function isSameService(a: ServiceSpec, b: ServiceSpec, isSameUse: boolean): boolean {
   const images = [a, b].map(({ task }) => task?.container?.image ?? "");
-  const [first, second] = images.map((image) => lastNameOf(parseImage(image)?.path ?? image));
+  const [first, second] = [a, b].map(programOf);
   if (keyOf(a) === keyOf(b)) return first === second || images.some(isStoredImage) || isSameUse;
   return first === second && isSameUse && deepEqual(commandOf(a), commandOf(b));
 }
@@ -165,14 +239,9 @@ function commandOf({ task }: ServiceSpec): unknown {
   return [task?.container?.command, task?.container?.args];
 }
 
-/** The key of a service or a volume in the Compose file of the spec's stack. */
-export function keyOf(spec: ServiceSpec, name = spec.annotations?.name ?? ""): string {
-  const prefix = `${stackOf(spec)}_`;
-  return name.startsWith(prefix) ? name.slice(prefix.length) : name;
-}
-
 /** Constraints may give each stack its own nodes. Constraints that no node meets yet say nothing. */
 function mayMeet(view: View, a: ServiceSpec, b: ServiceSpec): boolean {
+  if ([a, b].some((spec) => placementConstraints(spec).length === 0)) return true;
   const [first = [], second = []] = [a, b].map((spec) => {
     const constraints = placementConstraints(spec);
     return [...view.table("node").all()].filter((node) => satisfiesAll(node, constraints));

@@ -67,5 +67,5 @@ export async function boardFixture(status?: () => Promise<SystemStatus>, memory?
   };
   const client = new Client({ host: "unix:///test", address: { kind: "unix", path: "/test" } }, io);
   const openFeed = () => clock.finish(BoardFeed.open({ client, io }, over.signal), 10_000);
-  return { ...swarm, clock, node, link, client, io, openFeed };
+  return { ...swarm, api, clock, node, link, client, io, openFeed };
 }

@@ -131,7 +131,7 @@ test("a node's report cannot control the terminal, or make a message long", asyn
 });
 
 test("a large swarm gives a bounded answer, counts all problems, and does not scan for each reader", async () => {
-  const { change, list, counted, control, clock, views, openFeed } = await healthySwarm();
+  const { change, list, counted, store, clock, views, openFeed } = await healthySwarm();
   const wait = { stage: WaitStage.SCHEDULER, reason: "no suitable node" };
   await change(({ tx }) => {
     for (let at = 0; at < 600; at++) {
@@ -145,10 +145,10 @@ test("a large swarm gives a bounded answer, counts all problems, and does not sc
   expect((await list({ service: "big599" })).Problems).toHaveLength(1);
 
   let scans = 0;
-  const table = control.view.table.bind(control.view);
-  control.view.table = (name) => {
-    if (name === "login") scans += 1;
-    return table(name);
+  const pin = store.pin.bind(store);
+  store.pin = () => {
+    scans += 1;
+    return pin();
   };
   for (let write = 0; write < 10; write++) {
     await change(putTask);
@@ -196,7 +196,7 @@ test("without a leader the status gives no number", async () => {
 });
 
 test("from 10,000 tasks on, readers cause no scan, and a scan in the background finds a new problem", async () => {
-  const { change, list, control, clock } = await healthySwarm();
+  const { change, list, store, clock } = await healthySwarm();
   for (let service = 0; service < 20; service++) {
     await change(({ tx }) => {
       putService(tx, aService({ id: `big${service}` }));
@@ -210,10 +210,10 @@ test("from 10,000 tasks on, readers cause no scan, and a scan in the background 
     tx.put("task", aTask({ serviceId: "stuck", state: "PENDING", task: { wait } }));
   });
   let scans = 0;
-  const table = control.view.table.bind(control.view);
-  control.view.table = (name) => {
-    if (name === "login") scans += 1;
-    return table(name);
+  const pin = store.pin.bind(store);
+  store.pin = () => {
+    scans += 1;
+    return pin();
   };
   await clock.advance(10_000);
   expect([(await list({ service: "stuck" })).Problems.length, scans]).toEqual([0, 0]);

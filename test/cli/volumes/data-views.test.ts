@@ -1,10 +1,12 @@
 // What plans, explanations and the board say about data, on whole clusters in memory.
+
 import { describe, expect, test } from "vitest";
 import { toSwarmEvent } from "../../../src/api/events/swarm.ts";
 import { type Collect, silentMetrics, wallTime } from "../../../src/base/index.ts";
 import { statusText } from "../../../src/cli/commands/system/status.ts";
 import type { SystemStatus } from "../../../src/docker/index.ts";
 import { exposeData, summarizeData } from "../../../src/manager/insight/index.ts";
+import { atOnce } from "../../../src/store/index.ts";
 import { withDatabase } from "../support/volumes.ts";
 
 /** db runs on w1, and may run on w2 too. */
@@ -249,7 +251,7 @@ test("a failed move is a problem, even of a volume without a service", async () 
 
 describe("system status", () => {
   const linesOf = ({ cluster }: Awaited<ReturnType<typeof start>>) => {
-    const { summary: Data, warnings: Warnings = [] } = summarizeData(cluster.store) ?? {};
+    const { summary: Data, warnings: Warnings = [] } = atOnce(summarizeData(cluster.store)) ?? {};
     const status = { Data, Warnings, Node: { Engine: {} } } as SystemStatus;
     return statusText(status, 0)
       .split("\n")
@@ -257,7 +259,7 @@ describe("system status", () => {
   };
 
   test("says that backups are off, but not of a manager that does not tell", async () => {
-    const Data = summarizeData((await start("pin")).cluster.store)?.summary;
+    const Data = atOnce(summarizeData((await start("pin")).cluster.store))?.summary;
     const text = (more: object) =>
       statusText({ Data: { ...Data, ...more }, Warnings: [], Node: { Engine: {} } } as unknown as SystemStatus, 0);
     expect(text({})).toContain("backups are off: run 'skep backup init TARGET'");

@@ -10,6 +10,7 @@ import { expiredSnapshots } from "../../../src/manager/backups/retention.ts";
 import { summarizeData } from "../../../src/manager/insight/index.ts";
 import { TransferJobs } from "../../../src/manager/volumes/transfer/index.ts";
 import { longPauseError } from "../../../src/model/index.ts";
+import { atOnce } from "../../../src/store/index.ts";
 import { NewerCopies } from "../../../src/worker/volumes/newer-copies.ts";
 import { type BackedUpGroup, rows, startGroup, uploads } from "../../support/backed-up-group.ts";
 
@@ -22,7 +23,7 @@ const homesOf = ({ cluster }: BackedUpGroup) =>
   new Set([rows, uploads].map((id) => cluster.store.table("volume").get(id)?.home));
 
 function statusOf({ cluster, problems }: BackedUpGroup): string {
-  const { summary: Data, warnings: Warnings } = summarizeData(cluster.store) ?? expect.unreachable();
+  const { summary: Data, warnings: Warnings } = atOnce(summarizeData(cluster.store)) ?? expect.unreachable();
   return statusText(
     { Node: { Engine: {} }, Data, Warnings, Problems: problems() } as SystemStatus,
     cluster.clock.now(),

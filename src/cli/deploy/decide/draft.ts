@@ -36,7 +36,7 @@ export interface Draft extends Candidate {
 }
 
 /** A draft with the leader's plan for it. */
-export interface Trial extends Omit<Draft, "action" | "alone" | "sites"> {
+export interface Trial extends Omit<Draft, "action" | "sites"> {
   readonly action: Draft["action"] | "keep";
   readonly plan: Plan;
   /** True: the plan does not know the other changes, and one of them may give its unplaced tasks a node. */
@@ -113,7 +113,7 @@ export function draftChange(candidate: Candidate, facts: DraftFacts): Draft {
 
 /** `answer`: the leader's plan for `draft.alone`. An update that changes nothing is not sent. */
 export function withPlan(drafted: Draft, answer: Plan): Trial {
-  const { alone: _, sites, ...draft } = drafted;
+  const { sites, ...draft } = drafted;
   const plan = withoutTrialSites(answer, sites);
   if (draft.action === "create") return { ...draft, plan };
   if (draft.action === "replace") return { ...draft, plan: { ...plan, Name: draft.name } };

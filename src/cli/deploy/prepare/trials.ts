@@ -43,7 +43,8 @@ export async function tryAlone(
     if (action === "replace" && present) await withErrorOrigin(draft, requireRightToRemove(present, client));
     // A spec that is sent again needs its own plan, because the batch omits the refusals that protect data.
     const known = action === "update" && causes.length === 0 ? unchanged.get(toJson(alone)) : undefined;
-    const ask = () => client.post<Plan>(`${wholeSpecPrefix}/skep/v1/services/plan`, { body: alone });
+    // The plan of the whole stack places the tasks. It leaves out the services that only host a run.
+    const ask = () => requestPlan({ ...alone, SkipPlacement: !onlyHostsRun(draft) }, client);
     earlier.set(draft.name, withPlan(draft, known ?? (await withErrorOrigin(draft, ask()))));
   }
   return [...earlier.values()];
@@ -60,7 +61,7 @@ export async function tryTogether(
   client: Client,
 ): Promise<{ readonly trials: readonly Trial[]; readonly dropped: readonly string[] }> {
   for (const orphan of pruned) await requireRightToRemove(orphan, client);
-  const sent = alone.filter(({ action, role, present }) => action !== "keep" && !(role === "run" && present));
+  const sent = alone.filter((trial) => trial.action !== "keep" && !onlyHostsRun(trial));
   if (sent.length === 0) return { trials: alone, dropped: [] };
   const Rotate = payloads.flatMap(({ action, name }) => (action === "rotate" ? name : []));
   const replaced = sent.flatMap(({ action, present }) => (action === "replace" && present ? present : []));
@@ -73,13 +74,18 @@ export async function tryTogether(
     const { Plans, Dropped = [] } = await requestPlans(body, client);
     const trials = alone.map((trial) => {
       const plan = Plans[sent.indexOf(trial)];
-      return plan ? { ...trial, plan: { ...withSiteNotesOf(trial.plan, plan), Changes: trial.plan.Changes } } : trial;
+      return plan ? withPlacement(trial, plan) : trial;
     });
     return { trials, dropped: Dropped };
   } catch (error) {
     // Docker's own swarm (SKEP_ALLOW_ENGINE) lacks the route, and a large stack does not fit one request.
     if (!hasCode(error, "unknown-route") && !(error instanceof DaemonError && error.status === 413)) throw error;
-    return { trials: alone.map((each) => ({ ...each, mayFitLater: mayFitLater(each, alone, pruned) })), dropped: [] };
+    const trials: Trial[] = [];
+    for (const trial of alone) {
+      const placed = sent.includes(trial) ? withPlacement(trial, await requestPlan(trial.alone, client)) : trial;
+      trials.push({ ...placed, mayFitLater: mayFitLater(placed, alone, pruned) });
+    }
+    return { trials, dropped: [] };
   }
 }
 
@@ -102,6 +108,19 @@ async function requireRightToRemove({ ID }: Service, client: Client): Promise<vo
   await client.post("/skep/v1/services/plan", { body: { Service: ID } }).catch((error: unknown) => {
     if (!(error instanceof DaemonError) || error.status === 403) throw error;
   });
+}
+
+function onlyHostsRun({ role, present }: Pick<Trial, "role" | "present">): boolean {
+  return role === "run" && present !== undefined;
+}
+
+function withPlacement(trial: Trial, plan: Plan): Trial {
+  const { Name, Changes } = trial.plan;
+  return { ...trial, plan: { ...withSiteNotesOf(trial.plan, plan), Name, Changes } };
+}
+
+function requestPlan(body: PlanRequest, client: Client): Promise<Plan> {
+  return client.post(`${wholeSpecPrefix}/skep/v1/services/plan`, { body });
 }
 
 function requestPlans(body: StackPlanRequest, client: Client): Promise<StackPlan> {

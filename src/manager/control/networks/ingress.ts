@@ -15,7 +15,8 @@ export function defaultIngress(id: string): Network {
 /** Refuses ports that the service could not get. The spec must name its networks by id. */
 export function checkPorts(view: View, serviceId: string, spec: ServiceSpec): void {
   checkOwnPorts(view, serviceId, spec);
-  checkPortConflicts(spec.endpoint?.ports ?? [], portHolders(view, serviceId));
+  const ports = spec.endpoint?.ports ?? [];
+  checkPortConflicts(ports, portHolders(view, serviceId, ports));
   if (!usesMesh(spec)) return;
   if (ingressOf(view) === undefined) {
     throw rpcError("FailedPrecondition", "service needs ingress network, but no ingress network is present");

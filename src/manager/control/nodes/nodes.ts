@@ -13,7 +13,14 @@ import {
   withRemovedNode,
   zoneLabel,
 } from "../../../model/index.ts";
-import { levelTooLowError, nodeLevel, onlyCopiesOn, saveRevocation, type Transaction } from "../../../store/index.ts";
+import {
+  levelTooLowError,
+  nodeLevel,
+  onlyCopiesOn,
+  saveRevocation,
+  type Transaction,
+  type View,
+} from "../../../store/index.ts";
 import { findNode } from "../requests/find.ts";
 import { checkVersion } from "../requests/version.ts";
 import type { PartModules } from "../requests/write.ts";
@@ -64,7 +71,7 @@ export class Nodes {
   }
 
   /** The rows as `update` would leave them. It fails with the same errors. Nothing is written. */
-  dryRun(input: string, spec: NodeSpec): { readonly draft: Transaction; readonly node: Node } {
+  dryRun(input: string, spec: NodeSpec, base?: View): { readonly draft: Transaction; readonly node: Node } {
     return this.#modules.store.dryRun((draft) => {
       const before = findNode(draft, input);
       this.#checkRoleChange(draft, before, spec.desiredRole);
@@ -74,7 +81,7 @@ export class Nodes {
       const node = this.#withSpec(before, spec, draft.version + 1);
       draft.put("node", node);
       return { draft, node };
-    });
+    }, base);
   }
 
   /**

@@ -14,7 +14,7 @@ import {
   stableRevisionOf,
   stateOf,
 } from "../../../model/index.ts";
-import { isReleased, revisionId, revisionOf, specOf, type View } from "../../../store/index.ts";
+import { isReleased, revisionId, revisionOf, servicesThatHad, specOf, type View } from "../../../store/index.ts";
 
 /** The services whose present spec names one of these versions, sorted by name. */
 export function servicesUsing(view: View, kind: PayloadKind, versions: readonly Payload[]): readonly Service[] {
@@ -37,7 +37,7 @@ function servicesNaming(
 ): readonly Service[] {
   const ids = new Set(versions.map(({ id }) => id));
   const names = ({ task }: ServiceSpec): boolean => referencesOf(task?.container, kind).some(({ id }) => ids.has(id));
-  return [...view.table("service").all()]
+  return servicesThatHad(view, "payload", [...ids])
     .filter((service) => specsOf(service).some(names))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -116,7 +116,7 @@ function isNeeded(view: View, { id, serviceId, number }: Revision, keepsRollback
 /** The names of the services with a slot that has the version, or may fall back on it. */
 export function servicesKeeping(view: View, kind: PayloadKind, { id }: Payload): readonly string[] {
   const names = new Set<string>();
-  for (const { serviceId, number, spec } of view.table("revision").all()) {
+  for (const { serviceId, number, spec } of view.table("revision").by("payload", id)) {
     if (!referencesOf(spec?.task?.container, kind).some((each) => each.id === id)) continue;
     const service = view.table("service").get(serviceId);
     if (service && isInForce(view, service, number)) names.add(service.name);

@@ -22,7 +22,7 @@ const blockerLengthMax = 300;
 
 interface PreviewLoopModules extends LoopModules, RemovalModules {
   /** Whether the other nodes outvote the clock of this leader. */
-  readonly isClockWrong: () => boolean;
+  readonly isClockWrong: () => Promise<boolean>;
 }
 
 interface Progress {
@@ -72,7 +72,7 @@ export class PreviewLoop extends LeaderLoop<PreviewLoopModules> {
 
   async #expire(stack: string, preview: Preview): Promise<void> {
     const { store, writer, clock, log, isClockWrong } = this.modules;
-    if (store.table("stackLock").get(stack) || isClockWrong()) return;
+    if (store.table("stackLock").get(stack) || (await isClockWrong())) return;
     const hasEnded = await writer.update((tx) => {
       if (previewOf(tx, stack) !== preview || tx.table("stackLock").get(stack)) return false;
       endPreview(tx, stack, clock.now());

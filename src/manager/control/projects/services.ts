@@ -19,6 +19,7 @@ import {
   releaseId,
   releasesOf,
   revisionOf,
+  servicesBy,
   slotKeyOf,
   specOf,
   syncedFilesOf,
@@ -133,10 +134,9 @@ function operationOn(view: View, stack: string) {
 /** `service update --mount-add` gives no label, even to a volume that another service mounts as the stack's own. */
 function notOwned(view: View, spec: ServiceSpec, volumes: readonly string[]): readonly string[] {
   if (volumes.length === 0) return volumes;
-  const others = [...view.table("service").all()]
+  const others = servicesBy(view, "stack", stackOf(spec) ?? "")
     .filter(({ name }) => name !== spec.annotations?.name)
-    .map((each) => specOf(view, each))
-    .filter((each) => stackOf(each) === stackOf(spec));
+    .map((each) => specOf(view, each));
   const own = new Set([spec, ...others].flatMap((each) => mountedVolumesOf(each, "own")));
   return volumes.filter((name) => !own.has(name));
 }

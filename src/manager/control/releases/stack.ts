@@ -3,8 +3,8 @@
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { Release, ReleasedService } from "../../../gen/skep/v1/releases.ts";
 import type { Mount, ServiceSpec } from "../../../gen/skep/v1/specs.ts";
-import { deepEqual, isJob, isMetadataLabel, isStopped, scheduleSettingsOf, stackOf } from "../../../model/index.ts";
-import { releasesOf, revisionOf, type View } from "../../../store/index.ts";
+import { deepEqual, isJob, isMetadataLabel, isStopped, scheduleSettingsOf } from "../../../model/index.ts";
+import { releasesOf, revisionOf, servicesBy, type View } from "../../../store/index.ts";
 import { revokedSecretsOf, withoutRevoked } from "../payloads/revocations.ts";
 import { withCurrentNetworks } from "../projects/networks.ts";
 import { isPaired, isUnpaired, unpaired } from "../services/unpairing.ts";
@@ -32,10 +32,8 @@ export class Stack {
   constructor(view: View, name: string) {
     this.view = view;
     this.name = name;
-    const own = [...view.table("service").all()].filter(
-      (service) => !service.oneOffOf && stackOf(this.specOf(service)) === name,
-    );
-    this.allServices = new Map(own.sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => [each.name, each]));
+    const own = servicesBy(view, "stack", name).filter(({ oneOffOf }) => !oneOffOf);
+    this.allServices = new Map(own.map((each) => [each.name, each]));
     this.services = new Map([...this.allServices].filter(([, { isPlaceholder }]) => !isPlaceholder));
     this.releases = releasesOf(view, name);
     this.lastGood = this.releases.find(({ result }) => result === "converged");

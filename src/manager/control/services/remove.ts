@@ -19,8 +19,8 @@ export function removeService(tx: Transaction, service: Service, isDown = false)
   const forgotten = recordRemoval(tx, service, isDown);
   tx.delete("service", service.id);
   // No client will remove these runs.
-  for (const run of [...tx.table("service").all()])
-    if (run.oneOffOf === service.id && oneOffLifetimeOf(specOf(tx, run)) !== "client") tx.delete("service", run.id);
+  for (const run of [...tx.table("service").by("oneOffOf", service.id)])
+    if (oneOffLifetimeOf(specOf(tx, run)) !== "client") tx.delete("service", run.id);
   if (!service.oneOffOf) noteRemoval(tx, stackOf(spec));
   // Outside a stack, the next service of this name has nothing to do with this service.
   if (stackOf(spec) === undefined)

@@ -59,6 +59,8 @@ export interface ServiceRequest {
   readonly version: number | undefined;
   readonly spec: ServiceSpec;
   readonly options: UpdateOptions;
+  /** The plan of this service alone leaves out where its tasks and their data would go. */
+  readonly skipsPlacement?: boolean;
   /** Who asks, which may decide the target of a rollback. */
   readonly author?: string;
   /** The labels that the deploy will send. `spec` lacks those of sites until the deploy has freed the proxy's ports. */
@@ -124,34 +126,39 @@ export class Services {
    * Calls `inspect` with the rows as `create` or `update` would leave them. It fails with the same errors as they do.
    * Nothing is written.
    */
-  dryRun<T>(request: ServiceRequest, inspect: (draft: Transaction, id: string) => T): T {
-    return this.#modules.store.dryRun((tx) => inspect(tx, this.#tryOn(tx, request)));
+  dryRun<T>(request: ServiceRequest, inspect: (draft: Transaction, id: string) => T, base?: View): T {
+    return this.#modules.store.dryRun((tx) => inspect(tx, this.#tryOn(tx, request)), base);
   }
 
-  /** The same for removals and then several changes, on one draft. `ids` are in the order of the changes. */
-  dryRunAll({ removals, changes, handsOverPorts }: StackRequest) {
-    return this.#modules.store.dryRun((draft) => {
-      const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
-      for (const id of removedIds) removeService(this.#modules.writes.guard(draft), findService(draft, id));
-      const ids = changes.map((request) => {
-        const id = this.#tryOn(draft, request);
-        if (handsOverPorts) draft.put("service", { ...findService(draft, id), endpoint: undefined });
-        return id;
-      });
-      if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is listed twice");
-      for (const id of ids) {
-        const before = this.#modules.store.table("service").get(id);
-        const after = specOf(draft, findService(draft, id));
-        checkSignIn(draft, id, after, before && heldSpecOf(this.#modules.store, before));
-      }
-      const sent = changes.flatMap((request, at) =>
-        request.options.rollback || request.options.source === "history"
-          ? []
-          : withFinalLabels(specOf(draft, findService(draft, ids[at] ?? "")), request.finalLabels),
-      );
-      refusePublicRoutes(this.#modules.store, sent, [...ids, ...removedIds]);
-      return { draft, ids, removedIds };
-    });
+  /** The same for removals and then several changes, on one draft, one a step. `ids` are in the order of the changes. */
+  *dryRunAll({ removals, changes, handsOverPorts }: StackRequest, base: View) {
+    const draft = this.#modules.store.dryRun((tx) => tx, base);
+    const removedIds = [...new Set(removals.map((input) => findService(draft, input).id))];
+    for (const id of removedIds) {
+      removeService(this.#modules.writes.guard(draft), findService(draft, id));
+      yield;
+    }
+    const ids: string[] = [];
+    for (const request of changes) {
+      const id = this.#tryOn(draft, request);
+      if (handsOverPorts) draft.put("service", { ...findService(draft, id), endpoint: undefined });
+      ids.push(id);
+      yield;
+    }
+    if (new Set(ids).size < ids.length) throw rpcError("InvalidArgument", "Services: a service is listed twice");
+    for (const id of ids) {
+      const before = base.table("service").get(id);
+      const after = specOf(draft, findService(draft, id));
+      checkSignIn(draft, id, after, before && heldSpecOf(base, before));
+    }
+    const sent = changes.flatMap((request, at) =>
+      request.options.rollback || request.options.source === "history"
+        ? []
+        : withFinalLabels(specOf(draft, findService(draft, ids[at] ?? "")), request.finalLabels),
+    );
+    refusePublicRoutes(base, sent, [...ids, ...removedIds]);
+    // `changed` stays as it is, while the caller writes to `draft`.
+    return { changed: draft as View, draft: this.#modules.store.dryRun((tx) => tx, draft), ids, removedIds };
   }
 
   /** Returns the service's id. */
@@ -165,7 +172,7 @@ export class Services {
     const guarded = this.#modules.writes.guard(draft);
     // All changes on one draft belong to one deploy.
     const { source = "plan" } = request.options;
-    const options = { ...request.options, source, deploySince: this.#modules.store.version, hasFileReplicas: true };
+    const options = { ...request.options, source, deploySince: draft.version, hasFileReplicas: true };
     if (known === undefined) createService(guarded, id, named, this.#now(), options);
     else updateForUser(guarded, id, request.version ?? known.meta?.version ?? 0, named, options);
     return id;

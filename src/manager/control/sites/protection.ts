@@ -23,11 +23,13 @@ import {
   withoutRow,
 } from "../../../model/index.ts";
 import {
+  belowKey,
   claimFor,
   heldSpecOf,
   opening,
   protectionsOf,
-  sitesOf,
+  servicesBy,
+  siteNamed,
   specOf,
   type Transaction,
   type View,
@@ -139,7 +141,7 @@ function protect(tx: Transaction, change: LabelChange, guard: SiteGuard, route: 
 function keepOpenBelow(tx: Transaction, change: LabelChange, guard: SiteGuard, wider: SiteAddress): void {
   const { serviceId, after, deploySince = 0, source } = change;
   const rows = tx.table("protection");
-  for (const service of tx.table("service").all()) {
+  for (const service of servicesBelow(tx, [wider])) {
     const spec = specOf(tx, service);
     if (service.id === serviceId || guard.valueIn(spec)) continue;
     const mayFollow =
@@ -197,7 +199,16 @@ function publishes(spec: ServiceSpec | undefined, { port }: SiteClaim): boolean 
 
 const nameOf = (spec: ServiceSpec): string => spec.annotations?.name ?? "";
 
-const sitesIn = (tx: Transaction) => new Map(sitesOf(tx).map((site) => [site.name, site]));
+const sitesIn = (tx: Transaction) => ({ get: (name: string) => siteNamed(tx, name) });
+
+/** The services with routes that a guard of these routes may reach. */
+function servicesBelow(view: View, routes: readonly SiteAddress[]): readonly Service[] {
+  return servicesBy(
+    view,
+    "site",
+    routes.flatMap(({ name }) => [name, belowKey(name)]),
+  );
+}
 
 const warningsMax = 10;
 
@@ -216,7 +227,7 @@ export function routeWarnings(view: View, service: Service, before: ServiceSpec 
     if (guard.valueIn(spec) === undefined)
       return gained.flatMap((route) => warningOf(rows, guard, route, service.name));
     const added = new Set((isAdded(guard) ? routesOf(spec) : gained).map(routeKey));
-    return [...view.table("service").all()].flatMap((other) =>
+    return servicesBelow(view, routesOf(spec)).flatMap((other) =>
       guard.valueIn(specOf(view, other)) === undefined
         ? routesOf(specOf(view, other)).flatMap((route) => warningOf(rows, guard, route, other.name, added))
         : [],

@@ -27,7 +27,8 @@ import { heldSpecOf, opening, protectionsOf, type View } from "../../../store/in
  */
 export function refusePublicRoutes(view: View, sent: readonly ServiceSpec[], changedIds: readonly string[]): void {
   const stacks = new Set(sent.map(stackOf));
-  const others = [...view.table("service").all()].filter(({ id }) => !changedIds.includes(id));
+  const changed = new Set(changedIds);
+  const others = [...view.table("service").all()].filter(({ id }) => !changed.has(id));
   const specs = [...sent, ...others.map((service) => heldSpecOf(view, service))].filter(({ sites }) => sites);
   for (const guard of siteGuards) {
     const opened = sent.filter((spec) => guard.valueIn(spec) === "").flatMap(routesOf);

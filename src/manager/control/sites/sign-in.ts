@@ -5,7 +5,7 @@ import { rpcError } from "../../../base/index.ts";
 import type { Protection, SignInRoute } from "../../../gen/skep/v1/protection.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { httpAuth, pathCovers, protects, routeKey, routesOf } from "../../../model/index.ts";
-import { previewOf, type RoutesOfName, signInRouteOf, sitesOf, specOf, type View } from "../../../store/index.ts";
+import { previewOf, type RoutesOfName, signInRouteOf, siteNamed, specOf, type View } from "../../../store/index.ts";
 
 /** Returns the rows whose record changes when the service gets this spec. The view has its guards, but not the spec. */
 export function signInRecords(view: View, serviceId: string, spec: ServiceSpec) {
@@ -43,9 +43,8 @@ export function checkSignIn(view: View, serviceId: string, spec: ServiceSpec, be
 }
 
 function routesWith(view: View, serviceId: string, spec: ServiceSpec): RoutesOfName {
-  const sites = new Map(sitesOf(view).map((site) => [site.name, site]));
   return (name) => [
-    ...(sites.get(name)?.claims ?? []).flatMap(({ service, path, redirectTo }) =>
+    ...(siteNamed(view, name)?.claims ?? []).flatMap(({ service, path, redirectTo }) =>
       service.id === serviceId || redirectTo ? [] : { path, spec: specOf(view, service) },
     ),
     ...routesOf(spec).flatMap((route) => (route.name === name ? { path: route.path, spec } : [])),

@@ -44,8 +44,10 @@ import {
   overlapText,
   revisionOf,
   type ServiceClaim,
+  servicesThatHad,
+  siteNamed,
   sitePayloadOf,
-  sitesOf,
+  sitesAround,
   specOf,
   taskSpecOf,
   type View,
@@ -123,8 +125,12 @@ export function checkProxyLabel(spec: NodeSpec, stored: NodeSpec | undefined): v
 }
 
 /** The claims of the other services, also those that an automatic rollback would bring back. */
-export function otherClaims(view: View, serviceId: string): readonly ServiceClaim[] {
-  return [...view.table("service").all()].flatMap((service) =>
+export function otherClaims(
+  view: View,
+  serviceId: string,
+  among = view.table("service").all(),
+): readonly ServiceClaim[] {
+  return [...among].flatMap((service) =>
     service.id === serviceId ? [] : revisionsInForce(view, service).flatMap((n) => claimsOfRevision(view, service, n)),
   );
 }
@@ -136,7 +142,12 @@ export function overlapWarnings(view: View, service: Service, before: ServiceSpe
   const had = new Set(before && siteClaimsOf(before).map(routeKey));
   const gained = siteClaimsOf(specOf(view, service)).filter((claim) => !had.has(routeKey(claim)));
   if (gained.length === 0) return [];
-  const warnings = overlapsOf(sitesOf(view))
+  const warnings = overlapsOf(
+    sitesAround(
+      view,
+      gained.map(({ name }) => name),
+    ),
+  )
     .filter(
       ({ loser, part, isAsked }) =>
         !isAsked && gained.some((each) => each.name === part.name || routeKey(each) === routeKey(loser)),
@@ -218,7 +229,7 @@ function checkNoSites(view: View, serviceId: string, port: number): void {
 }
 
 function checkProxyPortsFree(view: View, serviceId: string): void {
-  for (const service of view.table("service").all()) {
+  for (const service of servicesThatHad(view, "port", proxyPorts.map(String))) {
     if (service.id === serviceId) continue;
     for (const number of revisionsInForce(view, service)) {
       const port = proxyPortOf(revisionOf(view, service.id, number).spec);
@@ -235,11 +246,15 @@ function checkProxyPortsFree(view: View, serviceId: string): void {
 /** Refuses another stack's route. Two services of one stack may have the same route, so that a deploy can move it. */
 function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void {
   const stack = stackOf(spec);
-  const conflicts = otherClaims(view, serviceId).filter((other) => stack === undefined || other.stack !== stack);
+  const names = siteClaimsOf(spec).map(({ name }) => name);
+  const claiming = servicesThatHad(view, "site", names);
+  const conflicts = otherClaims(view, serviceId, claiming).filter(
+    (other) => stack === undefined || other.stack !== stack,
+  );
   for (const claim of siteClaimsOf(spec)) {
     const conflict = conflicts.find((other) => claimsCollide(claim, other));
     if (conflict === undefined) continue;
-    const served = sitesOf(view).find(({ name }) => name === claim.name)?.claims ?? [];
+    const served = siteNamed(view, claim.name)?.claims ?? [];
     const isOwn = (each: ServiceClaim): boolean =>
       each.service.id === serviceId &&
       each.stack === stack &&

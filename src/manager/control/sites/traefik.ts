@@ -10,6 +10,7 @@ import type { Revision } from "../../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import {
   guardsAt,
+  hasTraefikLabels,
   httpRoutes,
   lostProtectionPhrase,
   routeKey,
@@ -17,7 +18,7 @@ import {
   siteGuards,
   traefikRestrictions,
 } from "../../../model/index.ts";
-import { allSpecsOf, protectionsOf, type View } from "../../../store/index.ts";
+import { allSpecsOf, protectionsOf, servicesBy, type View } from "../../../store/index.ts";
 
 /** `views`: the swarm, and for a plan also its draft. `before`: the service's spec before the change. */
 export function lostProtectionWarning(
@@ -49,6 +50,9 @@ function lostProtectionText(
   if (routes === undefined) return undefined;
   const name = spec.annotations?.name;
   const isFirst = before?.sites === undefined;
+  const isRouted = (view: View) => servicesBy(view, "trait", "traefik").length > 0;
+  if (![spec, before].some((each) => each && hasTraefikLabels(each)) && !(isFirst && views.some(isRouted)))
+    return undefined;
   const present = isFirst
     ? [...new Set(views.flatMap(allSpecsOf))].filter((each) => each.annotations?.name !== name)
     : [];

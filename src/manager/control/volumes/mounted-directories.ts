@@ -13,7 +13,7 @@ import {
   withPlainSlashes,
   writtenDataOf,
 } from "../../../model/index.ts";
-import { specOf, type Transaction, type View, writtenBy } from "../../../store/index.ts";
+import { exactKey, servicesBy, specOf, type Transaction, type View, writtenBy } from "../../../store/index.ts";
 import type { Forgotten } from "../projects/room.ts";
 import { makeRoom } from "../services/make-room.ts";
 
@@ -40,7 +40,7 @@ function gotAtMs(view: View, service: Service, path: string): number {
 }
 
 export function servicesWriting(view: View, id: string): readonly Service[] {
-  return [...view.table("service").all()].filter((service) => !service.oneOffOf && writes(specOf(view, service), id));
+  return servicesBy(view, "data", exactKey(id)).filter((each) => !each.oneOffOf && writes(specOf(view, each), id));
 }
 
 const writtenIds = new WeakMap<ServiceSpec, ReadonlySet<string>>();
@@ -109,7 +109,7 @@ export function leftDirectoriesOf(
   const left = [...view.table("leftFolders").all()]
     .filter((row) => names.includes(row.id) || (stack !== undefined && row.stack === stack))
     .flatMap(({ id: service, targets }) => Object.entries(targets).map(([id, target]) => ({ service, id, target })));
-  const homed = [...view.table("volume").all()]
+  const homed = [...new Set(names.flatMap((name) => [...view.table("volume").by("service", name)]))]
     .filter(
       ({ id, home, service }) =>
         home && isBindDirectory(id) && names.includes(service) && !left.some((each) => each.id === id),

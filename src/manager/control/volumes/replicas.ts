@@ -35,12 +35,13 @@ import {
   withReplicas,
 } from "../../../model/index.ts";
 import {
-  allSpecsOf,
   copiesRowOf,
   hasFirmHome,
   mayWrite,
   nameKey,
   nodeNameById,
+  sidecarsNaming,
+  specOf,
   type View,
 } from "../../../store/index.ts";
 import { nodesWriting } from "./users.ts";
@@ -72,7 +73,8 @@ export function emptyCopies(view: View, { cause, before, after, staying }: DataC
         return own;
       // A sidecar gets a task beside each new replica.
       const known = [...after, ...staying];
-      return [...known, ...allSpecsOf(view).filter((each) => !known.some((other) => nameOf(other) === nameOf(each)))]
+      const sidecars = sidecarsNaming(view, nameOf(spec)).map((each) => specOf(view, each));
+      return [...known, ...sidecars.filter((each) => !known.some((other) => nameOf(other) === nameOf(each)))]
         .filter((each) => sidecarLabel.of(each)?.owner === nameOf(spec) && replicasOf(each) !== undefined)
         .flatMap((each) => findingsOf(view, withReplicas(withPin(each), replicasOf(spec) ?? 1), undefined));
     });

@@ -47,6 +47,7 @@ import {
   newWriteConflictsOf,
   releasesOf,
   specOf,
+  specsOfStack,
   type View,
   withKeptVolumes,
 } from "../../../store/index.ts";
@@ -124,8 +125,7 @@ export function changeOfService(
   isRollback = false,
 ): DataChange {
   const stack = before && dataUsesOf(before).length > 0 ? stackOf(spec) : undefined;
-  const others = stack === undefined ? [] : [...view.table("service").all()].map((service) => specOf(view, service));
-  const staying = others.filter((each) => stackOf(each) === stack && nameOf(each) !== nameOf(spec));
+  const staying = specsOfStack(view, stack).filter((each) => nameOf(each) !== nameOf(spec));
   return { cause: isRollback ? "return" : "update", before: before ? [before] : [], after: [spec], staying };
 }
 

@@ -2,6 +2,7 @@
 // time, and the problem `data-shared` must then say so. The same holds for settings outside the backups, and
 // `data-unsaved`.
 
+import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { MountedFolder } from "../../../gen/skep/v1/volume.ts";
 import {
   bringsSettings,
@@ -10,7 +11,15 @@ import {
   type NodeVolumes,
   writtenDataOf,
 } from "../../../model/index.ts";
-import { LeaderLoop, type LoopModules, specOf, type View, writeConflictsOf } from "../../../store/index.ts";
+import {
+  dataSharedWithTwins,
+  LeaderLoop,
+  type LoopModules,
+  mapInSteps,
+  pinned,
+  specOf,
+  type View,
+} from "../../../store/index.ts";
 import { NodeFacts } from "./facts.ts";
 import { recordDirectories, recordLastChange } from "./mounted-directories.ts";
 
@@ -27,12 +36,12 @@ export class SharedDirectoryWatcher extends LeaderLoop<Modules> {
   /** The rows of the directories that this leader has found written. Another search would only cost the node time. */
   readonly #written = new WeakSet<MountedFolder>();
 
-  async work(): Promise<number | void> {
+  async work(stop: AbortSignal): Promise<number | void> {
     const { store } = this.modules;
     if (this.isTimerSet) return;
-    const shared = [...store.table("service").all()]
-      .flatMap((service) => writeConflictsOf(store, specOf(store, service)))
-      .flatMap(({ ids, hasHome, isSameService }) => (isSameService && !hasHome ? ids : []));
+    using view = pinned(store);
+    const sharedBy = (service: Service) => dataSharedWithTwins(view, specOf(view, service));
+    const shared = new Set((await store.turns.finish(mapInSteps(view.table("service").all(), sharedBy), stop)).flat());
     const rows = store.table("mountedFolder");
     const watched = [...shared, ...unsavedSettingsOf(store, (row) => !this.#written.has(row))];
     const search = async (signal: AbortSignal): Promise<void> => {

@@ -7,13 +7,13 @@ import { nodeName, satisfiesAll } from "../../../model/index.ts";
 import {
   type FilterName,
   type FilterResult,
-  type Needs,
   type NodeInfo,
+  type NodeSet,
   nodeInfoOf,
   type PlacementRequest,
   runFilters,
 } from "../../../scheduler/index.ts";
-import type { View } from "../../../store/index.ts";
+import { derived, type View } from "../../../store/index.ts";
 import { compareNatural, nameOfTask } from "../names.ts";
 
 /** Nodes checked and listed for one cause. Nodes that could most easily take the task come first. */
@@ -31,17 +31,29 @@ export interface Evaluation {
   readonly leftOut: number;
 }
 
-/** Checks the candidate nodes, and only as many as are listed. */
-export function evaluateNodes(view: View, request: PlacementRequest, among: Iterable<Node>): Evaluation {
+/** Checks the candidate nodes, and only as many as are listed. `planned`: the nodes as a plan has filled them. */
+export function evaluateNodes(
+  view: View,
+  request: PlacementRequest,
+  among: Iterable<Node>,
+  planned?: NodeSet,
+): Evaluation {
   const ranked = [...among]
     .map((node) => ({ node, name: nodeName(node), rank: distance(node, request) }))
     .sort((a, b) => a.rank - b.rank || compareNatural(a.name, b.name));
-  const known = new Map<string, Needs>();
   const nodes = ranked
     .slice(0, nodesListedMax)
-    .map(({ node }) => evaluateNode(request, nodeInfoOf(view, node, known)))
+    .map(({ node }) => evaluateNode(request, planned?.get(node.id) ?? sharedInfoOf(view, node)))
     .sort((a, b) => a.refused - b.refused);
   return { nodes, leftOut: Math.max(0, ranked.length - nodesListedMax) };
+}
+
+/** The overview explains every service, and a node may have the tasks of them all. */
+const knownInfos = derived((view) => ({ view, byNode: new WeakMap<Node, NodeInfo>() }));
+
+function sharedInfoOf(asked: View, node: Node): NodeInfo {
+  const { view, byNode } = knownInfos(asked);
+  return byNode.getOrInsertComputed(node, () => nodeInfoOf(view, node));
 }
 
 export function explainNode(view: View, { info, checks }: EvaluatedNode): ExplainedNode {

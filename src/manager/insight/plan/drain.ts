@@ -6,7 +6,7 @@ import { NodeAvailability, type NodeSpec } from "../../../gen/skep/v1/specs.ts";
 import { type Volume } from "../../../gen/skep/v1/volume.ts";
 import { isOnlyAttempt, isOnNode, isWanted } from "../../../model/index.ts";
 import { buildNodeSetInSteps, type NodeSet, planPlacement } from "../../../scheduler/index.ts";
-import { heldDirectoryOf, specOf, taskSpecOf, type View } from "../../../store/index.ts";
+import { heldDirectoryOf, pinned, specOf, taskSpecOf, type View } from "../../../store/index.ts";
 import { adoptDirectories, type Control, findUnhomedDirectories } from "../../control/index.ts";
 import { rejections } from "../../orchestrator/index.ts";
 import { type MoveFacts } from "../../volumes/mover/index.ts";
@@ -55,8 +55,9 @@ async function planWith(
   request: NodeRequest,
   { nowMs, turn, facts, adopted }: PlanInputs,
 ): Promise<DrainPlan> {
-  const nodes = await inTurns(buildNodeSetInSteps(control.view, nowMs), turn);
-  const { draft, node } = control.nodes.dryRun(request.node, request.spec);
+  using before = pinned(control.view);
+  const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
+  const { draft, node } = control.nodes.dryRun(request.node, request.spec, before);
   adoptDirectories(draft, adopted);
   // The role follows a moment later, and constraints can name it.
   const changed = { ...node, role: request.spec.desiredRole };
@@ -67,14 +68,18 @@ async function planWith(
   const services = [...new Set(tried.map(({ serviceId }) => serviceId))]
     .flatMap((id) => draft.table("service").get(id) ?? [])
     .sort((a, b) => compareNatural(a.name, b.name));
-  const tasksOf = ({ id }: Service): readonly Task[] => tried.filter(({ serviceId }) => serviceId === id);
+  const tasksOf = Map.groupBy(tried, ({ serviceId }) => serviceId);
   const data = new DataPlanner(draft, facts);
-  const Services = services.map((service) =>
-    planDrainedService(draft, service, tasksOf(service), { nodes, nowMs, data }),
-  );
+  const Services: DrainedService[] = [];
+  for (const service of services) {
+    Services.push(planDrainedService(draft, service, tasksOf.get(service.id) ?? [], { nodes, nowMs, data }));
+    await turn();
+  }
   const hasData = [...draft.table("volume").by("home", node.id)].length > 0;
-  for (const service of hasData ? [...draft.table("service").all()] : [])
+  for (const service of hasData ? [...draft.table("service").all()] : []) {
     data.moveIdle(service, specOf(draft, service), node.id);
+    await turn();
+  }
   return {
     Services,
     LeftOut: all.length - tried.length,

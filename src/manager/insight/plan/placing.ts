@@ -33,13 +33,20 @@ export const placesMax = 100;
 type PlacementPlan = Pick<Plan, "Placed" | "PlacedLeftOut" | "Unplaced" | "UnplacedWhy" | "Warnings" | "WouldHelp"> &
   PlannedData;
 
+interface PlacingInputs {
+  readonly nodes: NodeSet;
+  readonly nowMs: number;
+  readonly facts: MoveFacts;
+  readonly isBrief: boolean | undefined;
+}
+
+export const noPlacements: PlacementPlan = { Placed: [], PlacedLeftOut: 0, Unplaced: 0, WouldHelp: [], Warnings: [] };
+
 /** Afterwards `draft` and `nodes` contain the placed tasks. So the caller can see what refuses the others. */
 export function* planPlacements(
   draft: Transaction,
   change: ServiceChange,
-  nodes: NodeSet,
-  nowMs: number,
-  facts: MoveFacts,
+  { nodes, nowMs, facts, isBrief }: PlacingInputs,
 ): Generator<void, PlacementPlan> {
   const { service, spec, diff } = change;
   const data = new DataPlanner(draft, facts);
@@ -62,7 +69,8 @@ export function* planPlacements(
   if (unschedulable.length > 0) applyToDraft(draft, service, tried, { placements, leaving });
   const worst = unschedulable.length > 0 ? unschedulable : blockedSurge;
   const names = new Map(tried.map(({ taskId, name }) => [taskId, name]));
-  const why = worst.length === 0 ? undefined : explainUnplaced(draft, change, { unschedulable: worst, names, nowMs });
+  const why =
+    worst.length === 0 ? undefined : explainUnplaced(draft, change, { unschedulable: worst, names, nowMs, isBrief });
   const listed = countByNode(draft, placements);
   return {
     // Tasks that cannot start beside the old ones have no node yet.
@@ -120,34 +128,31 @@ function explainUnplaced(
     readonly unschedulable: readonly Unplaced[];
     readonly names: ReadonlyMap<string, string>;
     readonly nowMs: number;
+    readonly isBrief: boolean | undefined;
   },
 ): { readonly wait: ExplainedWait; readonly help: readonly string[] } {
-  const { unschedulable, names, nowMs } = found;
-  const request = withGroup(view, placementRequest(view, service.id, spec, networkIdsOf(view, spec)), { slot: 1 });
+  const { unschedulable, names, nowMs, isBrief } = found;
   const data = unschedulable[0]?.data;
+  const wait = {
+    Stage: "scheduler",
+    State: "pending",
+    Reason: unschedulable[0]?.reason ?? "",
+    ...(data && { DataCause: data.cause }),
+    Since: timeText(nowMs),
+    Tasks: unschedulable.slice(0, namesMax).map(({ taskId }) => names.get(taskId) ?? taskId),
+    TaskCount: unschedulable.length,
+  } as const;
+  const help = data ? dataHelp(view, data, nowMs) : [];
+  if (isBrief) return { wait, help };
+  const request = withGroup(view, placementRequest(view, service.id, spec, networkIdsOf(view, spec)), { slot: 1 });
   // Other nodes do not matter to a task that waits for its home.
   const home = view.table("node").get(view.table("volume").get(data?.volume ?? "")?.home ?? "");
   const { nodes, leftOut } = evaluateNodes(view, request, data ? (home ? [home] : []) : view.table("node").all());
   const subject = { serviceName: service.name, constraints: spec.task?.placement?.constraints ?? [] };
+  const Nodes = nodes.map((node) => explainNode(view, node));
   return {
-    wait: {
-      Stage: "scheduler",
-      State: "pending",
-      Reason: unschedulable[0]?.reason ?? "",
-      ...(data && { DataCause: data.cause }),
-      Since: timeText(nowMs),
-      Tasks: unschedulable.slice(0, namesMax).map(({ taskId }) => names.get(taskId) ?? taskId),
-      TaskCount: unschedulable.length,
-      Nodes: nodes.map((node) => explainNode(view, node)),
-      NodesLeftOut: leftOut,
-      Refused: rejectionsByFilter(nodes),
-    },
-    help: [
-      ...new Set([
-        ...(data ? dataHelp(view, data, nowMs) : []),
-        ...firstHints(placementHints(view, request, subject, nodes)),
-      ]),
-    ],
+    wait: { ...wait, Nodes, NodesLeftOut: leftOut, Refused: rejectionsByFilter(nodes) },
+    help: [...new Set([...help, ...firstHints(placementHints(view, request, subject, nodes))])],
   };
 }
 

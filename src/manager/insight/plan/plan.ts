@@ -10,6 +10,7 @@ import {
   addressConflictWarnings,
   allSpecsOf,
   heldSpecOf,
+  pinned,
   specOf,
   type Transaction,
   type View,
@@ -34,7 +35,7 @@ import { modeName } from "../names.ts";
 import { plannedNotes } from "../notes.ts";
 import { type ServiceChange } from "../trial.ts";
 import { anonymousPlanWarnings } from "../volumes/anonymous.ts";
-import { planPlacements } from "./placing.ts";
+import { noPlacements, planPlacements } from "./placing.ts";
 import { rolloutOf } from "./rollout.ts";
 import { diffTasks } from "./tasks-between.ts";
 
@@ -51,14 +52,11 @@ export async function plan(
   turn: Turn,
   facts = noFacts,
 ): Promise<Planned> {
-  const before = control.view;
-  control.services.dryRun(request, () => undefined);
-  const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
-  // The draft is an overlay on the applied state. Changes committed between two turns show in the draft, as they would
-  // in the real update.
-  const { draft, id } = control.services.dryRun(request, (draft, id) => ({ draft, id }));
+  using before = pinned(control.view);
+  const { draft, id } = control.services.dryRun(request, (draft, id) => ({ draft, id }), before);
+  const nodes = request.skipsPlacement ? undefined : await inTurns(buildNodeSetInSteps(before, nowMs), turn);
   const change = await inTurns(draftChange(before, draft, id, nowMs), turn);
-  return inTurns(planChange(request, { before, nodes, nowMs, facts }, draft, change), turn);
+  return await inTurns(planChange(request, { before, nodes, nowMs, facts }, draft, change), turn);
 }
 
 export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise<T> {
@@ -71,9 +69,12 @@ export async function inTurns<T>(steps: Generator<void, T>, turn: Turn): Promise
 
 export interface PlanInputs {
   readonly before: View;
-  readonly nodes: NodeSet;
+  /** Undefined: no task is placed. */
+  readonly nodes: NodeSet | undefined;
   readonly nowMs: number;
   readonly facts: MoveFacts;
+  /** A task without a node gets only its reason, and not the checks of each node. */
+  readonly isBrief?: boolean;
 }
 
 /** Lets the orchestrator handle a service that control has written to the draft. */
@@ -82,10 +83,11 @@ export function* draftChange(
   draft: Transaction,
   id: string,
   nowMs: number,
+  groups?: View,
 ): Generator<void, ServiceChange> {
   const service = serviceIn(draft, id);
   const spec = specOf(draft, service);
-  yield* simulateReconcile(draft, service, spec, nowMs);
+  yield* simulateReconcile(draft, service, spec, { nowMs, groups });
   const diff = diffTasks(before, draft, service);
   yield;
   return { service, spec, diff };
@@ -94,13 +96,15 @@ export function* draftChange(
 /** Afterwards `nodes` have the new tasks in place of the old tasks. */
 export function* planChange(
   request: ServiceRequest,
-  { before, nodes, nowMs, facts }: PlanInputs,
+  { before, nodes, nowMs, facts, isBrief }: PlanInputs,
   draft: Transaction,
   { service, spec, diff }: ServiceChange,
 ): Generator<void, Planned> {
   const previous = before.table("service").get(service.id);
-  const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, service, spec, diff);
-  const places = yield* planPlacements(draft, { service, spec, diff }, nodes, nowMs, facts);
+  const rollout = diff.replaced.length === 0 ? undefined : rolloutOf(draft, { service, spec, diff }, nodes);
+  const places = nodes
+    ? yield* planPlacements(draft, { service, spec, diff }, { nodes, nowMs, facts, isBrief })
+    : noPlacements;
   const isUpdate = previous !== undefined && !request.options.rollback;
   const Losses = isUpdate ? unnamedLosses(before, specOf(before, previous), spec).map(findingText) : [];
   const Notes = plannedNotes(draft, service, nowMs);
@@ -159,10 +163,10 @@ function* simulateReconcile(
   draft: Transaction,
   { id }: Service,
   spec: ServiceSpec,
-  nowMs: number,
+  given: { readonly nowMs: number; readonly groups: View | undefined },
 ): Generator<void, void> {
   let made = 0;
-  const inputs = { nowMs, newId: () => `planned-${id}-${(made += 1)}` };
+  const inputs = { ...given, newId: () => `planned-${id}-${(made += 1)}` };
   yield* dryRun(draft, id, inputs);
   if (!isJob(spec)) return;
   for (const task of [...draft.table("task").by("service", id)]) if (!isWanted(task)) draft.delete("task", task.id);

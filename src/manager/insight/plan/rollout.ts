@@ -12,16 +12,22 @@ import {
   rollsBackOnFailure,
   updatesReaders,
 } from "../../../model/index.ts";
-import { type NodeInfo, placementRequest } from "../../../scheduler/index.ts";
+import { type NodeInfo, type NodeSet, placementRequest } from "../../../scheduler/index.ts";
 import { networkIdsOf, rollbackBlocker, type View } from "../../../store/index.ts";
 import { isRollingBack } from "../../orchestrator/index.ts";
 import { evaluateNodes } from "../explain/nodes.ts";
+import type { ServiceChange } from "../trial.ts";
 import type { TaskDiff } from "./tasks-between.ts";
 
 /** The maximum number of nodes with room that are named. */
 export const roomMax = 10;
 
-export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff: TaskDiff): PlannedRollout {
+/** Without `nodes`, it names no nodes with room. */
+export function rolloutOf(
+  view: View,
+  { service, spec, diff }: ServiceChange,
+  nodes: NodeSet | undefined,
+): PlannedRollout {
   const config = effectiveUpdateConfig(spec, isRollingBack(service), updatesReaders(service));
   const startFirst = config.order === UpdateOrder.START_FIRST;
   return {
@@ -34,7 +40,7 @@ export function rolloutOf(view: View, service: Service, spec: ServiceSpec, diff:
     KeepsRunning: keepsRunning(config, diff),
     FailureAction: actionOf(view, config, service, spec),
     MaxFailureRatio: config.maxFailureRatio,
-    ...(startFirst ? { Room: nodesWithCapacity(view, service, spec) } : {}),
+    ...(startFirst && nodes ? { Room: nodesWithCapacity(view, service, spec, nodes) } : {}),
   };
 }
 
@@ -61,9 +67,9 @@ function actionOf(
   return rollsBackOnFailure(service, spec) && !rollbackBlocker(view, service) ? "rollback" : "pause";
 }
 
-function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec): readonly NodeRoom[] {
+function nodesWithCapacity(view: View, service: Service, spec: ServiceSpec, planned: NodeSet): readonly NodeRoom[] {
   const request = placementRequest(view, service.id, spec, networkIdsOf(view, spec));
-  const { nodes } = evaluateNodes(view, request, view.table("node").all());
+  const { nodes } = evaluateNodes(view, request, view.table("node").all(), planned);
   return nodes
     .filter(({ refused }) => refused === 0)
     .slice(0, roomMax)

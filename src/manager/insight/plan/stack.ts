@@ -9,7 +9,7 @@ import type { Planned } from "../../../docker/index.ts";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.ts";
 import { effectiveUpdateConfig, isJob, updatesReaders } from "../../../model/index.ts";
 import { buildNodeSetInSteps, type NodeSet } from "../../../scheduler/index.ts";
-import type { Transaction } from "../../../store/index.ts";
+import { pinned, type Transaction } from "../../../store/index.ts";
 import type { Control, StackRequest } from "../../control/index.ts";
 import { isRollingBack } from "../../orchestrator/index.ts";
 import { noFacts } from "../../volumes/mover/index.ts";
@@ -22,6 +22,11 @@ import { draftChange, inTurns, type PlanInputs, planChange, type Turn } from "./
  * After this many trials, the remaining services are placed in their order.
  */
 const trialsMax = 5_000;
+/**
+ * Checking a node reads all its tasks.
+ * @limit Requests: services without a node for which a stack's plan lists the checks of each node; the others get only the reason
+ */
+const explainedMax = 10;
 
 /** One plan for each change, in the order of the request. */
 export async function planStack(
@@ -31,17 +36,18 @@ export async function planStack(
   turn: Turn,
   facts = noFacts,
 ): Promise<readonly Planned[]> {
-  const before = control.view;
-  control.services.dryRunAll(request);
+  using before = pinned(control.view);
+  const { changed, draft, ids, removedIds } = await inTurns(control.services.dryRunAll(request, before), turn);
   const nodes = await inTurns(buildNodeSetInSteps(before, nowMs), turn);
-  const { draft, ids, removedIds } = control.services.dryRunAll(request);
   for (const id of removedIds) dropTasks(draft, nodes, id);
   const members: Member[] = [];
   for (const [at, asked] of request.changes.entries())
-    members.push({ ...(await inTurns(draftChange(before, draft, ids[at] ?? "", nowMs), turn)), asked });
+    members.push({ ...(await inTurns(draftChange(before, draft, ids[at] ?? "", nowMs, changed), turn)), asked });
   const plans = await inTurns(new StackPlanner({ before, nodes, nowMs, facts }, draft, members).run(), turn);
   return members.flatMap((member) => plans.get(member) ?? []);
 }
+
+type StackInputs = PlanInputs & { readonly nodes: NodeSet };
 
 interface Member extends ServiceChange {
   readonly asked: StackRequest["changes"][number];
@@ -55,14 +61,15 @@ interface Trial {
 }
 
 class StackPlanner {
-  readonly #inputs: PlanInputs;
+  readonly #inputs: StackInputs;
   readonly #draft: Transaction;
   /** The members without a plan, by name. */
   readonly #open: Map<string, Member>;
   readonly #plans = new Map<Member, Planned>();
   #trials = 0;
+  #explained = 0;
 
-  constructor(inputs: PlanInputs, draft: Transaction, members: readonly Member[]) {
+  constructor(inputs: StackInputs, draft: Transaction, members: readonly Member[]) {
     const ordered = members.toSorted((a, b) => Number(stopsFirst(a)) - Number(stopsFirst(b)));
     this.#inputs = inputs;
     this.#draft = draft;
@@ -123,7 +130,10 @@ class StackPlanner {
     const { nodes } = this.#inputs;
     const { service, spec, diff } = member;
     const restore = remember(nodes, member);
-    this.#plans.set(member, yield* planChange(member.asked, this.#inputs, this.#draft, member));
+    const inputs = { ...this.#inputs, isBrief: this.#explained >= explainedMax };
+    const planned = yield* planChange(member.asked, inputs, this.#draft, member);
+    if (planned.plan.UnplacedWhy) this.#explained += 1;
+    this.#plans.set(member, planned);
     this.#open.delete(service.name);
     if (isBlocked) {
       for (const { taskId } of tasksToPlace(this.#draft, member, diff.replaced)) nodes.vacate(taskId);

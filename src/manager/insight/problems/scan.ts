@@ -1,12 +1,13 @@
 // Asks every kind about every object. Pure. The cost grows with the number of rows.
 
 import type { ProblemObject } from "../../../docker/index.ts";
-import type { Node, Service } from "../../../gen/skep/v1/objects.ts";
+import type { Cluster, Node, Service } from "../../../gen/skep/v1/objects.ts";
 import { activityOf, lostAddressOf, nodeName } from "../../../model/index.ts";
+import { atOnce, mapInSteps } from "../../../store/index.ts";
 import { summaryOf } from "../backups/dead-homes.ts";
 import { proxyKinds } from "../sites/problems.ts";
-import { volumeRecords } from "../volumes/data.ts";
-import type { ProblemKinds, ProblemReport, SwarmFacts } from "./kind.ts";
+import { volumeRecordsInSteps } from "../volumes/data.ts";
+import type { ProblemKind, ProblemKinds, ProblemReport, SwarmFacts } from "./kind.ts";
 import { nodeKinds } from "./node-kinds.ts";
 import { oomKinds } from "./oom-kills.ts";
 import { registryKinds, swarmKinds, volumeKinds } from "./other-kinds.ts";
@@ -34,24 +35,27 @@ export const problemKinds = {
 export const kindNames = Object.values(problemKinds).flatMap((kinds) => Object.keys(kinds));
 
 export function scan(swarm: SwarmFacts): readonly Found[] {
-  return [...scanSteps(() => swarm)].flat();
+  return atOnce(scanSteps(swarm));
 }
 
-/** Gives the problems of one object at each step. Rows may change between two steps, so each step asks for the facts. */
-export function* scanSteps(facts: () => SwarmFacts): Generator<readonly Found[], void> {
-  const { view } = facts();
+/** Takes one object a step. The view must not change between two steps. */
+export function* scanSteps(swarm: SwarmFacts): Generator<void, readonly Found[]> {
+  const { view } = swarm;
   const { cluster } = view;
-  if (cluster) yield ask(swarmKinds, cluster, { Type: "swarm", ID: cluster.id, Name: "swarm" }, facts());
-  for (const node of view.table("node").all()) yield scanNode(node, facts());
-  for (const { id } of view.table("service").all()) {
-    // A snapshot may have replaced the whole table meanwhile.
-    const service = view.table("service").get(id);
-    if (service) yield scanService(service, facts());
-  }
-  for (const record of volumeRecords(view))
-    yield ask(volumeKinds, record, { Type: "volume", ID: record.Name, Name: record.Name }, facts());
-  for (const login of view.table("login").all())
-    yield ask(registryKinds, login, { Type: "registry", ID: login.id, Name: login.id }, facts());
+  const askSwarm = (row: Cluster, [kind, each]: [string, ProblemKind<Cluster>]) =>
+    ask({ [kind]: each }, row, { Type: "swarm", ID: row.id, Name: "swarm" }, swarm);
+  return [
+    // A kind of the whole swarm may read a whole table.
+    ...(yield* mapInSteps(Object.entries(swarmKinds), (kind) => (cluster ? askSwarm(cluster, kind) : []))),
+    ...(yield* mapInSteps(view.table("node").all(), (node) => scanNode(node, swarm))),
+    ...(yield* mapInSteps(view.table("service").all(), (service) => scanService(service, swarm))),
+    ...(yield* mapInSteps(yield* volumeRecordsInSteps(view), (record) =>
+      ask(volumeKinds, record, { Type: "volume", ID: record.Name, Name: record.Name }, swarm),
+    )),
+    ...(yield* mapInSteps(view.table("login").all(), (login) =>
+      ask(registryKinds, login, { Type: "registry", ID: login.id, Name: login.id }, swarm),
+    )),
+  ].flat();
 }
 
 /** Lists a lost address as one problem, without the faults of the node that follow from it. */

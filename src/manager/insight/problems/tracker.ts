@@ -1,16 +1,20 @@
 // Keeps the list of problems of one store, and the start of each problem. Nothing is written. Every manager keeps the
 // starts by itself, so a new leader knows them too.
 //
-// A scan of 100,000 tasks takes seconds. So a large swarm is scanned in turns, and its readers get the last scan.
+// A scan reads a pinned view, one object a step. Who takes the steps depends on the number of rows:
+//
+// - In a small swarm, a reader takes them all at once.
+// - In a larger one, a reader first awaits `prepare`, which takes them in turns. Such readers share one scan.
+// - A scan of 100,000 tasks takes seconds. So in the largest swarms only `observe` scans, and no reader waits.
 
-import { type Clock, truncate } from "../../../base/index.ts";
+import { truncate } from "../../../base/index.ts";
 import type { Problem } from "../../../docker/index.ts";
-import type { Turns, View } from "../../../store/index.ts";
+import { atOnce, mapInSteps, pinned, type View } from "../../../store/index.ts";
 import type { Control } from "../../control/index.ts";
 import { firstHints } from "../explain/help.ts";
 import { compareNatural, timeText } from "../names.ts";
 import type { SwarmFacts } from "./kind.ts";
-import { type Found, problemKinds, scan, scanService, scanSteps } from "./scan.ts";
+import { type Found, problemKinds, scanService, scanSteps } from "./scan.ts";
 
 /** Time alone can begin or end a problem, so a scan of an unchanged store is repeated after this time. */
 const rescanMs = 1_000;
@@ -19,10 +23,10 @@ const rescanMs = 1_000;
  * A large swarm reuses its last scan, so that readers cannot keep the leader busy.
  */
 const reuseMs = 200;
-/** Tasks and services above which problems are found only in the background. */
+/** Nodes, services and tasks from which a scan takes too long for one turn. */
+const turnsRowsMin = 100;
+/** Those from which problems are found only in the background. */
 const backgroundRowsMin = 10_000;
-/** An object of a scan counts as this many steps of a turn, so that the turn reads the clock after each. */
-const stepsPerObject = 16;
 /** Problems whose suggested fixes use a scheduling dry run. */
 const hintedMax = 20;
 /** @limit Logs and dashboards: characters in the message of a problem */
@@ -30,7 +34,7 @@ const messageMax = 1_000;
 /** @limit Logs and dashboards: possible fixes of a problem; with more, the last entry counts the others */
 const remediesMax = 8;
 
-export type ProblemSource = Pick<Control, "view" | "managerStatuses"> &
+export type ProblemSource = Pick<Control, "view" | "managerStatuses" | "turns"> &
   Partial<Pick<Control, "proxies" | "diskContentsOf">>;
 
 const trackers = new WeakMap<View, ProblemTracker>();
@@ -41,6 +45,8 @@ export function trackerOf(source: ProblemSource): ProblemTracker {
 }
 
 interface Scan {
+  /** Scans are numbered as they begin. */
+  readonly number: number;
   readonly swarm: SwarmFacts;
   readonly state: string;
   readonly found: readonly Found[];
@@ -53,6 +59,10 @@ interface Scan {
 class ProblemTracker {
   readonly #source: ProblemSource;
   #last: Scan | undefined;
+  /** The scan under way. Each reader that waits for it takes some of its steps. */
+  #running: Generator<void, void> | undefined;
+  #begun = 0;
+  readonly #preparedLists = new WeakMap<View, { readonly nowMs: number; readonly list: readonly Problem[] }>();
   /** Whether scans in the background keep the list fresh. After one has failed, readers scan, and so see its error. */
   #isFollowed = false;
 
@@ -60,72 +70,89 @@ class ProblemTracker {
     this.#source = source;
   }
 
+  /** Does the work of `list` in turns, so that a call with the same arguments has none left. */
+  async prepare(nowMs: number, visible: View): Promise<void> {
+    if (!this.#isLarge) return void this.#preparedLists.delete(visible);
+    const list = await this.#source.turns.finish(this.#listOf(nowMs, visible));
+    this.#preparedLists.set(visible, { nowMs, list });
+  }
+
   /** All problems, as the same array until the next scan. `visible`: the store with the errors that the reader may see. */
   list(nowMs: number, visible: View): readonly Problem[] {
-    const current = this.#current(nowMs);
-    return current.lists.getOrInsertComputed(visible, () => {
-      const found = visible === this.#source.view ? current.found : asSeenIn(visible, current);
-      let hinted = 0;
-      return found.toSorted(byUrgency).map((each) => {
-        const hints = each.hints && hinted++ < hintedMax && this.#exists(each) ? each.hints() : [];
-        return encodeProblem(each, hints, current.startsMs.get(each.id) ?? nowMs);
-      });
-    });
+    const prepared = this.#preparedLists.get(visible);
+    return prepared?.nowMs === nowMs ? prepared.list : atOnce(this.#listOf(nowMs, visible));
   }
 
   /**
-   * As `list`, but without the remedies that are costly to find. All callers must pass views that show the same. A scan
-   * that is younger than `ageMaxMs` is not repeated.
+   * As `list`, but in steps, and without the remedies that are costly to find. All callers must pass views that show the
+   * same. A scan that is younger than `ageMaxMs` is not repeated.
    */
-  plainList(nowMs: number, visible: View, ageMaxMs = 0): readonly Problem[] {
-    const last = this.#last;
-    const current = last && Math.abs(nowMs - last.swarm.nowMs) < ageMaxMs ? last : this.#current(nowMs);
-    current.plainList ??= asSeenIn(visible, current)
-      .toSorted(byUrgency)
-      .map((each) => encodeProblem(each, [], current.startsMs.get(each.id) ?? nowMs));
-    return current.plainList;
+  *plainList(nowMs: number, visible: View, ageMaxMs = 0): Generator<void, readonly Problem[]> {
+    const scan = yield* this.#fresh(nowMs, ageMaxMs);
+    const encode = (each: Found) => encodeProblem(each, [], scan.startsMs.get(each.id) ?? nowMs);
+    return (scan.plainList ??= yield* mapInSteps((yield* asSeenIn(visible, scan)).toSorted(byUrgency), encode));
   }
 
-  /** The kind of each problem, and of those that it includes. */
-  kinds(nowMs: number): readonly string[] {
-    return this.#current(nowMs).found.flatMap(({ kind, includes }) => (includes ? [kind, includes] : kind));
+  /** The kind of each problem, and of those that it includes. A large swarm has those of its last scan, if any. */
+  kinds(nowMs: number): readonly string[] | undefined {
+    const scan = this.#isLarge ? this.#last : atOnce(this.#scanned(nowMs));
+    return scan?.found.flatMap(({ kind, includes }) => (includes ? [kind, includes] : kind));
   }
 
-  /** Notes the starts and ends. A small healthy swarm at rest costs nothing, because its readers scan by themselves. */
-  async observe(clock: Clock, turns: Turns, signal: AbortSignal): Promise<void> {
-    if (this.#rows >= backgroundRowsMin) await this.#scanInTurns(clock, turns, signal);
-    else if (this.#last?.found.length !== 0 || this.#last.state !== this.#state()) this.#current(clock.now());
-  }
-
-  async #scanInTurns(clock: Clock, turns: Turns, signal: AbortSignal): Promise<void> {
-    const state = this.#state();
-    if (this.#reusable(clock.now(), state)) return;
+  /** Notes the starts and ends. A healthy swarm at rest costs nothing while its readers scan by themselves. */
+  async observe(nowMs: number, signal: AbortSignal): Promise<void> {
+    const isAtRest = this.#last?.found.length === 0 && this.#last.state === this.#state();
+    if (isAtRest && !this.#isLarge) return;
     this.#isFollowed = true;
-    const found: (readonly Found[])[] = [];
-    let turn = await turns.next(signal);
-    // The steps of one turn share their facts, because the kinds keep costly results by them.
-    let swarm = this.#facts(clock.now());
     try {
-      for (const step of scanSteps(() => swarm)) {
-        found.push(step);
-        if (!turn.isOver(stepsPerObject)) continue;
-        turn = await turns.next(signal);
-        swarm = this.#facts(clock.now());
-      }
+      await this.#source.turns.finish(this.#scanned(nowMs), signal);
     } catch (error) {
       this.#isFollowed = false;
       throw error;
     }
-    this.#keep(swarm, state, found.flat());
   }
 
-  #current(nowMs: number): Scan {
-    if (this.#last && this.#isFollowed && this.#rows >= backgroundRowsMin) return this.#last;
+  *#listOf(nowMs: number, visible: View): Generator<void, readonly Problem[]> {
+    const scan = yield* this.#fresh(nowMs);
+    const known = scan.lists.get(visible);
+    if (known) return known;
+    const found = visible === this.#source.view ? scan.found : yield* asSeenIn(visible, scan);
+    let hinted = 0;
+    const list = yield* mapInSteps(found.toSorted(byUrgency), (each) => {
+      const hints = each.hints && hinted++ < hintedMax && this.#exists(each) ? each.hints() : [];
+      return encodeProblem(each, hints, scan.startsMs.get(each.id) ?? nowMs);
+    });
+    return scan.lists.getOrInsert(visible, list);
+  }
+
+  *#fresh(nowMs: number, ageMaxMs = 0): Generator<void, Scan> {
+    const last = this.#last;
+    const isKeptFresh = this.#isFollowed && this.#rows >= backgroundRowsMin;
+    return last && (isKeptFresh || Math.abs(nowMs - last.swarm.nowMs) < ageMaxMs) ? last : yield* this.#scanned(nowMs);
+  }
+
+  /** A scan that has seen every change from before this call, unless the last one may be reused. */
+  *#scanned(nowMs: number): Generator<void, Scan> {
     const state = this.#state();
-    const reusable = this.#reusable(nowMs, state);
-    if (reusable) return reusable;
-    const swarm = this.#facts(nowMs);
-    return this.#keep(swarm, state, scan(swarm));
+    const begun = this.#begun;
+    for (;;) {
+      const usable = this.#last && this.#last.number > begun ? this.#last : this.#reusable(nowMs, state);
+      if (usable) return usable;
+      (this.#running ??= this.#scan(nowMs)).next();
+      yield;
+    }
+  }
+
+  *#scan(nowMs: number): Generator<void, void> {
+    const number = ++this.#begun;
+    try {
+      using view = pinned(this.#source.view);
+      const state = this.#state();
+      const swarm = this.#facts(view, nowMs);
+      this.#keep({ number, swarm, state, found: yield* scanSteps(swarm) });
+    } finally {
+      this.#running = undefined;
+    }
   }
 
   #reusable(nowMs: number, state: string): Scan | undefined {
@@ -136,23 +163,26 @@ class ProblemTracker {
 
   get #rows(): number {
     const { view } = this.#source;
-    return view.table("task").size + view.table("service").size;
+    return view.table("task").size + view.table("service").size + view.table("node").size;
   }
 
-  #facts(nowMs: number): SwarmFacts {
-    const { view, managerStatuses } = this.#source;
+  get #isLarge(): boolean {
+    return this.#rows >= turnsRowsMin;
+  }
+
+  #facts(view: View, nowMs: number): SwarmFacts {
+    const { managerStatuses } = this.#source;
     const diskContentsOf = (nodeId: string) => this.#source.diskContentsOf?.(nodeId);
     return { view, managers: managerStatuses.all(), nowMs, proxies: this.#source.proxies?.(), diskContentsOf };
   }
 
-  #keep(swarm: SwarmFacts, state: string, found: readonly Found[]): Scan {
+  #keep({ number, swarm, state, found }: Omit<Scan, "startsMs" | "lists">): void {
     const { nowMs } = swarm;
     const last = this.#last;
     // A clock that was set back must not leave a start in the future.
     const startOf = ({ id, sinceMs }: Found): number => Math.min(last?.startsMs.get(id) ?? (sinceMs || nowMs), nowMs);
     const startsMs = new Map(found.map((each) => [each.id, startOf(each)]));
-    this.#last = { swarm, state, found, startsMs, lists: new WeakMap() };
-    return this.#last;
+    this.#last = { number, swarm, state, found, startsMs, lists: new WeakMap() };
   }
 
   #state(): string {
@@ -167,13 +197,13 @@ class ProblemTracker {
 }
 
 /** Only the problems of services quote errors, so only they are worded again. */
-function asSeenIn(view: View, { found, swarm }: Scan): readonly Found[] {
+function* asSeenIn(visible: View, { found, swarm }: Scan): Generator<void, readonly Found[]> {
+  using view = pinned(visible);
   const seen = { ...swarm, view };
   const ids = new Set(found.flatMap(({ object }) => (object.Type === "service" ? object.ID : [])));
-  return [
-    ...found.filter(({ object }) => object.Type !== "service"),
-    ...[...ids].flatMap((id) => view.table("service").get(id) ?? []).flatMap((service) => scanService(service, seen)),
-  ];
+  const services = [...ids].flatMap((id) => view.table("service").get(id) ?? []);
+  const worded = yield* mapInSteps(services, (service) => scanService(service, seen));
+  return [...found.filter(({ object }) => object.Type !== "service"), ...worded.flat()];
 }
 
 const types = Object.keys(problemKinds);

@@ -1,7 +1,6 @@
 // Follows the problems on every manager, and offers their numbers to Prometheus on the leader.
 
 import { type Clock, type Log, type Metrics, sleep } from "../../../base/index.ts";
-import type { Turns } from "../../../store/index.ts";
 import { kindNames } from "./scan.ts";
 import { type ProblemSource, trackerOf } from "./tracker.ts";
 
@@ -12,25 +11,25 @@ export interface ProblemWatchModules extends ProblemSource {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
-  readonly turns: Turns;
   readonly isLeading: () => boolean;
 }
 
 /** Resolves when the signal aborts. */
 export async function watchProblems(modules: ProblemWatchModules, signal: AbortSignal): Promise<void> {
-  const { clock, log, metrics, turns, isLeading } = modules;
+  const { clock, log, metrics, isLeading } = modules;
   const tracker = trackerOf(modules);
   // @metric {kind} On the leader, for each [kind](problems.md).
   metrics.collected("skep_problems", "Problems of this kind in the swarm.", () => {
     if (signal.aborted || !isLeading()) return [];
     const found = tracker.kinds(clock.now());
+    if (found === undefined) return [];
     return kindNames.map((kind) => ({ labels: { kind }, value: found.filter((each) => each === kind).length }));
   });
   for (;;) {
     await sleep(clock, observeEveryMs, signal).catch(() => undefined);
     if (signal.aborted) return;
     try {
-      await tracker.observe(clock, turns, signal);
+      await tracker.observe(clock.now(), signal);
     } catch (error) {
       if (signal.aborted) return;
       // @log Bug. The manager keeps working, but reports the problems as unknown.

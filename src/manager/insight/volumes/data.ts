@@ -26,9 +26,11 @@ import {
 } from "../../../model/index.ts";
 import {
   anonymousVolumesOf,
+  atOnce,
   copiesRowOf,
   departedRowsOf,
-  nestedVolumes,
+  mapInSteps,
+  nestedVolumesOf,
   specOf,
   type View,
 } from "../../../store/index.ts";
@@ -45,16 +47,25 @@ export const volumesListedMax = 20;
 
 /** Lists the volumes' records. A volume without a row has a record only while it has a problem. */
 export function volumeRecords(view: View): readonly VolumeRecord[] {
-  const nested = nestedVolumes(view);
+  return atOnce(volumeRecordsInSteps(view));
+}
+
+export function* volumeRecordsInSteps(view: View): Generator<void, readonly VolumeRecord[]> {
+  const nested = (yield* mapInSteps(view.table("service").all(), (service) => nestedVolumesOf(view, service))).flat();
   const left = departedRowsOf(view).map(({ id }) => id);
   if (view.table("volume").size + nested.length + left.length === 0) return [];
   const users = volumeUsers(view);
   const rowless = [...new Set([...nested.flatMap(({ ids }) => ids), ...left])].filter(
     (id) => !view.table("volume").get(id),
   );
-  return [...view.table("volume").all(), ...rowless.map((id) => copiesRowOf(view, id))].map((row) => {
+  const nestedById = Map.groupBy(
+    nested.flatMap((each) => each.ids.map((id) => ({ id, each }))),
+    ({ id }) => id,
+  );
+  return yield* mapInSteps([...view.table("volume").all(), ...rowless.map((id) => copiesRowOf(view, id))], (row) => {
+    const below = (nestedById.get(row.id) ?? []).map(({ each }) => each);
     const services = (users.get(row.id) ?? []).map(({ service }) => service.name).sort(compareNatural);
-    return withNestedProblems(encodeVolumeRecord(row, services, view), nested);
+    return withNestedProblems(encodeVolumeRecord(row, services, view), below);
   });
 }
 
@@ -87,8 +98,10 @@ export function explainData(
 }
 
 /** For `skep system status`. Undefined: the swarm keeps no data on its nodes. */
-export function summarizeData(view: View): { summary: DataSummary; warnings: readonly string[] } | undefined {
-  const records = volumeRecords(view);
+export function* summarizeData(
+  view: View,
+): Generator<void, { summary: DataSummary; warnings: readonly string[] } | undefined> {
+  const records = yield* volumeRecordsInSteps(view);
   const atRisk = servicesAtRisk(view);
   const risk = dataRiskText(view, atRisk);
   if (records.length + atRisk.length === 0) return undefined;
@@ -101,7 +114,7 @@ export function summarizeData(view: View): { summary: DataSummary; warnings: rea
     summary: {
       Volumes: records.length,
       Moving: records.filter((record) => stateOfHome(record) === "moving").length,
-      Problems: problems.length + countWriterProblems(view, records),
+      Problems: problems.length + (yield* countWriterProblems(view, records)),
       AtRisk: atRisk.map(({ name }) => name),
       BackupsOn: areBackupsOn(view),
     },

@@ -22,13 +22,13 @@ import {
   taskSpecOf,
   volumesToMove,
 } from "../../../store/index.ts";
-import { isLive, type MoveFacts, plannedMove } from "../../volumes/mover/index.ts";
+import { isLive, type MoveFacts, movesWith, plannedMove } from "../../volumes/mover/index.ts";
 import { compareNatural, hostname, slotName } from "../names.ts";
 import type { TaskToPlace } from "../trial.ts";
 import { volumesListedMax } from "./data.ts";
 
 /**
- * Each trial of a move reads every service. The volumes of further slots count as waiting.
+ * Each trial of a move ranks every node. The volumes of further slots count as waiting.
  * @limit Volumes: moves that one plan simulates; further volumes appear as waiting
  */
 const movesTriedMax = 100;
@@ -42,6 +42,11 @@ const worstFirst: readonly DataStep["Effect"][] = [
   "stays",
 ];
 
+type BlockedMoves = Map<string, ReturnType<typeof plannedMove>>;
+
+/** The services of a stack's plan share its draft. */
+const blockedByPlan = new WeakMap<Transaction, BlockedMoves>();
+
 /** One for each plan. */
 export class DataPlanner {
   readonly #draft: Transaction;
@@ -49,9 +54,12 @@ export class DataPlanner {
   readonly #steps: DataStep[] = [];
   /** The former home of each volume that moved in the draft. */
   readonly #movedFrom = new Map<string, string>();
+  /** The move that has failed for each volume, so that a group is tried once. */
+  readonly #blocked: BlockedMoves;
   #tries = 0;
 
   constructor(draft: Transaction, facts: MoveFacts) {
+    this.#blocked = blockedByPlan.getOrInsertComputed(draft, () => new Map());
     this.#draft = draft;
     this.#facts = facts;
   }
@@ -73,9 +81,13 @@ export class DataPlanner {
     if (!hasLocalMounts(spec) && !isGrouped(this.#draft, spec)) return tasks;
     return tasks.filter((task) => {
       const [volume] = volumesToMove(this.#draft, spec, task);
-      if (volume === undefined || ++this.#tries > movesTriedMax) return true;
-      const { group, to, blocker } = plannedMove(this.#draft, volume, this.#facts);
+      if (volume === undefined) return true;
+      const known = this.#blocked.get(volume.id);
+      if (known === undefined && ++this.#tries > movesTriedMax) return true;
+      const move = known ?? plannedMove(this.#draft, volume, this.#facts);
+      const { group, to, blocker } = move;
       if (to === undefined) {
+        if (!known) for (const { id } of movesWith(this.#draft, volume)) this.#blocked.set(id, move);
         this.#note("cannot move", volume, slotName(this.#draft, service.name, task), { Reason: blocker });
         return task.nodeId === "";
       }

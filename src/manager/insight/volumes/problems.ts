@@ -28,9 +28,10 @@ import {
 import {
   allowsNode,
   conflictRemedies,
+  contestedConflictOf,
   copiesRowOf,
   dataUserForSpec,
-  isContested,
+  mapInSteps,
   nameKey,
   nodeNameById,
   specOf,
@@ -39,7 +40,6 @@ import {
   treePartsOf,
   treePartsText,
   type View,
-  writeConflictsOf,
 } from "../../../store/index.ts";
 import { nodesWriting, runningSuccessorOf } from "../../control/index.ts";
 import { areBackupsOn } from "../backups/backups.ts";
@@ -76,8 +76,7 @@ export const serviceDataKinds = {
     about:
       "Services of two stacks write to the same directory or volume, or an orphan runs beside the service that has taken over its data.",
     find({ service, spec }: Subject, { view }: Rows) {
-      const conflicts = writeConflictsOf(view, spec).filter((each) => isContested(view, each));
-      const conflict = conflicts.find(({ isSameService }) => isSameService) ?? conflicts[0];
+      const conflict = contestedConflictOf(view, spec);
       if (conflict === undefined) return successorReport(view, service);
       const message = `${service.name} and ${conflict.service} both write the ${dataName(conflict.id)}. This can corrupt a database.`;
       return {
@@ -164,15 +163,18 @@ export const splitVolumeKinds = {
 } satisfies ProblemKinds<VolumeRecord>;
 
 /** Counts split and shared data for the line `data` of `system status`. */
-export function countWriterProblems(view: View, records: readonly VolumeRecord[]): number {
+export function* countWriterProblems(view: View, records: readonly VolumeRecord[]): Generator<void, number> {
   const kinds = [serviceDataKinds["data-split"], serviceDataKinds["data-shared"]];
-  const ofServices = [...view.table("service").all()].flatMap((service) =>
+  const ofServices = yield* mapInSteps(view.table("service").all(), (service) =>
     kinds.flatMap(
       (kind): ProblemReport | readonly ProblemReport[] =>
         kind.find({ service, spec: specOf(view, service) }, { view }) ?? [],
     ),
   );
-  return ofServices.length + records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length;
+  return (
+    ofServices.flat().length +
+    records.filter((record) => splitVolumeKinds["volume-split"].find(record, { view })).length
+  );
 }
 
 function successorReport(view: View, orphan: Service): ProblemReport | undefined {

@@ -20,12 +20,13 @@ import {
   boundVolumesOf,
   type GroupMember,
   groupMembersOf,
-  groupNodeOf,
   heldDirectoryOf,
   isGrouped,
   isSingleWriterSlot,
   memberTasksOf,
+  nodeOfGroup,
   ownersOf,
+  podMembersOf,
   requiredMembersOf,
   sidecarTasksOf,
   slotKeyOf,
@@ -35,8 +36,8 @@ import {
 import type { SlotId } from "../slot-ref.ts";
 
 /** Undefined: the service runs on its own. */
-export function groupFactsOf(view: View, service: Service, spec: ServiceSpec): GroupFacts | undefined {
-  return isGrouped(view, spec) ? new GroupFacts(view, service, spec) : undefined;
+export function groupFactsOf(view: View, service: Service, spec: ServiceSpec, groups: View): GroupFacts | undefined {
+  return isGrouped(view, spec) ? new GroupFacts(view, service, spec, groups) : undefined;
 }
 
 export class GroupFacts {
@@ -44,13 +45,16 @@ export class GroupFacts {
   readonly followsOwner: boolean;
   readonly owner: Service | undefined;
   readonly #view: View;
+  /** The state from which the members and their node are read. */
+  readonly #groups: View;
   readonly #service: Service;
   readonly #spec: ServiceSpec;
   readonly #mustMove = new Map<Task, boolean>();
   #knownMembers: readonly GroupMember[] | undefined;
 
-  constructor(view: View, service: Service, spec: ServiceSpec) {
+  constructor(view: View, service: Service, spec: ServiceSpec, groups: View) {
     this.#view = view;
+    this.#groups = groups;
     this.#service = service;
     this.#spec = spec;
     this.followsOwner = sidecarLabel.of(spec) !== undefined && !isJob(spec);
@@ -85,7 +89,7 @@ export class GroupFacts {
    */
   isMissed(finished: Task): boolean {
     if (finished.slot === 0 || stateOf(finished) !== TaskState.COMPLETE || isJob(this.#spec)) return false;
-    const nodeId = groupNodeOf(this.#view, this.#members, finished.slot)?.nodeId ?? "";
+    const nodeId = nodeOfGroup(this.#groups, this.#service.id, finished.slot)?.nodeId ?? "";
     return this.#tasksOn(nodeId, finished.slot).some(
       (task) => task.status?.awaitedServiceId === this.#service.id && createdAtMs(task) > statusAtMs(finished),
     );
@@ -98,9 +102,8 @@ export class GroupFacts {
 
   /** Whether two pods of the slot would write to the only copy of a sidecar's data, or need its host port. */
   hasExclusiveSidecar(slot: number): boolean {
-    return this.#members.some(
-      ({ service, spec, isInPod }) =>
-        isInPod &&
+    return podMembersOf(this.#view, this.#service.id).some(
+      ({ service, spec }) =>
         service.id !== this.#service.id &&
         !isJob(spec) &&
         ((singleWriterDataOf(spec) ?? fixedHostPortOf(spec)) !== undefined ||
@@ -111,7 +114,7 @@ export class GroupFacts {
   /** A task follows only once the new node has proven usable, and never stops for a node that would refuse it. */
   #isLeftBehind(task: Task): boolean {
     const view = this.#view;
-    const target = groupNodeOf(view, this.#members, task.slot);
+    const target = nodeOfGroup(this.#groups, this.#service.id, task.slot);
     const node = view.table("node").get(target?.nodeId ?? "");
     if (node === undefined || node.id === task.nodeId || !isResponsive(node)) return false;
     // A task with data is where the rules for its data have put it.
@@ -154,10 +157,10 @@ export class GroupFacts {
   /** Whether the task is away from its group. No event tells when the group's node has room for it. */
   isApart(task: Task): boolean {
     if (!isLive(task) || !isOnNode(task) || isJob(this.#spec)) return false;
-    return (groupNodeOf(this.#view, this.#members, task.slot)?.nodeId ?? task.nodeId) !== task.nodeId;
+    return (nodeOfGroup(this.#groups, this.#service.id, task.slot)?.nodeId ?? task.nodeId) !== task.nodeId;
   }
 
   get #members(): readonly GroupMember[] {
-    return (this.#knownMembers ??= groupMembersOf(this.#view, this.#service.id));
+    return (this.#knownMembers ??= groupMembersOf(this.#groups, this.#service.id));
   }
 }

@@ -16,12 +16,15 @@ import {
 } from "../../../model/index.ts";
 import {
   dataUserForSpec,
+  derived,
+  groupServicesOf,
   groupVolumesOf,
   homedVolumesOf,
   homesInTree,
   isGrouped,
   nestedHomesOf,
   onlyReadsChildrenOf,
+  possibleUsersOf,
   slotsWithData,
   specOf,
   taskSpecOf,
@@ -51,36 +54,78 @@ export interface Group {
 
 /**
  * The volume, and all data on its home that is tied to it through a chain of slots. That includes the slots that mount a
- * parent or a child of its directories, which would be left without the files. It reads every service.
+ * parent or a child of its directories, which would be left without the files.
  */
 export function groupToMove(view: View, first: Volume): Group {
+  const group = sharedGroupOf(view, first);
+  return { ...group, volumes: [first, ...group.volumes.filter(({ id }) => id !== first.id)] };
+}
+
+/** The volumes that have the same group as this one, including itself. */
+export function movesWith(view: View, first: Volume): readonly Volume[] {
+  const group = sharedGroupOf(view, first);
+  return knownGroups(view).byVolume.has(first) ? group.volumes : [first];
+}
+
+/** The groups found so far, by each volume that has the same group. Callers ask for every volume of a node. */
+const knownGroups = derived((view) => ({ view, byVolume: new Map<Volume, Group>() }));
+
+function sharedGroupOf(asked: View, first: Volume): Group {
+  const { view, byVolume } = knownGroups(asked);
+  const known = byVolume.get(first);
+  if (known) return known;
+  const group = findGroup(view, first);
+  // A reader and a directory without files tie in one direction only.
+  const isMutual =
+    view.table("volume").get(first.id) === first &&
+    group.users.every(({ readParents = [] }) => readParents.length === 0) &&
+    group.volumes.every((row) => !isBindDirectory(row.id) || homesInTree(view, row.id).includes(row));
+  if (isMutual) for (const row of group.volumes) byVolume.set(row, group);
+  return group;
+}
+
+function findGroup(view: View, first: Volume): Group {
   const withNested = (consumer: VolumeConsumer): VolumeConsumer => {
     const { service, spec, slot, task, ids } = consumer;
     const user = dataUserForSpec(view, { serviceId: service.id, slot }, spec);
     const nodeId = task?.nodeId || homedVolumesOf(view, user)[0]?.home || first.home;
     const nested = nodeId === first.home ? nestedHomesOf(view, user) : [];
     const readParents = nested.flatMap((row) => (!ids.has(row.id) && onlyReadsChildrenOf(user, row) ? row.id : []));
+    if (nested.every(({ id }) => ids.has(id))) return consumer;
     return { ...consumer, ids: new Set([...ids, ...nested.map(({ id }) => id)]), readParents };
   };
-  const usersById = new Map<string, VolumeConsumer[]>();
-  for (const service of view.table("service").all()) {
-    for (const consumer of consumersOf(view, service)) {
-      const user = withNested(consumer);
-      for (const id of user.ids) append(usersById, id, user);
+  const known = new Set<string>();
+  const knownGroups = new Set<unknown>();
+  /** The members of a group mostly have the same set of ids, so each set is listed and followed once. */
+  const usersOfSet = new Map<ReadonlySet<string>, VolumeConsumer[]>();
+  const setsById = new Map<string, ReadonlySet<string>[]>();
+  const learn = ({ service }: { readonly service: Service }): void => {
+    if (known.has(service.id)) return;
+    known.add(service.id);
+    for (const user of consumersOf(view, service).map(withNested)) {
+      if (!usersOfSet.has(user.ids)) for (const id of user.ids) append(setsById, id, user.ids);
+      append(usersOfSet, user.ids, user);
     }
-  }
+  };
   const volumes = new Map([[first.id, first]]);
-  const users = new Set<VolumeConsumer>();
+  const followed = new Set<ReadonlySet<string>>();
   for (const id of volumes.keys()) {
     for (const row of isBindDirectory(id) ? homesInTree(view, id) : [])
       if (row.home === first.home) volumes.set(row.id, row);
-    for (const user of usersById.get(id) ?? []) {
-      users.add(user);
-      if (user.slot === 0) continue;
-      for (const volume of tiedVolumesOf(view, user, first)) volumes.set(volume.id, volume);
+    for (const service of possibleUsersOf(view, id)) {
+      const members = groupServicesOf(view, service.id);
+      if (!knownGroups.has(members)) members.forEach(learn);
+      knownGroups.add(members);
+    }
+    for (const ids of setsById.get(id) ?? []) {
+      if (followed.has(ids)) continue;
+      followed.add(ids);
+      const user = usersOfSet.get(ids)?.find(({ slot }) => slot > 0);
+      for (const volume of user ? tiedVolumesOf(view, user, first) : []) volumes.set(volume.id, volume);
     }
   }
-  return { home: first.home, volumes: [...volumes.values()], users: [...users] };
+  const users = [...followed].flatMap((ids) => usersOfSet.get(ids) ?? []);
+  return { home: first.home, volumes: [...volumes.values()], users };
 }
 
 /** A reader follows a directory, but takes it along only if a user has asked to move directories, or the data is lost. */
@@ -97,10 +142,16 @@ function tiedVolumesOf(view: View, { ids, readParents }: VolumeConsumer, first: 
 
 /** Whether a drain or a constraint calls for a move of the volume's group. */
 export function mustLeave(view: View, volume: Volume): boolean {
-  return groupToMove(view, volume).users.some(
-    ({ service, spec, slot }) => volumesToMove(view, spec, { serviceId: service.id, slot }).length > 0,
+  const group = sharedGroupOf(view, volume);
+  const known = knownLeaving(view);
+  return known.byGroup.getOrInsertComputed(group, () =>
+    group.users.some(
+      ({ service, spec, slot }) => volumesToMove(known.view, spec, { serviceId: service.id, slot }).length > 0,
+    ),
   );
 }
+
+const knownLeaving = derived((view) => ({ view, byGroup: new WeakMap<Group, boolean>() }));
 
 /** Whether the task runs or is on its way. */
 export function isLive(task: Task): boolean {
@@ -124,10 +175,16 @@ function consumersOf(view: View, service: Service): readonly VolumeConsumer[] {
     );
     // A member of a group moves with the data of the others, unless its own data keeps it on another node.
     const homes = users.flatMap((user) => homedVolumesOf(view, user)).map(({ home }) => home);
-    const shared = groupVolumesOf(view, { serviceId: service.id, slot }).filter(
-      ({ home }) => homes.length === 0 || homes.includes(home),
-    );
-    const ids = new Set([...data, ...shared].map(({ id }) => id));
+    const shared = idsOn(groupVolumesOf(view, { serviceId: service.id, slot }), homes);
+    const ids = data.every(({ id }) => shared.has(id)) ? shared : new Set([...data.map(({ id }) => id), ...shared]);
     return { service, spec, slot, ids, task: tasks.find(isLive) };
   });
+}
+
+const idsByHomes = new WeakMap<readonly Volume[], Map<string, ReadonlySet<string>>>();
+
+/** The ids of the rows on these homes, or of all if there is none. The same rows and homes give the same set. */
+function idsOn(rows: readonly Volume[], homes: readonly string[]): ReadonlySet<string> {
+  const find = () => new Set(rows.flatMap(({ id, home }) => (homes.length === 0 || homes.includes(home) ? id : [])));
+  return idsByHomes.getOrInsertComputed(rows, () => new Map()).getOrInsertComputed([...new Set(homes)].join(), find);
 }

@@ -16,6 +16,6 @@
  * delays their replacements, according to store/volumes/moves.ts.
  */
 export { askForMoves, type MoveFacts, noFacts } from "./facts.ts";
-export { type Group, groupToMove, isLive, mustLeave } from "./group.ts";
+export { type Group, groupToMove, isLive, movesWith, mustLeave } from "./group.ts";
 export { Mover } from "./mover.ts";
 export { nodeBlocker, plannedMove, rankedNodes } from "./target.ts";
