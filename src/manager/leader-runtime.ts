@@ -14,6 +14,7 @@ import { Ca, type Pki, RootRotator } from "./ca/index.ts";
 import { CertificateIssuer } from "./certificates/index.ts";
 import {
   Control,
+  ExternalVolumeReaper,
   LoginRefresher,
   type ManagerStatuses,
   PreviewLoop,
@@ -223,6 +224,7 @@ export class LeaderRuntime {
           (await problems()).some(({ Kind, Object: { ID } }) => Kind === "clock-skew" && ID === modules.self.nodeId),
       }),
       sharedDirectories: new SharedDirectoryWatcher(featureOf("control")),
+      externalVolumes: new ExternalVolumeReaper(featureOf("control")),
       provisionalHomes: this.provisionalHomes,
       versions: new VersionReaper(featureOf("versions")),
       logins: new LoginRefresher(featureOf("logins")),

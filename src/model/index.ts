@@ -4,6 +4,7 @@
  *
  * Invariants: every function is pure, and each swarm rule is defined here exactly once. Start at tasks/task.ts.
  */
+
 export { ipv4Text, isAddress, parseIpv4 } from "../base/index.ts";
 export * from "./access/confinement/index.ts";
 export * from "./access/credentials.ts";
@@ -85,7 +86,7 @@ export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./n
 export { clockSkewMinMs, diskFaultOf, hasDiskFault } from "./nodes/faults.ts";
 export { heartbeatMsOf, reconnectSpreadMsOf, slackMsOf } from "./nodes/heartbeat.ts";
 export { deferralMs, doublingMs, fellSilentWithMost, isDeferred, isInMassFailure } from "./nodes/mass-failure.ts";
-export { withRemovedNode } from "./nodes/removed.ts";
+export { checkRoomToRemove, withRemovedNode } from "./nodes/removed.ts";
 export * from "./nodes/requests.ts";
 export * from "./nodes/roles.ts";
 export type { SessionPeer } from "./nodes/session-peer.ts";

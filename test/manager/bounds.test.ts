@@ -3,19 +3,22 @@
 
 import { describe, expect, test } from "vitest";
 import { SwarmEvents } from "../../src/api/events/log.ts";
-import { type Log, listSomeClauses, silentLog } from "../../src/base/index.ts";
+import { type Log, listSomeClauses, silentLog, wallTime } from "../../src/base/index.ts";
 import { plain } from "../../src/cli/colour.ts";
 import { explanationText } from "../../src/cli/explain/explain-text.ts";
 import type { Problem } from "../../src/docker/index.ts";
 import { problemsOfVolume } from "../../src/docker/volumes/problems.ts";
+import { VolumeCopy } from "../../src/gen/skep/v1/copies.ts";
 import { Cluster, NodeState, TaskState } from "../../src/gen/skep/v1/objects.ts";
 import { Project } from "../../src/gen/skep/v1/projects.ts";
 import { Release } from "../../src/gen/skep/v1/releases.ts";
 import { type DeepPartial, type Mount, MountType, PortConfig } from "../../src/gen/skep/v1/specs.ts";
+import { Volume } from "../../src/gen/skep/v1/volume.ts";
 import { withCurrentFiles, withSentFiles } from "../../src/manager/control/projects/files.ts";
 import { evictedProjects, forgetRemovedStacks } from "../../src/manager/control/projects/removed.ts";
 import { fitted, recordBytesMax, recordBytesOf } from "../../src/manager/control/projects/room.ts";
 import { recordSpec } from "../../src/manager/control/projects/services.ts";
+import { ExternalVolumeReaper } from "../../src/manager/control/projects/volume-reaper.ts";
 import { withVolumes } from "../../src/manager/control/projects/volumes.ts";
 import { removeService } from "../../src/manager/control/services/remove.ts";
 import { leftDirectoriesOf } from "../../src/manager/control/volumes/mounted-directories.ts";
@@ -33,7 +36,14 @@ import { hostnamesForBackup } from "../../src/manager/volumes/transfer/index.ts"
 import { requireWholeBackup } from "../../src/manager/volumes/transfer/whole-volume.ts";
 import { migrationConflicts } from "../../src/migration/insight/index.ts";
 import { reportedConflicts } from "../../src/migration/worker/conflicts.ts";
-import { defaultsLabel, labelWarnings, stackLabel, unreadTraefikLabels } from "../../src/model/index.ts";
+import {
+  defaultsLabel,
+  labelWarnings,
+  type NodeCopies,
+  stackLabel,
+  type Unanswered,
+  unreadTraefikLabels,
+} from "../../src/model/index.ts";
 import {
   consentsAfter,
   isExternalVolume,
@@ -147,18 +157,55 @@ describe("a full record", () => {
     expect(forgotten.length - 1 + project.hostnames.length).toBe(100);
   });
 
-  test("still takes a new external volume", async () => {
+  test("refuses a further external volume, but neither a known one nor a rollback", async () => {
     const { store, writer } = memoryStore();
-    const externalVolumes = longNames(3_072);
+    const externalVolumes = longNames(2_072);
     await writer.update((tx) => tx.put("project", Project.fromPartial({ id: "shop", externalVolumes })));
     const mount =
-      (source = "") =>
+      (source = "", isRollback = false) =>
       () => {
         const { spec } = stackService("shop_db", [{ type: MountType.VOLUME, source, target: "/data" }]);
-        store.dryRun((tx) => recordSpec(tx, { after: spec }, 0));
+        store.dryRun((tx) => recordSpec(tx, { after: spec, isRollback }, 0));
       };
     expect(mount(externalVolumes[0])).not.toThrow();
-    expect(mount("new")).not.toThrow();
+    expect(mount("short")).not.toThrow();
+    expect(mount("n".repeat(253))).toThrow("stack shop has used too many external volumes");
+    expect(mount("n".repeat(253), true)).not.toThrow();
+  });
+
+  test("of 1 MiB forgets the external volumes that nothing has, so that its name is usable again", async () => {
+    const swarm = await controlled();
+    const { store, writer, clock, control, request } = swarm;
+    const kept = ["homed", "mounted", "on-a-node", "slot-{{.Task.Slot}}"];
+    await writer.update((tx) => {
+      putService(tx, stackService("shop_db", [{ type: MountType.VOLUME, source: "mounted", target: "/data" }]));
+      tx.put("volume", Volume.fromPartial({ id: "homed", home: "w1" }));
+    });
+    const externalVolumes = [...kept, "gone-{{.Task.Slot}}", ...longNames(4_094)];
+    await writer.update((tx) => tx.put("project", Project.fromPartial({ id: "shop", externalVolumes })));
+    const mounts = [{ type: MountType.VOLUME, source: "n".repeat(253), target: "/data" }];
+    const create = () => {
+      const { spec } = stackService("shop_web");
+      return control.services.create(request(), {
+        ...spec,
+        task: aServiceSpec({ spec: { task: { container: { image: "a", mounts } } } }).task,
+      });
+    };
+    await expect(create()).rejects.toThrow("too many external volumes");
+
+    const copies = ["on-a-node", "slot-2"].map((name) => VolumeCopy.fromPartial({ name }));
+    let other: NodeCopies = { node: aNode(), unanswered: { message: "it is down" } as Unanswered };
+    const volumes = { list: async () => [{ node: aNode(), copies }, other] };
+    const over = new AbortController();
+    const running = new ExternalVolumeReaper({ ...swarm, volumes }).run(over.signal).catch(() => undefined);
+    await clock.advance(130_000);
+    expect(projectOf(store, "shop").externalVolumes).toEqual(externalVolumes);
+    other = { node: aNode(), copies: [] };
+    await clock.advance(60_000);
+    expect(projectOf(store, "shop").externalVolumes).toEqual(kept);
+    await create();
+    over.abort();
+    await running;
   });
 
   test("shares no transaction with another, once its stack is removed", async () => {
@@ -179,6 +226,18 @@ describe("a full record", () => {
     const project = Project.fromPartial({ id: "shop", consents: [consented("/srv/gone")] });
     expect(consentsAfter(store, project, { after: spec }).map(({ source }) => source)).toEqual(paths);
   });
+});
+
+test("a removal is refused while the swarm refuses 15,000 certificates, and changes nothing", async () => {
+  const { store, writer, clock, control, request } = await controlled();
+  const removedNodes = names(15_000, "n").map((nodeId) => ({ nodeId, until: wallTime(clock.now() + 1_000) }));
+  await writer.update((tx) => tx.put("cluster", Cluster.fromPartial({ ...tx.cluster, removedNodes })));
+  const { version } = store;
+  await expect(control.nodes.remove(request(), "w1", true)).rejects.toThrow("15000 removed nodes");
+  expect(store.version).toBe(version);
+  await clock.advance(1_000);
+  await control.nodes.remove(request(), "w1", true);
+  expect(store.cluster?.removedNodes).toMatchObject([{ nodeId: "w1" }]);
 });
 
 test("the project and the directories that are forgotten for room are named", () => {

@@ -5,6 +5,7 @@
 // 3. Every node has a certificate from the current root. Nodes stop trusting the retired root.
 
 import type { Random } from "../../base/index.ts";
+import { rpcError } from "../../base/index.ts";
 import type { Node, RootCa, RootRotation, TlsInfo } from "../../gen/skep/v1/objects.ts";
 import { deepEqual } from "../../model/index.ts";
 import type { Pki, SigningRoot } from "./pki.ts";
@@ -16,6 +17,17 @@ export type RotationStep = "switch" | "drop retired";
 export function withWantedRoot(rootCa: RootCa, { certificate, key }: SigningRoot): RootCa {
   if (certificate === rootCa.certificate) return withRotation({ ...rootCa, key }, noNext);
   return withRotation(rootCa, { nextCertificate: certificate, nextKey: key });
+}
+
+/** @limit Nodes: former root CAs that are trusted until every node has a new certificate; a further rotation is refused */
+const retiredMax = 16;
+
+export function checkRoomToRetire({ rotation }: RootCa): void {
+  if ((rotation?.retired.length ?? 0) < retiredMax) return;
+  throw rpcError(
+    "FailedPrecondition",
+    `${retiredMax} rotations of the root CA are unfinished: wait until every node has a certificate from the current root`,
+  );
 }
 
 /** The step for which all nodes are ready. */

@@ -7,7 +7,7 @@ import { certificatesIn, deepEqual, trustedRoots } from "../../model/index.ts";
 import { type View } from "../../store/index.ts";
 import type { Pki, SigningRoot } from "./pki.ts";
 import { rootValidity } from "./profile.ts";
-import { withWantedRoot } from "./rotation.ts";
+import { checkRoomToRetire, withWantedRoot } from "./rotation.ts";
 import { type Authority, externalsOf } from "./signer.ts";
 import { type VerifyModules, verifyAuthority } from "./verify-authority.ts";
 
@@ -37,6 +37,7 @@ export async function settingsFor(view: View, asked: CaConfig, modules: VerifyMo
   };
   if (wanted && wanted.certificate !== rootCa.certificate) {
     checkNextRoot(wanted.certificate, before.rootCa, modules.pki);
+    checkRoomToRetire(before.rootCa);
   }
   for (const which of ["current", "next"] as const) {
     const authority = authorityIn(after, which);

@@ -86,6 +86,7 @@ export { buildsByTag } from "./projects/builds.ts";
 export { countPath, stacksMounting } from "./projects/project-files.ts";
 export { formerProjectsOf, hasComposeDefaults, nextBuildsOf, type ProjectChange } from "./projects/projects.ts";
 export { livingProjects } from "./projects/removed.ts";
+export { ExternalVolumeReaper } from "./projects/volume-reaper.ts";
 export { serviceOfClient } from "./releases/client.ts";
 export { currentRelease, isJobInEffect, releasesRunBy } from "./releases/history.ts";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.ts";

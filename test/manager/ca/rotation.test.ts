@@ -46,6 +46,12 @@ if (has("openssl")) {
       expect(created.ca).toEqual(CaConfig.fromPartial({}));
     });
 
+    test("waits while 16 former roots are still trusted", async () => {
+      const rotation = { nextCertificate: "", nextKey: "", retired: Array<string>(16).fill(server.certificate) };
+      const unfinished = { ...start, rootCa: { ...start.rootCa, rotation } };
+      await expect(update(given(own), unfinished)).rejects.toThrow("16 rotations of the root CA are unfinished");
+    });
+
     test("is read from a file with comments and Windows line ends", async () => {
       const saved = (pem: string) => `Bag Attributes\n${pem}\n`.replaceAll("\n", "\r\n");
       const { rootCa, config } = await update({ signingCaCert: saved(own.certificate), signingCaKey: saved(own.key) });

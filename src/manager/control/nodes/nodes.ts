@@ -6,6 +6,7 @@ import { NodeAvailability, NodeRole, type NodeSpec } from "../../../gen/skep/v1/
 import { type Volume } from "../../../gen/skep/v1/volume.ts";
 import {
   checkEarlyWarningsLabel,
+  checkRoomToRemove,
   isOnNode,
   nodeName,
   onlyCopiesRefusal,
@@ -93,6 +94,7 @@ export class Nodes {
     // After a finished removal a repeated request would find no such node (C3).
     if (this.#modules.store.table("request").get(requestId) !== undefined) return;
     const { id } = findNode(this.#modules.store, input);
+    checkRoomToRemove(this.#modules.store.cluster, this.#modules.clock.now());
     while (await this.#modules.writes.step((tx) => this.#orphanBatch(tx, id, force))) {
       // Each pass orphans up to `orphansMax` tasks of this node. It ends: while the node is down it gets no new ones.
     }

@@ -32,7 +32,7 @@ import { buildOf, isPinned, withDeclined } from "./builds.ts";
 import { withCurrentFiles, withSentFiles } from "./files.ts";
 import { updateProject } from "./record.ts";
 import { type Forgotten, fitted } from "./room.ts";
-import { mountedVolumesOf, withVolumes } from "./volumes.ts";
+import { checkExternalVolumes, mountedVolumesOf, withVolumes } from "./volumes.ts";
 
 interface SpecChange {
   /** Absent: the service is new, or was only a placeholder. */
@@ -70,6 +70,7 @@ export function recordSpec(tx: Transaction, change: SpecChange, nowMs: number): 
     const own = mountedVolumesOf(after, "own").filter((each) => !mountedVolumesOf(before, "own").includes(each));
     const external = mountedVolumesOf(after, "external");
     project = withVolumes(project, isRollback ? [] : own, lock?.deploy ? external : notOwned(tx, after, external));
+    if (!isRollback) checkExternalVolumes(stored, project);
     // The placeholder of a `compose run` deploys no files. An older task with the same version would claim them.
     if (lock?.isRun && replicasOf(after) === 0) return project;
     const old = syncedFilesOf(before);

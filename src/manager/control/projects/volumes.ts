@@ -1,9 +1,16 @@
 // Tracks which volumes are external to a project. A volume keeps the label of the stack that created it for life, so the
 // label cannot tell. Pure.
 
+import { rpcError } from "../../../base/index.ts";
 import type { Project, ProjectDeclaration } from "../../../gen/skep/v1/projects.ts";
 import { MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { stackIn, stackOf } from "../../../model/index.ts";
+
+/**
+ * Half of a transaction, and enough for the 2,000 volumes of a declaration.
+ * @limit Stacks: names of external volumes in a project's record; beyond it, a change that adds one is refused
+ */
+export const externalBytesMax = 512 * 1024;
 
 /** `declared` is undefined for a client that does not describe its file, whose deploy outdates the last description. */
 export function withDeclaration(project: Project, declared: ProjectDeclaration | undefined): Project {
@@ -11,7 +18,26 @@ export function withDeclaration(project: Project, declared: ProjectDeclaration |
     (declared?.volumes ?? []).flatMap((each) => (each.isExternal === isExternal ? each.name : []));
   // Only `skep compose` says where the project is.
   const source = declared?.source ?? project.declared?.source;
-  return withVolumes({ ...project, declared: declared && { ...declared, source } }, namesOf(false), namesOf(true));
+  const next = withVolumes(
+    { ...project, declared: declared && { ...declared, source } },
+    namesOf(false),
+    namesOf(true),
+  );
+  checkExternalVolumes(project, next);
+  return next;
+}
+
+/** Refuses a user's change that adds a name to a full list. A rollback and a removal only add names that had room before. */
+export function checkExternalVolumes(before: Project, after: Project): void {
+  if (externalBytesOf(after) <= Math.max(externalBytesMax, externalBytesOf(before))) return;
+  throw rpcError(
+    "ResourceExhausted",
+    `stack ${after.id} has used too many external volumes: their names take more than ${externalBytesMax / 1024} KiB. Remove those that are no longer needed from their nodes. Within a minute, the stack forgets each name that no node has`,
+  );
+}
+
+export function externalBytesOf({ externalVolumes }: Project): number {
+  return externalVolumes.reduce((sum, name) => sum + name.length, 0);
 }
 
 /** A name in both lists is external. None is dropped for room, because a removal could then delete that volume. */
