@@ -117,7 +117,7 @@ export {
   syncedFilesOf,
 } from "./projects.ts";
 export { readinessOf, startTimeoutMsOf } from "./readiness.ts";
-export { existingStacks, isReleased, releaseId, releasesOf } from "./releases.ts";
+export { existingStacks, isReleased, releaseEventOf, releaseId, releasesOf } from "./releases.ts";
 export { canRollBack, rollbackBlocker } from "./rollback.ts";
 export {
   type AnyRow,

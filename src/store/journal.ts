@@ -8,9 +8,8 @@
 //   oldest, so one service cannot push out the others.
 // - Age alone deletes nothing, so a wrong clock cannot empty the journal.
 
-import { millis, sortableMs, truncate } from "../base/index.ts";
+import { sortableMs, truncate } from "../base/index.ts";
 import { JournalEvent, JournalHead, JournalMark, type Leaderless } from "../gen/skep/v1/journal.ts";
-import type { Release } from "../gen/skep/v1/releases.ts";
 import type { Transaction } from "./draft.ts";
 import type { View } from "./view.ts";
 
@@ -21,20 +20,12 @@ const someEventsMax = 500;
 /** @limit History: journal entries of rollbacks, of elections, of moves, and of restores */
 const fewEventsMax = 200;
 /** @limit History: characters in the message of a journal entry */
-const messageMax = 400;
+export const journalMessageMax = 400;
 /** @limit History: longest time between two repeats that share a journal entry */
 const repeatMs = 15 * 60_000;
 export const journalDaysMs = 30 * 24 * 3_600_000;
 const nameMax = 256;
 export const journalHeadId = "head";
-/** @limit History: services that the journal entry of a release names; it counts the others */
-const releaseServicesMax = 20;
-
-const releaseResults: Readonly<Record<string, readonly [Happening["severity"], words: string]>> = {
-  deploying: ["info", "is under way"],
-  converged: ["ok", "converged"],
-  failed: ["failure", "failed"],
-};
 
 export const journalEventsMax = {
   problem: manyEventsMax,
@@ -83,50 +74,13 @@ export function addToJournal(
   tx.put("journalEvent", { ...event, id: String(lastNumber + 1) });
 }
 
-/** The entry of a release in its present state. It has what users want to know once the release's row is gone. */
-export function releaseEventOf({
-  meta,
-  stack,
-  number,
-  result,
-  rollbackTo,
-  changed,
-  origin,
-  error,
-}: Release): Happening {
-  const what = rollbackTo ? `The rollback of ${stack} to release ${rollbackTo}` : `Release ${number} of ${stack}`;
-  const [severity, words] = releaseResults[result] ?? ["warning", `was ${result}`];
-  const cut = ` Only ${releaseServicesMax} of its ${changed.length} changed services are named.`;
-  const sentences = [
-    origin?.commit && `Commit ${origin.commit.slice(0, 7)}: ${JSON.stringify(origin.subject)}.`,
-    origin?.message && `Message: ${JSON.stringify(origin.message)}.`,
-    origin?.author && origin.author !== "local" && `By ${origin.author}.`,
-  ];
-  return {
-    objectType: "stack",
-    objectId: stack,
-    objectName: stack,
-    stack,
-    kind: rollbackTo || result === "rolled back" ? "rollback" : "deploy",
-    action: result.replace(" ", "-"),
-    severity,
-    firstMs: Math.min(millis(meta?.createdAt), millis(meta?.updatedAt)),
-    lastMs: millis(meta?.updatedAt),
-    release: number,
-    services: changed.slice(0, releaseServicesMax),
-    message: `${what} ${words}.${changed.length > releaseServicesMax ? cut : ""}`,
-    origin: truncate(sentences.filter(Boolean).join(" "), messageMax),
-    cause: severity === "ok" ? "" : truncate(error, messageMax),
-  };
-}
-
 export function journalEventOf(happening: Happening): JournalEvent {
   const { firstMs, lastMs = firstMs, count = 1, message, objectId = "", objectName = "", node = "" } = happening;
   return JournalEvent.fromPartial({
     ...happening,
     lastMs,
     count,
-    message: truncate(message, messageMax),
+    message: truncate(message, journalMessageMax),
     objectId: truncate(objectId, nameMax),
     objectName: truncate(objectName, nameMax),
     node: truncate(node, nameMax),

@@ -1,7 +1,7 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
 import { firstMessages, millis, type WallTime, wallTime } from "../base/index.ts";
-import { GoodbyeReason, type MigrationState } from "../gen/skep/v1/dispatcher.ts";
+import { type DiskSpace, GoodbyeReason, type MigrationState } from "../gen/skep/v1/dispatcher.ts";
 import { type NodeDescription, TaskState } from "../gen/skep/v1/objects.ts";
 import { DockerSwarmGuard } from "../migration/worker/index.ts";
 import { lostAddressIn, type NetworkAttacher, type NetworkFault, networkFaultsIn, slackMsOf } from "../model/index.ts";
@@ -91,10 +91,7 @@ export class Worker {
       writtenData: () => this.#tasks.writtenData,
       writeError: () => this.#tasks.journal.error,
       onChange: () => this.#agent.reportDisks(),
-      onMeasured: async (space) => {
-        if (await modules.usageCopy?.()?.diskMeasured(space, this.#transfers.hasScratchCopy))
-          this.historyDeleted("usage");
-      },
+      onMeasured: (space) => void this.#diskMeasured(space),
     });
     this.#rebootWatch = new RebootWatch({ ...modules, onChange: () => this.factsChanged() });
     this.#imageCollector = this.#newImageCollector();
@@ -474,6 +471,11 @@ export class Worker {
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown, firewall };
     const facts = { ...this.#modules.daemonFacts(), ...this.#start, rebootRequiredSince: this.#rebootWatch.since };
     return info && { ...describeNode(info, facts, overlay, this.#dockerGuard.conflicts), ...this.#deletions };
+  }
+
+  async #diskMeasured(space: DiskSpace): Promise<void> {
+    const isDeleted = await this.#modules.usageCopy?.()?.diskMeasured(space, this.#transfers.hasScratchCopy);
+    if (isDeleted) this.historyDeleted("usage");
   }
 
   /** Has the leader record in the journal that this node has deleted history to free disk space. */

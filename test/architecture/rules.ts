@@ -41,7 +41,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "manager/sites": [...manager, "manager/insight"],
   "manager/traffic": [...manager, "docker", "manager/orchestrator"],
   "manager/usage": [...manager, "docker"],
-  "manager/journal": [...manager, "docker", "raft"],
+  "manager/journal": [...manager, "docker", "raft", "manager/control", "manager/usage"],
   "manager/warnings": [...manager, "docker", "manager/control", "manager/insight", "manager/usage"],
   "manager/notifier": [...manager, "docker", "manager/control"],
   "manager/members": [...manager, "raft", "manager/control", "manager/safeguards"],

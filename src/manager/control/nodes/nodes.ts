@@ -27,17 +27,21 @@ import { checkVersion } from "../requests/version.ts";
 import type { PartModules } from "../requests/write.ts";
 import { checkProxyLabel } from "../sites/sites.ts";
 import { adoptDirectories } from "../volumes/adoption.ts";
-import { demotionError, handOverUsage } from "./demotion.ts";
+import { demotionError, type HandOverUsage, handOverUsage } from "./demotion.ts";
 import type { ManagerStatuses } from "./manager-statuses.ts";
 
 /** The maximum number of tasks orphaned in one transaction: far fewer than an entry holds. */
 const orphansMax = 500;
 
+interface NodesModules extends PartModules {
+  readonly handOver?: HandOverUsage;
+}
+
 export class Nodes {
-  readonly #modules: PartModules;
+  readonly #modules: NodesModules;
   readonly #managerStatuses: ManagerStatuses;
 
-  constructor(modules: PartModules, managerStatuses: ManagerStatuses) {
+  constructor(modules: NodesModules, managerStatuses: ManagerStatuses) {
     this.#modules = modules;
     this.#managerStatuses = managerStatuses;
   }

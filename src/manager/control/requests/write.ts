@@ -9,7 +9,6 @@ import {
   UnknownOutcome,
   type Writer,
 } from "../../../store/index.ts";
-import type { HandOverUsage } from "../nodes/demotion.ts";
 import type { RequestHooks } from "./hooks.ts";
 
 /**
@@ -143,5 +142,4 @@ export interface PartModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log?: Log;
-  readonly handOver?: HandOverUsage;
 }
