@@ -29,7 +29,7 @@ export const streamFormats = [
 const resources: Readonly<Record<string, readonly string[]>> = {
   "Cluster status": ["status", "cluster", "defaults", "problems", "journal", "overview", "usage", "notify"],
   "Services and tasks": ["services", "tasks", "convergence", "labels", "format", "rebalance"],
-  "Stacks and releases": ["stacks"],
+  "Stacks and releases": ["stacks", "releases"],
   "Scheduled jobs": ["jobs"],
   "Exec and one-off jobs": ["exec", "runs"],
   Sites: ["sites"],

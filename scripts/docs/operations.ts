@@ -495,6 +495,8 @@ export interface Operations {
   "POST /stacks/{id}/remove": { query: { lock: string } };
   /** Lists the releases of a stack, and the release that each service runs. */
   "GET /stacks/{id}/history": { answer: api.StackHistory };
+  /** Lists the same for all stacks with releases, or for those in `stack`, and when each release got its result. */
+  "GET /releases": { query: { stack?: string[] }; answer: api.StackReleases[] };
   /** Acquires a stack's lock for 30 s. Returns 409 while another deploy holds it. */
   "POST /stacks/{id}/lock": { body: api.StackLockRequest; answer: api.StackLockResponse };
   /** Renews the lock for another 30 s. */

@@ -19,6 +19,18 @@ export interface StackHistory extends StackState {
   readonly LockedBy?: string;
 }
 
+/** An entry of GET /skep/v1/releases. */
+export interface StackReleases extends Omit<StackHistory, "Releases"> {
+  readonly Name: string;
+  /** Newest first. */
+  readonly Releases: readonly DatedRelease[];
+}
+
+export interface DatedRelease extends StackRelease {
+  /** When it got its result. Absent: it is under way, or the journal does not have the result. */
+  readonly EndedAt?: string;
+}
+
 /** What is special about a stack. */
 export interface StackState {
   readonly Hold?: StackHold;

@@ -1,13 +1,18 @@
 // The JSON of a stack's releases. It names the parts of a spec that changed, never their values.
 
+import { wallTime } from "../../base/index.ts";
 import {
+  type DatedRelease,
   encodeStackState,
   type ServiceRelease,
   type StackHistory,
   type StackRelease,
+  type StackReleases,
   type StackRollback,
   timeText,
 } from "../../docker/index.ts";
+import type { Rights } from "../../gen/skep/v1/access.ts";
+import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { Release } from "../../gen/skep/v1/releases.ts";
 import {
@@ -15,10 +20,11 @@ import {
   holderText,
   type RollbackPlan,
   releasesRunBy,
-  type Stack,
+  Stack,
   stackStateOf,
+  type View,
 } from "../../manager/control/index.ts";
-import type { ReleaseResult } from "../../model/index.ts";
+import { managesStack, type ReleaseResult } from "../../model/index.ts";
 
 /** `showsErrors`: an error may quote a spec. */
 export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHistory {
@@ -37,6 +43,23 @@ export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHis
     ...(lock && { LockedBy: holderText(lock) }),
     ...encodeStackState(stackStateOf(stack.view, stack.name)),
   };
+}
+
+/** The stacks that have releases, by name. Without `asked` names, all of them. */
+export function encodeStacks(view: View, rights: Rights, asked: ReadonlySet<string>): readonly StackReleases[] {
+  const names = new Set([...view.table("release").all()].map(({ stack }) => stack));
+  const results = Map.groupBy(view.table("journalEvent").all(), ({ stack, release }) => `${stack}/${release}`);
+  return [...(asked.size > 0 ? names.intersection(asked) : names)].sort().map((Name) => {
+    const { Releases, ...rest } = encodeStackHistory(new Stack(view, Name), managesStack(rights, Name));
+    return { Name, Releases: Releases.map((each) => withEnd(each, results.get(`${Name}/${each.Number}`))), ...rest };
+  });
+}
+
+/** Only the journal has the time of a result. It also has the releases of an earlier stack with the same name. */
+function withEnd(release: StackRelease, events: readonly JournalEvent[] = []): DatedRelease {
+  const times = events.filter(({ action }) => action === release.Result.replace(" ", "-")).map(({ lastMs }) => lastMs);
+  const endedMs = Math.max(...times);
+  return endedMs >= Date.parse(release.CreatedAt) ? { ...release, EndedAt: timeText(wallTime(endedMs)) } : release;
 }
 
 export function encodeRollback({ target, steps, warnings }: RollbackPlan, release = 0): StackRollback {

@@ -34,7 +34,7 @@ import {
   decodeRollback,
   decodeText,
 } from "../decode/releases.ts";
-import { encodeRollback, encodeStackHistory } from "../encode/releases.ts";
+import { encodeRollback, encodeStackHistory, encodeStacks } from "../encode/releases.ts";
 import { type ApiResponse, done, jsonText } from "../http.ts";
 import { validateCapacity } from "../rollback-room.ts";
 import { atLeader, type Route } from "../route.ts";
@@ -71,6 +71,7 @@ const rollsStackBack: DeployerRule = {
 
 export const releaseRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/stacks", ["read", "stack", "view"], list),
+  atLeader("GET", "/skep/v1/releases", ["read", "stack", "view"], histories),
   atLeader("POST", "/skep/v1/stacks/{id}/remove", ["remove", "stack", "deploy", ownStack], removePreview),
   atLeader("GET", "/skep/v1/stacks/{id}/history", ["read", "stack", "view"], history),
   atLeader("POST", "/skep/v1/stacks/{id}/leftovers", ["plan", "stack", "deploy", ownStack], leftovers),
@@ -90,6 +91,10 @@ const optionsOf = (call: LeaderCall) =>
 
 function history({ control, id, rights }: LeaderCall): ApiResponse {
   return jsonText(toJson(encodeStackHistory(new Stack(control.view, id), managesStack(rights, id))));
+}
+
+function histories({ control, query, rights }: LeaderCall): ApiResponse {
+  return jsonText(toJson(encodeStacks(control.view, rights, new Set(query.all("stack")))));
 }
 
 async function lock(call: LeaderCall): Promise<ApiResponse> {
