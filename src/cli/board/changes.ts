@@ -6,10 +6,10 @@ import { type Client, segment } from "../client.ts";
 import { plain } from "../colour.ts";
 import type { CommandContext } from "../command.ts";
 import { readHistory } from "../commands/jobs/history.ts";
-import { parseReplicas, scaledMode } from "../commands/service/scale.ts";
+import { scaledMode } from "../commands/service/scale.ts";
 import type { UpdateValues } from "../commands/service/update-flags.ts";
 import { sendUpdate, updateRequest } from "../commands/service/update-request.ts";
-import { CliError } from "../errors.ts";
+import { CliError, hasCode } from "../errors.ts";
 import { nodePlanLines } from "../explain/node-plan.ts";
 import { planText } from "../explain/plan-text.ts";
 import { familiarImage } from "../registry/image-names.ts";
@@ -27,11 +27,24 @@ export interface Change {
 export interface PreparedChange {
   readonly plan: readonly string[];
   /** Resolves with warnings. The daemon refuses the change if the spec changed after the plan. */
-  apply(): Promise<readonly string[]>;
+  readonly apply: () => Promise<readonly string[]>;
 }
 
 /** Changes nothing. Rejects with a CliError if the change would be refused. */
-export function prepareChange(change: Change, modules: CommandContext): Promise<PreparedChange> {
+export async function prepareChange(change: Change, modules: CommandContext): Promise<PreparedChange> {
+  const object = change.kind === "drain" || change.kind === "activate" ? "the node" : "the service";
+  const explainStale = (error: unknown): never => {
+    throw hasCode(error, "stale-version") ? changedError(object) : error;
+  };
+  const { plan, apply } = await prepare(change, modules).catch(explainStale);
+  return { plan, apply: () => apply().catch(explainStale) };
+}
+
+function changedError(object: string): CliError {
+  return new CliError(`${object} has changed since the plan was made, so nothing was applied: review a new plan`);
+}
+
+function prepare(change: Change, modules: CommandContext): Promise<PreparedChange> {
   switch (change.kind) {
     case "drain":
     case "activate":
@@ -82,8 +95,7 @@ async function prepareRun({ id }: Change, modules: CommandContext): Promise<Prep
 
 /** Posts unless the spec has changed. These routes take no version, so the board compares the spec itself. */
 async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Client): Promise<readonly string[]> {
-  if (!isDeepStrictEqual((await client.get<Service>(`/services/${ID}`)).Spec, Spec))
-    throw new CliError(`service ${Spec.Name} has changed since the plan was shown: review a new plan`);
+  if (!isDeepStrictEqual((await client.get<Service>(`/services/${ID}`)).Spec, Spec)) throw changedError("the service");
   await client.post(path);
   return [];
 }
@@ -95,7 +107,7 @@ async function prepareService(change: Change, { client, io }: CommandContext): P
   const stderr = { ...io.stderr, write: (text: string | Uint8Array) => void (warnings += String(text)) };
   const request = await updateRequest(updateFlagsFor(change), id, { client, io: { ...io, stderr } });
   const { Mode } = request.spec;
-  const spec = { ...request.spec, Mode: kind === "scale" ? scaledMode(Mode, parseReplicas(value.trim())) : Mode };
+  const spec = { ...request.spec, Mode: kind === "scale" ? scaledMode(Mode, replicasIn(value.trim())) : Mode };
   const { ID, Version } = request.service;
   const body = { Service: ID, Version: Version.Index, Rollback: kind === "rollback", Spec: spec };
   const plan = await client.post<Plan>("/skep/v1/services/plan", { body });
@@ -104,6 +116,11 @@ async function prepareService(change: Change, { client, io }: CommandContext): P
     plan: `${planText(plan, plain, [])}${warning}`.trimEnd().split("\n"),
     apply: async () => (await sendUpdate(client, { ...request, spec }, body.Rollback)).Warnings ?? [],
   };
+}
+
+function replicasIn(text: string): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw new CliError(`invalid replicas value ${text || '""'}: enter a whole number, such as 3`);
 }
 
 function updateFlagsFor({ kind, value = "" }: Change): UpdateValues {

@@ -29,7 +29,16 @@ test("a plan is refused after another change", async () => {
   const { prepare } = await withWeb();
   const earlier = await prepare("scale", "3");
   await (await prepare("restart")).apply();
-  await expect(earlier.apply()).rejects.toThrow("update out of sequence");
+  await expect(earlier.apply()).rejects.toThrow(
+    /^the service has changed since the plan was made, .*: review a new plan$/,
+  );
+});
+
+test("so is the plan of a drain", async () => {
+  const { prepare } = await withWeb();
+  const earlier = await prepare("activate", "", "h2");
+  await (await prepare("drain", "", "h2")).apply();
+  await expect(earlier.apply()).rejects.toThrow(/^the node has changed since the plan was made/);
 });
 
 test("a warning about the image is part of the plan", async () => {
@@ -39,8 +48,10 @@ test("a warning about the image is part of the plan", async () => {
 });
 
 test.each([
-  ["scale", "3x", "invalid replicas value 3x"],
-  ["scale", "", "invalid replicas value"],
+  ["scale", "3x", "invalid replicas value 3x: enter a whole number, such as 3"],
+  ["scale", "-1", "invalid replicas value -1: enter a whole number"],
+  ["scale", "1e3", "invalid replicas value 1e3: enter a whole number"],
+  ["scale", "", 'invalid replicas value "": enter a whole number'],
   ["scale", "99999999999", "exceeds the limit"],
   ["image", " ", "no image specified"],
   ["rollback", "", "does not have a previous spec"],

@@ -116,7 +116,7 @@ function ownerOf({ Spec }: Service): string | undefined {
   return sidecarLabel.parse(Spec.TaskTemplate.ContainerSpec?.Labels?.[sidecarLabel.name] ?? "")?.owner;
 }
 
-export function parseReplicas(count: string): number {
+function parseReplicas(count: string): number {
   try {
     return parseUint(count, 64, 10);
   } catch (error) {
