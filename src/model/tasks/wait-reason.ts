@@ -136,7 +136,7 @@ export function nodeName(node: Node): string {
   return node.description?.hostname || node.id;
 }
 
-/** The time to the second, without the year. */
+/** The time of day, to the second. */
 function timeText(ms: number): string {
-  return new Date(wallTime(ms).seconds * 1000).toISOString().slice(11, 19);
+  return `${new Date(wallTime(ms).seconds * 1000).toISOString().slice(11, 19)} UTC`;
 }
