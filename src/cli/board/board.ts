@@ -1,6 +1,7 @@
 // The live model of the cluster that `skep top` and `skep ui` show. This file also runs in the browser.
 
 import type { JournalEntry, OverviewChange, OverviewRows, SiteRoute, Usage, WithSeverity } from "../../docker/index.ts";
+import { withoutEchoes } from "./echoes.ts";
 
 /** A board never changes. The next board shares the maps and rows that stayed the same. */
 export interface Board extends Tables {
@@ -84,7 +85,9 @@ function withJournal(
   journal: NonNullable<BoardUpdate["journal"]>,
 ): readonly BoardEvent[] {
   const live = events.filter(({ entry, isProvisional, atMs }) => !entry && !(isProvisional && atMs <= journal.untilMs));
-  return [...live, ...journal.events].sort((a, b) => b.atMs - a.atMs).slice(0, eventsMax);
+  return withoutEchoes([...live, ...journal.events])
+    .sort((a, b) => b.atMs - a.atMs)
+    .slice(0, eventsMax);
 }
 
 /** The update that turns an empty board into this board. */

@@ -97,7 +97,8 @@ function* serviceNotes(old: ServiceOverview | undefined, service: ServiceOvervie
   if (Update?.State === undefined) return;
   if (Update.State === old?.Update?.State && Update.StartedAt === old.Update.StartedAt) return;
   const health = Update.State.endsWith("paused") ? "warning" : Update.State.endsWith("completed") ? "ok" : "busy";
-  yield [health, Update.Message ?? Update.State, parseTimeMs(Update.CompletedAt ?? Update.StartedAt)];
+  const atMs = parseTimeMs(Update.CompletedAt ?? Update.StartedAt);
+  yield [health, Update.Message ?? Update.State, atMs, Update.State === "rollback_started"];
 }
 
 function revisionText(old: ServiceOverview | undefined, service: ServiceOverview): string {

@@ -42,6 +42,8 @@ export interface Problem {
   readonly kind: ProblemObject["Type"];
   readonly id: string;
   readonly health: Health;
+  /** The leader's kind of problem, such as `tasks-failing`. Absent: the leader does not list it. */
+  readonly code?: string;
   /** `web: 2 of 3 tasks running, 1 waiting.` */
   readonly title: string;
   /** Whole sentences, the most important first. */

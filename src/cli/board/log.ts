@@ -13,15 +13,24 @@ export interface LogEntry {
   readonly text: string;
 }
 
-/** `tail`: the earlier lines of each task. Throws when the stream breaks or `signal` aborts. */
+interface FollowOptions {
+  /** The earlier lines of each task. */
+  readonly tail: number;
+  readonly signal: AbortSignal;
+  /** Called when the daemon has answered, before the first line. */
+  readonly onOpen?: () => void;
+}
+
+/** Throws when the stream breaks or `signal` aborts. */
 export async function* followLog(
   client: Client,
   serviceId: string,
-  { tail, signal }: { readonly tail: number; readonly signal: AbortSignal },
+  { tail, signal, onOpen }: FollowOptions,
 ): AsyncGenerator<LogEntry, void> {
   const query = { details: 1, follow: 1, stderr: 1, stdout: 1, tail, timestamps: 1 };
   const path = `/services/${segment(serviceId)}/logs`;
   const { headers, body } = await client.stream(path, { query, signal, isEndless: true });
+  onOpen?.();
   if (headers["skep-log-framed"] === "false") {
     for await (const lines of splitLines(body)) for (const line of lines) yield parseLogEntry(line, false);
     return;

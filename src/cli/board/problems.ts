@@ -2,7 +2,7 @@
 
 import { plural } from "../../base/index.ts";
 import type { Problem as Listed } from "../../docker/index.ts";
-import { startText } from "../problems.ts";
+import { startText, withoutParts } from "../problems.ts";
 import type { Board } from "./board.ts";
 import { type Problem, serviceHealth, serviceProblem, volumeProblem } from "./health.ts";
 import { byName } from "./select.ts";
@@ -14,20 +14,23 @@ const types = ["swarm", "node", "service", "volume", "registry"];
 export function listProblems(board: Board): readonly Problem[] {
   const { services, volumes, atMs } = board;
   const all = [
-    ...leaderProblems(board),
+    ...cardsOf(board, withoutParts([...board.problems.values()])),
     ...byName([...services.values()].filter((service) => serviceHealth(service) === "busy")).map((service) =>
       serviceProblem(service, atMs),
     ),
     ...byName([...volumes.values()].filter((volume) => volumeHealth(volume) === "busy")).map(volumeProblem),
   ];
+  return worstFirst(all);
+}
+
+function worstFirst(all: readonly Problem[]): readonly Problem[] {
   return ["failed", "warning", "busy"].flatMap((wanted) => all.filter(({ health }) => health === wanted));
 }
 
 /** The problems of one object, or of all objects of a type. */
 export function problemsOf(board: Board, type: Problem["kind"], id?: string): readonly Problem[] {
-  return listProblems(board).filter(
-    (each) => each.kind === type && each.id === (id ?? each.id) && each.health !== "busy",
-  );
+  const own = [...board.problems.values()].filter(({ Object: { Type, ID } }) => Type === type && ID === (id ?? ID));
+  return worstFirst(cardsOf(board, own));
 }
 
 /** `2 services`, or `1 service and 1 volume`. */
@@ -38,9 +41,9 @@ export function changingText(problems: readonly Problem[]): string {
     .join(" and ");
 }
 
-function leaderProblems({ problems, volumes, atMs }: Board): readonly Problem[] {
+function cardsOf({ volumes, atMs }: Board, problems: readonly Listed[]): readonly Problem[] {
   const rank = ({ Object: { Type } }: Listed): number => types.indexOf(Type);
-  return byName([...problems.values()].map((problem) => ({ ID: problem.ID, Name: problem.Object.Name, problem })))
+  return byName(problems.map((problem) => ({ ID: problem.ID, Name: problem.Object.Name, problem })))
     .map(({ problem }) => problem)
     .sort((a, b) => rank(a) - rank(b))
     .map((problem) => {
@@ -52,6 +55,7 @@ function leaderProblems({ problems, volumes, atMs }: Board): readonly Problem[] 
       return {
         kind: object.Type,
         id: object.ID,
+        code: problem.Kind,
         health: Severity === "failure" ? "failed" : "warning",
         title: volume ? volumeProblem(volume).title : Message.slice(0, end),
         reasons: [`${Message.slice(end)} ${startText(problem, atMs)}`.trim()],

@@ -1,9 +1,17 @@
-// Reads the past for the pages: the series of a chart, the journal, and the failed requests of a period.
+// Reads the past for the pages: the series of a chart, the journal, the releases, and the failed requests of a period.
 
-import { type Journal, type SiteLog, type SiteLogEntry, siteLogLinesMax } from "../../docker/index.ts";
+import {
+  type Journal,
+  type SiteLog,
+  type SiteLogEntry,
+  type StackHistory,
+  type StackReleases,
+  siteLogLinesMax,
+} from "../../docker/index.ts";
 import { type JournalQuery, readJournal } from "../board/journal.ts";
 import type { Client } from "../client.ts";
-import { CliError } from "../errors.ts";
+import { CliError, hasCode } from "../errors.ts";
+import { stackPath } from "../releases/path.ts";
 import { parseTimeMs } from "../words.ts";
 import type { FailedRequests, Period, RequestGroup, Timeline } from "./messages.ts";
 
@@ -43,7 +51,20 @@ function merged(a: Journal, b: Journal): Timeline<unknown>["journal"] {
   return {
     Entries: [...new Map([...a.Entries, ...b.Entries].map((entry) => [entry.ID, entry])).values()],
     Truncated: a.Truncated || b.Truncated,
+    Incomplete: [...new Set([...a.Incomplete, ...b.Incomplete])],
   };
+}
+
+/** Without names, it reads all stacks. */
+export async function releasesOf(client: Client, stacks: readonly string[]): Promise<readonly StackReleases[]> {
+  try {
+    return await client.get<StackReleases[]>("/skep/v1/releases", { query: { stack: stacks } });
+  } catch (error) {
+    if (!hasCode(error, "unknown-route")) throw error;
+    // @compat 0.10: its managers lack the route.
+    const read = async (Name: string) => ({ Name, ...(await client.get<StackHistory>(stackPath(Name, "history"))) });
+    return Promise.all(stacks.map(read));
+  }
 }
 
 /**

@@ -38,10 +38,11 @@ export class LogStreams {
     try {
       if (this.#open > streamsMax) throw new Error(`At most ${streamsMax} logs can be open. Close another log.`);
       const tail = Math.ceil(logLinesMax / Math.max(tasks, 4));
-      for await (const entry of followLog(this.#client, serviceId, { tail, signal: closed.signal })) {
+      const onOpen = (): void => send({ isFirst: true, entries: [] });
+      for await (const entry of followLog(this.#client, serviceId, { tail, signal: closed.signal, onOpen })) {
         if (entries.push({ ...entry, text: displayText(entry.text) }) > logLinesMax) entries.shift();
       }
-      send({ entries });
+      send({ entries, error: "the daemon has closed the stream" });
     } catch (error) {
       send({ entries, error: messageOf(error) });
     } finally {

@@ -33,6 +33,8 @@ export interface BoardMessage {
 export const logLinesMax = 1_000;
 
 export interface LogMessage {
+  /** A stream has opened. It begins with the last lines of each task, which the page may already have. */
+  readonly isFirst?: true;
   readonly entries: readonly LogEntry[];
   /** Why the stream ends. */
   readonly error?: string;
@@ -81,7 +83,7 @@ export interface Timeline<History> {
   readonly period: Period;
   readonly history: History;
   /** The entries to mark. */
-  readonly journal: Pick<Journal, "Entries" | "Truncated">;
+  readonly journal: Pick<Journal, "Entries" | "Truncated" | "Incomplete">;
 }
 
 export interface FailedRequests {

@@ -3,24 +3,16 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { messageOf } from "../../base/index.ts";
-import {
-  differences,
-  type PayloadKind,
-  type ServiceHistory,
-  type ServiceOverview,
-  type StackHistory,
-} from "../../docker/index.ts";
+import { differences, type PayloadKind, type ServiceHistory, type ServiceOverview } from "../../docker/index.ts";
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.ts";
 import type { BoardFeed } from "../board/feed.ts";
-import { unlessNotFound } from "../client.ts";
 import type { CommandContext } from "../command.ts";
 import { readHistory } from "../commands/jobs/history.ts";
 import { CliError, DaemonError } from "../errors.ts";
 import { changedValues } from "../explain/change-lines.ts";
-import { stackPath } from "../releases/path.ts";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.ts";
 import type { Files } from "./files.ts";
-import { failedRequests, journalOf, parsePeriod, timelineOf } from "./history.ts";
+import { failedRequests, journalOf, parsePeriod, releasesOf, timelineOf } from "./history.ts";
 import { openEvents, readJson, sendJson, sendText } from "./http.ts";
 import { LogStreams } from "./log-stream.ts";
 import type { Access, BoardMessage, PlanMessage, ServiceDetails } from "./messages.ts";
@@ -66,7 +58,8 @@ export class Routes {
 
   async #call(url: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = "", query] = url.split("?");
-    const period = () => parsePeriod(new URLSearchParams(query));
+    const params = new URLSearchParams(query);
+    const period = () => parsePeriod(params);
     const { client, feed } = this.#modules;
     const [, noun = "", id = "", verb] = /^(\w+)\/(\w[\w.-]*)\/(\w+)$/.exec(path) ?? [];
     switch (`${request.method} ${id === "" ? path : `${noun}/{id}/${verb}`}`) {
@@ -98,8 +91,8 @@ export class Routes {
         return sendJson(response, await client.get(`/skep/v1/${path}`));
       case "GET owners/{id}/usage":
         return sendJson(response, taskUsageOf(feed.board, id));
-      case "GET stacks/{id}/history":
-        return sendJson(response, await this.#releases(id));
+      case "GET releases":
+        return sendJson(response, await releasesOf(client, params.getAll("stack")));
       case "GET volumes":
         return sendJson(response, await client.get("/skep/v1/volumes", { query: { size: true } }));
       case "GET networks":
@@ -148,11 +141,6 @@ export class Routes {
         changes: differences(Revisions[at + 1]?.Spec ?? Spec, Spec).map(changedValues),
       })),
     };
-  }
-
-  async #releases(stack: string): Promise<StackHistory> {
-    const history = await unlessNotFound(this.#modules.client.get<StackHistory>(stackPath(stack, "history")));
-    return history ?? { Releases: [], Services: [], Differences: [] };
   }
 
   async #plan(change: Change): Promise<PlanMessage> {

@@ -1,16 +1,17 @@
 // What the server of `skep ui` reads about a bad night, for each role.
 
 import { beforeAll, expect, test } from "vitest";
+import { eventOf } from "../../../src/cli/board/journal-events.ts";
 import { Client } from "../../../src/cli/client.ts";
 import type { HttpTransport } from "../../../src/cli/index.ts";
-import { failedRequests, journalOf, parsePeriod, timelineOf } from "../../../src/cli/ui/history.ts";
+import { failedRequests, journalOf, parsePeriod, releasesOf, timelineOf } from "../../../src/cli/ui/history.ts";
 import type { Period } from "../../../src/cli/ui/messages.ts";
 import { gapsOf, requestFigures, summaryOf } from "../../../src/cli/ui/web/figures.ts";
 import { eventsIn, frameOf } from "../../../src/cli/ui/web/marks.ts";
 import type { PastSiteHistory } from "../../../src/docker/index.ts";
 import { findService } from "../../../src/manager/control/index.ts";
 import { transportOf } from "../support/cluster.ts";
-import { fakeIo } from "../support/io.ts";
+import { answer, fakeIo } from "../support/io.ts";
 import { badNight, type Night, transportAs } from "./bad-night.ts";
 
 let night: Night;
@@ -58,6 +59,30 @@ test("a period has its own entries and failed requests, and an entry that the bo
   const gap = "The access log of node m1 is unavailable: the node is not connected";
   expect([groups.at(-1)?.Status, notes]).toEqual([200, [gap]]);
   expect((await cluster.do(failedRequests(admin(), { ...all, until: leak.since }, web))).groups).toEqual([]);
+});
+
+test("an entry that has changed since the page read it appears once, as the board has it", async () => {
+  const { Entries } = await night.cluster.do(journalOf(admin(), all));
+  const release = Entries.find(({ Release }) => Release === 3) ?? expect.unreachable();
+  const before = Entries.map((each) => (each === release ? { ...each, ID: "shop/3", Action: "deploying" } : each));
+  const events = eventsIn(all, before, Entries.map(eventOf).reverse());
+  expect(events.filter(({ entry }) => entry?.Release === 3).map(({ entry }) => entry?.Action)).toEqual(["converged"]);
+});
+
+test("a release has the time of its result, and a leader without the list is asked for each stack", async () => {
+  const { cluster } = night;
+  const [shop, ...others] = await cluster.do(releasesOf(admin(), ["shop", "none"]));
+  const { CreatedAt = "", EndedAt = "" } = shop?.Releases[0] ?? {};
+  expect([shop?.Name, others, Date.parse(EndedAt) - Date.parse(CreatedAt) > 5_000]).toEqual(["shop", [], true]);
+  expect(Math.abs(Date.parse(EndedAt) - 1000 * night.fixAt)).toBeLessThan(1_000);
+  expect(await cluster.do(releasesOf(admin(), ["none"]))).toEqual([]);
+  expect(await cluster.do(releasesOf(admin(), []))).toEqual([shop]);
+  const api = transportOf(cluster, false);
+  const older = clientOf(async (address, request) =>
+    request.path.startsWith("/skep/v1/releases") ? answer(404, { message: "page not found" }) : api(address, request),
+  );
+  const [found] = await cluster.do(releasesOf(older, ["shop"]));
+  expect([found?.Name, found?.Releases.map((each) => each.Number)]).toEqual(["shop", [3, 2, 1]]);
 });
 
 test("a viewer reads no request, and a deployer only those of its stacks", async () => {

@@ -3,8 +3,17 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Figure, gapsOf, hostFigures, requestFigures, summaryOf } from "../../../src/cli/ui/web/figures.ts";
-import { periodText, tickText } from "../../../src/cli/ui/web/format.ts";
-import { afterKey, between, type ChartMark, type Cursor, placeMarks } from "../../../src/cli/ui/web/periods.ts";
+import { errorText, periodText, tickText, withLocalTimes } from "../../../src/cli/ui/web/format.ts";
+import {
+  afterKey,
+  between,
+  type ChartMark,
+  type Cursor,
+  marksIn,
+  parsePeriodParam,
+  periodAround,
+  placeMarks,
+} from "../../../src/cli/ui/web/periods.ts";
 import type { PastDisk } from "../../../src/docker/index.ts";
 
 const hour = { since: 36_020, until: 39_620, step: 60 };
@@ -57,13 +66,39 @@ test("marks that would overlap become the worst of them, and a label needs room"
     mark(530, "ok", "resolved"),
     mark(990, "ok", "release 3"),
   ];
-  expect(placeMarks(marks, { since: 0, until: 1_000 }, 1_000).map(({ x, label, text }) => [x, label, text])).toEqual([
+  expect(
+    placeMarks(marks, { since: 0, until: 1_000 }, 1_000).map(({ x, label, hasRoom, text }) => [
+      x,
+      hasRoom ? label : "",
+      text,
+    ]),
+  ).toEqual([
     [0, "still going", "still going"],
     [505, "", "OOM kill (and 1 more)"],
     [530, "resolved", "resolved"],
     [990, "", "release 3"],
   ]);
+  const during = marksIn([mark(0, "failed", "crash", 900), ...marks], { since: 520, until: 540 });
+  expect(during.map(({ label }) => label)).toEqual(["resolved", "crash"]);
 });
+
+test("a tap on a mark selects every event that the mark stands for", async () => {
+  const times = fc.array(fc.integer({ min: hour.since, max: hour.until - 1 }), { minLength: 1 });
+  await fc.assert(
+    fc.property(times, fc.nat(), fc.integer({ min: -5, max: 5 }), (all, which, offPx) => {
+      const marks = all.map((since): ChartMark => ({ since, until: since, health: "ok", label: "", text: "" }));
+      const placed = placeMarks(marks, hour, 270);
+      const { since, starts } = placed[which % placed.length] ?? expect.unreachable();
+      const period = periodAround(hour, since + (offPx * 3_600) / 270, placed, 270);
+      expect(marksIn(marks, period).map((mark) => mark.since)).toEqual(expect.arrayContaining([...starts]));
+    }),
+  );
+});
+
+test.each([null, "", "5", "5-5", "6-5", "-1-5", "1-2-3", "1-1e9", "1-999999999999"])(
+  "the period %j in an address counts as none",
+  (text) => expect(parsePeriodParam(text)).toBeUndefined(),
+);
 
 const Times = [0, 60, 120, 180, 240];
 const all = { since: 0, until: 300 };
@@ -130,4 +165,19 @@ test("times are local, also when the clocks change, and an axis has the date at 
   expect(periodText({ since: at("2026-03-31T21:00Z"), until: at("2026-03-31T23:00Z") })).toBe(
     "Mar 31, 23:00 – Apr 1, 01:00",
   );
+});
+
+test.each([
+  ["since 2026-12-31T15:00:07.123456789Z.", "since Jan 1, 2027, 00:00:07."],
+  ["from 2026-03-01 03:00 UTC.", "from Mar 1, 2026, 12:00."],
+  ["at 00:01:30 UTC (now), until 2026-01-02 00:02:50 UTC", "at 09:01:30 (now), until Jan 2, 2026, 09:02:50"],
+  ["@daily in UTC, at 25:00:00 UTC, port 80:80Z", "@daily in UTC, at 25:00:00 UTC, port 80:80Z"],
+])("in Tokyo, %j becomes %j", (text, local) => {
+  vi.stubEnv("TZ", "Asia/Tokyo");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(withLocalTimes(text)).toBe(local);
+});
+
+test("an error has none of Docker's prefixes", () => {
+  expect(errorText("Error response from daemon: rpc error: code = Unknown desc = no room\n")).toBe("No room");
 });

@@ -39,6 +39,33 @@ export function dayText(atMs: number): string {
   return new Date(atMs).toDateString().replace(/(\w+) (\w+) 0?(\d+).*/, "$1, $2 $3");
 }
 
+/** Such as `Jan 4, 2027, 03:00:15`. */
+export function dateTimeText(atMs: number): string {
+  return `${dateText(atMs)}, ${clockTime(atMs)}`;
+}
+
+export function dateText(atMs: number): string {
+  return `${dayText(atMs).slice(5)}, ${new Date(atMs).getFullYear()}`;
+}
+
+const utcTime = /\b(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d:\d\d(?::\d\d)?)(?:\.\d+)?(?:Z| UTC)\b/g;
+
+/** The daemon and the command line write their sentences in UTC. A time without a date is one of today. */
+export function withLocalTimes(text: string, nowMs = Date.now()): string {
+  return text.replace(utcTime, (found, date: string | undefined, time: string) => {
+    const atMs = Date.parse(`${date ?? new Date(nowMs).toISOString().slice(0, 10)}T${time}Z`);
+    if (Number.isNaN(atMs)) return found;
+    return `${date ? `${dateText(atMs)}, ` : ""}${clockTime(atMs).slice(0, time.length)}`;
+  });
+}
+
+/** Leaves out the prefixes of Docker's errors, which are for scripts. */
+export function errorText(text: string): string {
+  const prefixes =
+    /(Error response from daemon|error from daemon in stream|Error grabbing logs): |rpc error: code = \w+ desc = /g;
+  return capitalize(text.replace(prefixes, "").trim());
+}
+
 /** A label of a time axis: the date at midnight, and otherwise the time. */
 export function tickText(seconds: number): string {
   const time = clockTime(1000 * seconds).slice(0, 5);

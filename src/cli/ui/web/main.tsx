@@ -17,7 +17,7 @@ import { SitePage } from "./pages/site.tsx";
 import { SitesPage } from "./pages/sites.tsx";
 import { StacksPage } from "./pages/stacks.tsx";
 import { VolumesPage } from "./pages/volumes.tsx";
-import { Empty, PageHead, Status } from "./parts/basics.tsx";
+import { Empty, PageHead, Sentence, Status } from "./parts/basics.tsx";
 import { type Route, useRoute } from "./route.ts";
 import { type Session, useSession } from "./server.ts";
 
@@ -71,7 +71,8 @@ function App() {
       </header>
       {stale && (
         <p class="banner warning" role="alert">
-          <b>This view may be out of date.</b> {stale} {atMs > 0 && `Last updated at ${clockTime(atMs)}.`}
+          <b>This view may be out of date.</b> <Sentence text={stale} />{" "}
+          {atMs > 0 && `Last updated at ${clockTime(atMs)}.`}
         </p>
       )}
       <main tabIndex={-1} class={stale && "stale"}>

@@ -2,29 +2,36 @@
 
 import type { JournalEntry, PastPeriods } from "../../../docker/index.ts";
 import type { BoardEvent } from "../../board/board.ts";
+import { withoutEchoes } from "../../board/echoes.ts";
 import { eventOf } from "../../board/journal-events.ts";
 import type { Period, Timeline } from "../messages.ts";
-import { clockTime, dayText } from "./format.ts";
+import { clockTime, dayText, withLocalTimes } from "./format.ts";
 import { type Axis, type ChartMark, overlaps } from "./periods.ts";
 
 export function frameOf({ period, history, journal }: Timeline<PastPeriods>) {
   const axis: Axis = { ...period, step: history.StepSeconds };
-  const notes = journal.Truncated ? ["Only the newest events are marked. Zoom in to see earlier ones."] : [];
-  return { axis, times: history.Times, marks: journal.Entries.map(entryMark), notes };
+  const cut = journal.Truncated ? ["Only the newest events are marked. Zoom in to see earlier ones."] : [];
+  const marks = withoutEchoes(journal.Entries.map(eventOf)).map(markOf);
+  return { axis, times: history.Times, marks, notes: [...journal.Incomplete, ...cut] };
 }
 
-/** Newest first. The board has the newest entries too, and their latest counts. */
+/**
+ * Newest first. `entries` count only before the board's oldest entry, because the board's are newer, and an ID does not
+ * last: a release gets another one with its result.
+ */
 export function eventsIn(period: Period, entries: readonly JournalEntry[], live: readonly BoardEvent[]): BoardEvent[] {
-  const known = new Set(live.map(({ entry }) => entry?.ID));
-  return [
-    ...live,
-    ...entries
-      .filter(({ ID }) => !known.has(ID))
-      .map(eventOf)
-      .reverse(),
-  ]
+  const known = new Map(live.flatMap(({ entry, atMs }) => (entry ? [[entry.ID, atMs]] : [])));
+  const oldestMs = Math.min(...known.values());
+  const earlier = entries.filter(({ ID, Time }) => !known.has(ID) && Date.parse(Time) <= oldestMs);
+  return withoutEchoes([...live, ...earlier.map(eventOf).reverse()])
     .filter((event) => overlaps(periodOf(event), period))
     .sort((a, b) => b.atMs - a.atMs);
+}
+
+/** When an event first happened. The entry of a release tells its result, which came at its end. */
+export function happenedMs(event: BoardEvent): number {
+  const { since, until } = periodOf(event);
+  return 1000 * (event.entry?.Release === undefined || event.entry.Action === "deploying" ? since : until);
 }
 
 /** From the first time to the last repeat. */
@@ -33,11 +40,10 @@ export function periodOf({ atMs, entry }: BoardEvent): Period {
   return { since: since / 1000, until: until / 1000 };
 }
 
-function entryMark(entry: JournalEntry): ChartMark {
-  const event = eventOf(entry);
-  const period = periodOf(event);
-  const text = `${dayText(1000 * period.since)}, ${clockTime(1000 * period.since)}: ${event.text}`;
-  return { ...period, health: event.health, label: labelOf(entry), text };
+function markOf(event: BoardEvent): ChartMark {
+  const atMs = happenedMs(event);
+  const text = `${dayText(atMs)}, ${clockTime(atMs)}: ${withLocalTimes(event.text)}`;
+  return { ...periodOf(event), health: event.health, label: event.entry ? labelOf(event.entry) : "", text };
 }
 
 function labelOf({ Kind, Action, Release }: JournalEntry): string {

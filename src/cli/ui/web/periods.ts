@@ -8,6 +8,20 @@ import type { Period } from "../messages.ts";
 export const ranges = { Hour: 3_600, Day: 86_400, Week: 7 * 86_400, Month: 30 * 86_400 } as const;
 export type Range = keyof typeof ranges;
 
+export function parseRange(text: string | null): Range | undefined {
+  return (Object.keys(ranges) as Range[]).find((range) => range === text);
+}
+
+/** A period in the address of a page, such as `1767225600-1767229200`. */
+export function periodParam(period: Period | undefined): string {
+  return period ? `${Math.max(0, period.since)}-${period.until}` : "";
+}
+
+export function parsePeriodParam(text: string | null): Period | undefined {
+  const [since = 0, until = 0] = /^\d{1,11}-\d{1,11}$/.test(text ?? "") ? (text ?? "").split("-").map(Number) : [];
+  return since < until ? { since, until } : undefined;
+}
+
 /** What a chart shows: its period, and the length of each point. */
 export interface Axis extends Period {
   readonly step: number;
@@ -63,28 +77,54 @@ export interface ChartMark extends Period {
 export interface PlacedMark extends ChartMark {
   /** Pixels from the left. */
   readonly x: number;
+  /** The label fits between this mark and the next one. */
+  readonly hasRoom: boolean;
+  /** When each of the merged marks begins. */
+  readonly starts: readonly number[];
 }
 
-const worstFirst: readonly Health[] = ["failed", "warning", "busy", "ok", "idle"];
+const healthRanks: readonly Health[] = ["failed", "warning", "busy", "ok", "idle"];
 const markPx = 12;
 const letterPx = 6;
 
-/** Merges the marks that would overlap into the worst of them. A label stays only if it has room on its right. */
+/** The marks of a period, the worst first. Those that only last into it come after those that begin in it. */
+export function marksIn<Mark extends ChartMark>(marks: readonly Mark[], period: Period): readonly Mark[] {
+  const rank = ({ health, since }: ChartMark): number =>
+    healthRanks.indexOf(health) + (since < period.since ? healthRanks.length : 0);
+  return marks.filter((mark) => overlaps(mark, period)).sort((a, b) => rank(a) - rank(b));
+}
+
+/** Merges the marks that would overlap into the worst of them. */
 export function placeMarks(marks: readonly ChartMark[], shown: Period, widthPx: number): readonly PlacedMark[] {
-  const placed: (PlacedMark & { more: number })[] = [];
-  const rank = ({ health, label }: ChartMark): number => 2 * worstFirst.indexOf(health) + (label ? 0 : 1);
-  for (const mark of marks.filter((each) => overlaps(each, shown)).sort((a, b) => rank(a) - rank(b))) {
+  const placed: (ChartMark & { x: number; starts: number[] })[] = [];
+  for (const mark of marksIn(marks, shown)) {
     const x = widthPx * shareOf(shown, mark.since);
     const near = placed.find((each) => Math.abs(each.x - x) < markPx);
-    if (near) near.more += 1;
-    else placed.push({ ...mark, x, more: 0 });
+    if (near) near.starts.push(mark.since);
+    else placed.push({ ...mark, x, starts: [mark.since] });
   }
   return placed
     .sort((a, b) => a.x - b.x)
-    .map(({ more, ...mark }, at) => ({
+    .map((mark, at) => ({
       ...mark,
-      label:
-        (placed[at + 1]?.x ?? widthPx + markPx) - mark.x >= 2 * markPx + letterPx * mark.label.length ? mark.label : "",
-      text: more > 0 ? `${mark.text} (and ${more} more)` : mark.text,
+      hasRoom: (placed[at + 1]?.x ?? widthPx + markPx) - mark.x >= 2 * markPx + letterPx * mark.label.length,
+      text: withOthers(mark.text, mark.starts.length - 1),
     }));
+}
+
+export function withOthers(text: string, others: number): string {
+  return others > 0 ? `${text} (and ${others} more)` : text;
+}
+
+/** A click or a tap selects this far to each side. A shorter drag counts as a click. */
+export const reachPx = 8;
+
+/** What a click or a tap selects: all the events of the nearest mark, if it is within reach of a finger. */
+export function periodAround(axis: Axis, at: number, marks: readonly PlacedMark[], widthPx: number): Period {
+  const distance = ({ x }: PlacedMark): number => Math.abs(x - widthPx * shareOf(axis, at));
+  const [mark] = marks.filter((each) => distance(each) <= markPx).sort((a, b) => distance(a) - distance(b));
+  const reach = (reachPx * (axis.until - axis.since)) / widthPx;
+  // A mark's neighbours stay outside, and what led up to it is included.
+  const times = mark ? [...mark.starts, mark.since - reach / 2, mark.since + reach / 2] : [at - reach, at + reach];
+  return between(axis, Math.min(...times), Math.max(...times));
 }

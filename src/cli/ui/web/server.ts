@@ -34,12 +34,11 @@ function applyMessage(old: Session, { start, update }: BoardMessage): Session {
 
 interface Handlers<T> {
   readonly onMessage: (message: T) => void;
-  readonly onOpen?: () => void;
   readonly onError?: () => void;
 }
 
 /** Follows a stream while the tab is visible, because all tabs share six connections. Keeps the first handlers. */
-export function useEvents<T>(path: string, { onMessage, onOpen, onError }: Handlers<T>): void {
+export function useEvents<T>(path: string, { onMessage, onError }: Handlers<T>): void {
   useLayoutEffect(() => {
     let source: EventSource | undefined;
     const connect = (): void => {
@@ -47,7 +46,6 @@ export function useEvents<T>(path: string, { onMessage, onOpen, onError }: Handl
       if (document.hidden) return;
       source = new EventSource(path);
       source.onmessage = ({ data }) => onMessage(JSON.parse(data) as T);
-      source.onopen = onOpen ?? null;
       source.onerror = onError ?? null;
     };
     connect();
@@ -59,10 +57,14 @@ export function useEvents<T>(path: string, { onMessage, onOpen, onError }: Handl
   }, [path]);
 }
 
-/** Asks again whenever `version` changes. The last answer stays until the next answer comes. */
-export function useFetch<T>(path: string, version: unknown): { readonly value?: T; readonly error?: string } {
+/** Asks again whenever `version` changes. The last answer stays until the next answer comes. No path asks nothing. */
+export function useFetch<T>(
+  path: string | undefined,
+  version: unknown,
+): { readonly value?: T; readonly error?: string } {
   const [answer, setAnswer] = useState<{ value?: T; error?: string }>({});
   useEffect(() => {
+    if (path === undefined) return undefined;
     let isCurrent = true;
     call<T>(path).then(
       (value) => isCurrent && setAnswer({ value }),
@@ -78,7 +80,7 @@ export function useFetch<T>(path: string, version: unknown): { readonly value?: 
 const pollEveryMs = 5_000;
 
 /** For objects that the board does not have. The board's time stands still in a hidden tab and without a leader. */
-export function usePolled<T>(path: string, { atMs }: Board): ReturnType<typeof useFetch<T>> {
+export function usePolled<T>(path: string | undefined, { atMs }: Board): ReturnType<typeof useFetch<T>> {
   return useFetch<T>(path, Math.floor(atMs / pollEveryMs));
 }
 

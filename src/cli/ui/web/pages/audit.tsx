@@ -1,13 +1,11 @@
 // The newest records of the audit trail: who changed what, and who was refused.
 
-import { useState } from "preact/hooks";
 import type { AuditRecord } from "../../../../docker/index.ts";
 import type { Board, Health } from "../../../board/board.ts";
-import { capitalize, parseTimeMs } from "../../../words.ts";
+import { capitalize } from "../../../words.ts";
 import { auditRecordsMax } from "../../messages.ts";
-import { ago } from "../format.ts";
-import { Empty, Failure, PageHead, Status } from "../parts/basics.tsx";
-import { useFilter, useLimit } from "../parts/lists.tsx";
+import { Age, Empty, Failure, PageHead, Status } from "../parts/basics.tsx";
+import { useCheck, useFilter, useLimit } from "../parts/lists.tsx";
 import { usePolled } from "../server.ts";
 
 const healths: Readonly<Record<AuditRecord["Result"], Health>> = {
@@ -19,7 +17,7 @@ const healths: Readonly<Record<AuditRecord["Result"], Health>> = {
 
 export function AuditPage({ board }: { board: Board }) {
   const { matches, input } = useFilter("Filter records");
-  const [onlyRefusals, setOnlyRefusals] = useState(false);
+  const [onlyRefusals, check] = useCheck("denied", "Only denied requests");
   const { value, error } = usePolled<readonly AuditRecord[]>("audit", board);
   const found = (value ?? []).filter(
     (record) =>
@@ -34,10 +32,7 @@ export function AuditPage({ board }: { board: Board }) {
         title="Audit"
         about={isCut ? `The latest ${auditRecordsMax} records. Run 'skep audit' to see all of them.` : "Who did what"}
       >
-        <label class="check">
-          <input type="checkbox" checked={onlyRefusals} onChange={() => setOnlyRefusals(!onlyRefusals)} /> Only denied
-          requests
-        </label>
+        {check}
         {input}
       </PageHead>
       <Failure text={error} />
@@ -84,8 +79,8 @@ function Row({ record, nowMs }: { record: AuditRecord; nowMs: number }) {
           {Result === "ok" ? "Done" : capitalize(Result)}
           {Count > 1 && ` ${Count}×`}
         </Status>
-        <p class="muted" title={Time}>
-          {ago(parseTimeMs(Time), nowMs)}
+        <p class="muted">
+          <Age of={Time} nowMs={nowMs} />
         </p>
       </td>
     </tr>

@@ -5,8 +5,8 @@ import type { BackupList, BackupStatus, UnsavedData } from "../../../../docker/i
 import { backupHealth, backupRemarks, backupState, backupsEveryMs, backupsWarning } from "../../../board/backups.ts";
 import type { Board } from "../../../board/board.ts";
 import { capitalize, humanDuration, parseTimeMs } from "../../../words.ts";
-import { ago, bytes } from "../format.ts";
-import { Empty, Failure, Mark, PageHead, Section, Sentence, Status } from "../parts/basics.tsx";
+import { bytes, dateTimeText } from "../format.ts";
+import { Age, Empty, Failure, Mark, PageHead, Section, Sentence, Status } from "../parts/basics.tsx";
 import { useFilter, useLimit } from "../parts/lists.tsx";
 import { Remarks } from "../parts/remarks.tsx";
 import { useFetch } from "../server.ts";
@@ -60,7 +60,7 @@ export function BackupsPage({ board }: { board: Board }) {
 
 function Row({ status, nowMs }: { status: BackupStatus; nowMs: number }) {
   const { Name, Node, Service, Last, NextRunAt, KeepDays, RestoreTestedAt } = status;
-  const since = (time: string | undefined): string => (time ? ago(parseTimeMs(time), nowMs) : "never");
+  const since = (time: string | undefined) => (time ? <Age of={time} nowMs={nowMs} /> : "never");
   const leftMs = parseTimeMs(NextRunAt) - nowMs;
   const next = leftMs > 0 ? `in ${humanDuration(leftMs).toLowerCase()}` : "due";
   const state = backupState(status);
@@ -75,15 +75,11 @@ function Row({ status, nowMs }: { status: BackupStatus; nowMs: number }) {
           <Status health={backupHealth(status)}>{state === "ok" ? "OK" : capitalize(state)}</Status>
           {Last && <p class="muted narrow">{since(Last.At)}</p>}
         </td>
-        <td class="wide" title={Last?.At}>
-          {since(Last?.At)}
-        </td>
-        <td class="wide" title={NextRunAt}>
+        <td class="wide">{since(Last?.At)}</td>
+        <td class="wide" title={NextRunAt && dateTimeText(parseTimeMs(NextRunAt))}>
           {NextRunAt ? next : "–"}
         </td>
-        <td class="wide" title={RestoreTestedAt}>
-          {since(RestoreTestedAt)}
-        </td>
+        <td class="wide">{since(RestoreTestedAt)}</td>
         <td class="wide number">{Last ? bytes(Last.Size) : "–"}</td>
       </tr>
       <Remarks texts={backupRemarks(status)} health={backupHealth(status)} columns={6} />

@@ -1,17 +1,18 @@
 // What happened in the swarm: the journal, and the smaller changes that the dashboard has seen.
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import type { Board } from "../../../board/board.ts";
 import { Failure, Notices, PageHead } from "../parts/basics.tsx";
 import { DatedEvents, useEventsOf } from "../parts/event-list.tsx";
-import { useFilter, useLimit } from "../parts/lists.tsx";
+import { useCheck, useFilter, useLimit } from "../parts/lists.tsx";
 import { RangeControl, useRecent } from "../parts/timeline.tsx";
-import { type Range, ranges } from "../periods.ts";
+import { parseRange, ranges } from "../periods.ts";
+import { setParams, useRoute } from "../route.ts";
 
 export function EventsPage({ board }: { board: Board }) {
   const { matches, input } = useFilter("Filter events");
-  const [onlyProblems, setOnlyProblems] = useState(false);
-  const [range, setRange] = useState<Range>("Month");
+  const [onlyProblems, check] = useCheck("problems", "Only problems");
+  const range = parseRange(useRoute().params.get("range")) ?? "Month";
   const recent = useRecent(board, range);
   // The end lies ahead, so that a new event appears at once.
   const period = useMemo(() => ({ since: recent.since, until: recent.until + ranges.Day }), [recent]);
@@ -24,10 +25,8 @@ export function EventsPage({ board }: { board: Board }) {
   return (
     <>
       <PageHead title="Events">
-        <label class="check">
-          <input type="checkbox" checked={onlyProblems} onChange={() => setOnlyProblems(!onlyProblems)} /> Only problems
-        </label>
-        <RangeControl range={range} onChange={setRange} />
+        {check}
+        <RangeControl range={range} onChange={(chosen) => setParams({ range: chosen }, "step")} />
         {input}
       </PageHead>
       <Failure text={error} />

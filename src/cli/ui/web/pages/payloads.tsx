@@ -2,10 +2,9 @@
 
 import type { PayloadKind, PayloadVersion } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
-import { capitalize, compareNatural, parseTimeMs } from "../../../words.ts";
+import { capitalize, compareNatural } from "../../../words.ts";
 import type { PayloadDetails, PayloadRow } from "../../messages.ts";
-import { ago } from "../format.ts";
-import { Empty, Facts, Failure, PageHead, Section, Sentence } from "../parts/basics.tsx";
+import { Age, Empty, Facts, Failure, PageHead, Section, Sentence } from "../parts/basics.tsx";
 import { useFilter, useLimit } from "../parts/lists.tsx";
 import { ServiceLinks } from "../parts/service-links.tsx";
 import { linkTo } from "../route.ts";
@@ -53,8 +52,8 @@ export function PayloadsPage({ board, kind }: { board: Board; kind: PayloadKind 
                 <td>
                   <ServiceLinks services={services} />
                 </td>
-                <td class="wide" title={updatedAt}>
-                  {ago(parseTimeMs(updatedAt), board.atMs)}
+                <td class="wide">
+                  <Age of={updatedAt} nowMs={board.atMs} />
                 </td>
               </tr>
             ))}
@@ -114,8 +113,8 @@ function Versions({ board, versions }: { board: Board; versions: readonly Payloa
               <td>
                 <ServiceLinks services={services.filter(({ Name }) => version.Services.includes(Name))} />
               </td>
-              <td class="wide" title={version.CreatedAt}>
-                {ago(parseTimeMs(version.CreatedAt), board.atMs)}
+              <td class="wide">
+                <Age of={version.CreatedAt} nowMs={board.atMs} />
               </td>
             </tr>
           ))}

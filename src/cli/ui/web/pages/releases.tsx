@@ -1,11 +1,10 @@
 // The releases of a stack, below its diagram.
 
-import type { StackHistory, StackRelease } from "../../../../docker/index.ts";
+import type { DatedRelease, StackRelease, StackReleases } from "../../../../docker/index.ts";
 import type { Board, Health } from "../../../board/board.ts";
 import { changedText, commitText, historyNotes, messageText } from "../../../releases/words.ts";
-import { capitalize, parseTimeMs } from "../../../words.ts";
-import { ago } from "../format.ts";
-import { Failure, Status } from "../parts/basics.tsx";
+import { capitalize } from "../../../words.ts";
+import { Age, Sentence, Status } from "../parts/basics.tsx";
 import { useLimit } from "../parts/lists.tsx";
 import { usePolled } from "../server.ts";
 
@@ -18,15 +17,21 @@ const healths: Readonly<Record<StackRelease["Result"], Health>> = {
   superseded: "idle",
 };
 
-/** A label can give a stack any name, but only a deploy makes releases. */
-export function Releases(props: { board: Board; stack: string }) {
-  return /^\w[\w.-]*$/.test(props.stack) ? <History {...props} /> : null;
+/** With more stacks, the page asks for all of them, because a URL has a limited length. */
+const namedMax = 100;
+
+/** Reads the releases of a page's stacks with one request. A label can give a stack any name, but a deploy cannot. */
+export function useReleases(board: Board, stacks: readonly string[]) {
+  const names = stacks.filter((name) => /^\w[\w.-]{0,99}$/.test(name));
+  const query = new URLSearchParams(names.length > namedMax ? [] : names.map((name) => ["stack", name]));
+  const path = names.length > 0 ? `releases?${query.toString()}` : undefined;
+  const { value, error } = usePolled<readonly StackReleases[]>(path, board);
+  return { releasesOf: (stack: string) => value?.find(({ Name }) => Name === stack), error };
 }
 
-function History({ board, stack }: { board: Board; stack: string }) {
-  const { value, error } = usePolled<StackHistory>(`stacks/${encodeURIComponent(stack)}/history`, board);
-  const [releases, more] = useLimit(value?.Releases ?? [], 4);
-  if (value === undefined || releases.length === 0) return <Failure text={error} />;
+export function Releases({ of: stack, nowMs }: { of: StackReleases | undefined; nowMs: number }) {
+  const [releases, more] = useLimit(stack?.Releases ?? [], 4);
+  if (stack === undefined || releases.length === 0) return null;
   return (
     <>
       <table class="card releases">
@@ -39,21 +44,22 @@ function History({ board, stack }: { board: Board; stack: string }) {
         </thead>
         <tbody>
           {releases.map((release) => (
-            <Row key={release.Number} stack={stack} release={release} nowMs={board.atMs} />
+            <Row key={release.Number} stack={stack.Name} release={release} nowMs={nowMs} />
           ))}
         </tbody>
       </table>
       {more}
-      {historyNotes(value).map((text) => (
-        <p class="long note warning">{text}</p>
+      {historyNotes(stack).map((text) => (
+        <p class="long note warning">
+          <Sentence text={text} />
+        </p>
       ))}
-      <Failure text={error} />
     </>
   );
 }
 
-function Row({ stack, release, nowMs }: { stack: string; release: StackRelease; nowMs: number }) {
-  const { Author, Current, CreatedAt, Result } = release;
+function Row({ stack, release, nowMs }: { stack: string; release: DatedRelease; nowMs: number }) {
+  const { Author, Current, CreatedAt, EndedAt, Result } = release;
   return (
     <tr>
       <td>
@@ -68,8 +74,9 @@ function Row({ stack, release, nowMs }: { stack: string; release: StackRelease; 
       </td>
       <td>
         <Status health={healths[Result]}>{capitalize(Result)}</Status>
-        <p class="muted" title={CreatedAt}>
-          {ago(parseTimeMs(CreatedAt), nowMs)}
+        <p class="muted">
+          {EndedAt === undefined && (Author === undefined ? "recorded " : "began ")}
+          <Age of={EndedAt ?? CreatedAt} nowMs={nowMs} />
         </p>
       </td>
     </tr>

@@ -5,27 +5,30 @@ import type { Board } from "../../../board/board.ts";
 import type { LogEntry } from "../../../board/log.ts";
 import { taskNameOf } from "../../../board/select.ts";
 import { shortId } from "../../../words.ts";
-import { type LogMessage, logLinesMax } from "../../messages.ts";
-import { clockTime } from "../format.ts";
-import { Section } from "../parts/basics.tsx";
+import type { LogMessage } from "../../messages.ts";
+import { clockTime, errorText } from "../format.ts";
+import { emptyLog, withMessage } from "../log.ts";
+import { Section, Sentence } from "../parts/basics.tsx";
 import { useFilter } from "../parts/lists.tsx";
 import { useEvents } from "../server.ts";
 
 export function ServiceLog({ board, id }: { board: Board; id: string }) {
-  const [log, setLog] = useState<LogMessage>({ entries: [] });
+  const [log, setLog] = useState(emptyLog);
   const [paused, setPaused] = useState<readonly LogEntry[]>();
   const { query, matches, input } = useFilter("Filter lines");
   const box = useRef<HTMLDivElement>(null);
   const lastTop = useRef(0);
-  useEvents<LogMessage>(`services/${id}/log`, {
-    onOpen: () => setLog({ entries: [] }),
-    onMessage: (next) =>
-      setLog(({ entries }) => ({ ...next, entries: [...entries, ...next.entries].slice(-logLinesMax) })),
-  });
+  useEvents<LogMessage>(`services/${id}/log`, { onMessage: (next) => setLog((old) => withMessage(old, next)) });
   const entries = paused ?? log.entries;
   const lines = useMemo(
     () =>
       entries.flatMap((entry) => {
+        if (entry.taskId === "")
+          return (
+            <div key={entry} class="long note warning">
+              <Sentence text={errorText(entry.text)} />
+            </div>
+          );
         const task = board.tasks.get(entry.taskId);
         const name = task ? taskNameOf(board, task) : shortId(entry.taskId);
         if (!matches(name, entry.text)) return [];
@@ -59,7 +62,11 @@ export function ServiceLog({ board, id }: { board: Board; id: string }) {
   );
   return (
     <Section title={paused ? "Log (paused)" : "Log"} aside={controls}>
-      {log.error && <p class="note warning">{log.error}</p>}
+      {log.error && (
+        <p class="long note warning" role="alert">
+          <b>No new lines are arriving. Reconnecting…</b> <Sentence text={errorText(log.error)} />
+        </p>
+      )}
       <div ref={box} class="card log mono" role="log" tabIndex={0} onScroll={(event) => onScroll(event.currentTarget)}>
         {lines.length > 0 ? (
           lines

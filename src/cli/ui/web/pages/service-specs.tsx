@@ -3,10 +3,9 @@
 import type { ServiceOverview, ServiceSpec } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
 import { familiarImage } from "../../../registry/image-names.ts";
-import { parseTimeMs } from "../../../words.ts";
 import type { ServiceDetails } from "../../messages.ts";
-import { ago, bytes, cores } from "../format.ts";
-import { Facts, Failure } from "../parts/basics.tsx";
+import { bytes, cores } from "../format.ts";
+import { Age, Facts, Failure } from "../parts/basics.tsx";
 import { useFetch } from "../server.ts";
 
 export function ServiceSpecs({
@@ -42,8 +41,8 @@ function Revision({ revision, nowMs }: { revision: ServiceDetails["revisions"][n
         <b>Revision {revision.Number}</b>
         {(Current || Previous) && <span class="tag">{Current ? "Current" : "Previous"}</span>}
         {revision.Author && <span class="muted clip">by {revision.Author}</span>}
-        <time class="muted" title={CreatedAt}>
-          {ago(parseTimeMs(CreatedAt), nowMs)}
+        <time class="muted">
+          <Age of={CreatedAt} nowMs={nowMs} />
         </time>
       </div>
       {Changes === undefined && <p class="muted long">The oldest stored revision, with {familiarImage(Image)}.</p>}

@@ -2,8 +2,7 @@
 
 import type { ExplainedWait, PastUsage, ServiceOverview } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
-import { serviceHealth, serviceProblem } from "../../../board/health.ts";
-import { problemsOf } from "../../../board/problems.ts";
+import { serviceHealth } from "../../../board/health.ts";
 import { routesOf } from "../../../board/sites.ts";
 import { entrances } from "../../../commands/ports.ts";
 import { dataLines } from "../../../explain/data-text.ts";
@@ -12,7 +11,7 @@ import { capitalize } from "../../../words.ts";
 import { manages } from "../../rights.ts";
 import { taskFigures } from "../figures.ts";
 import { replicas, serviceState } from "../format.ts";
-import { Empty, PageHead, Status } from "../parts/basics.tsx";
+import { Empty, PageHead, Sentence, Status } from "../parts/basics.tsx";
 import { ChangeButton } from "../parts/change.tsx";
 import { Notes } from "../parts/notes.tsx";
 import { ProblemCard } from "../parts/problem.tsx";
@@ -23,6 +22,7 @@ import { TaskTable } from "../parts/task-table.tsx";
 import { Timeline } from "../parts/timeline.tsx";
 import { linkTo } from "../route.ts";
 import type { Session } from "../server.ts";
+import { serviceCards } from "../service-cards.ts";
 import { ServiceLog } from "./service-log.tsx";
 import { ServiceSpecs } from "./service-specs.tsx";
 
@@ -30,7 +30,7 @@ const tabs = ["", "history", "log", "configuration"];
 
 export function ServicePage({ service, tab, ...session }: Session & { service: ServiceOverview; tab: string }) {
   const { board, allowsChanges, identity } = session;
-  const { ID, Name, Image, Mode, Revision, Update } = service;
+  const { ID, Name, Image, Mode, Revision } = service;
   const health = serviceHealth(service);
   const isManaged = manages(identity, service.Stack);
   const about = [
@@ -50,17 +50,7 @@ export function ServicePage({ service, tab, ...session }: Session & { service: S
         {allowsChanges && isManaged && <Changes service={service} />}
       </PageHead>
       <Rollout service={service} />
-      {Update?.State === "rollback_completed" && (
-        <p class="note idle">
-          Rolled back to revision {Revision}: {Update.Message}.
-        </p>
-      )}
-      {service.Explanation.Data &&
-        dataLines(service.Explanation.Data).map((text, at) => (
-          <p class={at === 0 ? "note idle" : "note warning"}>{text}</p>
-        ))}
       <Reasons board={board} service={service} />
-      <Notes service={service} nowMs={board.atMs} />
       <nav class="tabs" aria-label="Service">
         {tabs
           .filter((each) => isManaged || each !== "log")
@@ -104,26 +94,37 @@ function Changes({ service }: { service: ServiceOverview }) {
   );
 }
 
-/** Shows why tasks wait or fail. It omits the short waits of a healthy rollout, which would make the page jump. */
+/** What is not as asked, and what the features did last. */
 function Reasons({ board, service }: { board: Board; service: ServiceOverview }) {
-  const { Update: _, Notes: __, ...Explanation } = service.Explanation;
-  const details = serviceProblem({ ...service, Explanation }, board.atMs);
-  const hasDetails = details.reasons.length > 0 && !(activeRollout(service) && details.health === "busy");
-  const listed = problemsOf(board, "service", service.ID);
+  const { Update, Revision, Explanation } = service;
+  const { problems, details } = serviceCards(board, service, activeRollout(service) !== undefined);
+  const told = problems.flatMap(({ title, reasons }) => [title, ...reasons]).join(" ");
   // Tasks of two revisions wait separately, but the nodes often refuse them for the same reasons.
   const distinct = new Map(Explanation.Waits.map((wait) => [JSON.stringify(wait.Nodes), wait]));
   return (
     <>
-      {listed.map((problem) => (
-        <ProblemCard problem={problem} />
-      ))}
-      {hasDetails && (
-        <ProblemCard problem={listed.length > 0 ? { ...details, wouldHelp: [] } : details}>
+      {Update?.State === "rollback_completed" && !problems.some(({ code }) => code === "update-rolled-back") && (
+        <p class="note idle">
+          Rolled back to revision {Revision}: {Update.Message}.
+        </p>
+      )}
+      {Explanation.Data &&
+        dataLines(Explanation.Data).map((text, at) => (
+          <p class={at === 0 ? "note idle" : "note warning"}>
+            <Sentence text={text} />
+          </p>
+        ))}
+      {details && (
+        <ProblemCard problem={details}>
           {[...distinct.values()].map((wait) => (
             <Refusals wait={wait} />
           ))}
         </ProblemCard>
       )}
+      {problems.map((problem) => (
+        <ProblemCard problem={problem} />
+      ))}
+      <Notes service={service} told={told} nowMs={board.atMs} />
     </>
   );
 }

@@ -1,7 +1,7 @@
 // Each stack as a wiring diagram. A network is a vertical line, and a dot connects a service to it.
 
 import { plural } from "../../../../base/index.ts";
-import type { NetworkOverview, ServiceOverview } from "../../../../docker/index.ts";
+import type { NetworkOverview, ServiceOverview, StackReleases } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
 import { serviceHealth } from "../../../board/health.ts";
 import { byName, groupByStack, isStopped, type Stack } from "../../../board/select.ts";
@@ -9,10 +9,10 @@ import { entrances } from "../../../commands/ports.ts";
 import { stateText } from "../../../releases/words.ts";
 import { capitalize } from "../../../words.ts";
 import { replicas } from "../format.ts";
-import { Empty, Mark, PageHead, Section } from "../parts/basics.tsx";
+import { Empty, Failure, Mark, PageHead, Section } from "../parts/basics.tsx";
 import { useFilter, useLimit } from "../parts/lists.tsx";
 import { linkTo } from "../route.ts";
-import { Releases } from "./releases.tsx";
+import { Releases, useReleases } from "./releases.tsx";
 import { NoServices } from "./services.tsx";
 
 export function StacksPage({ board }: { board: Board }) {
@@ -21,6 +21,10 @@ export function StacksPage({ board }: { board: Board }) {
     matches(name, ...[...services, ...networks].map(({ Name }) => Name)),
   );
   const [stacks, more] = useLimit(found, 20);
+  const { releasesOf, error } = useReleases(
+    board,
+    stacks.map(({ name }) => name),
+  );
   const colours = new Map(byName(board.networks.values()).map(({ ID }, at) => [ID, `line-${at % 4}`]));
   return (
     <>
@@ -28,9 +32,10 @@ export function StacksPage({ board }: { board: Board }) {
         {input}
       </PageHead>
       {found.length === 0 && (board.services.size === 0 ? <NoServices /> : <Empty>Nothing matches the filter.</Empty>)}
+      <Failure text={error} />
       <div class="stacks">
         {stacks.map((stack) => (
-          <Diagram key={stack.name} board={board} stack={stack} colours={colours} />
+          <Diagram key={stack.name} board={board} stack={stack} colours={colours} releases={releasesOf(stack.name)} />
         ))}
       </div>
       {more}
@@ -41,7 +46,8 @@ export function StacksPage({ board }: { board: Board }) {
 /** The class of each network by its id. A network has the same colour in all stacks. */
 type Colours = ReadonlyMap<string, string>;
 
-function Diagram({ board, stack, colours }: { board: Board; stack: Stack; colours: Colours }) {
+function Diagram(props: { board: Board; stack: Stack; colours: Colours; releases: StackReleases | undefined }) {
+  const { board, stack, colours, releases } = props;
   const { name, services, networks } = stack;
   const [rows, more] = useLimit(services, 30);
   const lastRows = networks.map(({ ID }) => services.findLastIndex(({ NetworkIDs }) => NetworkIDs.includes(ID)));
@@ -90,7 +96,7 @@ function Diagram({ board, stack, colours }: { board: Board; stack: Stack; colour
         </table>
       </div>
       {more}
-      {name && <Releases board={board} stack={name} />}
+      <Releases of={releases} nowMs={board.atMs} />
     </Section>
   );
 }

@@ -8,8 +8,8 @@ import type { Board, Health } from "../../../board/board.ts";
 import { problemsOf } from "../../../board/problems.ts";
 import { backupText, volumeHealth, volumeState } from "../../../board/volumes.ts";
 import { capitalize, compareNatural, parseTimeMs } from "../../../words.ts";
-import { ago, bytes } from "../format.ts";
-import { Empty, PageHead, Status } from "../parts/basics.tsx";
+import { ago, bytes, errorText } from "../format.ts";
+import { Empty, PageHead, Sentence, Status } from "../parts/basics.tsx";
 import { useFilter, useLimit } from "../parts/lists.tsx";
 import { ProblemCard } from "../parts/problem.tsx";
 import { linkTo } from "../route.ts";
@@ -59,7 +59,9 @@ export function VolumesPage({ board }: { board: Board }) {
         </section>
       )}
       {[...(error === undefined ? [] : [error]), ...firstMessages(value?.Warnings ?? [], 3, "warnings")].map((text) => (
-        <p class="note warning">{capitalize(text)}</p>
+        <p class="note warning">
+          <Sentence text={errorText(text)} />
+        </p>
       ))}
       {lines.length === 0 ? (
         <Empty>{all.length === 0 ? none : "Nothing matches the filter."}</Empty>

@@ -3,7 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Health } from "../../../board/board.ts";
-import { capitalize } from "../../../words.ts";
+import { parseTimeMs } from "../../../words.ts";
+import { ago, dateTimeText, errorText, withLocalTimes } from "../format.ts";
 
 interface Parent {
   children?: ComponentChildren;
@@ -63,7 +64,7 @@ export function Failure({ text }: { text: string | undefined }) {
   if (text === undefined) return null;
   return (
     <p class="long note failed" role="alert">
-      {capitalize(text.replace(/^Error response from daemon: /, "").trim())}
+      <Sentence text={errorText(text)} />
     </p>
   );
 }
@@ -94,7 +95,15 @@ export function Facts({ title, facts }: { title: string; facts: readonly (readon
   );
 }
 
-/** Shows the quoted commands in a sentence as code. */
+/** How long ago a time was. Its tooltip has the time itself. */
+export function Age({ of, nowMs }: { of: string | number; nowMs: number }) {
+  const atMs = typeof of === "string" ? parseTimeMs(of) : of;
+  return <span title={dateTimeText(atMs)}>{ago(atMs, nowMs)}</span>;
+}
+
+/** Shows the quoted commands in a sentence as code, and the times outside them in the browser's time zone. */
 export function Sentence({ text }: { text: string }) {
-  return <>{text.split(/'(skep [^']*)'/).map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}</>;
+  return (
+    <>{text.split(/'(skep [^']*)'/).map((part, at) => (at % 2 === 1 ? <code>{part}</code> : withLocalTimes(part)))}</>
+  );
 }

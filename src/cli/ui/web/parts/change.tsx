@@ -5,7 +5,7 @@ import { messageOf } from "../../../../base/index.ts";
 import type { Change } from "../../../board/changes.ts";
 import type { PlanMessage } from "../../messages.ts";
 import { call } from "../server.ts";
-import { Sentence } from "./basics.tsx";
+import { Failure, Sentence } from "./basics.tsx";
 
 const words: Readonly<Record<Change["kind"], { readonly verb: string; readonly field?: string }>> = {
   scale: { verb: "Scale", field: "Replicas" },
@@ -98,21 +98,20 @@ function ChangeDialog({ kind, of, value: present = "", onClose }: Props & { onCl
       )}
       <div class="plan" aria-live="polite">
         {planned?.plan.map((line) => (
-          <p class={`long ${styleOf(line)}`}>
-            <Sentence text={line.trim()} />
-          </p>
+          <p class={`long ${styleOf(line)}`}>{line.startsWith(" ") ? line.trim() : <Sentence text={line} />}</p>
         ))}
         {warnings?.map((warning) => (
           <p class="note warning">The change was applied. {warning}</p>
         ))}
-        {error && (
-          <p class="long note failed" role="alert">
-            {error}
-          </p>
-        )}
+        <Failure text={error} />
         {isBusy && !planned && <p class="muted">Planning…</p>}
       </div>
       <div class="actions">
+        {error && field === undefined && (
+          <button type="button" onClick={plan}>
+            Show plan
+          </button>
+        )}
         <button type="button" onClick={close}>
           {warnings ? "Close" : "Cancel"}
         </button>

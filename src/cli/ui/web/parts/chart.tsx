@@ -10,8 +10,12 @@ import {
   between,
   type ChartMark,
   type Cursor,
+  marksIn,
   overlaps,
+  type PlacedMark,
+  periodAround,
   placeMarks,
+  reachPx,
   shareOf,
 } from "../periods.ts";
 import type { Plot } from "./plot.ts";
@@ -26,9 +30,6 @@ export interface Frame {
   readonly point: (cursor: Cursor | undefined) => void;
   readonly select: (period: Period | undefined) => void;
 }
-
-/** A click or a tap selects this far to each side. A shorter drag counts as a click. */
-const reachPx = 8;
 
 export function Chart({ figure, frame, hasLabels }: { figure: Figure; frame: Frame; hasLabels: boolean }) {
   const { axis, times, cursor, selected } = frame;
@@ -82,6 +83,8 @@ function Area({ figure, frame, hasLabels }: Parameters<typeof Chart>[0]) {
   const secondsPerPx = (axis.until - axis.since) / widthPx;
   const timeOf = ({ clientX }: PointerEvent): number =>
     axis.since + secondsPerPx * (clientX - (element.current?.getBoundingClientRect().left ?? 0));
+  const placed = placeMarks(marks, axis, widthPx);
+  const [chosen] = selected ? marksIn(marks, selected) : [];
   const pressedAt = useRef<number | undefined>(undefined);
   const onPointerDown = (event: PointerEvent): void => {
     if (event.button !== 0) return;
@@ -97,10 +100,17 @@ function Area({ figure, frame, hasLabels }: Parameters<typeof Chart>[0]) {
   const onPointerUp = (event: PointerEvent): void => {
     const from = pressedAt.current;
     const to = timeOf(event);
-    const reach = reachPx * secondsPerPx;
     if (from === undefined) return;
-    select(Math.abs(to - from) < reach ? between(axis, to - reach, to + reach) : between(axis, from, to));
+    const isClick = Math.abs(to - from) < reachPx * secondsPerPx;
+    select(isClick ? periodAround(axis, to, placed, widthPx) : between(axis, from, to));
+    element.current?.scrollIntoView({ block: "nearest" });
     leave();
+  };
+  // A key that is held down selects only at its release, because browsers limit the changes of the address.
+  const keyed = useRef<Period | undefined>(undefined);
+  const onKeyUp = (): void => {
+    if (keyed.current) select(keyed.current);
+    keyed.current = undefined;
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.altKey || event.ctrlKey || event.metaKey) return;
@@ -108,12 +118,13 @@ function Area({ figure, frame, hasLabels }: Parameters<typeof Chart>[0]) {
     if (after === undefined) return;
     event.preventDefault();
     point(after.cursor);
-    if (after.period) select(after.period);
+    keyed.current = after.period ?? keyed.current;
   };
   const span = ({ since, until }: Period) => ({
     left: `${100 * shareOf(axis, since)}%`,
     right: `${100 - 100 * shareOf(axis, until)}%`,
   });
+  const showsLabel = ({ hasRoom }: PlacedMark): boolean => hasLabels && hasRoom;
   const band = cursor?.anchor === undefined ? selected : between(axis, cursor.anchor, cursor.at);
   const at = cursor?.at ?? axis.until;
   return (
@@ -125,7 +136,7 @@ function Area({ figure, frame, hasLabels }: Parameters<typeof Chart>[0]) {
       aria-label={`${figure.title}: time. Shift and the arrow keys select a period.`}
       aria-valuenow={Math.round(100 * shareOf(axis, at))}
       aria-valuetext={periodText(between(axis, cursor?.anchor ?? at, at))}
-      {...{ onPointerDown, onPointerMove, onPointerUp, onKeyDown }}
+      {...{ onPointerDown, onPointerMove, onPointerUp, onKeyDown, onKeyUp }}
       onPointerLeave={leave}
       onPointerCancel={leave}
       onBlur={() => point(undefined)}
@@ -134,12 +145,17 @@ function Area({ figure, frame, hasLabels }: Parameters<typeof Chart>[0]) {
         <i class="gap" style={span(gap)} title={`Not measured: ${periodText(gap)}`} />
       ))}
       {band && overlaps(band, axis) && <i class="band" style={span(band)} />}
-      {placeMarks(marks, axis, widthPx).map((mark) => (
+      {placed.map((mark) => (
         <span class={`flag ${mark.health}`} style={span(mark)} title={mark.text}>
           <i class={`mark ${mark.health}`} />
-          {hasLabels && mark.label}
+          {showsLabel(mark) && mark.label}
         </span>
       ))}
+      {chosen && overlaps(chosen, axis) && !placed.some((mark) => mark.since === chosen.since && showsLabel(mark)) && (
+        <span class={`tag chosen ${chosen.health}`} style={{ "--at": span(chosen).left }}>
+          {chosen.label}
+        </span>
+      )}
       {cursor && <i class="cursor" style={span({ since: at, until: at })} />}
     </div>
   );

@@ -5,30 +5,27 @@ import { useMemo } from "preact/hooks";
 import type { Journal } from "../../../../docker/index.ts";
 import type { Board, BoardEvent } from "../../../board/board.ts";
 import type { Period } from "../../messages.ts";
-import { ago, clockTime, dayText, periodText } from "../format.ts";
+import { clockTime, dayText, periodText } from "../format.ts";
 import { eventsIn, periodOf } from "../marks.ts";
 import { linkTo } from "../route.ts";
 import { useFetch } from "../server.ts";
-import { Empty, Mark, Sentence } from "./basics.tsx";
+import { Age, Empty, Mark, Sentence } from "./basics.tsx";
 
 export function EventList({ board, events }: { board: Board; events: readonly BoardEvent[] }) {
   if (events.length === 0) return <Empty>No events.</Empty>;
   return (
     <ol class="card list events">
-      {events.map((event) => {
-        const time = new Date(event.atMs).toISOString();
-        return (
-          <li key={event}>
-            <Mark health={event.health} />
-            <p class="clamp">
-              <Text board={board} event={event} />
-            </p>
-            <time class="muted" dateTime={time} title={time}>
-              {ago(event.atMs, board.atMs)}
-            </time>
-          </li>
-        );
-      })}
+      {events.map((event) => (
+        <li key={event}>
+          <Mark health={event.health} />
+          <p class="clamp">
+            <Text board={board} event={event} />
+          </p>
+          <time class="muted">
+            <Age of={event.atMs} nowMs={board.atMs} />
+          </time>
+        </li>
+      ))}
     </ol>
   );
 }
@@ -39,7 +36,6 @@ export function DatedEvents({ board, events }: { board: Board; events: readonly 
     <ol class="card list dated">
       {events.map((event, at) => {
         const { atMs, health } = event;
-        const time = new Date(atMs).toISOString();
         const period = periodOf(event);
         return (
           <Fragment key={event.entry?.ID ?? event}>
@@ -47,7 +43,7 @@ export function DatedEvents({ board, events }: { board: Board; events: readonly 
               <li class="day muted">{dayText(atMs)}</li>
             )}
             <li>
-              <time class="muted" dateTime={time} title={time}>
+              <time class="muted" dateTime={new Date(atMs).toISOString()}>
                 {clockTime(atMs)}
               </time>
               <Mark health={health} />
@@ -79,7 +75,7 @@ function Text({ board, event: { kind, id, name, text, entry } }: { board: Board;
       <>
         {subject}
         {/^[A-Z]/.test(text) ? ": " : " "}
-        {text}
+        <Sentence text={text} />
       </>
     );
   const at = kind === "swarm" ? -1 : ` ${text}`.indexOf(` ${name}`);

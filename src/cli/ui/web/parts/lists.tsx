@@ -1,9 +1,10 @@
 // Filters a list, and shows a long list in steps.
 
 import { useState } from "preact/hooks";
+import { setParams, useRoute } from "../route.ts";
 
 export function useFilter(label: string) {
-  const [text, setText] = useState("");
+  const text = useRoute().params.get("filter") ?? "";
   const query = text.trim().toLowerCase();
   return {
     query,
@@ -15,12 +16,23 @@ export function useFilter(label: string) {
           aria-label={label}
           placeholder={label}
           value={text}
-          onInput={(event) => setText(event.currentTarget.value)}
+          onInput={(event) => setParams({ filter: event.currentTarget.value })}
         />
         {text === "" && <kbd class="wide">/</kbd>}
       </label>
     ),
   };
+}
+
+/** Returns whether the box is checked, and the box. `name` is its parameter in the address. */
+export function useCheck(name: string, label: string) {
+  const isChecked = useRoute().params.has(name);
+  const box = (
+    <label class="check">
+      <input type="checkbox" checked={isChecked} onChange={() => setParams({ [name]: isChecked ? "" : "1" })} /> {label}
+    </label>
+  );
+  return [isChecked, box] as const;
 }
 
 const step = 100;

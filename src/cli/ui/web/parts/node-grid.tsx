@@ -9,7 +9,7 @@ import { byName, hasEnded } from "../../../board/select.ts";
 import { nodeRole, nodeState } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { Empty, Section, Status } from "./basics.tsx";
-import { CellLegend, columnsFor, Honeycomb } from "./honeycomb.tsx";
+import { CellLegend, Honeycomb } from "./honeycomb.tsx";
 import { useFilter, useLimit } from "./lists.tsx";
 import { useNearScreen } from "./near-screen.ts";
 import { DiskRow, ResourceRows } from "./resources.tsx";
@@ -31,8 +31,6 @@ export function NodeGrid({ board }: { board: Board }) {
     sorted.filter(({ ID, Name }) => byNode.has(ID) || matches(Name)),
     200,
   );
-  const most = Math.max(0, ...nodes.map(({ ID }) => byNode.get(ID)?.length ?? 0));
-  const columns = columnsFor(most);
   const [isPainted, setPainted] = useState(false);
   useEffect(() => setPainted(true), []);
   const unplaced = byNode.get("");
@@ -45,14 +43,13 @@ export function NodeGrid({ board }: { board: Board }) {
             board={board}
             node={node}
             tasks={byNode.get(node.ID) ?? []}
-            columns={columns}
             isFirst={at < firstCards}
           />
         ))}
         {unplaced && (
           <article class="card node unplaced">
             <b>Unscheduled</b>
-            <Honeycomb board={board} tasks={unplaced} columns={columns} />
+            <Honeycomb board={board} tasks={unplaced} />
           </article>
         )}
       </div>
@@ -63,14 +60,8 @@ export function NodeGrid({ board }: { board: Board }) {
   );
 }
 
-function NodeCard(props: {
-  board: Board;
-  node: NodeOverview;
-  tasks: readonly TaskOverview[];
-  columns: number;
-  isFirst: boolean;
-}) {
-  const { board, node, tasks, columns, isFirst } = props;
+function NodeCard(props: { board: Board; node: NodeOverview; tasks: readonly TaskOverview[]; isFirst: boolean }) {
+  const { board, node, tasks, isFirst } = props;
   const [element, isNear] = useNearScreen();
   const health = nodeHealth(node);
   const isDrawn = isFirst || isNear;
@@ -88,7 +79,7 @@ function NodeCard(props: {
       </div>
       {isDrawn && (
         <>
-          <Honeycomb board={board} tasks={tasks} columns={columns} />
+          <Honeycomb board={board} tasks={tasks} />
           {node.State !== "down" && (
             <ResourceRows capacity={node.Capacity} reserved={node.Reserved} used={used} hostUse={hostUse} />
           )}
@@ -101,7 +92,7 @@ function NodeCard(props: {
   const serviceName = ({ ServiceID }: TaskOverview) => board.services.get(ServiceID)?.Name;
   return useMemo(
     draw,
-    isDrawn ? [node, health, isFirst, board.usage, columns, ...tasks, ...tasks.map(serviceName)] : [node, health],
+    isDrawn ? [node, health, isFirst, board.usage, ...tasks, ...tasks.map(serviceName)] : [node, health],
   );
 }
 

@@ -3,8 +3,8 @@
 import type { ExplainedNote, ScheduledJob, ServiceOverview } from "../../../../docker/index.ts";
 import type { Health } from "../../../board/board.ts";
 import { capitalize, humanDuration, parseTimeMs } from "../../../words.ts";
-import { ago } from "../format.ts";
-import { Mark, Sentence } from "./basics.tsx";
+import { dateTimeText } from "../format.ts";
+import { Age, Mark, Sentence } from "./basics.tsx";
 
 const titles: Readonly<Record<string, string>> = {
   cron: "Schedule",
@@ -13,8 +13,10 @@ const titles: Readonly<Record<string, string>> = {
 };
 const healths: Readonly<Record<ExplainedNote["Kind"], Health>> = { action: "ok", waiting: "idle", warning: "warning" };
 
-export function Notes({ service, nowMs }: { service: ServiceOverview; nowMs: number }) {
-  const { Notes: notes = [], Job } = service.Explanation;
+/** `told`: the texts of the page's cards. A warning that one of them has is left out. */
+export function Notes({ service, told, nowMs }: { service: ServiceOverview; told: string; nowMs: number }) {
+  const { Notes: all = [], Job } = service.Explanation;
+  const notes = all.filter(({ Kind, Message }) => Kind !== "warning" || !told.includes(Message));
   if (notes.length === 0 && Job?.Schedule === undefined) return null;
   return (
     <ul class="card list notes" aria-label="Notes">
@@ -26,8 +28,8 @@ export function Notes({ service, nowMs }: { service: ServiceOverview; nowMs: num
           <p class="long grow">
             <Sentence text={Message} />
           </p>
-          <time class="muted" title={At}>
-            {ago(parseTimeMs(At), nowMs)}
+          <time class="muted">
+            <Age of={At} nowMs={nowMs} />
           </time>
         </li>
       ))}
@@ -41,7 +43,7 @@ function Schedule({ job: { Schedule: pattern, TimeZone, NextRunAt }, nowMs }: { 
     <li>
       <Mark health="idle" />
       <b>Schedule</b>
-      <p class="long grow" title={NextRunAt}>
+      <p class="long grow" title={NextRunAt && dateTimeText(parseTimeMs(NextRunAt))}>
         <code>{pattern}</code> in {TimeZone}. {left ? `The next run is in ${left}.` : "No run is scheduled."}
       </p>
     </li>

@@ -6,26 +6,28 @@ import { responseTime } from "../../../board/sites.ts";
 import type { FailedRequests, Period, RequestGroup } from "../../messages.ts";
 import { readsLogs } from "../../rights.ts";
 import { clockTime, dayText, periodText } from "../format.ts";
-import { periodOf } from "../marks.ts";
+import { happenedMs } from "../marks.ts";
+import { type ChartMark, marksIn, withOthers } from "../periods.ts";
 import { type Session, useFetch } from "../server.ts";
-import { Empty, Failure, Notices, Section, Status } from "./basics.tsx";
+import { Empty, Failure, Mark, Notices, Section, Status } from "./basics.tsx";
 import { DatedEvents, useEventsOf } from "./event-list.tsx";
 import { useLimit } from "./lists.tsx";
 
 interface Props {
   session: Session;
   period: Period;
+  marks: readonly ChartMark[];
   site: string | undefined;
   onZoom: (period: Period) => void;
   onClear: () => void;
 }
 
-/** Each read of requests asks every node, so a key that is held down must not start one for each step. */
+/** Each read of requests asks every node, so quick presses of a key must not start one each. */
 const settleMs = 200;
 const zoomSecondsMin = 600;
 
-/** The bar stays on the screen while the charts are, because the lists may be far below. */
-export function PeriodDetails({ session, period, site, onZoom, onClear }: Props) {
+/** The bar stays on the screen while the charts are, because the lists may be far below. It has the worst mark. */
+export function PeriodDetails({ session, period, marks, site, onZoom, onClear }: Props) {
   const [settled, setSettled] = useState(period);
   useEffect(() => {
     const timer = setTimeout(() => setSettled(period), settleMs);
@@ -36,10 +38,17 @@ export function PeriodDetails({ session, period, site, onZoom, onClear }: Props)
   const until = Math.min(period.until + margin, Math.ceil(session.board.atMs / 1000));
   // A period that has not ended gains events.
   const version = Math.floor(Math.min(session.board.atMs / 1000, settled.until + 60) / 15);
+  const [worst, ...others] = marksIn(marks, period);
   return (
     <>
       <div class="card period-bar">
         <b role="status">{periodText(period)}</b>
+        {worst && (
+          <p class="narrow">
+            <Mark health={worst.health} />
+            <span class="clamp">{withOthers(worst.text, others.length)}</span>
+          </p>
+        )}
         <button type="button" class="primary" onClick={() => lists.current?.scrollIntoView({ behavior: "smooth" })}>
           Details
         </button>
@@ -62,7 +71,7 @@ type ListProps = Pick<Props, "session" | "period"> & { version: number };
 
 function Events({ session: { board, identity }, period, version }: ListProps) {
   const { events, notes, error } = useEventsOf(board, period, version);
-  const byStart = (events ?? []).map((event) => ({ ...event, atMs: 1000 * periodOf(event).since }));
+  const byStart = (events ?? []).map((event) => ({ ...event, atMs: happenedMs(event) }));
   const [shown, more] = useLimit(
     byStart.reverse().sort((a, b) => a.atMs - b.atMs),
     12,

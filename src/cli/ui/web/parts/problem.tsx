@@ -22,7 +22,7 @@ export function ProblemCard({
       <div class="row">
         <Mark health={health} />
         <a class="name clamp" href={kind === "swarm" || kind === "registry" ? "#/" : linkTo(kind, id)}>
-          {title}
+          <Sentence text={title} />
         </a>
       </div>
       {reasons.slice(0, count).map((text) => (

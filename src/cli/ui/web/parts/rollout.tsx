@@ -12,9 +12,6 @@ export function activeRollout({ Explanation: { Update } }: ServiceOverview): Upd
   return Update && Update.State in updateStates ? Update : undefined;
 }
 
-const isoTime = /\d{4}-\d\d-\d\dT[\d:.]+Z/;
-const shortTime = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
-
 export function Rollout({ service }: { service: ServiceOverview }) {
   const rollout = activeRollout(service);
   if (rollout === undefined) return null;
@@ -36,7 +33,7 @@ export function Rollout({ service }: { service: ServiceOverview }) {
         <Share kind={health} part={Done} whole={Total} />
       </div>
       <p class="muted long">
-        <Sentence text={`${capitalize(Message)}. Next: ${Next.replace(isoTime, shortTime)}.`} />
+        <Sentence text={`${capitalize(Message)}. Next: ${Next}.`} />
       </p>
     </article>
   );

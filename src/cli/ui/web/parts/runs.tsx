@@ -4,9 +4,8 @@ import type { JobHistory, JobRun, ServiceOverview } from "../../../../docker/ind
 import type { Health } from "../../../board/board.ts";
 import { repeatsText } from "../../../commands/jobs/attempts-text.ts";
 import { capitalize, humanDuration, parseTimeMs } from "../../../words.ts";
-import { ago } from "../format.ts";
 import { useFetch } from "../server.ts";
-import { Empty, Section, Status } from "./basics.tsx";
+import { Age, Empty, Section, Status } from "./basics.tsx";
 import { useLimit } from "./lists.tsx";
 
 const healths: Partial<Record<JobRun["State"], Health>> = {
@@ -60,8 +59,9 @@ function RunRow({ run, nowMs }: { run: JobRun; nowMs: number }) {
         <Status health={healths[State] ?? "warning"}>{capitalize(State)}</Status>
         {details && <p class="muted long">{details}</p>}
       </td>
-      <td class="muted clip" title={StartedAt ?? run.DueAt}>
-        {StartedAt ? ago(parseTimeMs(StartedAt), nowMs) : `was due ${ago(parseTimeMs(run.DueAt), nowMs)}`}
+      <td class="muted clip">
+        {!StartedAt && "was due "}
+        <Age of={parseTimeMs(StartedAt ?? run.DueAt)} nowMs={nowMs} />
       </td>
       <td class="wide muted clip">{StartedAt ? humanDuration(Math.max(0, endMs - parseTimeMs(StartedAt))) : "–"}</td>
       <td class="wide number">{run.AttemptCount ?? "–"}</td>

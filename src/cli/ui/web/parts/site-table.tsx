@@ -10,7 +10,8 @@ import {
   siteHealth,
   siteState,
 } from "../../../board/sites.ts";
-import { capitalize } from "../../../words.ts";
+import { capitalize, parseTimeMs } from "../../../words.ts";
+import { dateText, dateTimeText } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { Status } from "./basics.tsx";
 import { useLimit } from "./lists.tsx";
@@ -91,8 +92,8 @@ function Row({ route, nowMs }: { route: SiteRoute; nowMs: number }) {
             <span class="muted">No TLS</span>
           )}
           {Certificate?.NotAfter && (
-            <p class="muted clip" title={Certificate.NotAfter}>
-              until {Certificate.NotAfter.slice(0, 10)} ·{" "}
+            <p class="muted clip" title={dateTimeText(parseTimeMs(Certificate.NotAfter))}>
+              until {dateText(parseTimeMs(Certificate.NotAfter))} ·{" "}
               {Certificate.Secret ? `secret ${Certificate.Secret}` : (Certificate.Wildcard ?? "automatic")}
             </p>
           )}

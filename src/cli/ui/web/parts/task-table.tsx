@@ -1,6 +1,6 @@
 // The tasks of a service or a node.
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import type { TaskOverview, Usage, UsageSample } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
 import { liveState, taskHealth } from "../../../board/health.ts";
@@ -10,12 +10,12 @@ import { ago, bytes, cpuPercent, rate } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { useFetch } from "../server.ts";
 import { Empty, Section, Status } from "./basics.tsx";
-import { useFilter, useLimit } from "./lists.tsx";
+import { useCheck, useFilter, useLimit } from "./lists.tsx";
 
 /** `owner`: the id of a service or a node. */
 export function TaskTable({ board, owner }: { board: Board; owner: string }) {
   const { query, matches, input } = useFilter("Filter tasks");
-  const [showsEnded, setShowsEnded] = useState(false);
+  const [showsEnded, check] = useCheck("stopped", "Stopped tasks");
   const { value: usage } = useFetch<Usage["Tasks"]>(`owners/${owner}/usage`, board.usage);
   const tasks = useMemo(() => {
     const named = [...board.tasks.values()]
@@ -31,9 +31,7 @@ export function TaskTable({ board, owner }: { board: Board; owner: string }) {
   const [rows, more] = useLimit(tasks, 30);
   const controls = (
     <div class="actions">
-      <label class="check">
-        <input type="checkbox" checked={showsEnded} onChange={() => setShowsEnded(!showsEnded)} /> Stopped tasks
-      </label>
+      {check}
       {input}
     </div>
   );

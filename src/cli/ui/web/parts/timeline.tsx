@@ -1,27 +1,18 @@
 // The past of a service, a node or a site: the range, the charts, and what happened in the selected period.
 
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { PastPeriods } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
 import type { Timeline as Answer, Period } from "../../messages.ts";
 import type { Figure } from "../figures.ts";
 import { periodText } from "../format.ts";
 import { frameOf } from "../marks.ts";
-import { type Cursor, type Range, ranges } from "../periods.ts";
+import { type Cursor, parsePeriodParam, parseRange, periodParam, type Range, ranges } from "../periods.ts";
+import { setParams, useRoute } from "../route.ts";
 import { type Session, useFetch } from "../server.ts";
 import { Empty, Failure, Notices, Section } from "./basics.tsx";
 import { Chart, type Frame } from "./chart.tsx";
 import { PeriodDetails } from "./period.tsx";
-
-interface View {
-  readonly range: Range;
-  /** Shown instead of the range. */
-  readonly zoom?: Period | undefined;
-  readonly selected?: Period | undefined;
-}
-
-/** Stays from page to page, so that one can follow a period from a site to its service and its node. */
-let lastView: View = { range: "Hour" };
 
 interface Props<History> {
   session: Session;
@@ -37,10 +28,8 @@ interface Props<History> {
 
 export function Timeline<History extends PastPeriods>(props: Props<History>) {
   const { session, title, path, site, isStacked, groups } = props;
-  const [view, setView] = useState(lastView);
-  lastView = view;
+  const view = useView();
   const [cursor, point] = useState<Cursor>();
-  const select = (selected: Period | undefined): void => setView((old) => ({ ...old, selected }));
   useEffect(() => {
     const onKey = ({ key }: KeyboardEvent) =>
       key === "Escape" && !document.querySelector("dialog[open]") && select(undefined);
@@ -57,7 +46,7 @@ export function Timeline<History extends PastPeriods>(props: Props<History>) {
       {view.zoom && <span class="muted">{periodText(view.zoom)}</span>}
       <RangeControl
         range={view.zoom ? undefined : view.range}
-        onChange={(range) => setView({ range, selected: view.selected })}
+        onChange={(range) => setParams({ range, zoom: "" }, "step")}
       />
     </div>
   );
@@ -82,13 +71,37 @@ export function Timeline<History extends PastPeriods>(props: Props<History>) {
       {frame && view.selected && (
         <PeriodDetails
           {...{ session, site }}
+          marks={frame.marks}
           period={view.selected}
-          onZoom={(zoom) => setView({ ...view, zoom })}
+          onZoom={(zoom) => setParams({ zoom: periodParam(zoom) }, "step")}
           onClear={() => select(undefined)}
         />
       )}
     </Section>
   );
+}
+
+/** Stays from page to page, so that one can follow a period from a site to its service and its node. */
+let lastParams = { range: "Hour", zoom: "", period: "" };
+
+/** `zoom` is shown instead of the range. An address without a range comes from a link, and gets the last view. */
+function useView() {
+  const { params } = useRoute();
+  const range = params.get("range");
+  if (range) lastParams = { range, zoom: params.get("zoom") ?? "", period: params.get("period") ?? "" };
+  const { zoom, period } = lastParams;
+  useLayoutEffect(() => {
+    if (!range) setParams(lastParams);
+  }, [range]);
+  return {
+    range: parseRange(lastParams.range) ?? "Hour",
+    zoom: parsePeriodParam(zoom),
+    selected: useMemo(() => parsePeriodParam(period), [period]),
+  };
+}
+
+function select(period: Period | undefined): void {
+  setParams({ period: periodParam(period) });
 }
 
 /** The range up to the leader's present, whatever the browser's clock says. It moves on from time to time. */
