@@ -1,23 +1,16 @@
-// The history in `skep ui`, in Chromium: on a simulated swarm after a bad night, and on a daemon of 0.9.
-// SKEP_PICTURES=FOLDER keeps a picture of each test's last page.
+// The history in `skep ui`, in Chromium, on a simulated swarm after a bad night.
 
-import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { HttpTransport } from "../../../src/cli/index.ts";
-import { transportOf } from "../../cli/support/cluster.ts";
+import type { Browser } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { badNight, type Night, transportAs } from "../../cli/ui/bad-night.ts";
-import "../../support/many-listeners.ts";
 import { needs } from "../../support/programs.ts";
-import { dragAcross, newPage, startBrowser, startUi } from "../support/browser.ts";
-import { serveSimulated } from "../support/simulated-api.ts";
+import { dragAcross, startBrowser } from "../support/browser.ts";
+import { type DashboardOptions, openDashboard, phone } from "./simulated.ts";
 
-const withinMs = 40_000;
 const order = "POST shop.example.com/api/orders";
-const phone = { viewport: { width: 390, height: 800 }, hasTouch: true, isMobile: true };
 
 let night: Night;
 let browser: Browser;
-let page: Page;
 
 describe(...needs(["chromium"], "the history in skep ui"), () => {
   beforeAll(async () => {
@@ -27,7 +20,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
   afterAll(() => browser?.close());
 
   test("a drag selects a period, which survives a refresh, a zoom and another page", async () => {
-    await openNight(transportOf(night.cluster, false));
+    const { page, open, shows, poll } = await openNight();
     await shows("release 2", "mean of 1 min");
     await dragAcross(page, 0.48, 0.7);
     await shows(order, "OOM-killed", "Release 2");
@@ -35,7 +28,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
     const period = await page.getByRole("status").innerText();
     await page.waitForResponse(/timeline/);
     await page.getByRole("button", { name: "Zoom in" }).click();
-    await expect.poll(() => page.locator(".flag[title*='Release 1']").count(), { timeout: withinMs }).toBe(0);
+    await poll(() => page.locator(".flag[title*='Release 1']").count()).toBe(0);
     await open("shop_web:80", "w1");
     await shows("The whole host", "Its tasks only", order, "to all sites");
     expect(await page.getByRole("status").innerText()).toBe(period);
@@ -49,7 +42,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
   });
 
   test("the keyboard selects and clears a period", async () => {
-    await openNight(transportOf(night.cluster, false));
+    const { page, shows } = await openNight();
     await page.getByRole("button", { name: "Month" }).focus();
     await page.getByRole("slider").first().waitFor();
     for (const key of ["Tab", "Home", "Enter"]) await page.keyboard.press(key);
@@ -62,7 +55,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
   });
 
   test("a finger selects with a tap or a drag, and scrolls with a vertical swipe", async () => {
-    await openNight(transportOf(night.cluster, false), phone);
+    const { page, open, shows, poll } = await openNight(phone);
     const chart = page.getByRole("slider").first();
     await chart.scrollIntoViewIfNeeded();
     const touch = await page.context().newCDPSession(page);
@@ -76,7 +69,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
       await touch.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
     };
     await swipe(0.5, 0.5, 70);
-    await expect.poll(() => page.evaluate("scrollY"), { timeout: withinMs }).toBeGreaterThan(0);
+    await poll(() => page.evaluate("scrollY")).toBeGreaterThan(0);
     expect(await page.getByRole("status").count()).toBe(0);
     await page.locator(".flag[title*='Release 2'] .mark").first().tap();
     await shows("Release 2");
@@ -96,7 +89,7 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
     ["blog", "--role deployer --stack blog", "Your role cannot read these requests.", "0 to the sites of your stacks"],
     ["ci", "--role deployer --stack shop", order, order],
   ])("%s, with %s, sees the charts and only its own requests", async (name, flags, ofSite, ofNode) => {
-    await openNight(await transportAs(night.cluster, name, flags));
+    const { page, open, shows } = await openNight({ transport: await transportAs(night.cluster, name, flags) });
     await dragAcross(page, 0.4, 0.7);
     await shows(ofSite);
     await open("shop_web:80", "w1");
@@ -106,32 +99,8 @@ describe(...needs(["chromium"], "the history in skep ui"), () => {
 });
 
 /** Opens the site's page. */
-async function openNight(transport: HttpTransport, options: BrowserContextOptions = {}): Promise<void> {
-  const api = await serveSimulated(night.cluster, transport);
-  onTestFinished(() => api[Symbol.asyncDispose]());
-  await openUi(api.socketPath, options);
-  await open("shop.example.com");
-}
-
-async function openUi(socketPath: string, options: BrowserContextOptions = {}): Promise<void> {
-  const ui = startUi(socketPath);
-  const opened = await newPage(browser, options);
-  page = opened.page;
-  onTestFinished(async ({ task }) => {
-    const pictures = process.env["SKEP_PICTURES"];
-    if (pictures)
-      await page.screenshot({ path: `${pictures}/${task.name.slice(0, 20).replace(/\W+/g, "-")}.png`, fullPage: true });
-    await page.close();
-    await ui.stop();
-    expect(opened.errors).toEqual([]);
-  });
-  await page.goto(await ui.nextAddress());
-}
-
-async function open(...links: readonly string[]): Promise<void> {
-  for (const name of links) await page.getByRole("link", { name, exact: true }).first().click();
-}
-
-async function shows(...texts: readonly string[]): Promise<void> {
-  for (const text of texts) await expect.poll(() => page.innerText("main"), { timeout: withinMs }).toContain(text);
+async function openNight(options: DashboardOptions = {}) {
+  const dashboard = await openDashboard(browser, night.cluster, options);
+  await dashboard.open("shop.example.com");
+  return dashboard;
 }
