@@ -12,7 +12,7 @@ import { CliError, DaemonError } from "../errors.ts";
 import { changedValues } from "../explain/change-lines.ts";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.ts";
 import type { Files } from "./files.ts";
-import { failedRequests, journalOf, parsePeriod, releasesOf, timelineOf } from "./history.ts";
+import { failedRequests, journalOf, parsePeriod, pastObjects, releasesOf, timelineOf } from "./history.ts";
 import { openEvents, readJson, sendJson, sendText } from "./http.ts";
 import { LogStreams } from "./log-stream.ts";
 import type { Access, BoardMessage, PlanMessage, ServiceDetails } from "./messages.ts";
@@ -77,10 +77,12 @@ export class Routes {
         return sendJson(response, await timelineOf(client, `nodes/${id}/usage`, period(), { node: [id] }));
       case "GET sites/{id}/timeline": {
         // A site also depends on the other services of its stack.
-        const { Stack } = this.#service(id);
+        const Stack = feed.board.services.get(id)?.Stack;
         const filters = Stack ? { stack: [Stack] } : { service: [id] };
         return sendJson(response, await timelineOf(client, `services/${id}/requests`, period(), filters));
       }
+      case "GET past/{id}/objects":
+        return sendJson(response, await pastObjects(client, id, period()));
       case "GET journal":
         return sendJson(response, await journalOf(client, period()));
       case "GET failures":

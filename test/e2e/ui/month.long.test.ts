@@ -1,5 +1,5 @@
 // The day, week and month of `skep ui`, in Chromium, on a simulated shop that is five weeks old.
-// The shop is open for a few minutes on each of its days, so that the weeks between cost no time.
+// The shop is open for a few minutes on each of its days, so that the weeks between cost no time. The last test removes it.
 
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -107,6 +107,38 @@ describe(...needs(["chromium"], "a month in skep ui"), () => {
     await dragAcross(page, 0.6, 0.8);
     await poll(listed).toEqual([]);
     await shows("0 to this site", "None was found.", "The access log of node m1 is unavailable");
+  });
+
+  test("a range names its gaps, and says when it begins before the swarm", async () => {
+    const { page, open, press, shows } = await openDashboard(browser, cluster, { timezoneId: "Asia/Tokyo" });
+    await open("shop.example.com");
+    await press("Week");
+    await shows("mean of 15 min", "The history has no usage from Feb 1, 2026, 09:");
+    expect(await page.innerText("main")).not.toContain("The history begins");
+    const until = Date.parse("2026-01-02T00:00:00Z") / 1000;
+    await page.goto(`${page.url()}&zoom=${until - 2 * 86_400}-${until}`);
+    await shows("The history begins at Jan 1, 2026, 09:00:00, when the swarm was created.");
+  });
+
+  test("a removed stack keeps its charts, and so does a removed node", async () => {
+    const { page, open, press, shows, api } = await openDashboard(browser, cluster);
+    const skep = commandLineOf(cluster);
+    await open("Services");
+    await shows("shop_web");
+    for (const line of ["stack rm shop", "node rm --force w1"])
+      expect((await api.drive(() => skep(line))).exit).toBe(0);
+    for (const [section, type, name, chart, peak] of [
+      ["Services", "services", "shop_web", 1, 700],
+      ["Sites", "sites", "shop_web", 0, 70],
+      ["Cluster", "nodes", "w1", 0, 70],
+    ] as const) {
+      await open(section);
+      await shows(`Removed ${type}`);
+      await page.locator("a[href*=removed]", { hasText: name }).click();
+      await press("Month");
+      await shows("mean of 1 h", "Removed");
+      expect([await page.innerText("h1"), (await captions(page))[chart]?.peak]).toEqual([name, peak]);
+    }
   });
 });
 

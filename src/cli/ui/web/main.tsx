@@ -11,6 +11,7 @@ import { EventsPage } from "./pages/events.tsx";
 import { NetworksPage } from "./pages/networks.tsx";
 import { NodePage } from "./pages/node.tsx";
 import { PayloadPage, PayloadsPage } from "./pages/payloads.tsx";
+import { RemovedPage } from "./pages/removed.tsx";
 import { ServicePage } from "./pages/service.tsx";
 import { ServicesPage } from "./pages/services.tsx";
 import { SitePage } from "./pages/site.tsx";
@@ -56,7 +57,11 @@ function App() {
         </a>
         <nav class="tabs" aria-label="Pages">
           {shown.map(({ title, key, pages }) => (
-            <a href={`#/${pages[0]}`} aria-current={pages.includes(route.page)} title={`Key ${key}`}>
+            <a
+              href={`#/${pages[0]}`}
+              aria-current={pages.includes(route.page === "removed" ? route.tab : route.page)}
+              title={`Key ${key}`}
+            >
               {title}
             </a>
           ))}
@@ -101,6 +106,8 @@ function Page({ session, route: { page, id, tab } }: { session: Session; route: 
   if (page === "audit") return <AuditPage board={board} />;
   if (page === "service" && service) return <ServicePage {...session} service={service} tab={tab} />;
   if (page === "node" && node) return <NodePage {...session} node={node} />;
+  if (page === "removed" && /^\w[\w.-]*$/.test(id) && (tab === "service" || tab === "site" || tab === "node"))
+    return <RemovedPage key={tab} {...session} type={tab} id={id} />;
   return (
     <>
       <PageHead title="Not found" />

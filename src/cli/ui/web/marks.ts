@@ -1,6 +1,6 @@
 // Gives a chart its time axis and its marks, and a period its events.
 
-import type { JournalEntry, PastPeriods } from "../../../docker/index.ts";
+import type { Coverage, JournalEntry, PastPeriods } from "../../../docker/index.ts";
 import type { BoardEvent } from "../../board/board.ts";
 import { withoutEchoes } from "../../board/echoes.ts";
 import { eventOf } from "../../board/journal-events.ts";
@@ -13,6 +13,14 @@ export function frameOf({ period, history, journal }: Timeline<PastPeriods>) {
   const cut = journal.Truncated ? ["Only the newest events are marked. Zoom in to see earlier ones."] : [];
   const marks = withoutEchoes(journal.Entries.map(eventOf)).map(markOf);
   return { axis, times: history.Times, marks, notes: [...journal.Incomplete, ...cut] };
+}
+
+/** Says what an answer lacks of its period. */
+export function coverageNotes({ SwarmCreatedAt, Incomplete }: Coverage): string[] {
+  return [
+    ...(SwarmCreatedAt ? [`The history begins at ${SwarmCreatedAt}, when the swarm was created.`] : []),
+    ...Incomplete,
+  ];
 }
 
 /**

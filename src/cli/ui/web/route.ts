@@ -40,6 +40,9 @@ function address() {
   return { path: path || "#/", params: new URLSearchParams(query.join("?")) };
 }
 
-export function linkTo(page: "node" | "service" | "site" | "volume" | "secret" | "config", id: string): string {
+export function linkTo(
+  page: "node" | "service" | "site" | "volume" | "secret" | "config" | "removed",
+  id: string,
+): string {
   return page === "volume" ? "#/volumes" : `#/${page}/${id}`;
 }

@@ -43,14 +43,14 @@ export function NodePage({ node, ...session }: Session & { node: NodeOverview })
         />
         {disk && <DiskTile disk={disk} />}
       </div>
-      <Timeline session={session} title="Usage" path={`nodes/${node.ID}`} groups={groupsOf} />
+      <Timeline session={session} title="Usage" path={`nodes/${node.ID}`} groups={nodeGroups} />
       <TaskTable board={board} owner={node.ID} />
       <Facts title="Labels" facts={Object.entries(node.Labels)} />
     </>
   );
 }
 
-function groupsOf(history: PastNodeUsage) {
+export function nodeGroups(history: PastNodeUsage) {
   return [
     { title: "The whole host", figures: hostFigures(history) },
     { title: "Its tasks only · 100% CPU is one core", figures: taskFigures(history) },

@@ -9,6 +9,7 @@ import { familiarImage } from "../../../registry/image-names.ts";
 import { replicas, serviceState } from "../format.ts";
 import { Empty, PageHead, Status } from "../parts/basics.tsx";
 import { useFilter, useLimit } from "../parts/lists.tsx";
+import { RemovedList } from "../parts/removed-list.tsx";
 import { UsageCells, UsageHeads } from "../parts/task-table.tsx";
 import { linkTo } from "../route.ts";
 
@@ -44,6 +45,7 @@ export function ServicesPage({ board }: { board: Board }) {
         </table>
       )}
       {more}
+      <RemovedList board={board} type="service" matches={matches} />
     </>
   );
 }

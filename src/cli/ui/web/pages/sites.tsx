@@ -4,6 +4,7 @@ import type { Board } from "../../../board/board.ts";
 import { noSitesText, routesOf, siteState } from "../../../board/sites.ts";
 import { Empty, PageHead } from "../parts/basics.tsx";
 import { useFilter } from "../parts/lists.tsx";
+import { RemovedList } from "../parts/removed-list.tsx";
 import { SiteTable } from "../parts/site-table.tsx";
 
 export function SitesPage({ board }: { board: Board }) {
@@ -16,6 +17,7 @@ export function SitesPage({ board }: { board: Board }) {
       </PageHead>
       {found.length === 0 && <Empty>{board.sites?.length ? "Nothing matches the filter." : noSitesText(board)}</Empty>}
       <SiteTable routes={found} nowMs={board.atMs} />
+      <RemovedList board={board} type="site" matches={matches} />
     </>
   );
 }

@@ -6,7 +6,7 @@ import type { Journal } from "../../../../docker/index.ts";
 import type { Board, BoardEvent } from "../../../board/board.ts";
 import type { Period } from "../../messages.ts";
 import { clockTime, dayText, periodText } from "../format.ts";
-import { eventsIn, periodOf } from "../marks.ts";
+import { coverageNotes, eventsIn, periodOf } from "../marks.ts";
 import { linkTo } from "../route.ts";
 import { useFetch } from "../server.ts";
 import { Age, Empty, Mark, Sentence } from "./basics.tsx";
@@ -93,7 +93,7 @@ function Text({ board, event: { kind, id, name, text, entry } }: { board: Board;
 export function useEventsOf(board: Board, period: Period, version?: unknown) {
   const { value, error } = useFetch<Journal>(`journal?since=${period.since}&until=${period.until}`, version);
   const events = useMemo(() => eventsIn(period, value?.Entries ?? [], board.events), [period, value, board.events]);
-  const notes = [...(value?.Incomplete ?? [])];
+  const notes = value ? coverageNotes(value) : [];
   if (value?.Truncated) notes.push("Only the newest events are listed. 'skep system history' lists all of them.");
   return { events: value === undefined && error === undefined ? undefined : events, notes, error };
 }

@@ -12,6 +12,7 @@ import { Empty, Section, Status } from "./basics.tsx";
 import { CellLegend, Honeycomb } from "./honeycomb.tsx";
 import { useFilter, useLimit } from "./lists.tsx";
 import { useNearScreen } from "./near-screen.ts";
+import { RemovedList } from "./removed-list.tsx";
 import { DiskRow, ResourceRows } from "./resources.tsx";
 
 /** These cards are drawn at once. The others follow a frame later, and get their tasks near the screen. */
@@ -56,6 +57,7 @@ export function NodeGrid({ board }: { board: Board }) {
       {nodes.length === 0 && !unplaced && <Empty>Nothing matches the filter.</Empty>}
       {more}
       <Legend />
+      <RemovedList board={board} type="node" matches={matches} />
     </Section>
   );
 }

@@ -1,12 +1,12 @@
 // The past of a service, a node or a site: the range, the charts, and what happened in the selected period.
 
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { PastPeriods } from "../../../../docker/index.ts";
+import type { Coverage, PastPeriods } from "../../../../docker/index.ts";
 import type { Board } from "../../../board/board.ts";
 import type { Timeline as Answer, Period } from "../../messages.ts";
 import type { Figure } from "../figures.ts";
 import { periodText } from "../format.ts";
-import { frameOf } from "../marks.ts";
+import { coverageNotes, frameOf } from "../marks.ts";
 import { type Cursor, parsePeriodParam, parseRange, periodParam, type Range, ranges } from "../periods.ts";
 import { setParams, useRoute } from "../route.ts";
 import { type Session, useFetch } from "../server.ts";
@@ -39,6 +39,8 @@ export function Timeline<History extends PastPeriods>(props: Props<History>) {
   const recent = useRecent(session.board, view.range);
   const { since, until } = view.zoom ?? recent;
   const { value, error } = useFetch<Answer<History>>(`${path}/timeline?since=${since}&until=${until}`, recent);
+  // The charts do not wait for this answer, for which the leader looks at each minute.
+  const coverage = useFetch<Coverage>(`past/node/objects?since=${since}&until=${until}`, recent).value;
   const shown = useMemo(() => value && { ...frameOf(value), groups: groups(value.history) }, [value]);
   const frame: Frame | undefined = shown && { ...shown, cursor, point, selected: view.selected, select };
   const aside = (
@@ -67,7 +69,7 @@ export function Timeline<History extends PastPeriods>(props: Props<History>) {
         </div>
       )}
       {frame && <Legend step={frame.axis.step} />}
-      <Notices texts={shown?.notes ?? []} />
+      <Notices texts={[...(coverage ? coverageNotes(coverage) : []), ...(shown?.notes ?? [])]} />
       {frame && view.selected && (
         <PeriodDetails
           {...{ session, site }}
