@@ -13,6 +13,7 @@ import {
   isTerminal,
   isWanted,
   newTask,
+  replacedIdOf,
   roleOf,
   serviceRestartPolicy,
   stateOf,
@@ -62,7 +63,7 @@ export function newSlotTask(
     desired: isDelayed ? TaskState.READY : targetState(context),
     ...(restart ? { restart } : {}),
   });
-  const old = others.find(({ id }) => id === restart?.replaces);
+  const old = others.find(({ id }) => id === replacedIdOf(plain));
   const task = {
     ...plain,
     ...(old && { drainedFrom: openDrainsOf(context, old) }),
