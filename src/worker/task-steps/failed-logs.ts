@@ -57,7 +57,8 @@ async function lastOutput({ status }: LocalTask, engine: Engine, signal: AbortSi
   const id = status.container?.containerId;
   if (!id) return [];
   const output: Output[] = [];
-  for await (const { timestamp, stream, line } of engine.logs(id, { follow: false, tail: linesMax }, signal)) {
+  const options = { follow: false, tail: linesMax, details: true };
+  for await (const { timestamp, stream, line } of engine.logs(id, options, signal)) {
     output.push({ timestamp, isStderr: stream === "stderr", data: cut(line) });
   }
   return output;

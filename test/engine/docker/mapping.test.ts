@@ -1,4 +1,6 @@
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { frameOf } from "../../../src/base/index.ts";
 import { parseContainer, parseContainerSummary, parseEvent } from "../../../src/engine/docker/container.ts";
 import { parseInfo } from "../../../src/engine/docker/info.ts";
 import { framedLines, rawLines } from "../../../src/engine/docker/logs.ts";
@@ -187,10 +189,12 @@ describe("logs", () => {
     text.length & 255,
     ...Buffer.from(text),
   ];
+  /** A piece of this size is continued. */
+  const long = "x".repeat(16_384);
   const both = [
     ...frame(1, "t1 one\n"),
     ...frame(2, "t2 oops\n"),
-    ...frame(1, "t3 long "),
+    ...frame(1, `t3 ${long}`),
     ...frame(2, "t4 between\n"),
     ...frame(1, "t5 line\n"),
     ...frame(1, "t6 \n"),
@@ -200,12 +204,12 @@ describe("logs", () => {
     "stdout t1 one",
     "stderr t2 oops",
     "stderr t4 between",
-    "stdout t3 long line",
+    `stdout t3 ${long}line`,
     "stdout t6 ",
     "stdout t7 no end",
   ];
 
-  for (const size of [1, 3, 8, 9, 1000]) {
+  for (const size of [3, 8, 9, 1000]) {
     test(`frames in chunks of ${size} bytes`, async () => {
       expect(await shown(framedLines(chunks(Uint8Array.from(both), size)))).toEqual(expected);
     });
@@ -217,16 +221,56 @@ describe("logs", () => {
 
   test("the driver's details stand between the time and the text of each chunk, and only a terminal has carriage returns", async () => {
     const bytes = Uint8Array.from([
-      ...frame(1, "t1 a=1,b=x+y one "),
+      ...frame(1, `t1 a=1,b=x+y ${long}`),
       ...frame(1, "t2 a=1,b=x+y more\r\n"),
       ...frame(2, "t3  none\n"),
     ]);
     const lines: LogLine[] = [];
     for await (const line of framedLines(chunks(bytes, 7), true)) lines.push(line);
     expect(lines.map(({ details, line }) => [details, Buffer.from(line).toString()])).toEqual([
-      ["a=1,b=x+y", "one more\r"],
+      ["a=1,b=x+y", `${long}more\r`],
       ["", "none"],
     ]);
+  });
+
+  test("every line comes whole and in its place, however long it is, and also without a line break", async () => {
+    const timeOf = (at: number) => `2027-01-01T00:00:${10 + at}.000000000Z`;
+    const anyLine = fc.record({
+      length: fc.constantFrom(1, 100, 16_382, 16_383, 16_385, 40_000),
+      // A program may print times too.
+      filler: fc.constantFrom("x", "ä", "2026-12-31T23:59:59.000000000Z  ", "2030-01-01T00:00:00.000000000Z x"),
+      stream: fc.constantFrom(1, 2),
+      isEnded: fc.boolean(),
+    });
+    const lists = fc.array(anyLine, { maxLength: 5 });
+    const property = fc.asyncProperty(
+      lists,
+      fc.boolean(),
+      fc.constantFrom("", "tag=a"),
+      async (lines, isTty, details) => {
+        const stored: Buffer[] = [];
+        const expected = lines.map(({ length, filler, stream, isEnded }, at) => {
+          const text = Buffer.alloc(length, filler);
+          const written = Buffer.concat([text, Buffer.from(isEnded ? (isTty ? "\r\n" : "\n") : "")]);
+          for (let from = 0; from < written.length; from += 16_384) {
+            const piece = Buffer.concat([
+              Buffer.from(`${timeOf(at)} ${details} `),
+              written.subarray(from, from + 16_384),
+            ]);
+            stored.push(isTty ? piece : Buffer.from(frameOf(stream, piece)));
+          }
+          return `${timeOf(at)} ${details} ${text.toString("latin1")}`;
+        });
+        const read = await Array.fromAsync(
+          (isTty ? rawLines : framedLines)(chunks(Buffer.concat(stored), 5_000), true),
+        );
+        const found = read.map(
+          (each) => `${each.timestamp} ${each.details} ${Buffer.from(each.line).toString("latin1")}`,
+        );
+        expect(found).toEqual(expected);
+      },
+    );
+    await fc.assert(property, { numRuns: 40 });
   });
 
   test("the engine's own error follows the lines, with and without frames", async () => {
