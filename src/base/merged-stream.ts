@@ -38,7 +38,7 @@ export class MergedStream<Line extends Timestamped> {
   }
 
   /** Reads a source, which replaces an earlier one of the same name. Resolves at its end, rejects with its error. */
-  async attach(name: string, batches: AsyncIterable<readonly Line[]>): Promise<void> {
+  async attach(name: string, batches: AsyncIterable<readonly Line[]> | Iterable<readonly Line[]>): Promise<void> {
     const before = this.#readers.get(name);
     if (before) before.isDone = true;
     this.#release(name);

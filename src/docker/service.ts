@@ -116,6 +116,8 @@ export const service = table("swarm.Service", {
   }),
 });
 export type Service = JsonOf<typeof service>;
+/** Its spec has only its name, its stack and its key in a Compose file. */
+export type RemovedService = Pick<Service, "ID" | "Spec"> & { readonly RemovedAt: string };
 /** The JSON before and after both specs. */
 export const encodeService: (row: ServiceRow) => readonly [object, object] = encodeAround(service, "Spec");
 

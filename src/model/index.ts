@@ -153,14 +153,7 @@ export * from "./tasks/exec.ts";
 export { crashesEngine, validateHealthTest } from "./tasks/health.ts";
 export * from "./tasks/identity.ts";
 export { byTimestamp, LogSearch, timestampOf, withoutFilter } from "./tasks/log-search.ts";
-export {
-  type LogPart,
-  type LogSelector,
-  logFiltersHeader,
-  logTimestamp,
-  type SwarmLine,
-  slotDetail,
-} from "./tasks/logs.ts";
+export * from "./tasks/logs.ts";
 export * from "./tasks/names.ts";
 export * from "./tasks/network-errors.ts";
 export * from "./tasks/one-off.ts";

@@ -16,6 +16,8 @@ export const firstLevels = {
   countsAllClients: 11,
   /** It tells whether it has removed the containers of a service. @compat 0.10 */
   listsContainers: 11,
+  /** It reads the logs of removed services with those of their successor. @compat 0.10 */
+  readsNamesakes: 11,
 } as const satisfies Readonly<Record<string, number>>;
 
 export type AgentFeature = keyof typeof firstLevels;

@@ -45,6 +45,7 @@ const codes: Readonly<Record<TableName, TableCode>> = {
   audit: TableCode.AUDIT,
   journalEvent: TableCode.JOURNAL_EVENT,
   journalMark: TableCode.JOURNAL_MARK,
+  tombstone: TableCode.TOMBSTONE,
   credential: TableCode.CREDENTIAL,
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));

@@ -32,6 +32,7 @@ export const additions = {
   "node.description.usageDeletedAt": 11,
   "release.pending": 11,
   revocation: 11,
+  tombstone: 11,
   "revision.spec.sharesVolumes": 11,
   "stackLock.deploy.replaced": 11,
   "task.drainedFrom": 11,

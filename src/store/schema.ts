@@ -26,6 +26,7 @@ import type {
 import type { Project } from "../gen/skep/v1/projects.ts";
 import type { Protection } from "../gen/skep/v1/protection.ts";
 import type { LeftGuards, Release, StackLock, StackRecord } from "../gen/skep/v1/releases.ts";
+import type { Tombstone } from "../gen/skep/v1/tombstone.ts";
 
 import {
   type LeftFolders,
@@ -81,6 +82,7 @@ export interface Rows {
   audit: AuditPage;
   journalEvent: JournalEvent;
   journalMark: JournalMark;
+  tombstone: Tombstone;
   credential: Credential;
 }
 
@@ -134,6 +136,7 @@ export interface Indexes {
   audit: never;
   journalEvent: "kind" | "object";
   journalMark: "isProblem";
+  tombstone: never;
   credential: never;
 }
 
@@ -233,6 +236,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
   audit: {},
   journalEvent: { kind: byField((event) => event.kind), object: byField((event) => event.objectId) },
   journalMark: { isProblem: byField((mark) => (mark.began ? "yes" : "")) },
+  tombstone: {},
   credential: {},
 };
 

@@ -108,7 +108,13 @@ export class Worker {
     this.#anonymous = anonymous;
     this.#newerCopies = new NewerCopies(options.nodeId, modules);
     this.#failedLogs = modules.logDirectory && new FailedLogs(modules.logDirectory, modules);
-    const retainedLogs = modules.retainedLogDirectory && new RetainedLogs(modules.retainedLogDirectory, modules);
+    const retainedLogs =
+      modules.retainedLogDirectory &&
+      new RetainedLogs(modules.retainedLogDirectory, {
+        ...modules,
+        hasScratchCopy: () => this.#transfers.hasScratchCopy,
+        onDeleted: () => this.historyDeleted("logs"),
+      });
     this.#retainedLogs = retainedLogs;
     const node = () => this.#tasks.nodeFacts();
     const projectFiles = modules.sentCopies && new ProjectFiles({ ...modules, copies: modules.sentCopies, node });

@@ -66,7 +66,6 @@ describe("service logs", () => {
       "/services/web?insertDefaults=false",
       "/services/web/logs?details=1&stderr=1&stdout=1&tail=all",
       "/nodes/node1",
-      "/services/service1?insertDefaults=false",
       "/tasks/task1",
     ]);
   });

@@ -97,22 +97,90 @@ describe("the logs of replaced containers", () => {
     expect([cluster.containers(), await read()]).toEqual([[], linesOf(1, 1, 1, 2)]);
   });
 
-  test("go first on a full disk, and the command says so", async () => {
-    const { cluster, skep, deploy, restart, retained } = await start({ hosts: 1 });
+  test("stay on a disk that is nearly full, and name what a full disk could not take", async () => {
+    const { cluster, skep, deploy, restart } = await start({ hosts: 1 });
     await deploy([1, 2, 3]);
-    cluster.host("w1").diskUsedPercent = 89.5;
+    cluster.host("w1").diskUsedPercent = 95;
+    await deploy([4, 5, 6]);
+    const whole = await skep("service logs --since 1h shop_web", merged);
+    expect([whole.exit, texts(whole)]).toEqual([0, linesOf(1, 2, 3, 4, 5, 6)]);
+    cluster.host("w1").diskUsedPercent = 99.9;
     await cluster.advance(11_000);
-    expect(retained().filter((name) => name.endsWith(".gz"))).toEqual([]);
-    expect(cluster.node("w1").status?.diskPressure).toBeUndefined();
-    await deploy([4, 5]);
+    await deploy([7, 8, 9]);
     cluster.host("w1").diskUsedPercent = 50;
     await restart();
-    const { exit, err, out } = await skep("service logs --since 1h shop_web");
-    expect([exit, out]).toEqual([1, expect.stringContaining("start 5")]);
-    expect(err).toMatch(/incomplete log stream.*node w1: some lines between \S+ and \S+ are missing.*free disk space/);
-    expect(err).toContain("could not be copied before their container was removed");
+    const read = await skep("service logs --since 1h shop_web", merged);
+    expect([read.exit, texts(read).slice(0, 10)]).toEqual([1, linesOf(1, 2, 3, 4, 5)]);
+    expect(read.out).toMatch(/incomplete log stream.*node w1: some lines between \S+ and \S+ are missing/);
     await cluster.advance(60_000);
     expect((await skep("service logs --since 30s shop_web")).exit).toBe(0);
+  });
+
+  test("follow the name through down and up, a rename and a removal", async () => {
+    const { cluster, skep, deploy } = await start();
+    await deploy([1]);
+    cluster.killContainer("shop_web");
+    await cluster.advance(20_000);
+    await skep("compose -p shop down");
+    const expectLines = async (command: string, versions: number[]) => {
+      const read = await skep(command, { ...merged, interruptAtMs: 20_000 });
+      expect([read.exit, texts(read)], `${command}: ${read.out}`).toEqual([0, linesOf(...versions)]);
+      return read.out;
+    };
+    expect(await expectLines("service logs --since 1h shop_web", [1, 1])).toMatch(/^shop_web\.1\.\w+@w\d/);
+    expect(await expectLines("compose -p shop logs --since 1h", [1, 1])).toMatch(/^web-1 +\| /);
+    expect((await skep("service logs shop_web")).err).toContain("no such task or service");
+    await deploy([2]);
+    await expectLines("service logs shop_web", [2]);
+    await expectLines("service logs --failed shop_web", [1]);
+    await expectLines("service logs -f --since 1h shop_web", [1, 1, 2]);
+    const files = {
+      "compose.yaml": "services: {api: {image: a, command: [sh, -c, 'echo start 3; echo order 3; sleep 9999']}}",
+    };
+    await skep("stack deploy --resolve-image=never --prune shop", { files });
+    for (const command of ["stack logs --since 1h shop", "compose -p shop logs -f --since 1h"])
+      await expectLines(command, [1, 1, 2, 3]);
+    expect(texts(await skep("compose -p shop logs --since 1h", { files }))).toEqual(linesOf(1, 1, 2, 3));
+    await expectLines("compose -p shop logs --since 1h web", [1, 1, 2]);
+    await skep("stack rm shop");
+    await expectLines("stack logs --since 1h shop api", [3]);
+    await expectLines("service logs -f --since 1h shop_api", [3]);
+  });
+
+  test("of a removed node are reported after five more deploys, also with a terminal", async () => {
+    const { cluster, skep, deploy } = await start();
+    const on = (host: string) => ({ placement: { constraints: [`node.hostname==${host}`] } });
+    await deploy([1], on("w2"));
+    await cluster.do(cluster.leave(cluster.host("w2")));
+    await deploy([2, 3, 4, 5, 6], on("w1"));
+    const gap = /node w2: it was removed from the swarm with its logs up to 20/;
+    const incomplete = { exit: 1, err: expect.stringMatching(gap) };
+    for (const command of ["service logs --since 1h shop_web", "compose -p shop logs --since 1h"])
+      expect(await skep(command), command).toMatchObject(incomplete);
+    expect((await skep("service logs -f --since 1h shop_web", { interruptAtMs: 3_000 })).err).toMatch(gap);
+    expect(await skep("site logs --since 1h --status 5xx a.test")).toMatchObject({
+      exit: 1,
+      err: expect.stringMatching(/w2.*was removed/),
+    });
+    for (const flags of ["--since 1m", "--failed", "--tail 9"])
+      expect(await skep(`service logs ${flags} shop_web`), flags).toMatchObject({ exit: 0 });
+    await skep("service update --tty shop_web");
+    for (const command of ["service logs --raw --since 1h shop_web", "stack logs --since 1h shop"]) {
+      const read = await skep(command);
+      expect([read, texts(read).at(-1)], command).toMatchObject([incomplete, "order 6"]);
+      expect(read.out).not.toContain("Error");
+    }
+  });
+
+  test("of a removed service are reported as missing by a node of 0.10", async () => {
+    const { cluster, skep, deploy, restart } = await start({ hosts: 1 });
+    await deploy([1]);
+    await skep("stack rm shop");
+    await deploy([2]);
+    cluster.host("w1").level = 10;
+    await restart();
+    expect((await skep("service logs --since 1h shop_web")).err).toContain("node w1: its version of Skep cannot read");
+    expect((await skep("service logs --since 10s shop_web")).exit).toBe(0);
   });
 
   test("delay no deploy on a disk that hangs", async () => {
@@ -216,6 +284,31 @@ describe("the requests of a site", () => {
     expect((await paths("--status 6xx")).err).toContain("status must be a code such as 404, a class such as 5xx");
   });
 
+  test("follow the site through down and up, a rename and a removal", async () => {
+    const { cluster, skep, deploy, restart, request, paths } = await startSite();
+    const fail = async (path: string, service?: string) => {
+      request("w1", path, 500, 3, service);
+      await cluster.advance(2_000);
+    };
+    await fail("/a");
+    request("w1", "/ok", 200);
+    await skep("compose -p shop down");
+    expect(await paths("--since 1m a.test")).toEqual({ exit: 0, paths: "/a /ok", err: "" });
+    await deploy([2]);
+    await fail("/b");
+    const api = { image: "a", deploy: { labels: { "skep.http": "http://a.test:80" } } };
+    await skep("stack deploy --resolve-image=never --prune shop", {
+      files: { "compose.yaml": JSON.stringify({ services: { api } }) },
+    });
+    await fail("/c", "shop_api");
+    await skep("service update --label-rm skep.http shop_api");
+    for (const host of cluster.hosts) host.proxy.reboot();
+    await restart();
+    expect(await paths("--since 1h --status 5xx a.test")).toEqual({ exit: 0, paths: "/a /b /c", err: "" });
+    expect(await paths("--since 1h a.test")).toMatchObject({ exit: 1, err: expect.stringContaining("only failed") });
+    expect((await paths("--since 1h b.test")).err).toContain("site b.test not found");
+  });
+
   test("come from a node that runs no proxy any more, which is named if it does not answer", async () => {
     const { cluster, skep, restart, request, paths } = await startSite();
     request("w1", "/order", 502);
@@ -272,5 +365,10 @@ describe("the requests of a site", () => {
     const reused = await readAll(blog, wide);
     expect(reused).toContain("/mine");
     expect(reused).not.toMatch(/order|secret/);
+    await skep("service rm shop_web");
+    expect(await readAll(blog, [...wide, "service logs --failed shop_web"])).not.toMatch(/order|secret/);
+    const own = await readAll(shop, wide);
+    expect([own, own.includes("/mine")]).toEqual([expect.stringMatching(/order 1.*\/secret/s), false]);
+    expect(await readAll(viewer, wide)).not.toMatch(/order|secret|mine/);
   });
 });

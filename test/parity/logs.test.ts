@@ -241,10 +241,13 @@ describe("a node reads logs", () => {
     );
     const all = { follow: false, since: "", stdout: true, stderr: true, ...options };
     const done = new Promise<void>((resolve) => {
-      readings.setSubscriptions([{ id: "s", serviceId: "web", taskId: "", options: all }], async (published) => {
-        for await (const batch of published) batches.push(batch);
-        resolve();
-      });
+      readings.setSubscriptions(
+        [{ id: "s", serviceId: "web", taskId: "", namesakeIds: [], options: all }],
+        async (published) => {
+          for await (const batch of published) batches.push(batch);
+          resolve();
+        },
+      );
     });
     await clock.finish(done, 30_000);
     return batches;

@@ -16,7 +16,9 @@ function start(disk = new SimDisk()) {
   const fail = (serviceId: string, taskId: string) =>
     logs.add({ atMs: fixture.clock.now(), serviceId, taskId }, [LogLine.fromPartial({ taskId })]);
   const read = async (serviceId: string) =>
-    (await logs.read({ serviceId, taskId: "" })).map(({ line, failure }) => line?.taskId ?? failure?.message);
+    (await logs.read({ id: "", serviceId, taskId: "", namesakeIds: [] })).map(
+      ({ line, failure }) => line?.taskId ?? failure?.message,
+    );
   return { disk, clock: fixture.clock, fail, read };
 }
 

@@ -11,6 +11,7 @@ import { logTimestamp } from "../../src/model/index.ts";
 import { RetainedLogs } from "../../src/worker/logs/index.ts";
 import { withinBounds } from "../../src/worker/logs/retained/bounds.ts";
 import { RetainedLines } from "../../src/worker/logs/retained/lines.ts";
+import { linesAndRotation } from "../../src/worker/logs/retained/rotation.ts";
 import { decodeBlocks, encodeBlock, nameOf, parseName, type Segment } from "../../src/worker/logs/retained/segment.ts";
 import { MemoryProxy } from "../../src/worker/sites/memory.ts";
 import { SimDisk } from "../simulator/disk.ts";
@@ -39,6 +40,13 @@ class Node {
   fullId = "";
   /** The engine's logs are corrupt after this many lines. */
   readableLines = Number.POSITIVE_INFINITY;
+  /** The engine sends no log until this resolves. */
+  engineReady = Promise.resolve();
+  /** Containers that no longer exist. */
+  readonly removed = new Set<string>();
+  hasScratchCopy = false;
+  /** Those that the journal gets. */
+  deletions = 0;
   proxy = new MemoryProxy();
   logs: RetainedLogs;
   readonly #containers = new Map<string, readonly Written[]>();
@@ -98,7 +106,11 @@ class Node {
       return { lines, gaps: gaps.map(({ message }) => message) };
     }
     const options = { follow: false, since: `${sinceMs / 1000}`, stdout: true, stderr: true, tail };
-    const retained = new RetainedLines(this.logs.files, { id: "", serviceId, taskId: "", options }, undefined);
+    const retained = new RetainedLines(
+      this.logs.files,
+      { id: "", serviceId, taskId: "", namesakeIds: [], options },
+      undefined,
+    );
     const items = [...retained.beginning()];
     for (const source of await retained.sources(() => true)) for await (const some of source) items.push(...some);
     return {
@@ -110,14 +122,20 @@ class Node {
   #daemon(): RetainedLogs {
     const containers = this.#containers;
     const readableLines = () => this.readableLines;
+    const engineReady = () => this.engineReady;
     const engine = {
-      inspect: async (id: string) => ({
-        name: id,
-        labels: { "com.docker.swarm.task.id": id },
-        state: { kind: "exited" },
-        fullLogBytes: id === this.fullId ? 1_000 : undefined,
-      }),
+      inspect: async (id: string) =>
+        this.removed.has(id)
+          ? undefined
+          : {
+              id,
+              name: id,
+              labels: { "com.docker.swarm.task.id": id },
+              state: { kind: "exited" },
+              fullLogBytes: id === this.fullId ? 1_000 : undefined,
+            },
       async *logs(id: string) {
+        await engineReady();
         for (const [at, { atMs, text }] of (containers.get(id) ?? []).entries()) {
           if (at >= readableLines()) throw new SwarmError("Unknown", "invalid character '\\x00'");
           yield { stream: "stdout", timestamp: logTimestamp(atMs), line: Buffer.from(text) };
@@ -130,7 +148,8 @@ class Node {
     };
     const { clock, random, proxy } = this;
     const disks = { dataDir: "", seesEngine: false, measure };
-    const modules = { clock, random, log: silentLog, metrics: silentMetrics, engine, disks, proxy };
+    const hooks = { hasScratchCopy: () => this.hasScratchCopy, onDeleted: () => this.deletions++ };
+    const modules = { clock, random, log: silentLog, metrics: silentMetrics, engine, disks, proxy, ...hooks };
     return new RetainedLogs({ disk: this.disk.mount(), path: "logs" }, modules);
   }
 }
@@ -156,7 +175,7 @@ test.each([1])(
       node.elapsedMs += 6 * hourMs;
       const fault = step < 35 ? -1 : random.int(24);
       node.offsetMs = fault === 0 ? 365 * dayMs : fault === 1 ? -3 * dayMs : 0;
-      node.usedBytes = fault === 2 ? 19e6 : 0;
+      node.usedBytes = fault === 2 ? 19.3e6 : 0;
       disk.capacityBytes = fault === 3 ? node.bytes : Number.POSITIVE_INFINITY;
       if (fault === 4) disk.failNext = random.int(2) ? "write" : "rename";
       if (fault === 5 || step % 40 === 0) {
@@ -167,7 +186,6 @@ test.each([1])(
       if (fault === 6 || fault === 7) node.proxy = new MemoryProxy();
       if (fault === 6 || fault === 7 || fault === 8) await node.restart();
       await node.logs.files.sweep().catch(() => undefined);
-      if (fault === 2) expect(node.bytes, `seed ${seed}`).toBe(0);
       await node.replaceContainer("loud", step > 60 && step < 100 ? 2_000 : 5);
       await node.replaceContainer("quiet", random.int(3));
       await node.failRequest();
@@ -226,6 +244,86 @@ test("a log that is corrupt in the engine keeps its lines before the damage, and
   node.readableLines = 5;
   await node.replaceContainer("busy", 5);
   expect((await node.read("busy", node.clock.now() - 2 * hourMs)).gaps).toEqual([expect.stringContaining("rotated")]);
+});
+
+test("a shortage deletes lines only if it lasts, is no scratch copy, and ends with the deletion", async () => {
+  const node = new Node(1);
+  await node.logs.files.sweep();
+  node.elapsedMs += dayMs;
+  for (let count = 0; count < 8; count++) await node.replaceContainer("web", 1_000);
+  const sinceMs = node.clock.now() - 2 * hourMs;
+  /** Fills the disk beyond 89% by some bytes. */
+  const lack = async (bytes: number, minutes: number) => {
+    node.usedBytes = 17.8e6 - node.bytes + bytes;
+    for (let minute = 0; minute < minutes; minute++, node.elapsedMs += 60_000) await node.logs.files.sweep();
+    node.usedBytes = 0;
+    await node.logs.files.sweep();
+    const { lines, gaps } = await node.read("web", sinceMs);
+    return [lines.length, gaps, node.deletions];
+  };
+  expect(await lack(30_000, 25)).toEqual([8_000, [], 0]);
+  expect(await lack(1e6, 120)).toEqual([8_000, [], 0]);
+  node.hasScratchCopy = true;
+  expect(await lack(30_000, 120)).toEqual([8_000, [], 0]);
+  node.hasScratchCopy = false;
+  expect(await lack(30_000, 35)).toEqual([6_000, [expect.stringContaining("deleted to free disk space")], 1]);
+});
+
+test("each queued copy has its gap before the removal, also after a kill, and none after it has run", async () => {
+  const node = new Node(1);
+  await node.logs.files.sweep();
+  node.elapsedMs += dayMs;
+  node.engineReady = new Promise(() => {});
+  const names = Array.from({ length: 40 }, (_, at) => (at < 39 ? "big" : "small"));
+  for (const name of names) void node.replaceContainer(name, 1);
+  await new Promise((resolve) => setImmediate(resolve));
+  await node.restart();
+  const sinceMs = node.clock.now() - 2 * hourMs;
+  expect(await node.read("small", sinceMs)).toEqual({ lines: [], gaps: [expect.stringContaining("was pending")] });
+  node.engineReady = Promise.resolve();
+  node.removed.add("c39");
+  for (const [at, serviceId] of names.entries()) {
+    const task = { serviceId, source: `c${at}`, taskId: `c${at}`, slot: 1, endedMs: node.clock.now() };
+    await node.logs.copier.beforeRemoval(task, signal);
+  }
+  const { lines, gaps } = await node.read("big", sinceMs);
+  expect([lines.length, gaps]).toEqual([39, []]);
+  expect((await node.read("small", sinceMs)).gaps).toEqual([expect.stringContaining("could not be copied")]);
+});
+
+/** A line as json-file stores it. */
+function storedSize(text: string, tag: string): number {
+  const stored = { log: `${text}\n`, stream: "stdout", attrs: tag ? { tag } : undefined, time: logTimestamp(0) };
+  return `${JSON.stringify(stored).replace(/[<>&]/g, "uXXXXX")}\n`.length;
+}
+
+test("a log that has lost lines is noticed, whatever its tag, its characters and its speed", async () => {
+  const texts = fc.string({ unit: fc.constantFrom("a", '"', "\\", "<", "\x1b"), maxLength: 60 });
+  const tags = fc.string({ unit: fc.constantFrom("a", "|"), maxLength: 200 });
+  const speeds = fc.constantFrom(1, 1_000);
+  const noticed = fc.asyncProperty(
+    texts,
+    tags,
+    speeds,
+    fc.boolean(),
+    fc.boolean(),
+    async (text, tag, stepMs, isRotated, follow) => {
+      // Two full files, or half of that.
+      const count = Math.ceil((isRotated ? 100_000 : 50_000) / storedSize(text, tag));
+      const firstMs = isRotated ? (count * stepMs) / 2 : 500;
+      async function* logs() {
+        const details = tag && `tag=${encodeURIComponent(tag)}`;
+        for (let at = 0; at < count; at++)
+          yield { timestamp: logTimestamp(firstMs + at * stepMs), line: Buffer.from(text), details };
+      }
+      const container = { id: "c", createdMs: 0, fullLogBytes: 100_000 };
+      const read = await Array.fromAsync(
+        linesAndRotation({ logs } as unknown as Engine, container, { follow }, dayMs, signal),
+      );
+      expect(read.filter((each) => "loss" in each)).toMatchObject(isRotated ? [{ toMs: Math.floor(firstMs) }] : []);
+    },
+  );
+  await fc.assert(noticed, { seed: freshSeed(1), numRuns: 60 });
 });
 
 test("a noisy service, a job of each minute and a flood of failed requests displace nothing else", () => {

@@ -1,4 +1,4 @@
-import type { SiteLog } from "../../../src/docker/index.ts";
+import type { RemovedService, SiteLog } from "../../../src/docker/index.ts";
 import "../operations.ts";
 
 declare module "../operations.ts" {
@@ -25,5 +25,7 @@ declare module "../operations.ts" {
       };
       answer: SiteLog;
     };
+    /** Lists the removed services whose logs the caller may read, oldest first. Read those with `since` or `failed`. */
+    "GET /services/removed": { answer: RemovedService[] };
   }
 }

@@ -1,29 +1,78 @@
 // /services/{id}/logs and /tasks/{id}/logs
 
-import { isBelow } from "../../docker/index.ts";
-import { findService, findTask, revisionId, specOf } from "../../manager/control/index.ts";
-import { type LogPart, type LogSelector, logFiltersHeader, logTimestamp, settingOf } from "../../model/index.ts";
-import { readsService, readsTask } from "../access/deployer-rules.ts";
+import { type Clock, millis } from "../../base/index.ts";
+import { isBelow, type RemovedService, stackLabel, toJson } from "../../docker/index.ts";
+import type { LogReadOptions } from "../../gen/skep/v1/logs.ts";
+import type { Tombstone } from "../../gen/skep/v1/tombstone.ts";
+import { findService, findTask, nameKey, revisionId, specOf } from "../../manager/control/index.ts";
+import {
+  composeServiceLabel,
+  type LogPart,
+  type LogSelector,
+  logFiltersHeader,
+  logTimestamp,
+  managesStack,
+  type SwarmLine,
+  settingOf,
+} from "../../model/index.ts";
+import { filteredByHandler, readsService, readsTask } from "../access/deployer-rules.ts";
 import type { LeaderCall } from "../call.ts";
 import { decodeLogQuery } from "../decode/log-query.ts";
 import { encodeErrorFrame, encodeLogLine, type LogFormat } from "../encode/log-lines.ts";
-import type { ApiResponse } from "../http.ts";
+import { type ApiResponse, jsonText } from "../http.ts";
 import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
 
 export const logRoutes: readonly Route[] = [
-  logRoute("service", (call) => {
-    const service = findService(call.control.view, call.id);
-    const isTty = specOf(call.control.view, service).task?.container?.tty ?? false;
-    return logs(call, { kind: "service", id: service.id }, isTty);
-  }),
+  logRoute("service", serviceLogs),
   logRoute("task", (call) => {
     const { view } = call.control;
     const task = findTask(view, call.id);
     const revisionSpec = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
-    return logs(call, { kind: "task", id: task.id }, revisionSpec?.task?.container?.tty ?? false);
+    return logs(call, { kind: "task", id: task.id }, readOf(call), revisionSpec?.task?.container?.tty ?? false);
   }),
+  atLeader("GET", "/skep/v1/services/removed", ["read", "service", "logs", filteredByHandler], listRemoved),
 ];
+
+/** A request for the past includes the earlier services of the name, and needs no present one. */
+function serviceLogs(call: LeaderCall): ApiResponse {
+  const { view } = call.control;
+  const read = readOf(call);
+  const removed = read.retained || read.filter?.failed ? removedServices(call) : [];
+  const isPresent = [...view.table("service").by("name", nameKey(call.id))].some(({ name }) => name === call.id);
+  const gone = isPresent ? undefined : removed.findLast(({ id, name }) => [id, name].includes(call.id));
+  const service = gone ? undefined : findService(view, call.id);
+  const { id = "", name } = service ?? gone ?? {};
+  const namesakeIds = removed.filter((each) => each.name === name && each.id !== id).map((each) => each.id);
+  const isTty = Boolean(service && specOf(view, service).task?.container?.tty);
+  return logs(call, { kind: "service", id, namesakeIds }, { ...read, follow: read.follow && !gone }, isTty);
+}
+
+/** Those whose logs the caller may read. */
+export function removedServices({ control, rights }: LeaderCall): readonly Tombstone[] {
+  return [...control.view.table("tombstone").all()].filter((each) => !each.isNode && managesStack(rights, each.stack));
+}
+
+function listRemoved(call: LeaderCall): ApiResponse {
+  const removed = settingOf("log-retention", call.control.view.cluster) === "off" ? [] : removedServices(call);
+  const listed = removed.map(({ id, name, stack, composeKey, meta }): RemovedService => {
+    const ContainerSpec = { Labels: composeKey ? { [composeServiceLabel]: composeKey } : {} };
+    const Spec = {
+      Name: name,
+      Labels: stack ? { [stackLabel]: stack } : {},
+      Mode: {},
+      TaskTemplate: { ContainerSpec, ForceUpdate: 0 },
+    };
+    return { ID: id, Spec, RemovedAt: new Date(millis(meta?.createdAt)).toISOString() };
+  });
+  return jsonText(toJson(listed));
+}
+
+function readOf({ query, control }: LeaderCall): LogReadOptions {
+  const { read } = decodeLogQuery(query);
+  const isWanted = read.since && !read.filter?.failed && (query.get("retained") === "" || query.flag("retained"));
+  return isWanted && settingOf("log-retention", control.view.cluster) !== "off" ? { ...read, retained: true } : read;
+}
 
 /**
  * Says whether the stream has frames, which its content type does not always show. Code that adds lines must know it.
@@ -61,18 +110,13 @@ function endingWithError(answer: ApiResponse): ApiResponse {
 /** Up to 1.41, streams with frames had the raw content type, too. */
 const framesSince = "1.42";
 
-function logs(call: LeaderCall, selector: LogSelector, isTty: boolean): ApiResponse {
-  const { request, query, shared, version, control } = call;
-  const { read: asked, timestamps, details } = decodeLogQuery(query);
-  const wantsRetained =
-    asked.since && !asked.filter?.failed && (query.get("retained") === "" || query.flag("retained"));
-  const isRetained = wantsRetained && settingOf("log-retention", control.view.cluster) !== "off";
-  const read = isRetained ? { ...asked, retained: true } : asked;
+function logs(call: LeaderCall, selector: LogSelector, read: LogReadOptions, isTty: boolean): ApiResponse {
+  const { request, query, shared, version } = call;
+  const { timestamps, details } = decodeLogQuery(query);
   const logBroker = leaderPart({ shared }, "logs");
   const format = { framed: !isTty, timestamps, details };
   const parts = logBroker.subscribe(selector, read, request.closed());
   const kind = format.framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";
-  const encoder = { format, now: () => shared.modules.clock.now(), hasStderr: read.stderr };
   return {
     status: 200,
     headers: {
@@ -80,34 +124,19 @@ function logs(call: LeaderCall, selector: LogSelector, isTty: boolean): ApiRespo
       [framedHeader]: String(format.framed),
       ...(read.filter && { [logFiltersHeader]: "true" }),
     },
-    body: { kind: "stream", stream: encoded(parts, encoder) },
+    body: { kind: "stream", stream: encoded(parts, format, read.stderr, shared.modules.clock) },
   };
 }
 
-interface Encoder {
-  readonly format: LogFormat;
-  readonly now: () => number;
-  readonly hasStderr: boolean;
-}
-
-async function* encoded(parts: AsyncIterable<LogPart>, encoder: Encoder): AsyncGenerator<Uint8Array, void, void> {
-  for await (const part of parts) {
-    if (part.kind === "lines") yield Buffer.concat([...encodedLines(part, encoder)]);
-    else yield encodeErrorFrame(`rpc error: code = Unknown desc = ${part.text}`, encoder.format);
-  }
-}
-
-function* encodedLines(
-  { lines }: LogPart & { readonly kind: "lines" },
-  { format, now, hasStderr }: Encoder,
-): Generator<Uint8Array, void, void> {
-  for (const line of lines) {
-    if (line.content.$case === "line") yield encodeLogLine(line.content.line, line, format);
+async function* encoded(parts: AsyncIterable<LogPart>, format: LogFormat, hasStderr: boolean, clock: Clock) {
+  const encode = (line: SwarmLine): Uint8Array | [] => {
+    if (line.content.$case === "line") return encodeLogLine(line.content.line, line, format);
     // The client would end at an error of the daemon's own stream. So the text is sent as an error line of the task.
-    else if (hasStderr) {
-      const data = Buffer.from(line.content.text);
-      const timestamp = logTimestamp(now());
-      yield encodeLogLine({ timestamp, data, details: "", isStderr: true }, line, format);
-    }
+    const warning = { timestamp: logTimestamp(clock.now()), data: Buffer.from(line.content.text), details: "" };
+    return hasStderr ? encodeLogLine({ ...warning, isStderr: true }, line, format) : [];
+  };
+  for await (const part of parts) {
+    if (part.kind === "lines") yield Buffer.concat(part.lines.flatMap(encode));
+    else yield encodeErrorFrame(`rpc error: code = Unknown desc = ${part.text}`, format);
   }
 }

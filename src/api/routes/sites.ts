@@ -1,10 +1,10 @@
 // /skep/v1/sites: the states of all routes, the maintenance page and the access log. Docker has no such calls.
 
-import { millis, SwarmError } from "../../base/index.ts";
+import { SwarmError } from "../../base/index.ts";
 import { siteLogLinesMax, toJson } from "../../docker/index.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
-import { findService, findSite, specOf } from "../../manager/control/index.ts";
-import { managesStack, permissionDenied, stackOf } from "../../model/index.ts";
+import { findService, findSite, serviceTombstone, specOf } from "../../manager/control/index.ts";
+import { managesStack, permissionDenied, siteName, stackOf } from "../../model/index.ts";
 import { checkedInWrite, filteredByHandler } from "../access/deployer-rules.ts";
 import type { LeaderCall } from "../call.ts";
 import { decodeRequestFilter } from "../decode/log-query.ts";
@@ -12,6 +12,7 @@ import { type ApiResponse, jsonText } from "../http.ts";
 import { pastRangeOf, pastService } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
+import { removedServices } from "./logs.ts";
 
 const maintenancePath = "/skep/v1/sites/{id}/maintenance";
 
@@ -58,26 +59,33 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   const tail = query.get("tail") || "100";
   if (!/^\d+$/.test(tail) || Number(tail) > siteLogLinesMax)
     throw new SwarmError("InvalidArgument", `tail must be a whole number from 0 to ${siteLogLinesMax}`);
-  const site = query.get("site") === "" ? undefined : findSite(view, query.get("site"));
   const filter = decodeRequestFilter(query);
   const isOwn = (service: Service): boolean => managesStack(call.rights, stackOf(specOf(view, service)));
-  const claimants = site?.claims.map(({ service }) => service).filter(isOwn);
-  if (site && !claimants?.length)
-    throw permissionDenied(`the site ${site.name} is not in your stacks`, "outside-stacks");
-  const named = query.get("service") === "" ? undefined : findService(view, query.get("service"));
+  const cursor = query.get("cursor");
+  // A request stays with the service that answered it, when its site passes to another service or is removed.
+  const removed = cursor === "" ? removedServices(call) : [];
+  const asked = query.get("service");
+  const named = asked && !removed.some(({ name }) => name === asked) ? findService(view, asked) : undefined;
   if (named && !isOwn(named)) throw permissionDenied(`service ${named.name} is not in your stacks`, "outside-stacks");
-  const all = named ? [named] : [...view.table("service").all()].filter(isOwn);
-  const serving = named ? all : (claimants ?? all.filter(({ hidden }) => hidden));
-  // Retained requests stay with their service when it loses its route. Their key is its ID, which is never reused.
-  const services = new Map((filter ? all : serving).map(({ id, name }) => [id, name]));
-  const createdMs = Math.min(...serving.map(({ meta }) => millis(meta?.createdAt)));
-  const asked = {
-    services,
-    site: site?.name ?? "",
-    tail: Number(tail),
-    cursor: query.get("cursor"),
-    filter,
-    createdMs,
+  const present = [...view.table("service").all()].filter(isOwn).map((each) => serviceTombstone(view, each));
+  const all = [...present, ...removed].filter(({ name }) => !asked || name === (named?.name ?? asked));
+  const input = query.get("site");
+  const site = input && (siteName(input) ?? findSite(view, input).name);
+  const serving = all.filter(({ sites }) => (site ? sites.includes(site) : sites.length > 0));
+  const requireSite = (): void => {
+    if (site && serving.length === 0 && !findSite(view, input).claims.some(({ service }) => isOwn(service)))
+      throw permissionDenied(`the site ${site} is not in your stacks`, "outside-stacks");
   };
-  return jsonText(toJson(await leaderPart(call, "accessLogs").read(asked)));
+  if (!filter) requireSite();
+  const log = await leaderPart(call, "accessLogs").read({
+    services: new Map((filter ? all : serving).map(({ id, name }) => [id, name])),
+    site,
+    tail: Number(tail),
+    cursor,
+    filter,
+    createdMs: Math.min(...serving.map(({ createdMs }) => createdMs)),
+  });
+  // Only its requests may still show that a service has had the site.
+  if (log.Entries.length === 0) requireSite();
+  return jsonText(toJson(log));
 }

@@ -107,6 +107,7 @@ export type { ServiceRequest, StackRequest } from "./services/services.ts";
 export { countTasks, isTaskRunning, isUpToDate, type ServiceCounts } from "./services/status.ts";
 export type { StopOptions } from "./services/stop-options.ts";
 export { commonLevel, hasOlderManagers, requireStorableSpec } from "./services/storable.ts";
+export { serviceTombstone } from "./services/tombstone.ts";
 export { unpairedWarning } from "./services/unpairing.ts";
 export { findSite } from "./sites/maintenance.ts";
 export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/protection.ts";

@@ -1,13 +1,21 @@
 // One request for logs: the nodes that are asked, how far each has come, their lines in one order, and what is missing.
 
-import { type Clock, MergedStream, SwarmError, secondsAfter, type Timer } from "../../base/index.ts";
+import { type Clock, MergedStream, millis, SwarmError, secondsAfter, type Timer } from "../../base/index.ts";
 import type { LogBatch, LogFailure, LogSubscription } from "../../gen/skep/v1/logs.ts";
 import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { type LogPart, nodeName, type SwarmLine, slotDetail } from "../../model/index.ts";
-import { type Store } from "../../store/index.ts";
+import { agentCan, removalGaps, type Store } from "../../store/index.ts";
 import type { DeletedTasks } from "./deleted-tasks.ts";
 import { type PublishedOptions, publishedLines } from "./lines.ts";
-import { isSelected, type LogOwner, type LogSubject, lostTasks, mayLackLines, targetsOf } from "./targets.ts";
+import {
+  createdMsOf,
+  isSelected,
+  type LogOwner,
+  type LogSubject,
+  mayLackLines,
+  readsPast,
+  targetsOf,
+} from "./targets.ts";
 import { incomplete, texts } from "./texts.ts";
 
 /**
@@ -94,7 +102,7 @@ export class Subscription {
   begin(): void {
     const { nodes, unscheduled } = this.#targets();
     for (const nodeId of nodes.keys()) this.#stream.expect(nodeId);
-    if (this.#options.read.retained) this.#reportLostTasks();
+    if (readsPast(this.#options)) this.#reportRemovals([...nodes.keys()]);
     for (const [nodeId, task] of nodes) this.#requestFrom(nodeId, task);
     if (this.follows) return;
     for (const taskId of unscheduled) this.#addReason(texts.unscheduled(taskId));
@@ -123,10 +131,9 @@ export class Subscription {
     const node = this.#nodes.get(nodeId);
     if (!node || (node.state === "done" && !this.follows)) return undefined;
     const { id, selector, read } = this.#options;
-    const of =
-      selector.kind === "service" ? { serviceId: selector.id, taskId: "" } : { serviceId: "", taskId: selector.id };
-    if (node.last === undefined) return { id, ...of, options: read };
-    return { id, ...of, options: { ...read, tail: undefined, since: secondsAfter(node.last) } };
+    const [serviceId, taskId] = selector.kind === "service" ? [selector.id, ""] : ["", selector.id];
+    const options = node.last === undefined ? read : { ...read, tail: undefined, since: secondsAfter(node.last) };
+    return { id, serviceId, taskId, namesakeIds: selector.namesakeIds ?? [], options };
   }
 
   /**
@@ -263,12 +270,11 @@ export class Subscription {
   }
 
   #taskOf(taskId: string, nodeId: string): ReturnType<PublishedOptions["taskOf"]> {
-    const { selector, read } = this.#options;
     const task = this.#modules.store.table("task").get(taskId);
     if (task && !this.concerns(task)) return undefined;
-    if (!(read.filter?.failed || read.retained) || selector.kind === "task") return task;
+    if (!readsPast(this.#options)) return task;
     if (!/^[\w-]{1,64}$/.test(taskId)) return undefined;
-    return { nodeId: task?.nodeId ?? nodeId, serviceId: selector.id, desiredState: TaskState.SHUTDOWN };
+    return { nodeId: task?.nodeId ?? nodeId, serviceId: this.#options.selector.id, desiredState: TaskState.SHUTDOWN };
   }
 
   /** Keeps a deleted task known for the client's lookup. */
@@ -281,11 +287,19 @@ export class Subscription {
     this.#modules.deletedTasks.add({ id, serviceId, nodeId, slot });
   }
 
-  /** Reports the tasks whose nodes have left the swarm with their lines. */
-  #reportLostTasks(): void {
-    if (this.#options.selector.kind !== "service") return;
-    for (const task of lostTasks(this.#modules.store, this.#options))
-      this.#reportMissing(texts.removedNode(task.nodeId), task.nodeId, task);
+  /** Reports the lines that went with a removed node, and those of a removed service that a node cannot read. */
+  #reportRemovals(nodeIds: readonly string[]): void {
+    const { store } = this.#modules;
+    const { selector, read } = this.#options;
+    const owner = { id: "", serviceId: selector.id };
+    const sinceMs = Number(read.since) * 1000;
+    const untilMs = Number(read.filter?.until || Infinity) * 1000;
+    for (const { node, text } of read.since ? removalGaps(store, sinceMs, untilMs, createdMsOf(store, selector)) : [])
+      this.#reportMissing(`node ${node.name}: ${text}`, node.id, owner);
+    if (!selector.namesakeIds?.some((id) => millis(store.table("tombstone").get(id)?.meta?.createdAt) >= sinceMs))
+      return;
+    for (const node of nodeIds.flatMap((id) => store.table("node").get(id) ?? []))
+      if (!agentCan(node, "readsNamesakes")) this.#reportMissing(texts.olderNode(nodeName(node)), node.id, owner);
   }
 
   #reportFailure(failure: LogFailure, nodeId: string, task: LogOwner): void {
@@ -307,10 +321,7 @@ export class Subscription {
     // A service without tasks lends its ID to the warning.
     if (this.#options.read.retained && !this.#modules.store.table("task").get(warning.taskId))
       this.#modules.deletedTasks.add({ id: warning.taskId, serviceId, nodeId, slot: 0 });
-    async function* once(): AsyncGenerator<readonly SwarmLine[], void, void> {
-      yield [warning];
-    }
-    void this.#stream.attach(`warning ${this.#warnings}`, once());
+    void this.#stream.attach(`warning ${this.#warnings}`, [[warning]]);
   }
 
   #addReason(reason: string): void {

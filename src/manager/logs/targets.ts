@@ -24,59 +24,46 @@ export interface Targets {
 
 /** The nodes to ask. Without `follow`, tasks that never ran or are about to be deleted do not count (R-901). */
 export function targetsOf(view: View, selector: LogSelector, read: LogReadOptions): Targets {
-  const { follow, filter } = read;
-  if (filter?.failed && selector.kind === "service") return everyNode(view, selector.id);
-  const tasks = matching(view, selector).filter((task) => mayHaveLogs(view, task, selector, follow));
+  const tasks = matching(view, selector).filter((task) => mayHaveLogs(view, task, selector, read.follow));
   const nodes = new Map<string, LogOwner>();
   for (const task of tasks) if (task.nodeId !== "" && !nodes.has(task.nodeId)) nodes.set(task.nodeId, task);
-  if (read.retained && selector.kind === "service")
-    for (const { id } of formerNodes(view, selector.id, read))
-      if (!nodes.has(id)) nodes.set(id, { id: tasks[0]?.id ?? "", serviceId: selector.id });
-  const unscheduled = tasks.filter((task) => task.nodeId === "").map(({ id }) => id);
-  const isGone =
-    tasks.length === 0 && (selector.kind === "task" || view.table("service").get(selector.id) === undefined);
-  return { nodes, unscheduled, isGone };
+  const isGone = tasks.length === 0 && !view.table("service").get(selector.id);
+  // No row says where deleted tasks ran, so every node that was up within the period is asked.
+  if (readsPast({ selector, read }) && !(isGone && read.follow)) {
+    const fromMs = Math.max(Number(read.since) * 1000, createdMsOf(view, selector));
+    for (const { id, description, status } of view.table("node").all())
+      if (description && (status?.state !== NodeState.DOWN || millis(status.since) >= fromMs))
+        nodes.getOrInsert(id, { id: tasks[0]?.id ?? "", serviceId: selector.id });
+  }
+  return { nodes, unscheduled: tasks.filter((task) => task.nodeId === "").map(({ id }) => id), isGone };
 }
 
-export function isSelected(task: Task, selector: LogSelector): boolean {
-  return selector.kind === "service" ? task.serviceId === selector.id : task.id === selector.id;
+/** Whether the request includes the lines of tasks that are deleted. */
+export function readsPast({ selector, read }: LogSubject): boolean {
+  return selector.kind === "service" && Boolean(read.retained || read.filter?.failed);
 }
 
-/** Asks all nodes that ever had a session, because no row says where deleted tasks ran. */
-function everyNode(view: View, serviceId: string): Targets {
-  const seen = [...view.table("node").all()].filter(({ description }) => description !== undefined);
-  const nodes = new Map(seen.map(({ id }) => [id, { id: "", serviceId }]));
-  return { nodes, unscheduled: [], isGone: false };
+/** When the first service of this name was created. */
+export function createdMsOf(view: View, { id, namesakeIds = [] }: LogSelector): number {
+  const createdMs = (each: string): number =>
+    view.table("tombstone").get(each)?.createdMs ?? millis(view.table("service").get(each)?.meta?.createdAt);
+  return Math.min(...[id, ...namesakeIds].map(createdMs));
 }
 
-/** The nodes that may have run deleted tasks of the service within the period. No row says which did. */
-function formerNodes(view: View, serviceId: string, { since }: LogReadOptions): readonly Node[] {
-  const service = view.table("service").get(serviceId);
-  const fromMs = Math.max(Number(since) * 1000, millis(service?.meta?.createdAt));
-  const wasUp = ({ status }: Node): boolean => status?.state !== NodeState.DOWN || millis(status.since) >= fromMs;
-  return service ? [...view.table("node").all()].filter((node) => node.description && wasUp(node)) : [];
+export function isSelected(task: Task, { kind, id, namesakeIds = [] }: LogSelector): boolean {
+  return kind === "service" ? task.serviceId === id || namesakeIds.includes(task.serviceId) : task.id === id;
 }
 
 /**
  * Whether a node that has retained logs only since `beganMs` may lack lines of the period. It lacks none from before it
  * or the service existed, and none from a time of which the service still has all tasks.
  */
-export function mayLackLines(view: View, subject: LogSubject, node: Node, beganMs: number): boolean {
-  const { selector, read } = subject;
-  const service = selector.kind === "service" ? view.table("service").get(selector.id) : undefined;
-  if (!service) return false;
+export function mayLackLines(view: View, { selector, read }: LogSubject, node: Node, beganMs: number): boolean {
   const slots = Map.groupBy(matching(view, selector), ({ slot, nodeId }) => slot || nodeId);
   const firsts = [...slots.values()].map((tasks) => Math.min(...tasks.map(({ meta }) => millis(meta?.createdAt))));
   const untilMs = Math.min(beganMs, slots.size > 0 ? Math.max(...firsts) : beganMs);
-  const existedMs = Math.max(millis(service.meta?.createdAt), millis(node.meta?.createdAt)) + firstSessionMs;
-  return Math.max(Number(read.since) * 1000, existedMs) < untilMs;
-}
-
-/** The tasks that ran within the period on a node that has since been removed. */
-export function lostTasks(view: View, { selector, read }: LogSubject): readonly Task[] {
-  const ranSince = ({ status }: Task): boolean =>
-    Boolean(status?.container?.containerId) && millis(status?.timestamp) >= Number(read.since) * 1000;
-  return matching(view, selector).filter((task) => !view.table("node").get(task.nodeId) && ranSince(task));
+  const existedMs = Math.max(createdMsOf(view, selector), millis(node.meta?.createdAt)) + firstSessionMs;
+  return selector.kind === "service" && Math.max(Number(read.since) * 1000, existedMs) < untilMs;
 }
 
 function matching(view: View, { kind, id }: LogSelector): readonly Task[] {

@@ -10,7 +10,7 @@
 import { wallTime } from "../../base/index.ts";
 import type { Credential } from "../../gen/skep/v1/access.ts";
 import { hasLostRights, isOnNode, orphanedStatus, withRemovedNode } from "../../model/index.ts";
-import { markServices, newestLevel, type View, type Writer } from "../../store/index.ts";
+import { bury, markServices, newestLevel, nodeTombstone, type View, type Writer } from "../../store/index.ts";
 import { type RotatedSecret, repeatRotation, rotatedSecretsOf } from "../control/index.ts";
 import { raiseLevel } from "../members/index.ts";
 
@@ -79,6 +79,7 @@ async function removeNode(view: View, writer: Writer, id: string, nowMs: number)
     await writer.update((tx) => tx.setStatus(task.id, orphanedStatus(task, wallTime(nowMs), "the swarm was restored")));
   await writer.update((tx) => {
     if (tx.cluster) tx.put("cluster", withRemovedNode(tx.cluster, node, nowMs));
+    bury(tx, nodeTombstone(node));
     tx.delete("node", id);
   });
 }

@@ -13,7 +13,7 @@ import {
   orphanedStatus,
   withRemovedNode,
 } from "../../model/index.ts";
-import type { Transaction, View, Writer } from "../../store/index.ts";
+import { bury, nodeTombstone, type Transaction, type View, type Writer } from "../../store/index.ts";
 
 interface Backup {
   readonly header: BackupHeader;
@@ -71,6 +71,7 @@ export async function removeLostManager(backup: Backup, writer: Writer, survivor
   await writer.update((tx) => {
     const lost = tx.table("node").get(header.nodeId);
     if (lost && tx.cluster) tx.put("cluster", withRemovedNode(tx.cluster, lost, nowMs));
+    if (lost) bury(tx, nodeTombstone(lost));
     tx.delete("node", header.nodeId);
   });
 }

@@ -23,3 +23,8 @@ export function validateLogRetention(setting: string | undefined): void {
 
 /** A new node begins to retain logs, and a new service gets its tasks, within this time. */
 export const firstSessionMs = 60_000;
+
+/** The last second of the year 9999. */
+const timeMaxMs = 253_402_300_799_000;
+
+export const logTimeText = (ms: number): string => `${new Date(Math.min(ms, timeMaxMs)).toISOString().slice(0, 19)}Z`;

@@ -1,9 +1,20 @@
 // The logs of a swarm, read from all its nodes: the request and the answer.
 
-import type { LogLine } from "../../gen/skep/v1/logs.ts";
+import type { LogLine, LogSubscription } from "../../gen/skep/v1/logs.ts";
 
-export type LogSelector =
-  { readonly kind: "service"; readonly id: string } | { readonly kind: "task"; readonly id: string };
+export interface LogSelector {
+  readonly kind: "service" | "task";
+  readonly id: string;
+  /** Other services, most of them removed, that have had the name of this service. Their logs count as its own. */
+  readonly namesakeIds?: readonly string[];
+}
+
+/** Tests whether a subscription includes a task. */
+export function logOwnerTest({ serviceId, taskId, namesakeIds }: Omit<LogSubscription, "options">) {
+  const ids = new Set([serviceId, ...namesakeIds]);
+  return (task: { serviceId: string; taskId: string }) =>
+    serviceId ? ids.has(task.serviceId) : task.taskId === taskId;
+}
 
 export type LogPart =
   | { readonly kind: "lines"; readonly lines: readonly SwarmLine[] }

@@ -27,6 +27,10 @@ export interface LogItem {
   readonly failure?: LogFailure;
 }
 
+export function failureItem(message: string, taskId = ""): LogItem {
+  return { timestamp: "", failure: { taskId, message } };
+}
+
 export interface BatchesOptions {
   readonly subscriptionId: string;
   /** Whether the subscription follows, so that silence of the engine means nothing. */
@@ -43,13 +47,16 @@ export async function* toBatches(
   items: AsyncGenerator<readonly LogItem[], void, void>,
   { subscriptionId, isFollowing, clock, signal }: BatchesOptions,
 ): AsyncGenerator<LogBatch, void, void> {
-  const limiter = new RateLimiter(clock);
+  let freeAtMs = 0;
   try {
     yield { subscriptionId, lines: [], failures: [] };
     for await (const some of isFollowing ? items : withKeepalives(items, clock)) {
       for (const batch of packBatches(some)) {
         yield batch;
-        await limiter.spend(batch, signal);
+        const bytes = batch.lines.reduce((sum, line) => sum + itemBytes({ timestamp: "", line }), 0);
+        const nowMs = clock.monotonic();
+        freeAtMs = Math.max(freeAtMs, nowMs) + (bytes / bytesPerSecondMax) * 1000;
+        if (freeAtMs - nowMs >= pauseMinMs) await sleep(clock, freeAtMs - nowMs, signal);
       }
     }
   } finally {
@@ -69,7 +76,8 @@ async function* withKeepalives(
     const step = await atMost(clock, keepaliveMs, next);
     if (step === undefined) {
       silentMs += keepaliveMs;
-      if (silentMs >= engineIdleTimeoutMs) return yield [{ timestamp: "", failure: idleTimeoutFailure }];
+      if (silentMs >= engineIdleTimeoutMs)
+        return yield [failureItem(`the engine sent no log lines for ${engineIdleTimeoutMs / 1000} s`)];
       yield [];
       continue;
     }
@@ -79,11 +87,6 @@ async function* withKeepalives(
     next = items.next();
   }
 }
-
-const idleTimeoutFailure: LogFailure = {
-  taskId: "",
-  message: `the engine sent no log lines for ${engineIdleTimeoutMs / 1000} s`,
-};
 
 /** Yields at least one message. */
 function* packBatches(items: readonly LogItem[]): Generator<LogBatch, void, void> {
@@ -101,22 +104,4 @@ function* packBatches(items: readonly LogItem[]): Generator<LogBatch, void, void
     if (item.failure) failures.push(item.failure);
   }
   yield { subscriptionId: "", lines, failures };
-}
-
-/** Keeps the average speed below the bound. */
-class RateLimiter {
-  readonly #clock: Clock;
-  #freeAtMs = 0;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  async spend({ lines }: LogBatch, signal: AbortSignal): Promise<void> {
-    const nowMs = this.#clock.monotonic();
-    let bytes = 0;
-    for (const line of lines) bytes += itemBytes({ timestamp: "", line });
-    this.#freeAtMs = Math.max(this.#freeAtMs, nowMs) + (bytes / bytesPerSecondMax) * 1000;
-    if (this.#freeAtMs - nowMs >= pauseMinMs) await sleep(this.#clock, this.#freeAtMs - nowMs, signal);
-  }
 }

@@ -2,9 +2,9 @@
 // Lines wait in memory until they are written, so a slow or full disk delays no task.
 
 import { type Disk, type Environment, messageOf, ProblemLog, Wake } from "../../base/index.ts";
-import { LogBatch, type LogFailure, type LogLine, type LogSubscription } from "../../gen/skep/v1/logs.ts";
-import { byTimestamp } from "../../model/index.ts";
-import type { LogItem } from "./batches.ts";
+import { LogBatch, type LogLine, type LogSubscription } from "../../gen/skep/v1/logs.ts";
+import { byTimestamp, logOwnerTest } from "../../model/index.ts";
+import { failureItem, type LogItem } from "./batches.ts";
 import { type FailedTask, surplusOf } from "./retention.ts";
 
 const sweepMs = 3_600_000;
@@ -48,23 +48,19 @@ export class FailedLogs {
   }
 
   /** Returns the kept lines of a service or a task in the order of time. A damaged file costs only its own lines. */
-  async read({ serviceId, taskId }: Pick<LogSubscription, "serviceId" | "taskId">): Promise<readonly LogItem[]> {
+  async read(subscription: LogSubscription): Promise<readonly LogItem[]> {
     await this.#load();
     const lines: LogLine[] = [];
-    const failures: LogFailure[] = [];
-    for (const entry of [...this.#entries.values()]) {
-      if (entry.serviceId !== serviceId && entry.taskId !== taskId) continue;
+    const failures: LogItem[] = [];
+    for (const entry of [...this.#entries.values()].filter(logOwnerTest(subscription))) {
       try {
         const content = entry.unwritten ?? (await this.#directory.disk.readFile(this.#pathOf(nameOf(entry))));
         if (content) lines.push(...decoded(content, entry));
       } catch (error) {
-        failures.push({ taskId: entry.taskId, message: `its saved logs cannot be read: ${messageOf(error)}` });
+        failures.push(failureItem(`its saved logs cannot be read: ${messageOf(error)}`, entry.taskId));
       }
     }
-    return [
-      ...failures.map((failure) => ({ timestamp: "", failure })),
-      ...lines.sort(byTimestamp).map((line) => ({ timestamp: line.timestamp, line })),
-    ];
+    return [...failures, ...lines.sort(byTimestamp).map((line) => ({ timestamp: line.timestamp, line }))];
   }
 
   /** Keeps the directory equal to the entries. Rejects only with the signal's reason. */

@@ -1,18 +1,18 @@
 // One log subscription: finds its containers, reads them, and puts their lines in the order of time.
 
-import { MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.ts";
+import { asBuffer, MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.ts";
 import type { ContainerSummary, LogOptions } from "../../engine/index.ts";
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.ts";
-import { LogSearch, logTimestamp, withoutFilter } from "../../model/index.ts";
-import { taskIdOf, taskLabel } from "../container/names.ts";
+import { LogSearch, logOwnerTest, logTimestamp, withoutFilter } from "../../model/index.ts";
+import { taskFromLabels, taskIdOf, taskLabel } from "../container/names.ts";
 import type { EngineModules } from "../engine-modules.ts";
 import type { Adoption } from "../state.ts";
 import { ContainerWatch } from "../tasks/container-watch.ts";
-import { itemBytes, type LogItem, toBatches } from "./batches.ts";
+import { failureItem, itemBytes, type LogItem, toBatches } from "./batches.ts";
 import type { FailedLogs } from "./failed-logs.ts";
 import { RetainedLines } from "./retained/lines.ts";
 import type { RetainedLogs } from "./retained/retained.ts";
-import { storedBytesOf } from "./retained/rotation.ts";
+import { linesAndRotation } from "./retained/rotation.ts";
 
 /**
  * How long a line waits for older ones of other containers. That is short, because they share a clock and an engine.
@@ -22,11 +22,7 @@ const windowMs = 50;
 const retainedWindowMs = 5_000;
 /** The maximum number of bytes of lines that wait for their order. */
 const bufferedBytesMax = 1024 * 1024;
-/**
- * Containers whose logs a node reads at once.
- * The maximum number of containers read at once, for all subscriptions. Other work needs connections to the engine,
- * too.
- */
+/** The maximum number of containers read at once, for all subscriptions. Other work needs the engine too. */
 const containersMax = 256;
 
 /** The number of containers being read, for all subscriptions. */
@@ -84,7 +80,7 @@ export class LogReader {
    * subscription follows.
    */
   async *batches(signal: AbortSignal): AsyncGenerator<LogBatch, void, void> {
-    void this.#find(signal).catch((error: unknown) => this.#emitError("", error));
+    void this.#find(signal).catch((error: unknown) => this.#emitError(error));
     const { id: subscriptionId } = this.#subscription;
     const isFollowing = this.#options.follow;
     const { clock } = this.#modules;
@@ -105,24 +101,21 @@ export class LogReader {
   }
 
   async #find(signal: AbortSignal): Promise<void> {
-    const { serviceId, taskId } = this.#subscription;
+    const { serviceId, taskId, namesakeIds } = this.#subscription;
     const which =
       serviceId === ""
         ? { [taskLabel]: this.#modules.adoptionOf?.(taskId)?.creatorId ?? taskId }
-        : { "com.docker.swarm.service.id": serviceId };
+        : namesakeIds.length === 0 && { "com.docker.swarm.service.id": serviceId };
     const labels = { ...this.#modules.labels, ...which };
     if (this.#options.follow) return this.#follow(labels, signal);
     try {
-      if (this.#options.filter?.failed) await this.#stream.attach("failed", this.#keptLines());
+      if (this.#options.filter?.failed)
+        await this.#stream.attach("failed", [(await this.#modules.failedLogs?.read(this.#subscription)) ?? []]);
       else this.#scanContainers(await this.#modules.engine.list(labels, signal), signal);
     } catch (error) {
-      this.#emitError("", error);
+      this.#emitError(error);
     }
     this.#stream.finish();
-  }
-
-  async *#keptLines(): AsyncGenerator<readonly LogItem[], void, void> {
-    yield (await this.#modules.failedLogs?.read(this.#subscription)) ?? [];
   }
 
   async #follow(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
@@ -146,27 +139,30 @@ export class LogReader {
     this.#hasScanned = true;
     // A container that still exists is read from the engine, so each line comes once.
     if (isFirst && this.#retained) void this.#attachRetained(this.#retained, new Set(containers.map(({ id }) => id)));
+    const isOwner = logOwnerTest(this.#subscription);
     for (const { id, name, labels, state } of containers) {
+      const taskId = this.#subscription.taskId || taskIdOf({ name, labels });
+      if (!isOwner({ ...taskFromLabels(labels), taskId })) continue;
       const known = this.#containers.get(id);
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
-      if (this.#modules.readers.count >= containersMax) return this.#emitError("", tooManyReadersError());
+      if (this.#modules.readers.count >= containersMax)
+        return this.#emitError(`the node is already reading the logs of ${containersMax} containers`);
       const container = known ?? { isRead: true, last: undefined };
       container.isRead = true;
       this.#containers.set(id, container);
-      const taskId = this.#subscription.serviceId === "" ? this.#subscription.taskId : taskIdOf({ name, labels });
       void this.#read(id, taskId, container, isFirst, signal);
     }
   }
 
   /** Never rejects. An open source holds back the containers' lines until the files are listed. */
   async #attachRetained(retained: RetainedLines, present: ReadonlySet<string>): Promise<void> {
-    const attach = (items: AsyncIterable<readonly LogItem[]>, at: number) =>
-      void this.#stream.attach(`retained ${at}`, items);
+    const stream = this.#stream;
     async function* listing(): AsyncGenerator<readonly LogItem[], void, void> {
-      (await retained.sources((id) => !present.has(id))).forEach(attach);
+      const sources = await retained.sources((id) => !present.has(id));
+      sources.forEach((items, at) => void stream.attach(`retained ${at}`, items));
       yield retained.beginning();
     }
-    await this.#stream.attach("retained", listing());
+    await stream.attach("retained", listing());
   }
 
   /** Never rejects. For a container that came later, all lines are sent: `tail` does not cut them. */
@@ -187,7 +183,6 @@ export class LogReader {
   }
 
   /** Never throws: the last item it yields is its error. */
-
   async *#lines(
     id: string,
     taskId: string,
@@ -195,27 +190,28 @@ export class LogReader {
     options: LogOptions,
     signal: AbortSignal,
   ): AsyncGenerator<readonly LogItem[], void, void> {
-    const { stdout, stderr } = this.#options;
-    const { engine } = this.#modules;
+    const { stdout, stderr, healthcheck } = this.#options;
+    const { engine, clock } = this.#modules;
     try {
+      const inspected = healthcheck || this.#retained ? await engine.inspect(id, signal) : undefined;
       // This comes first, because some log drivers cannot be read.
-      const check = this.#options.healthcheck ? (await engine.inspect(id, signal))?.failedCheck : undefined;
+      const check = healthcheck ? inspected?.failedCheck : undefined;
       if (check !== undefined) {
         const line = { taskId, timestamp: "", isStderr: true, data: Buffer.from(check.output), details: "" };
         yield [{ timestamp: "", line: { ...line, healthcheckExitCode: check.exitCode } }];
       }
-      let readBytes = 0;
-      for await (const read of engine.logs(id, options, signal)) {
+      for await (const read of linesAndRotation(engine, inspected ?? { id }, options, clock.now(), signal)) {
+        if ("fromMs" in read) {
+          yield this.#retained?.gaps([read]) ?? [];
+          continue;
+        }
         const { stream, timestamp, line: data, details = "" } = read;
-        readBytes += storedBytesOf(read);
         container.last = timestamp;
         const isStderr = stream === "stderr";
         if (isStderr ? !stderr : !stdout) continue;
-        const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
-        yield [{ timestamp, line: { taskId, timestamp, isStderr, data: bytes, details } }];
+        yield [{ timestamp, line: { taskId, timestamp, isStderr, data: asBuffer(data), details } }];
       }
       container.isRead = false;
-      if (this.#retained && !options.follow) yield* this.#retained.rotation(id, readBytes, engine, signal);
     } catch (error) {
       const kind = error instanceof SwarmError ? error.kind : undefined;
       // A silent engine comes back. But an engine that cannot read these logs never will.
@@ -225,22 +221,12 @@ export class LogReader {
       if (isGone && this.#retained && container.last === undefined) {
         container.isRead = true;
         for (const items of await this.#retained.sources((each) => each === id)) yield* items;
-      } else if (!signal.aborted && kind !== "NotFound")
-        yield [{ timestamp: "", failure: { taskId, message: messageOf(error) } }];
+      } else if (!signal.aborted && kind !== "NotFound") yield [failureItem(messageOf(error), taskId)];
     }
   }
 
   /** Sends the error as one of the lines. */
-  #emitError(taskId: string, error: unknown): void {
-    this.#failures += 1;
-    const failure = { taskId, message: messageOf(error) };
-    async function* once(): AsyncGenerator<readonly LogItem[], void, void> {
-      yield [{ timestamp: "", failure }];
-    }
-    void this.#stream.attach(`failure ${this.#failures}`, once());
+  #emitError(error: unknown): void {
+    void this.#stream.attach(`failure ${++this.#failures}`, [[failureItem(messageOf(error))]]);
   }
-}
-
-function tooManyReadersError(): SwarmError {
-  return new SwarmError("ResourceExhausted", `the node is already reading the logs of ${containersMax} containers`);
 }

@@ -2,7 +2,7 @@
 // lines of a quiet one. HAProxy writes the lines into a ring, and never waits for the daemon.
 
 import type { AccessLogAnswer, AccessLogRequest } from "../../gen/skep/v1/sites.ts";
-import { holdSeconds, outlineOf, requestMatcher } from "../../model/index.ts";
+import { holdSeconds, outlineOf, requestMatcher, serviceOfAlias } from "../../model/index.ts";
 import { isServiceIn } from "./rules/part.ts";
 import { has } from "./syntax.ts";
 
@@ -110,7 +110,7 @@ export class AccessLog {
 
   read(request: AccessLogRequest): AccessLogAnswer {
     const { number, serviceIds, site, after, linesMax, filter } = request;
-    const shares = serviceIds.flatMap((id) => this.#shares.get(id) ?? []);
+    const shares = this.#sharesOf(serviceIds);
     const matches = requestMatcher(filter, site);
     const newOf = (share: Share) =>
       linesAfter(share, after)
@@ -138,9 +138,14 @@ export class AccessLog {
     // An earlier daemon may have dropped the lines before the oldest one.
     const oldestMs = ({ lines: [first] }: Share): number =>
       Math.min(startedMs, first ? outlineOf(withoutPosition(first)).timeMs : startedMs);
-    const own = serviceIds.flatMap((id) => this.#shares.get(id) ?? []);
+    const own = this.#sharesOf(serviceIds);
     const beganMs = Math.min(startedMs, ...[...this.#shares.values()].map(oldestMs));
     return Math.max(beganMs, this.#lostMs, ...own.flatMap((share) => [oldestMs(share), share.droppedMs]));
+  }
+
+  #sharesOf(serviceIds: readonly string[]): readonly Share[] {
+    const ids = new Set(serviceIds);
+    return [...this.#shares].flatMap(([id, share]) => (ids.has(serviceOfAlias(id)) ? share : []));
   }
 
   #halve(share: Share): void {

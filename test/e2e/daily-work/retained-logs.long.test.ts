@@ -125,9 +125,78 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
       await expect.poll(read, slowly).toMatchObject(rotated);
     });
 
+    const create = (flags: string, script: string) =>
+      h1.skep([...`service create -d --no-resolve-image --stop-signal KILL ${flags} busybox sh -c`.split(" "), script]);
+
+    test("a burst in a log with a tag is incomplete, also after its service is removed", async () => {
+      const tag = "tag={{.ImageName}}|{{.Name}}|{{.ImageFullID}}|{{.FullID}}";
+      await create(
+        `--name tagged --log-opt max-size=100k --log-opt max-file=3 --log-opt ${tag}`,
+        "seq 4001; exec sleep 1d",
+      );
+      const gap = expect.stringContaining("has probably rotated them away");
+      const rotated = { code: 1, stdout: expect.stringMatching(/\n4001\n$/), stderr: gap };
+      await expect.poll(() => skep("service logs --raw --since 1h tagged"), slowly).toMatchObject(rotated);
+      await skep("service rm tagged");
+      await expect.poll(() => skep("service logs --raw --since 1h tagged"), slowly).toMatchObject(rotated);
+    });
+
+    test.each(["--tty=false", "--tty"])("long lines and last words keep their form and place, with %s", async (tty) => {
+      const name = tty === "--tty" ? "terminal" : "plain";
+      const script =
+        "printf %40000s\\\\n x; [ -e /second ] && exec sleep 1d; [ -e /first ] && touch /second; touch /first; printf bye; sleep 3; exit 1";
+      const service = {
+        image: "busybox",
+        command: ["sh", "-c", script],
+        user: "0",
+        tty: tty === "--tty",
+        restart: "always",
+        stop_signal: "SIGKILL",
+      };
+      writeFileSync(`${h1.directory}/${name}.yaml`, JSON.stringify({ name, services: { app: service } }));
+      await skep(`compose -f ${h1.directory}/${name}.yaml up -d --pull never`);
+      const read = async () => {
+        const { code, stdout } = await skep(`service logs --raw --since 1h ${name}_app`);
+        return [code, stdout.replace(/ {39999}x/g, "long").replaceAll("\r", "")];
+      };
+      const whole = [0, "long\nbye\nlong\nbye\nlong\n"];
+      await expect.poll(read, slowly).toEqual(whole);
+      await skep(`compose -p ${name} down`);
+      await expect.poll(read, slowly).toEqual(whole);
+    });
+
+    test("a small log is not lost behind large ones", async () => {
+      await create("--name large --replicas 4 --constraint node.role==worker", "seq 300000; echo done; exec sleep 1d");
+      await create("--name small --constraint node.role==worker", "echo only line; exec sleep 1d");
+      await expect
+        .poll(async () => (await skep("service logs --raw -n 1 large")).stdout, slowly)
+        .toBe("done\n".repeat(4));
+      await expect.poll(async () => (await skep("service logs --raw small")).stdout, slowly).toBe("only line\n");
+      await skep("service rm large small");
+      const containers = async () => (await h2.docker(["ps", "-aq", "-f", "name=small"], { to: "engine" })).stdout;
+      await expect.poll(containers, slowly).toBe("");
+      await h2.killDaemon();
+      await h2.startDaemon();
+      await expect
+        .poll(() => skep("service logs --raw --since 1h small"), slowly)
+        .toMatchObject({ code: 0, stdout: "only line\n" });
+    });
+
+    test("lines and requests outlive down and up, and a proxy that has stopped", async () => {
+      await failRequest(h1, "/last");
+      await skep("compose -p shop down");
+      const all = "h2/old\nh1/a\nh2/b\nh1/last\n";
+      expect((await failed()).stdout).toBe(all);
+      await up(5);
+      expect((await failed()).stdout).toBe(all);
+      const read = await h1.docker(["service", "logs", "--since", "1h", "shop_web"], { to: "skep", mayFail: true });
+      expect(orders(read), read.stderr).toBe("order 2, order 3, order 4, order 4, order 5");
+    });
+
     test("the files go when their node is removed, and when the setting is turned off", async () => {
       await skep("node rm --force h2");
       await expect.poll(() => files(h2), slowly).toEqual([]);
+      expect(await failed()).toMatchObject({ code: 1, stderr: expect.stringContaining("removed from the swarm") });
       expect(files(h1)).not.toEqual([]);
       await skep("swarm update --log-retention off");
       await expect.poll(() => files(h1), slowly).toEqual([]);

@@ -251,7 +251,7 @@ test(`after ${count} previews with passwords, the store has only the rows of pro
   const rows = async () => {
     // Freed addresses rest for a while.
     await cluster.advance(2 * minuteMs);
-    const tables = tableNames.filter((table) => !["audit", "journalEvent", "request"].includes(table));
+    const tables = tableNames.filter((table) => !["audit", "journalEvent", "tombstone", "request"].includes(table));
     return tables.flatMap((table) => [...cluster.store.table(table).all()].map(({ id }) => `${table} ${id}`));
   };
   const before = await rows();

@@ -54,7 +54,7 @@ export async function startSwarm(options: SimClusterOptions = { hosts: 1 }) {
   /** Each row, volume, container and network that mentions the text. The history and answers to requests do not count. */
   const traces = (text: string, hosts = cluster.hosts): readonly string[] => [
     ...tableNames
-      .filter((table) => !["audit", "journalEvent", "request"].includes(table))
+      .filter((table) => !["audit", "journalEvent", "tombstone", "request"].includes(table))
       .flatMap((table) =>
         [...cluster.store.table(table).all()].flatMap((row) =>
           JSON.stringify(row).includes(text) ? `${table} ${row.id}` : [],

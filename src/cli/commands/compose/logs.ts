@@ -1,11 +1,12 @@
 // `skep compose logs`
 
-import { containerNameLabel, type Service } from "../../../docker/index.ts";
+import { containerNameLabel } from "../../../docker/index.ts";
 import { chooseMembers, keyOf, ownerKeyOf } from "../../deploy/decide/keys.ts";
 import { listMembers } from "../../deploy/read/members.ts";
 import { CliError } from "../../errors.ts";
 import { retryDuringOutage } from "../../progress/wait.ts";
-import { printLogs } from "../stack/logs.ts";
+import type { LogSource } from "../service/log-lines.ts";
+import { printLogs, removedMembers } from "../stack/logs.ts";
 import { findContainers, listContainers } from "./containers.ts";
 import { exitPollMs } from "./exits.ts";
 import type { ComposeCall, logsFlags } from "./flags.ts";
@@ -18,7 +19,12 @@ export async function logs(call: LogsCall): Promise<number> {
   const { index } = flags;
   if (index && args.length !== 1) throw new CliError("--index requires one service to be selected");
   const project = await findProject(call);
-  const services = [...chooseMembers(project, await listMembers(project.name, client), args)];
+  const existing = await listMembers(project.name, client);
+  const removed = await removedMembers(project.name, existing, args, flags, call);
+  // The file no longer has a service that was renamed.
+  const services = [
+    ...new Set([...chooseMembers(project, [...existing, ...removed], args), ...(args.length === 0 ? removed : [])]),
+  ];
   if (index) await findContainers(project, args[0] ?? "", { index, mayHaveExited: true }, client);
   const shown = new Map<string, Promise<boolean>>();
   const hasIndex = async (id: string, slot: string | undefined): Promise<boolean> =>
@@ -27,8 +33,8 @@ export async function logs(call: LogsCall): Promise<number> {
         number === index &&
         ([task, ...earlier].some(({ ID }) => ID === id) || (key === args[0] && slot === `${task.Slot ?? 0}`)),
     );
-  async function addLater(signal: AbortSignal, add: (service: Service) => void, broken: AbortSignal): Promise<void> {
-    for (let present: readonly Service[] = services; present.length > 0 && !broken.aborted;) {
+  async function addLater(signal: AbortSignal, add: (service: LogSource) => void, broken: AbortSignal): Promise<void> {
+    for (let present: readonly LogSource[] = services; present.length > 0 && !broken.aborted;) {
       await io.sleep(exitPollMs, signal);
       const members = await retryDuringOutage(() => listMembers(project.name, client), io, signal);
       present =
@@ -48,12 +54,12 @@ export async function logs(call: LogsCall): Promise<number> {
   });
 }
 
-export const logNameOf = ({ Spec }: Service, slot: number): string =>
+export const logNameOf = ({ Spec }: LogSource, slot: number): string =>
   Spec.TaskTemplate.ContainerSpec?.Labels?.[containerNameLabel] || `${keyOf(Spec)}-${slot || 1}`;
 
 /** A caller that adds a service later also appends it to `services`. */
 export function printProjectLogs(
-  services: readonly Service[],
+  services: readonly LogSource[],
   { flags, client, io }: LogsCall,
   style: Parameters<typeof printLogs>[3],
 ): Promise<number> {

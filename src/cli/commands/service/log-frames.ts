@@ -9,10 +9,23 @@ export interface LogFrame {
 
 /** A longer frame means that the stream is broken. */
 const frameBytesMax = 16 * 1024 * 1024;
+const terminalError = /(?<=^|\n)Error grabbing logs: rpc error: .*\r\n$/;
 
 /** @throws CliError when the daemon reports an error in the stream (stream 3), or the stream has no frames */
 export async function* logFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
   for await (const { kind, payload } of rawFrames(body)) yield toFrame(kind, payload);
+}
+
+/** The whole lines of a service with a terminal. They have no frames, so an error of the daemon is their last line. */
+export async function* terminalFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
+  let rest = Buffer.alloc(0);
+  for await (const chunk of body) {
+    rest = Buffer.concat([rest, chunk]);
+    const end = terminalError.exec(rest.toString("latin1"))?.index ?? rest.lastIndexOf("\n") + 1;
+    if (end > 0) yield { stream: "stdout", payload: rest.subarray(0, end) };
+    rest = rest.subarray(end);
+  }
+  if (rest.length > 0) yield toFrame(terminalError.test(rest.toString("latin1")) ? 3 : 1, rest);
 }
 
 export function rawFrames(body: AsyncIterable<Uint8Array>): ReturnType<typeof readFrames> {

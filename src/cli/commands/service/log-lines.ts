@@ -1,10 +1,12 @@
 // Formats a log line for people: `web.1.7y8u00yp4fld@h1    | text`. Each name is looked up only once.
-import type { Task } from "../../../docker/index.ts";
+import type { Service, Task } from "../../../docker/index.ts";
 import { slotDetail } from "../../../model/index.ts";
 import { type Client, segment, unlessNotFound } from "../../client.ts";
 import { CliError } from "../../errors.ts";
 import { shortId } from "../../words.ts";
 import { nodeName, serviceName } from "../tasks.ts";
+
+export type LogSource = Pick<Service, "ID" | "Spec">;
 
 export interface LineOptions {
   readonly resolves: boolean;
@@ -14,6 +16,8 @@ export interface LineOptions {
   readonly details: boolean;
   /** The number of digits in the highest slot. */
   readonly slotDigits: number;
+  /** A removed service cannot be looked up. */
+  readonly services: readonly LogSource[];
   /** Replaces the usual prefix, and comes before the timestamp. */
   readonly prefixOf?: ((serviceId: string, slot: string) => string) | undefined;
 }
@@ -40,7 +44,7 @@ export class LogLines {
     const { timestamps, details } = this.options;
     const parts = text.split(" ");
     const timestamp = timestamps ? `${parts.shift() ?? ""} ` : "";
-    const context = parseDetails(parts.shift() ?? "");
+    const context = new Map(new URLSearchParams(parts.shift()?.replaceAll(",", "&")));
     const line = parts.join(" ");
     if (this.options.prefixOf) return `${await this.prefix(context)}${timestamp}${line}`;
     const shown = details ? `${otherDetails(context)} ` : "";
@@ -53,17 +57,16 @@ export class LogLines {
     if (node === undefined || service === undefined || task === undefined) {
       throw new CliError("missing context in log line: node, service and task ids");
     }
-    const key = ids.join(" ");
-    const known = this.prefixes.get(key) ?? this.makePrefix(node, service, task, context.get(labels.slot));
-    this.prefixes.set(key, known);
-    return known;
+    const slot = context.get(labels.slot);
+    return this.prefixes.getOrInsertComputed(ids.join(" "), () => this.makePrefix(node, service, task, slot));
   }
 
   private async makePrefix(nodeId: string, serviceId: string, taskId: string, keptSlot?: string): Promise<string> {
-    const { resolves, truncates, taskIds, slotDigits, prefixOf } = this.options;
+    const { resolves, truncates, taskIds, slotDigits, services, prefixOf } = this.options;
     if (prefixOf) return prefixOf(serviceId, keptSlot ?? (await this.slotOf(taskId)));
     const node = resolves ? await nodeName(this.client, nodeId) : nodeId;
-    const service = resolves ? await serviceName(this.client, serviceId) : serviceId;
+    const name = services.find(({ ID }) => ID === serviceId)?.Spec.Name;
+    const service = resolves ? (name ?? (await serviceName(this.client, serviceId))) : serviceId;
     const slot = keptSlot ?? (await this.slotOf(taskId));
     const id = taskIds ? `.${truncates ? shortId(taskId) : taskId}` : "";
     const padding = " ".repeat(Math.max(0, slotDigits - slot.length));
@@ -74,19 +77,6 @@ export class LogLines {
   private async slotOf(taskId: string): Promise<string> {
     const task = await unlessNotFound(this.client.get<Task>(`/tasks/${segment(taskId)}`));
     return task ? String(task.Slot ?? 0) : "?";
-  }
-}
-
-function parseDetails(text: string): Map<string, string> {
-  const pairs = text.split(",").map((pair) => pair.split("=").map(decode));
-  return new Map(pairs.map(([key = "", value = ""]) => [key, value]));
-}
-
-function decode(text: string): string {
-  try {
-    return decodeURIComponent(text.replaceAll("+", " "));
-  } catch {
-    return text;
   }
 }
 

@@ -1,16 +1,16 @@
 // `skep service logs`
 
 import { parseDuration } from "../../../base/index.ts";
-import type { Service, Task } from "../../../docker/index.ts";
+import type { RemovedService, Service, Task } from "../../../docker/index.ts";
 import { type CallOptions, type Client, type Query, segment, unlessNotFound } from "../../client.ts";
 import { oneArgument, verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";
 import { list, text, toggle } from "../../flags/basic.ts";
 import type { FlagValues } from "../../flags/flag.ts";
 import { untilInterrupted } from "../../interrupt.ts";
-import type { HttpResponse, Io, Output } from "../../io.ts";
-import { logFrames } from "./log-frames.ts";
-import { LogLines } from "./log-lines.ts";
+import type { HttpResponse, Io } from "../../io.ts";
+import { logFrames, terminalFrames } from "./log-frames.ts";
+import { LogLines, type LogSource } from "./log-lines.ts";
 
 export const logFlags = {
   details: toggle("Show extra details provided to logs"),
@@ -28,6 +28,8 @@ export const logFlags = {
   until: text('Show logs before a timestamp (e.g. "2013-01-02T13:23:37Z") or relative (e.g. "42m" for 42 minutes)'),
 };
 
+export type LogFlags = FlagValues<typeof logFlags>;
+
 export const logs = verb({
   name: "logs",
   use: "[OPTIONS] SERVICE|TASK",
@@ -40,34 +42,34 @@ export const logs = verb({
   offers: { names: ["service", "task"] },
   flags: logFlags,
   async run({ flags: given, args: [name = ""], client, io }) {
-    const source = await findSource(name, client);
+    const source = await findSource(name, given, client);
     const isRaw = given.raw === true;
     if (source.isTty && !isRaw) throw new CliError("tty service logs only supported with --raw");
     warnOfPatterns(given, io);
     await untilInterrupted(io, async (signal) => {
       const query = logQuery(given, io.now());
-      const response = await openLogs(source.path, { query, signal }, client);
-      if (isRaw) await copyRaw(response, source.isTty, io);
-      else await printLines(response, new LogLines(lineOptions(given, source.slotDigits), client), io);
+      const { body } = await openLogs(source.path, { query, signal }, client);
+      const lines = new LogLines(lineOptions(given, source.slotDigits, source.services), client);
+      for await (const { stream, payload } of source.isTty ? terminalFrames(body) : logFrames(body)) {
+        if (isRaw) io[stream].write(payload);
+        else
+          for (const line of Buffer.from(payload).toString("utf8").replace(/\n$/, "").split("\n"))
+            io[stream].write(`${await lines.format(line)}\n`);
+      }
     });
   },
 });
 
-interface Source {
-  readonly path: string;
-  readonly isTty: boolean;
-  readonly slotDigits: number;
-}
-
-async function findSource(name: string, client: Client): Promise<Source> {
-  const service = await unlessNotFound(
-    client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } }),
-  );
+async function findSource(name: string, flags: LogFlags, client: Client) {
+  const service =
+    (await unlessNotFound(client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } }))) ??
+    (await removedServices(flags, client)).findLast(({ ID, Spec }) => name === ID || name === Spec.Name);
   if (service !== undefined) {
     return {
       path: `/services/${segment(name)}/logs`,
       isTty: service.Spec.TaskTemplate.ContainerSpec?.TTY ?? false,
       slotDigits: String(service.Spec.Mode.Replicated?.Replicas ?? 1).length,
+      services: [service],
     };
   }
   const task = await unlessNotFound(client.get<Task>(`/tasks/${segment(name)}`));
@@ -76,7 +78,14 @@ async function findSource(name: string, client: Client): Promise<Source> {
     path: `/tasks/${segment(name)}/logs`,
     isTty: task.Spec.ContainerSpec?.TTY ?? false,
     slotDigits: String(task.Slot ?? 0).length,
+    services: [],
   };
+}
+
+/** The removed services whose logs these flags can read, oldest first. An older daemon lists none. */
+export async function removedServices(flags: LogFlags, client: Client): Promise<readonly RemovedService[]> {
+  if (flags.since === undefined && !flags.failed) return [];
+  return (await unlessNotFound(client.get<readonly RemovedService[]>("/skep/v1/services/removed"))) ?? [];
 }
 
 /** Requests a log. A search may be silent for long, and the leader ends it if a node stops answering. */
@@ -90,12 +99,12 @@ export function isSearch({ grep, until, failed }: Query): boolean {
 }
 
 /** Warns of a text that looks like a regular expression, because an empty result would mislead its author. */
-export function warnOfPatterns({ grep = [] }: FlagValues<typeof logFlags>, { stderr }: Io): void {
+export function warnOfPatterns({ grep = [] }: LogFlags, { stderr }: Io): void {
   if (grep.some((each) => /\S\|\S|\.[*+]|\\[.bdsw]|^\^|.\$$|\[\w-\w/.test(each)))
     stderr.write("WARNING: --grep takes plain text, not a regular expression. Repeat --grep for alternatives.\n");
 }
 
-export function logQuery(given: FlagValues<typeof logFlags>, nowMs: number): Query {
+export function logQuery(given: LogFlags, nowMs: number): Query {
   const on = (flag: boolean | undefined): 1 | undefined => (flag === true ? 1 : undefined);
   const since = given.since === undefined ? undefined : sinceStamp(given.since, nowMs);
   const until = given.until === undefined ? undefined : sinceStamp(given.until, nowMs, "until");
@@ -116,7 +125,7 @@ export function logQuery(given: FlagValues<typeof logFlags>, nowMs: number): Que
   };
 }
 
-export function lineOptions(given: FlagValues<typeof logFlags>, slotDigits: number) {
+export function lineOptions(given: LogFlags, slotDigits: number, services: readonly LogSource[]) {
   return {
     resolves: given["no-resolve"] !== true,
     truncates: given["no-trunc"] !== true,
@@ -124,6 +133,7 @@ export function lineOptions(given: FlagValues<typeof logFlags>, slotDigits: numb
     timestamps: given.timestamps ?? false,
     details: given.details ?? false,
     slotDigits,
+    services,
   };
 }
 
@@ -147,19 +157,5 @@ function durationBefore(text: string, nowMs: number): number | undefined {
     return nowMs - Number(days) * 86_400_000 - (rest === "" && text !== "" ? 0 : parseDuration(rest) / 1e6);
   } catch {
     return undefined;
-  }
-}
-
-async function copyRaw({ body }: HttpResponse, isTty: boolean, { stdout, stderr }: Io): Promise<void> {
-  if (isTty) for await (const chunk of body) stdout.write(chunk);
-  else for await (const { stream, payload } of logFrames(body)) (stream === "stderr" ? stderr : stdout).write(payload);
-}
-
-async function printLines({ body }: HttpResponse, lines: LogLines, { stdout, stderr }: Io): Promise<void> {
-  for await (const { stream, payload } of logFrames(body)) {
-    const output: Output = stream === "stderr" ? stderr : stdout;
-    for (const line of Buffer.from(payload).toString("utf8").replace(/\n$/, "").split("\n")) {
-      output.write(`${await lines.format(line)}\n`);
-    }
   }
 }

@@ -1,17 +1,25 @@
 // `skep stack logs`: the logs of all services, in the order of time.
 
 import { type Clock, MergedStream } from "../../../base/index.ts";
-import type { Service } from "../../../docker/index.ts";
+import { stackLabel } from "../../../docker/index.ts";
 import type { CallOptions, Client } from "../../client.ts";
 import { type CommandContext, someArguments, verb } from "../../command.ts";
-import { listStackObjects, objectName } from "../../deploy/read/members.ts";
+import { listStackObjects } from "../../deploy/read/members.ts";
 import { CliError, isNotFound } from "../../errors.ts";
-import type { FlagValues } from "../../flags/flag.ts";
 import { untilInterrupted } from "../../interrupt.ts";
 import type { Io } from "../../io.ts";
-import { type LogFrame, logFrames } from "../service/log-frames.ts";
-import { type LineOptions, LogLines } from "../service/log-lines.ts";
-import { isSearch, lineOptions, logFlags, logQuery, openLogs, warnOfPatterns } from "../service/logs.ts";
+import { type LogFrame, logFrames, terminalFrames } from "../service/log-frames.ts";
+import { type LineOptions, LogLines, type LogSource } from "../service/log-lines.ts";
+import {
+  isSearch,
+  type LogFlags,
+  lineOptions,
+  logFlags,
+  logQuery,
+  openLogs,
+  removedServices,
+  warnOfPatterns,
+} from "../service/logs.ts";
 
 interface Line {
   readonly stream: LogFrame["stream"];
@@ -24,6 +32,8 @@ const followWindowMs = 200;
 const historyWindowMs = 5000;
 const searchWindowMs = 60_000;
 const bufferedBytesMax = 4 * 1024 * 1024;
+/** The tasks of a removed service may still write for this time. */
+const stopMs = 3_600_000;
 
 export const logs = verb({
   name: "logs",
@@ -40,7 +50,9 @@ export const logs = verb({
   offers: { names: ["stack", "service"] },
   flags: logFlags,
   async run({ flags, args: [stack = "", ...names], client, io }) {
-    return printLogs(await chosenServices(stack, names, client), flags, { client, io });
+    const present = await listStackObjects(stack, "services", client);
+    const removed = await removedMembers(stack, present, names, flags, { client, io });
+    return printLogs(chosenServices(stack, names, [...present, ...removed]), flags, { client, io });
   },
 });
 
@@ -52,7 +64,7 @@ interface LogStyle extends Pick<LineOptions, "prefixOf"> {
    * `broken` aborts once every log has failed.
    */
   readonly during?:
-    | ((signal: AbortSignal, add: (service: Service) => void, broken: AbortSignal) => Promise<void>)
+    | ((signal: AbortSignal, add: (service: LogSource) => void, broken: AbortSignal) => Promise<void>)
     | undefined;
   /** The command has started the containers itself, so a gap in the retained logs must not fail it. */
   readonly isAttached?: boolean;
@@ -62,8 +74,8 @@ interface LogStyle extends Pick<LineOptions, "prefixOf"> {
 
 /** Resolves with the exit code. */
 export async function printLogs(
-  services: readonly Service[],
-  flags: FlagValues<typeof logFlags>,
+  services: readonly LogSource[],
+  flags: LogFlags,
   { client, io }: CommandContext,
   style: LogStyle = {},
 ): Promise<number> {
@@ -82,25 +94,27 @@ export async function printLogs(
     const ended = new AbortController();
     const broken = new AbortController();
     let failures = 0;
-    const read = (service: Service): Promise<void> =>
+    const read = (service: LogSource, asked = call): Promise<void> =>
       merged
         .attach(
           service.ID,
-          style.during ? linesUntil(ended.signal, service, call, client) : serviceLogLines(service, call, client),
+          style.during ? linesUntil(ended.signal, service, asked, client) : serviceLogLines(service, asked, client),
         )
         .catch(({ message }: Error) => {
           if (signal.aborted) return;
-          io.stderr.write(`${objectName(service)}: ${message}\n`);
+          io.stderr.write(`${service.Spec.Name}: ${message}\n`);
           exitCode = 1;
           if (++failures === readings.length) broken.abort();
         });
-    const readings = services.map(read);
-    const adding = style.during?.(signal, (service) => void readings.push(read(service)), broken.signal);
+    const readings = services.map((service) => read(service));
+    // The earlier services of a new one's name have been printed already.
+    const onlyNew = { ...call, query: { ...query, retained: "false" } };
+    const adding = style.during?.(signal, (service) => void readings.push(read(service, onlyNew)), broken.signal);
     void Promise.allSettled([adding]).then(() => {
       ended.abort();
       merged.finish();
     });
-    const lines = new LogLines({ ...lineOptions(flags, 1), prefixOf: style.prefixOf }, client);
+    const lines = new LogLines({ ...lineOptions(flags, 1, services), prefixOf: style.prefixOf }, client);
     for await (const batch of merged.read(signal)) {
       for (const { stream, timestamp, text } of batch) {
         if (style.showsTask && !(await style.showsTask(taskIdIn(text), slotIn(text)))) continue;
@@ -113,11 +127,25 @@ export async function printLogs(
   return exitCode;
 }
 
-async function chosenServices(stack: string, names: readonly string[], client: Client): Promise<readonly Service[]> {
-  const all = await listStackObjects(stack, "services", client);
+/** The last service of each name that the stack no longer has. Without `names`, only those of the period. */
+export async function removedMembers(
+  stack: string,
+  present: readonly LogSource[],
+  names: readonly string[],
+  flags: LogFlags,
+  { client, io }: CommandContext,
+): Promise<readonly LogSource[]> {
+  const sinceMs = names.length > 0 ? 0 : Number(logQuery(flags, io.now())["since"] ?? 0) * 1000;
+  const removed = (await removedServices(flags, client))
+    .filter(({ Spec, RemovedAt }) => Spec.Labels?.[stackLabel] === stack && Date.parse(RemovedAt) + stopMs >= sinceMs)
+    .filter(({ Spec }) => !present.some((each) => each.Spec.Name === Spec.Name));
+  return [...new Map(removed.map((each) => [each.Spec.Name, each])).values()];
+}
+
+function chosenServices(stack: string, names: readonly string[], all: readonly LogSource[]): readonly LogSource[] {
   if (all.length === 0) throw new CliError(`nothing found in stack: ${stack}`);
   const chosen = names.map((name) => {
-    const service = all.find((each) => [name, `${stack}_${name.replaceAll(".", "-")}`].includes(objectName(each)));
+    const service = all.find((each) => [name, `${stack}_${name.replaceAll(".", "-")}`].includes(each.Spec.Name ?? ""));
     if (service === undefined) throw new CliError(`no such service in stack ${stack}: ${name}`);
     return service;
   });
@@ -130,7 +158,7 @@ const slotIn = (text: string): string | undefined => /^\S*,skep\.slot=(\d+)/.exe
 /** A followed log has no end. So once `ended` aborts, a second request fetches the lines that were still under way. */
 async function* linesUntil(
   ended: AbortSignal,
-  service: Service,
+  service: LogSource,
   call: CallOptions & { readonly signal: AbortSignal },
   client: Client,
 ): AsyncGenerator<readonly Line[]> {
@@ -165,12 +193,14 @@ async function* linesUntil(
 }
 
 async function* serviceLogLines(
-  { ID, Spec }: Service,
+  { ID, Spec }: LogSource,
   call: CallOptions,
   client: Client,
 ): AsyncGenerator<readonly Line[]> {
   const { body } = await openLogs(`/services/${ID}/logs`, call, client);
-  for await (const { stream, payload } of Spec.TaskTemplate.ContainerSpec?.TTY ? wholeLines(body) : logFrames(body)) {
+  for await (const { stream, payload } of Spec.TaskTemplate.ContainerSpec?.TTY
+    ? terminalFrames(body)
+    : logFrames(body)) {
     yield Buffer.from(payload)
       .toString("utf8")
       .split("\n")
@@ -180,18 +210,6 @@ async function* serviceLogLines(
         return { stream, timestamp, text };
       });
   }
-}
-
-/** Cuts a raw log at line ends. The logs of a service with a terminal have no frames. */
-async function* wholeLines(body: AsyncIterable<Uint8Array>): AsyncGenerator<LogFrame> {
-  let rest = Buffer.alloc(0);
-  for await (const chunk of body) {
-    rest = Buffer.concat([rest, chunk]);
-    const end = rest.lastIndexOf("\n") + 1;
-    yield { stream: "stdout", payload: rest.subarray(0, end) };
-    rest = rest.subarray(end);
-  }
-  yield { stream: "stdout", payload: rest };
 }
 
 function ioClock(io: Io): Clock {

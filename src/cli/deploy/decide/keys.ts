@@ -23,7 +23,11 @@ export function keyOf({ Name = "", Labels, TaskTemplate }: ServiceSpec): string 
 }
 
 /** The members with these keys, or else those that the file and its active profiles have. */
-export function chooseMembers({ services }: Outline, members: readonly Service[], keys: readonly string[]) {
+export function chooseMembers<T extends Pick<Service, "Spec">>(
+  { services }: Outline,
+  members: readonly T[],
+  keys: readonly string[],
+) {
   const unknown = keys.find((key) => !services?.has(key) && !members.some(({ Spec }) => keyOf(Spec) === key));
   if (unknown !== undefined) throw new CliError(`no such service: ${unknown}`);
   const isChosen = (key: string) => (keys.length > 0 ? keys.includes(key) : !services || services.get(key)?.isActive);
@@ -34,7 +38,7 @@ export function chooseMembers({ services }: Outline, members: readonly Service[]
 export function ownerKeyOf(
   spec: ServiceSpec,
   services?: Outline["services"],
-  members: readonly Service[] = [],
+  members: readonly Pick<Service, "Spec">[] = [],
 ): string {
   const owner = spec.Labels?.[preStartOfLabel] ?? spec.Name?.replace(stepSuffix, "");
   const [key] = [...(services ?? [])].find(([, { name }]) => name === spec.Name || name === owner) ?? [];

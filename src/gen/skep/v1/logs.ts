@@ -21,7 +21,11 @@ export interface LogSubscription {
   /** The logs of all tasks of this service on the node; empty: of one task. */
   readonly serviceId: string;
   readonly taskId: string;
-  readonly options: LogReadOptions | undefined;
+  readonly options:
+    | LogReadOptions
+    | undefined;
+  /** Other services that have had its name. Their logs count as its own. */
+  readonly namesakeIds: readonly string[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -152,7 +156,7 @@ export const LogSubscriptions = {
 };
 
 function createBaseLogSubscription(): LogSubscription {
-  return { id: "", serviceId: "", taskId: "", options: undefined };
+  return { id: "", serviceId: "", taskId: "", options: undefined, namesakeIds: [] };
 }
 
 export const LogSubscription = {
@@ -168,6 +172,9 @@ export const LogSubscription = {
     }
     if (message.options !== undefined) {
       LogReadOptions.encode(message.options, writer.uint32(34).fork()).ldelim();
+    }
+    for (const v of message.namesakeIds) {
+      writer.uint32(42).string(v!);
     }
     writeUnknown(message, writer);
     return writer;
@@ -208,6 +215,13 @@ export const LogSubscription = {
 
           message.options = LogReadOptions.decode(reader, reader.uint32());
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.namesakeIds.push(reader.string());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -229,6 +243,7 @@ export const LogSubscription = {
     message.options = (object.options !== undefined && object.options !== null)
       ? LogReadOptions.fromPartial(object.options)
       : undefined;
+    message.namesakeIds = object.namesakeIds?.map((e) => e) || [];
     return message;
   },
 };

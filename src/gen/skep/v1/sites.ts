@@ -218,6 +218,8 @@ export interface AccessLogAnswer {
   /** Older lines that the request asked for are left out. */
   readonly isCut: boolean;
   readonly gaps: readonly AccessLogGap[];
+  /** The node has answered requests of any site, at any time. */
+  readonly hasServed?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1578,7 +1580,7 @@ export const AccessLogGap = {
 };
 
 function createBaseAccessLogAnswer(): AccessLogAnswer {
-  return { number: 0, lines: [], position: 0, isCut: false, gaps: [] };
+  return { number: 0, lines: [], position: 0, isCut: false, gaps: [], hasServed: undefined };
 }
 
 export const AccessLogAnswer = {
@@ -1597,6 +1599,9 @@ export const AccessLogAnswer = {
     }
     for (const v of message.gaps) {
       AccessLogGap.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.hasServed !== undefined) {
+      writer.uint32(48).bool(message.hasServed);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1644,6 +1649,13 @@ export const AccessLogAnswer = {
 
           message.gaps.push(AccessLogGap.decode(reader, reader.uint32()));
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.hasServed = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1664,6 +1676,7 @@ export const AccessLogAnswer = {
     message.position = object.position ?? 0;
     message.isCut = object.isCut ?? false;
     message.gaps = object.gaps?.map((e) => AccessLogGap.fromPartial(e)) || [];
+    message.hasServed = object.hasServed ?? undefined;
     return message;
   },
 };

@@ -33,6 +33,7 @@ import {
 import { Project } from "./projects.ts";
 import { Protection } from "./protection.ts";
 import { LeftGuards, Release, StackLock, StackRecord } from "./releases.ts";
+import { Tombstone } from "./tombstone.ts";
 import { LeftFolders, MountedFolder, ReplicaCopies, Volume } from "./volume.ts";
 
 export const protobufPackage = "skep.v1";
@@ -61,6 +62,7 @@ export const Table = {
   AUDIT: 70,
   JOURNAL_EVENT: 1280,
   JOURNAL_MARK: 1281,
+  TOMBSTONE: 1290,
   IMAGE: 300,
   RELEASE: 520,
   STACK_LOCK: 521,
@@ -100,6 +102,7 @@ export namespace Table {
   export type AUDIT = typeof Table.AUDIT;
   export type JOURNAL_EVENT = typeof Table.JOURNAL_EVENT;
   export type JOURNAL_MARK = typeof Table.JOURNAL_MARK;
+  export type TOMBSTONE = typeof Table.TOMBSTONE;
   export type IMAGE = typeof Table.IMAGE;
   export type RELEASE = typeof Table.RELEASE;
   export type STACK_LOCK = typeof Table.STACK_LOCK;
@@ -160,6 +163,7 @@ export interface Row {
     | { readonly $case: "audit"; readonly value: AuditPage }
     | { readonly $case: "journalEvent"; readonly value: JournalEvent }
     | { readonly $case: "journalMark"; readonly value: JournalMark }
+    | { readonly $case: "tombstone"; readonly value: Tombstone }
     | { readonly $case: "image"; readonly value: Image }
     | { readonly $case: "release"; readonly value: Release }
     | { readonly $case: "stackLock"; readonly value: StackLock }
@@ -473,6 +477,9 @@ export const Row = {
       case "journalMark":
         JournalMark.encode(message.row.value, writer.uint32(10250).fork()).ldelim();
         break;
+      case "tombstone":
+        Tombstone.encode(message.row.value, writer.uint32(10322).fork()).ldelim();
+        break;
       case "image":
         Image.encode(message.row.value, writer.uint32(2402).fork()).ldelim();
         break;
@@ -672,6 +679,13 @@ export const Row = {
 
           message.row = { $case: "journalMark", value: JournalMark.decode(reader, reader.uint32()) };
           continue;
+        case 1290:
+          if (tag !== 10322) {
+            break;
+          }
+
+          message.row = { $case: "tombstone", value: Tombstone.decode(reader, reader.uint32()) };
+          continue;
         case 300:
           if (tag !== 2402) {
             break;
@@ -829,6 +843,9 @@ export const Row = {
     }
     if (object.row?.$case === "journalMark" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "journalMark", value: JournalMark.fromPartial(object.row.value) };
+    }
+    if (object.row?.$case === "tombstone" && object.row?.value !== undefined && object.row?.value !== null) {
+      message.row = { $case: "tombstone", value: Tombstone.fromPartial(object.row.value) };
     }
     if (object.row?.$case === "image" && object.row?.value !== undefined && object.row?.value !== null) {
       message.row = { $case: "image", value: Image.fromPartial(object.row.value) };

@@ -15,8 +15,10 @@ import {
   zoneLabel,
 } from "../../../model/index.ts";
 import {
+  bury,
   levelTooLowError,
   nodeLevel,
+  nodeTombstone,
   onlyCopiesOn,
   saveRevocation,
   type Transaction,
@@ -165,6 +167,7 @@ export class Nodes {
   }
 
   #rememberRemoved(tx: Transaction, node: Node): void {
+    bury(tx, nodeTombstone(node));
     if (tx.cluster) tx.put("cluster", withRemovedNode(tx.cluster, node, this.#modules.clock.now()));
   }
 }

@@ -2,13 +2,14 @@
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import { oneOffLifetimeOf, stackOf } from "../../../model/index.ts";
-import { keptVolumesOf, specOf, type Transaction } from "../../../store/index.ts";
+import { bury, keptVolumesOf, specOf, type Transaction } from "../../../store/index.ts";
 import { keepRevocationsOfSpec } from "../payloads/revocations.ts";
 import type { Forgotten } from "../projects/room.ts";
 import { recordRemoval } from "../projects/services.ts";
 import { noteRemoval } from "../releases/manual.ts";
 import { recordDirectories, recordLeftDirectories } from "../volumes/mounted-directories.ts";
 import { recordStackVolumes } from "../volumes/stack-volumes.ts";
+import { serviceTombstone } from "./tombstone.ts";
 
 /** `isDown`: `compose down` or `compose rm` asks. */
 export function removeService(tx: Transaction, service: Service, isDown = false): Forgotten {
@@ -17,6 +18,7 @@ export function removeService(tx: Transaction, service: Service, isDown = false)
   recordDirectories(tx, { before: spec }, 0);
   recordStackVolumes(tx, service, spec);
   const forgotten = recordRemoval(tx, service, isDown);
+  if (!service.oneOffOf) bury(tx, serviceTombstone(tx, service));
   tx.delete("service", service.id);
   // No client will remove these runs.
   for (const run of [...tx.table("service").by("oneOffOf", service.id)])

@@ -4,7 +4,6 @@ import { millis } from "../../../base/index.ts";
 import type { SiteLog, SiteLogEntry } from "../../../docker/index.ts";
 import {
   type AccessLogQuery,
-  asksOnlyRetained,
   firstSessionMs,
   type NodeCaller,
   nodeName,
@@ -12,14 +11,13 @@ import {
   parseAccessLine,
   serviceOfAlias,
 } from "../../../model/index.ts";
-import type { View } from "../../../store/index.ts";
+import { removalGaps, type View } from "../../../store/index.ts";
 
 const timeoutMs = 3_000;
 /** With a filter, a node also reads its retained requests. */
 const searchTimeoutMs = 15_000;
 /** A node has one gap for each cause. */
 const gapsMax = 10;
-const formerProxyText = "it runs no proxy now, so it has only its failed and slow requests";
 /** What one node, and all nodes together, send for one request. */
 const bytesMax = { node: 1_000_000, all: 16_000_000 };
 /** A cursor names a node by the start of its id, so that hundreds of nodes fit a URL. */
@@ -39,15 +37,19 @@ export class AccessLogs {
   async read({ services, site, tail, cursor, filter, createdMs = 0 }: AccessLogQuery): Promise<SiteLog> {
     const silent = this.#proxies.absentNodes().filter(({ cause }) => cause === "silent");
     const serving = [...this.#proxies.proxyNodes(), ...silent.map(({ node }) => node)];
-    const servingIds = new Set(serving.map(({ id }) => id));
     // Only the first request of a client reads the retained lines. They outlive a proxy, so any node may have some.
-    const nodes = filter && cursor === "" ? [...this.#view.table("node").all()] : serving;
+    const isFirstSearch = filter !== undefined && cursor === "";
+    const nodes = isFirstSearch ? [...this.#view.table("node").all()] : serving;
     const known = [...cursor.matchAll(/(\w{1,8})-(\w{1,10})/g)];
     const positions = new Map(known.map(([, key, at = ""]) => [key, Number.parseInt(at, 36) || 0]));
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));
     const aliases = this.#proxies.aliases().filter((id) => services.has(serviceOfAlias(id)));
     const asked = { serviceIds: [...services.keys(), ...aliases], site, bytesMax: share, filter };
-    const Incomplete: SiteLog["Missing"][number][] = [];
+    const removals =
+      isFirstSearch && filter.sinceMs
+        ? removalGaps(this.#view, filter.sinceMs, filter.untilMs || Infinity, createdMs)
+        : [];
+    const Incomplete = removals.map(({ node, text }) => ({ Node: node.name, Reason: text }));
     const entries: SiteLogEntry[] = [];
     const Missing: SiteLog["Missing"][number][] = [];
     let isCut = false;
@@ -64,12 +66,10 @@ export class AccessLogs {
       const lines = answer.lines.slice(0, tail);
       entries.push(...lines.flatMap((line) => entryOf(line, Node, services) ?? []));
       const existedMs = Math.max(createdMs, millis(node.meta?.createdAt)) + firstSessionMs;
-      // Only its lines show that a node has had a proxy. Without one, it has no beginning to report.
-      const isFormer = !servingIds.has(node.id) && lines.length > 0;
-      const hasServed = isFormer || servingIds.has(node.id);
+      // A node that has never run a proxy has no beginning to report.
+      const hasServed = answer.hasServed || lines.length > 0 || serving.some(({ id }) => id === node.id);
       for (const { message, untilMs } of answer.gaps.slice(0, gapsMax))
         if (untilMs === 0 || (hasServed && untilMs > existedMs)) Incomplete.push({ Node, Reason: message });
-      if (isFormer && filter?.sinceMs && !asksOnlyRetained(filter)) Incomplete.push({ Node, Reason: formerProxyText });
     });
     await Promise.all(reads);
     entries.sort((a, b) => Number(a.Time > b.Time) - Number(a.Time < b.Time));

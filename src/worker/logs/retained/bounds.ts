@@ -2,9 +2,8 @@
 //
 // - Whatever is deleted leaves a gap, so a read never looks complete when it is not.
 // - The largest service loses its oldest file first, so a noisy service displaces no other.
-// - The files shrink before their disk counts as nearly full.
 
-import { diskBounds, diskUse } from "../../../model/index.ts";
+import { diskBounds, logTimeText } from "../../../model/index.ts";
 import type { DiskFacts } from "../../disks.ts";
 import { type Loss, losses, requestsSource, type Segment } from "./segment.ts";
 
@@ -18,8 +17,11 @@ const filesMax = 5_000;
 /** Beyond these, the oldest gaps of a service are joined, and the oldest gaps of the node are forgotten. */
 const serviceGapsMax = 10;
 export const gapsMax = 2_000;
-/** The used percent of a disk at which no lines are retained, with `--disk-limit off`. */
+/** The used percent at which a disk is nearly full, with `--disk-limit off`. */
 const fullPercent = 97;
+/** @limit Logs and dashboards: free space below which a node retains no further logs, or 4% of a small disk */
+const freeBytesMin = 128 * 1024 * 1024;
+const freeShareMin = 0.04;
 
 /** The space that a file takes on a disk. */
 export const costOf = ({ bytes }: Pick<Segment, "bytes">): number => Math.ceil(bytes / 4096) * 4096;
@@ -32,13 +34,13 @@ export function fillPercentOf(diskLimit: string | undefined): number {
   return Math.floor(diskBounds(diskLimit)?.pressureAbove ?? fullPercent) - 1;
 }
 
-/** The space that the files may take, of which they take `ownBytes` now. */
-export function spaceFor(ownBytes: number, disk: DiskFacts | undefined, fillPercent: number): number {
-  if (!disk) return bytesMax;
-  const { totalBytes, freeBytes, totalInodes, freeInodes } = disk;
-  if (diskUse({ use: "", path: "", totalBytes: totalInodes, freeBytes: freeInodes }).percent > fillPercent) return 0;
-  const spareBytes = freeBytes - (totalBytes * (100 - fillPercent)) / 100;
-  return Math.max(0, Math.min(bytesMax, totalBytes * diskShareMax, ownBytes + spareBytes));
+/** What a disk allows. `lackingBytes`: how far it is filled beyond `fillPercent`. */
+export function roomOn({ totalBytes, freeBytes }: Pick<DiskFacts, "totalBytes" | "freeBytes">, fillPercent: number) {
+  return {
+    bytesMax: Math.min(bytesMax, totalBytes * diskShareMax),
+    mayGrow: freeBytes > Math.min(freeBytesMin, totalBytes * freeShareMin),
+    lackingBytes: (totalBytes * (100 - fillPercent)) / 100 - freeBytes,
+  };
 }
 
 const ownerOf = ({ serviceId, source }: Segment): string => `${serviceId} ${source === requestsSource}`;
@@ -64,6 +66,7 @@ export function withinBounds(all: readonly Segment[], space: number, isExpired: 
   while (count > filesMax) dropOldest(owners.reduce((a, b) => (b.own.length > a.own.length ? b : a)));
   const gaps = all.flatMap((each) => {
     const loss = each.lines > 0 ? lost.get(each) : undefined;
+    if (each.loss === "queued") return isExpired(each) ? { ...each, loss: "age" as const } : each;
     return each.loss ? each : loss ? { ...each, lines: 0, bytes: 0, loss } : [];
   });
   const joined = [...Map.groupBy(gaps, (gap) => `${ownerOf(gap)} ${gap.loss}`).values()].flatMap(fewerGaps);
@@ -72,6 +75,8 @@ export function withinBounds(all: readonly Segment[], space: number, isExpired: 
 
 /** A container keeps one gap of its own while it can, because that gap does not count while the container exists. */
 function fewerGaps(gaps: readonly Segment[]): readonly Segment[] {
+  // Each copy has yet to remove its own.
+  if (gaps[0]?.loss === "queued") return gaps;
   const sources = Map.groupBy(gaps, ({ source, number }) => (source === requestsSource ? number : source));
   const each = [...sources.values()].map((own) => own.reduce(spanning));
   const oldest = each.splice(0, Math.max(0, each.length - serviceGapsMax + 1));
@@ -97,13 +102,8 @@ export const overlaps = ({ fromMs, toMs }: Span, { sinceMs, untilMs }: Period): 
 export function gapTexts(segments: readonly Span[], period: Period, what: string): string[] {
   const gaps = segments.filter((each) => each.loss && overlaps(each, period));
   return [...Map.groupBy(gaps, ({ loss = "corrupt" }) => loss)].map(([loss, own]) => {
-    const from = timeText(Math.max(period.sinceMs, Math.min(...own.map(({ fromMs }) => fromMs))));
-    const to = timeText(Math.min(period.untilMs, Math.max(...own.map(({ toMs }) => toMs))));
+    const from = logTimeText(Math.max(period.sinceMs, Math.min(...own.map(({ fromMs }) => fromMs))));
+    const to = logTimeText(Math.min(period.untilMs, Math.max(...own.map(({ toMs }) => toMs))));
     return `${what} between ${from} and ${to} are missing, because ${losses[loss]}`;
   });
 }
-
-/** The last second of the year 9999. */
-const timeMaxMs = 253_402_300_799_000;
-
-export const timeText = (atMs: number): string => `${new Date(Math.min(atMs, timeMaxMs)).toISOString().slice(0, 19)}Z`;

@@ -1,6 +1,6 @@
 // Copies the log of each container that has stopped for good, in the background.
 //
-// - A copy begins with a gap, which its last step removes. So a copy that fails or is interrupted shows as incomplete.
+// - A copy gets a gap when it is queued, and its last step removes that. So one that never ends shows as incomplete.
 // - A container that a later task takes over is copied when that task ends.
 // - A deploy removes only containers that stopped long ago. Any other removal waits for the copy, but not for long.
 
@@ -11,7 +11,7 @@ import { taskIdOf } from "../../container/names.ts";
 import { Semaphore } from "../../tasks/semaphore.ts";
 import { isRunning } from "../../tasks/step.ts";
 import type { RetainedFiles } from "./files.ts";
-import { rotatedPeriod, storedBytesOf } from "./rotation.ts";
+import { linesAndRotation } from "./rotation.ts";
 import { blockBytes, bytesOfLine, type Origin, type Segment } from "./segment.ts";
 
 /** @limit Logs and dashboards: time that the removal of a container waits for the copy of its log */
@@ -20,7 +20,7 @@ const removalWaitMs = 5_000;
 const linesMax = 1_000_000;
 const copyTimeoutMs = 600_000;
 /** Each removal starts its copy at once, up to this number. Other copies run one at a time. */
-const copiesMax = 4;
+const copiesMax = 16;
 /** The pause after each block, unless a removal waits. The new tasks of a deploy need the processor more. */
 const pauseMs = 10;
 const pollMs = 5_000;
@@ -52,6 +52,7 @@ export class LogCopier {
   /** Queues a copy. It also waits while retention is off. */
   ended(task: EndedTask): void {
     this.#pending.set(task.taskId, { task, dueMs: 0 });
+    if (this.#files.isOn) this.#markQueued(task).catch(() => undefined);
     this.wake.notify();
   }
 
@@ -63,7 +64,6 @@ export class LogCopier {
   /** Never rejects. */
   async beforeRemoval(task: EndedTask, signal: AbortSignal): Promise<void> {
     if (!this.#files.isOn) return;
-    this.#pending.set(task.taskId, { task, dueMs: 0 });
     this.#waitingRemovals += 1;
     await settledWithin(this.#clock, removalWaitMs, this.#start(task, signal));
     this.#waitingRemovals -= 1;
@@ -85,40 +85,46 @@ export class LogCopier {
   #start(task: EndedTask, signal: AbortSignal): Promise<void> {
     const { taskId } = task;
     const copy = () => within(this.#clock, copyTimeoutMs, (limited) => this.#copy(task, limited), signal);
-    const running =
-      this.#copies.get(taskId) ??
-      this.#slots
-        .run(0, copy, signal)
+    return this.#copies.getOrInsertComputed(taskId, async () => {
+      const isDone = await this.#markQueued(task)
+        .then((isNeeded) => !isNeeded || this.#slots.run(0, copy, signal))
         // An engine that cannot read this log never will.
-        .catch((error: unknown) => isKind(error, "Unknown") || isKind(error, "DeadlineExceeded"))
-        .then((isDone) => {
-          this.#copies.delete(taskId);
-          if (isDone) this.#pending.delete(taskId);
-          else this.#pending.set(taskId, { task, dueMs: this.#clock.monotonic() + retryMs });
-        });
-    this.#copies.set(taskId, running);
-    return running;
+        .catch(
+          (error: unknown) => (isKind(error, "Unknown") || isKind(error, "DeadlineExceeded")) && this.#giveUp(task),
+        );
+      this.#copies.delete(taskId);
+      if (isDone) this.#pending.delete(taskId);
+      else this.#pending.set(taskId, { task, dueMs: this.#clock.monotonic() + retryMs });
+    });
+  }
+
+  /** Stores the gap, unless this task or a later one of its container has had its copy. Returns whether one is due. */
+  async #markQueued(task: EndedTask): Promise<boolean> {
+    const stored = (await this.#files.list()).filter(({ source }) => source === task.source);
+    if (stored.some((each) => isQueued(each, task))) return true;
+    const isCopied = stored.some(({ taskId, toMs, loss }) => taskId === task.taskId || (!loss && toMs > task.endedMs));
+    if (isCopied && !stored.some(({ loss }) => loss === "uncopied")) return false;
+    await this.#files.addGap(task, 0, task.endedMs, "queued");
+    return true;
+  }
+
+  async #giveUp(task: EndedTask): Promise<true> {
+    await this.#files.addGap(task, 0, task.endedMs, "uncopied");
+    await this.#files.forget((each) => isQueued(each, task));
+    return true;
   }
 
   /** Returns false if it must be tried again. */
   async #copy(task: EndedTask, signal: AbortSignal): Promise<boolean> {
-    const files = this.#files;
-    const isOwn = ({ source }: Segment): boolean => source === task.source;
-    const isUncopied = (each: Segment): boolean => isOwn(each) && each.loss === "uncopied";
-    const stored = (await files.list()).filter(isOwn);
-    if (stored.some(({ taskId }) => taskId === task.taskId) && !stored.some(isUncopied)) return true;
-    if (stored.length === 0) await files.addGap(task, 0, task.endedMs, "uncopied");
     const container = await this.#engine.inspect(task.source, signal);
-    if (!container) return true;
-    if (taskIdOf(container) !== task.taskId) {
-      if (stored.length === 0) await files.forget((each) => isOwn(each) && each.taskId === task.taskId);
-      return true;
+    if (!container) return this.#giveUp(task);
+    const isOwn = taskIdOf(container) === task.taskId;
+    if (isOwn && (isRunning(container) || !this.#files.hasSpace)) return false;
+    if (isOwn) {
+      await this.#files.forget((each) => each.source === task.source && !isQueued(each, task));
+      await this.#copyLines(task, container, signal);
     }
-    if (stored.length > 0) await files.addGap(task, 0, task.endedMs, "uncopied");
-    if (isRunning(container) || !files.hasSpace) return false;
-    await files.forget((each) => isOwn(each) && !isUncopied(each));
-    await this.#copyLines(task, container, signal);
-    await files.forget(isUncopied);
+    await this.#files.forget((each) => isQueued(each, task));
     return true;
   }
 
@@ -128,11 +134,13 @@ export class LogCopier {
     let bytes = 0;
     let count = 0;
     let firstMs = 0;
-    let readBytes = 0;
     try {
-      for await (const read of this.#engine.logs(task.source, options, signal)) {
+      for await (const read of linesAndRotation(this.#engine, container, options, task.endedMs, signal)) {
+        if ("fromMs" in read) {
+          await this.#files.addGap(task, read.fromMs, read.toMs, "rotated");
+          continue;
+        }
         const { stream, timestamp, line, details = "" } = read;
-        readBytes += storedBytesOf(read);
         const stored = { taskId: "", timestamp, isStderr: stream === "stderr", data: asBuffer(line), details };
         if (count++ === 0) firstMs = Date.parse(timestamp) || task.endedMs;
         block.push(stored);
@@ -150,7 +158,7 @@ export class LogCopier {
     // An empty log gets a file too, which records that it was copied.
     if (count === 0) await this.#files.append(task, [], task.endedMs);
     if (count >= linesMax) await this.#files.addGap(task, 0, firstMs, "length");
-    const rotated = await rotatedPeriod(container, readBytes, () => firstMs);
-    if (rotated) await this.#files.addGap(task, rotated.fromMs, rotated.toMs, "rotated");
   }
 }
+
+const isQueued = ({ loss, taskId }: Segment, task: EndedTask): boolean => loss === "queued" && taskId === task.taskId;

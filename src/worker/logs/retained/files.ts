@@ -4,12 +4,14 @@
 // - Nothing is synced, because Raft shares the disk. A name has the number of lines, so a reader notices what is lost.
 // - An empty file records the setting, so that a node also retains requests after a reboot without a leader.
 // - Ages run on the monotonic clock, so a step of the wall clock deletes nothing.
+// - A disk that is short of space costs files only by the rule of model/nodes/shortage.ts.
 
-import { Ages, type Clock } from "../../../base/index.ts";
+import { Ages, type Clock, SwarmError } from "../../../base/index.ts";
 import type { LogLine } from "../../../gen/skep/v1/logs.ts";
+import { type Shortage, shortageAfter } from "../../../model/index.ts";
 import type { HostDisks } from "../../disks.ts";
 import type { LogDirectory } from "../failed-logs.ts";
-import { costOf, gapsMax, requestBytesMax, spaceFor, sum, withinBounds } from "./bounds.ts";
+import { costOf, gapsMax, requestBytesMax, roomOn, sum, withinBounds } from "./bounds.ts";
 import { decodeBlocks, encodeBlock, type Loss, nameOf, type Origin, parseName, type Segment } from "./segment.ts";
 
 /** A reader holds one segment of each replica in memory. */
@@ -23,10 +25,20 @@ export interface Setting {
   readonly fillPercent: number;
 }
 
+export interface RetainedFilesModules {
+  readonly clock: Clock;
+  readonly disks?: HostDisks | undefined;
+  readonly hasScratchCopy?: () => boolean;
+  /** Files were deleted, because the disk stayed nearly full. */
+  readonly onDeleted?: () => void;
+}
+
+const endlessDisk = { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER };
+
 export class RetainedFiles {
   readonly #directory: LogDirectory;
   readonly #clock: Clock;
-  readonly #disks: HostDisks | undefined;
+  readonly #modules: RetainedFilesModules;
   readonly #ages: Ages;
   #setting: Setting | undefined;
   /** Since when nothing is missing without a gap. Undefined while retention is off. */
@@ -37,14 +49,15 @@ export class RetainedFiles {
   #names: Set<string> | undefined;
   #firstOwnNumber = 0;
   #nextNumber = 0;
-  #space = 0;
+  #room = roomOn(endlessDisk, 100);
+  #shortage: Shortage = {};
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(directory: LogDirectory, { clock, disks }: { clock: Clock; disks?: HostDisks | undefined }) {
+  constructor(directory: LogDirectory, modules: RetainedFilesModules) {
     this.#directory = directory;
-    this.#clock = clock;
-    this.#disks = disks;
-    this.#ages = new Ages(clock);
+    this.#clock = modules.clock;
+    this.#modules = modules;
+    this.#ages = new Ages(modules.clock);
   }
 
   get isOn(): boolean {
@@ -52,7 +65,7 @@ export class RetainedFiles {
   }
 
   get hasSpace(): boolean {
-    return this.#space > 0;
+    return this.#room.mayGrow;
   }
 
   get beganMs(): number {
@@ -85,6 +98,7 @@ export class RetainedFiles {
   append(origin: Origin, lines: readonly LogLine[], atMs = 0): Promise<void> {
     return this.#inTurn(async () => {
       if (!this.isOn) return;
+      if (!this.hasSpace) throw new SwarmError("ResourceExhausted", "the disk is full");
       const block = encodeBlock(lines);
       const times = lines.map(({ timestamp }) => timestamp).sort();
       const [fromMs = 0, toMs = 0] = [times[0], times.at(-1)].map((time) => Date.parse(time ?? "") || atMs).map(whole);
@@ -97,7 +111,7 @@ export class RetainedFiles {
         bytes: before.bytes + block.length,
       };
       // Space is freed before the write, so the files never exceed their bound.
-      const needsSweep = before.bytes === 0 || this.bytes - costOf(before) + costOf(after) > this.#space;
+      const needsSweep = before.bytes === 0 || this.bytes - costOf(before) + costOf(after) > this.#room.bytesMax;
       if (!needsSweep || (await this.#sweep(after))) await this.#write(before, after, block);
     });
   }
@@ -169,17 +183,17 @@ export class RetainedFiles {
   async #sweep(growing?: Segment): Promise<boolean> {
     const { retentionMs = 0, fillPercent = 0 } = this.#setting ?? {};
     if (retentionMs === 0) {
-      [this.#segments, this.#beganMs, this.#space] = [[], undefined, 0];
+      [this.#segments, this.#beganMs] = [[], undefined];
       await this.#matchDirectory([]);
       return false;
     }
     this.#beganMs ??= this.#clock.now();
-    this.#space = spaceFor(this.bytes, await this.#disks?.measure(this.#disks.dataDir), fillPercent);
+    const space = await this.#measureSpace(fillPercent);
     const stored = this.#segments.find(({ number }) => number === growing?.number);
     const planned = this.#segments.map((each) => (growing && each === stored ? growing : each));
     if (growing && !stored) planned.push(growing);
     const isExpired = ({ number, toMs }: Segment): boolean => this.#ages.of(`${number}`, toMs) > retentionMs;
-    const kept = withinBounds(planned, this.#space, isExpired);
+    const kept = withinBounds(planned, space, isExpired);
     const forgotten = new Set(kept.filter(({ loss }) => loss).slice(0, -gapsMax));
     for (const { toMs } of forgotten) this.#beganMs = Math.max(this.#beganMs, Math.min(toMs, this.#clock.now()));
     this.#segments = kept.flatMap((each) => (each === growing ? (stored ?? []) : forgotten.has(each) ? [] : each));
@@ -188,6 +202,18 @@ export class RetainedFiles {
     const setting = ["setting", whole(this.#beganMs), retentionMs, fillPercent].join(".");
     await this.#matchDirectory([setting, ...this.#segments.map(nameOf)]);
     return growing !== undefined && kept.includes(growing);
+  }
+
+  /** The space that the files may take. */
+  async #measureSpace(fillPercent: number): Promise<number> {
+    const { disks, hasScratchCopy, onDeleted } = this.#modules;
+    this.#room = roomOn((await disks?.measure(disks.dataDir)) ?? endlessDisk, fillPercent);
+    const { bytesMax, lackingBytes } = this.#room;
+    const room = { lackingBytes, deletableBytes: this.bytes, isBorrowed: hasScratchCopy?.() ?? false };
+    this.#shortage = shortageAfter(this.#shortage, room, this.#clock.monotonic());
+    if (!this.#shortage.mustDelete) return bytesMax;
+    onDeleted?.();
+    return Math.min(bytesMax, this.bytes - lackingBytes);
   }
 
   /** Creates the empty files first, so that a crash loses no gap. A failure of that must not keep space from being freed. */

@@ -1,19 +1,17 @@
 // Reads the retained lines of removed containers, as the engine would have given them.
 
 import { messageOf } from "../../../base/index.ts";
-import type { Engine } from "../../../engine/index.ts";
 import type { LogReadOptions, LogSubscription } from "../../../gen/skep/v1/logs.ts";
-import { slotDetail, timestampOf } from "../../../model/index.ts";
-import type { LogItem } from "../batches.ts";
-import { gapTexts, overlaps, type Period, type Span, sum, timeText } from "./bounds.ts";
+import { logOwnerTest, logTimeText, slotDetail, timestampOf } from "../../../model/index.ts";
+import { failureItem, type LogItem } from "../batches.ts";
+import { gapTexts, overlaps, type Period, type Span, sum } from "./bounds.ts";
 import type { RetainedFiles } from "./files.ts";
-import { rotatedPeriod } from "./rotation.ts";
 import { requestsSource, type Segment } from "./segment.ts";
 
 /** Sources that are read at once. Each holds one segment in memory. */
 const lanesMax = 32;
 
-type Items = AsyncGenerator<readonly LogItem[], void, void>;
+type Items = AsyncIterable<readonly LogItem[]> | Iterable<readonly LogItem[]>;
 type Wanted = LogSubscription & { readonly options: LogReadOptions };
 
 export class RetainedLines {
@@ -23,9 +21,9 @@ export class RetainedLines {
   readonly #isWanted: (each: Segment) => boolean;
 
   /** `options.tail` counts for each container. */
-  constructor(files: RetainedFiles, { serviceId, taskId, options }: Wanted, until: string | undefined) {
-    this.#isWanted = (each) =>
-      each.source !== requestsSource && (serviceId ? each.serviceId === serviceId : each.taskId === taskId);
+  constructor(files: RetainedFiles, { options, ...subscription }: Wanted, until: string | undefined) {
+    const isOwner = logOwnerTest(subscription);
+    this.#isWanted = (each) => each.source !== requestsSource && isOwner(each);
     this.#files = files;
     this.#options = options;
     this.#period = { sinceMs: Number(options.since) * 1000, untilMs: Number(until || "Infinity") * 1000 };
@@ -41,7 +39,7 @@ export class RetainedLines {
         (await this.#files.list()).filter((each) => this.#isWanted(each) && isChosen(each.source)),
       );
     } catch (error) {
-      return [failures([`its retained logs cannot be read: ${messageOf(error)}`])];
+      return [[[failureItem(`its retained logs cannot be read: ${messageOf(error)}`)]]];
     }
   }
 
@@ -58,33 +56,22 @@ export class RetainedLines {
       lane.containers.push(own);
       lane.toMs = Math.max(lane.toMs, own.at(-1)?.toMs ?? 0);
     }
-    return [this.#gaps(segments), ...lanes.map((lane) => this.#linesOf(lane.containers))];
+    return [[this.gaps(segments)], ...lanes.map((lane) => this.#linesOf(lane.containers))];
   }
 
   /** Tells the leader if retention began within the period. Only the leader knows whether that can matter. */
   beginning(): readonly LogItem[] {
     const retainedSinceMs = Math.floor(this.#files.beganMs);
-    const message = `it has retained logs only since ${timeText(retainedSinceMs)}`;
+    const message = `it has retained logs only since ${logTimeText(retainedSinceMs)}`;
     if (retainedSinceMs <= this.#period.sinceMs) return [];
     return [{ timestamp: "", failure: { taskId: "", message, retainedSinceMs } }];
   }
 
-  /** Reports what rotation has taken from a container that still exists, after `readBytes` of its log were read. */
-  async *rotation(id: string, readBytes: number, engine: Engine, signal: AbortSignal): Items {
-    const container = readBytes > 0 ? await engine.inspect(id, signal) : undefined;
-    const firstMs = async (): Promise<number> => {
-      for await (const { timestamp } of engine.logs(id, { follow: false }, signal)) return Date.parse(timestamp);
-      return 0;
-    };
-    const period = container && (await rotatedPeriod(container, readBytes, firstMs));
-    if (period) yield* this.#gaps([{ ...period, loss: "rotated" }]);
+  gaps(spans: readonly Span[]): readonly LogItem[] {
+    return gapTexts(spans, this.#period, "some lines").map((text) => failureItem(text));
   }
 
-  #gaps(segments: readonly Span[]): Items {
-    return failures(gapTexts(segments, this.#period, "some lines"));
-  }
-
-  async *#linesOf(containers: readonly (readonly Segment[])[]): Items {
+  async *#linesOf(containers: readonly (readonly Segment[])[]): AsyncGenerator<readonly LogItem[], void, void> {
     const { since, tail = Number.POSITIVE_INFINITY, stdout, stderr } = this.#options;
     const first = timestampOf(since);
     for (const own of containers) {
@@ -96,7 +83,7 @@ export class RetainedLines {
         const { taskId, slot } = segment;
         for await (const part of this.#files.read(segment)) {
           if ("number" in part) {
-            yield* this.#gaps([part]);
+            yield this.gaps([part]);
             continue;
           }
           yield part
@@ -109,8 +96,4 @@ export class RetainedLines {
       }
     }
   }
-}
-
-async function* failures(messages: readonly string[]): Items {
-  yield messages.map((message) => ({ timestamp: "", failure: { taskId: "", message } }));
 }

@@ -10,17 +10,20 @@ import {
   asksOnlyRetained,
   isRetainedRequest,
   logTimestamp,
+  logTimeText,
   outlineOf,
   requestMatcher,
   serviceOfAlias,
 } from "../../../model/index.ts";
 import { type AccessLog, newestWithin } from "../../sites/access-log.ts";
-import { gapTexts, overlaps, type Period, timeText } from "./bounds.ts";
+import { gapTexts, overlaps, type Period } from "./bounds.ts";
 import type { RetainedFiles } from "./files.ts";
 import { type Origin, requestsSource, type Segment } from "./segment.ts";
 
 /** Lines in one block, so that it stays far below the size that a reader accepts. */
 const blockLines = 500;
+/** A gap without a period. It records that the node has served requests, of which most were only in memory. */
+const served: Origin = { serviceId: "", source: requestsSource, taskId: "", slot: 0 };
 
 export class RetainedRequests {
   readonly #files: RetainedFiles;
@@ -42,8 +45,9 @@ export class RetainedRequests {
     const fromMs = this.#storedMs;
     const toMs = this.#clock.now();
     [this.#position, this.#storedMs] = [position, toMs];
+    if (shares.length > 0 && !(await this.#hasServed())) await this.#files.addGap(served, 0, 0, "unwritten");
     for (const [serviceId, own] of Map.groupBy(shares, (share) => serviceOfAlias(share.serviceId))) {
-      const origin = { serviceId, source: requestsSource, taskId: "", slot: 0 };
+      const origin = { ...served, serviceId };
       if (fromMs >= this.#files.beganMs && own.some(({ isCut }) => isCut))
         await this.#files.addGap(origin, Math.min(fromMs, toMs), toMs, "rate");
       const lines = own.flatMap((share) => share.lines).filter((line) => isRetainedRequest(outlineOf(line)));
@@ -77,7 +81,12 @@ export class RetainedRequests {
       ...(segments ? [] : ["its retained requests cannot be read"]),
     ];
     const known = [...this.#beginning(log, request), ...texts.map((message) => ({ message, untilMs: 0 }))];
-    return { ...recent, lines, isCut: isCut || recent.isCut, gaps: filter.sinceMs > 0 ? known : [] };
+    const hasServed = await this.#hasServed();
+    return { ...recent, lines, isCut: isCut || recent.isCut, gaps: filter.sinceMs > 0 ? known : [], hasServed };
+  }
+
+  async #hasServed(): Promise<boolean> {
+    return (await this.#files.list().catch(() => [])).some(({ source }) => source === requestsSource);
   }
 
   /** Says since when the node has the requests that are asked for, if that is within the period. */
@@ -85,7 +94,7 @@ export class RetainedRequests {
     const allMs = log.completeSinceMs(serviceIds, this.#startedMs);
     const retainedMs = this.#files.isOn ? Math.min(allMs, this.#files.beganMs) : allMs;
     const gap = (untilMs: number, text: string): AccessLogGap[] =>
-      untilMs > (filter?.sinceMs ?? 0) ? [{ untilMs: Math.floor(untilMs), message: text + timeText(untilMs) }] : [];
+      untilMs > (filter?.sinceMs ?? 0) ? [{ untilMs: Math.floor(untilMs), message: text + logTimeText(untilMs) }] : [];
     const hasOthers = retainedMs < allMs && !(filter && asksOnlyRetained(filter));
     return [
       ...gap(retainedMs, "it has no requests from before "),

@@ -3,12 +3,11 @@
 import { type Environment, messageOf, ProblemLog, settledWithin, sleep, Wake } from "../../../base/index.ts";
 import type { Engine } from "../../../engine/index.ts";
 import type { SessionState } from "../../../gen/skep/v1/dispatcher.ts";
-import type { HostDisks } from "../../disks.ts";
 import type { Proxy } from "../../sites/proxy.ts";
 import type { LogDirectory } from "../failed-logs.ts";
 import { fillPercentOf } from "./bounds.ts";
 import { LogCopier } from "./copier.ts";
-import { RetainedFiles } from "./files.ts";
+import { RetainedFiles, type RetainedFilesModules } from "./files.ts";
 import { RetainedRequests } from "./requests.ts";
 
 /** Between two checks of the free space. */
@@ -19,9 +18,8 @@ const requestsMs = 1_000;
 /** The longest that a disk which hangs delays the end of the daemon or of its membership. */
 const diskWaitMs = 2_000;
 
-export interface RetainedLogsModules extends Environment {
+export interface RetainedLogsModules extends Environment, RetainedFilesModules {
   readonly engine: Engine;
-  readonly disks?: HostDisks | undefined;
   readonly proxy?: Proxy | undefined;
 }
 

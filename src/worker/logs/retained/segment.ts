@@ -7,10 +7,11 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { asBuffer } from "../../../base/index.ts";
 import { LogBatch, type LogLine } from "../../../gen/skep/v1/logs.ts";
 
-/** Why lines are missing. Each completes "… are missing, because". */
+/** Why lines are missing. Each completes "… are missing, because". `queued` ends with its copy. */
 export const losses = {
   age: "they are older than --log-retention",
   space: "they were deleted to free disk space",
+  queued: "their container was removed while the copy of its log was pending",
   uncopied: "they could not be copied before their container was removed",
   length: "their container's log was too long to copy",
   rotated: "their container's log is full, and the engine has probably rotated them away",

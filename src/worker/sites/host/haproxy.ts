@@ -56,7 +56,7 @@ export interface HaproxyOptions {
 }
 
 export class Haproxy implements Proxy {
-  accessLog = new AccessLog();
+  readonly accessLog = new AccessLog();
   readonly #options: HaproxyOptions;
   readonly #signIns = new SignInChecks();
   #processes: Processes | undefined;
@@ -166,7 +166,6 @@ export class Haproxy implements Proxy {
     this.#release();
     this.#refused.clear();
     this.#tried = undefined;
-    this.accessLog = new AccessLog();
     if (root === undefined) return;
     await rm(join(root, sitesFile), { force: true });
     await new Processes(root, this.#options.log, this.accessLog, () => {}).stop();

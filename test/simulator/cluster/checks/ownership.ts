@@ -197,6 +197,7 @@ const owners: Readonly<
     },
   },
   revocation: { creates: ["control"], deletes: ["control"], fields: { digests: ["control"] } },
+  tombstone: { creates: ["control"], deletes: ["control"], fields: {} },
   leftFolders: { creates: ["control"], deletes: ["control"], fields: {} },
   leftGuards: { creates: ["control"], deletes: ["control"], fields: { routes: ["control"] } },
   protection: {

@@ -22,6 +22,7 @@ const rules: { readonly [T in TableName]?: Rule<Rows[T]> } = {
   leftFolders: () => undefined,
   mountedFolder: () => undefined,
   leftGuards: () => undefined,
+  tombstone: () => undefined,
   // The same transaction writes the service of the route, or checks the rights to the site.
   protection: () => undefined,
   network(deployer, before, after) {
