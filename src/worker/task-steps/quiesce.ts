@@ -15,8 +15,8 @@ import type { MakeTaskStep, TaskStep } from "./task-step.ts";
 const settleMs = 1_000;
 const stopMarginMs = 5_000;
 
-export const quiesceStep: MakeTaskStep = (task, modules) =>
-  writesData(task.assignment) ? new QuiescedStart(task, modules) : undefined;
+/** Any task may come to write a retained volume, because its image can declare one. */
+export const quiesceStep: MakeTaskStep = (task, modules) => new QuiescedStart(task, modules);
 
 class QuiescedStart implements TaskStep, QuiescibleTask {
   readonly #task: LocalTask;
@@ -30,8 +30,9 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
     this.#task = task;
     this.#modules = modules;
     const stopMs = (stopGraceSeconds(task.assignment) ?? graceDefaultSeconds) * 1000 + stopMarginMs;
+    const hasData = writesData(task.assignment) || this.#unnamed.length > 0;
     this.#earlierStopEndMs =
-      task.isInterrupted && !this.isJob ? modules.clock.monotonic() + stopMs : Number.NEGATIVE_INFINITY;
+      task.isInterrupted && hasData && !this.isJob ? modules.clock.monotonic() + stopMs : Number.NEGATIVE_INFINITY;
     modules.quiesced.tasks.add(this);
   }
 
@@ -52,7 +53,13 @@ class QuiescedStart implements TaskStep, QuiescibleTask {
     return isServing && sinceStartMs >= settleMs ? "back" : "pending";
   }
 
+  /** The first task to write a retained volume has no mount for it. */
+  get #unnamed(): readonly string[] {
+    return this.#task.status.container?.unnamed?.volumes.map(({ name }) => name) ?? [];
+  }
+
   writes(volume: string): boolean {
+    if (this.#unnamed.includes(volume)) return true;
     return writerOfTask(this.#task.assignment, this.#modules.node()).data.some((source) => isWithin(source, volume));
   }
 
