@@ -83,4 +83,6 @@ export interface PayloadVersion {
   readonly CreatedAt: string;
   /** Names of the services whose spec has this version. */
   readonly Services: readonly string[];
+  /** A rotation has replaced this value of a secret. */
+  readonly Revoked?: true;
 }

@@ -1,7 +1,13 @@
 // /skep/v1/secrets and /skep/v1/configs: the versions of a secret or config. Docker has no such calls.
 
 import { decodePayloadSpec, type PayloadVersion, type Rotation, timeText, toJson } from "../../docker/index.ts";
-import { findPayload, type RotationResult, servicesUsing, versionsOf } from "../../manager/control/index.ts";
+import {
+  findPayload,
+  isRevoked as isRevokedValue,
+  type RotationResult,
+  servicesUsing,
+  versionsOf,
+} from "../../manager/control/index.ts";
 import { type PayloadKind, payloadKinds, payloadName } from "../../model/index.ts";
 import { changesPayload, rotatesPayload } from "../access/deployer-rules.ts";
 import { type LeaderCall } from "../call.ts";
@@ -29,6 +35,7 @@ function history(kind: PayloadKind, { control: { view }, id }: LeaderCall): ApiR
       Number: row.number,
       CreatedAt: timeText(row.meta?.createdAt),
       Services: servicesUsing(view, kind, [row]).map(({ name }) => name),
+      ...(kind === "secret" && isRevokedValue(view, payloadName(row), row.spec?.data) && { Revoked: true }),
     }),
   );
   return jsonText(toJson(versions));

@@ -7,6 +7,7 @@ import type { Io } from "../../cli/io.ts";
 import { type Network, type Node, type Service } from "../../docker/index.ts";
 import { isParked, type JournalEntry, type MigrationStatus, type MigrationSwitch } from "../docker/index.ts";
 import { backFindings } from "./back-findings.ts";
+import { secretFindings } from "./back-secrets.ts";
 import { swarmInfo } from "./connect.ts";
 import { copiedKey } from "./finish/copies.ts";
 import type { MigrationHosts } from "./hosts.ts";
@@ -175,6 +176,11 @@ async function findingsFor(
   const dockerNetworks = await engine.get<Network[]>("/networks");
   return [
     ...backFindings(groups, journal, { inDocker, inSkep, networks: [...networks, ...dockerNetworks] }),
+    ...(await secretFindings(
+      services.filter(({ id }) => settled.has(id)),
+      inSkep,
+      skep,
+    )),
     ...stopping.flat(),
     ...down,
   ];
