@@ -1,21 +1,25 @@
-// Only `secret rotate` and `secret rollback` return to a value that one of them has replaced.
+// Only `secret rotate` and `secret rollback` return to a value that one of them has replaced. The commands that need
+// a special setup are in ../compose/stale-inputs.test.ts.
 import { join } from "node:path";
 import * as fc from "fast-check";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
+import { Client } from "../../../src/cli/client.ts";
+import type { Service } from "../../../src/docker/index.ts";
 import { findPayload } from "../../../src/manager/control/index.ts";
-import { Store, taskSpecOf, type Writer } from "../../../src/store/index.ts";
+import { secretFindings } from "../../../src/migration/cli/back-secrets.ts";
+import { taskSpecOf } from "../../../src/store/index.ts";
 import { changeForms } from "../support/changes.ts";
+import { transportOf } from "../support/cluster.ts";
+import { fakeIo } from "../support/io.ts";
 import { startShop } from "../support/project-swarm.ts";
+import { withWriter } from "../support/special-changes.ts";
 
 const rest = "secrets: {key: {file: key.txt}}\nconfigs: {conf: {content: a}}";
 const app = (image: string, more = "") => [`app: {image: ${image}, secrets: [key], configs: [conf], ${more}}`];
 
 /** Two releases, with the images a and b, and the value `leaked`. */
 async function start() {
-  const lead = vi.spyOn(Store.prototype, "lead");
-  const shop = await startShop(app("a"), rest);
-  const writer: Writer = lead.mock.results.at(-1)?.value;
-  lead.mockRestore();
+  const shop = await withWriter(() => startShop(app("a"), rest));
   const { cluster, host } = shop;
   shop.save({ "shop/key.txt": "leaked", "shop/leaked": "leaked", "shop/new": "new", "shop/newer": "newer" });
   const valueOf = (taskId: string): string => String(host.payloads.files.get(taskId)?.[0]?.data);
@@ -46,7 +50,7 @@ async function start() {
         return `${taskSpecOf(cluster.store, task).task?.container?.image.replace(/:.*/, "")} ${valueOf(taskId)}`;
       }),
     /** Leaves the rows as format 10 has them. */
-    forget: () => cluster.do(writer.update((tx) => tx.delete("revocation", "shop_key"))),
+    forget: () => cluster.do(shop.writer.update((tx) => tx.delete("revocation", "shop_key"))),
   };
 }
 
@@ -210,4 +214,17 @@ test("a failed deploy takes its own value back, but not the rotation", async () 
   edit(app("c"));
   await ok("compose up -d");
   expect(state()).toEqual(["c newer"]);
+});
+
+test("move back is blocked until the secret has the value that Docker has", async () => {
+  const { cluster, get, ok, rotate, file } = await start();
+  const services = async () => (await get("/services")) as readonly Service[];
+  const migrated = (await services()).map(({ Spec }) => ({ name: "shop_app", skepSpec: Spec }));
+  const io = fakeIo({ transport: transportOf(cluster, false) });
+  const client = new Client({ address: { kind: "unix", path: "" }, host: "" }, io);
+  const findings = async () => cluster.do(secretFindings(migrated, await services(), client));
+  await rotate();
+  expect(await findings()).toEqual([{ level: "blocks", text: expect.stringContaining("rotate shop_key FILE") }]);
+  await ok(`secret rotate shop_key ${file("leaked")}`);
+  expect(await findings()).toEqual([]);
 });

@@ -1,17 +1,23 @@
 // Every command that can replace a task or change a spec. A rule that must hold "whichever command does it" is tested
 // against this table, and help.test.ts fails until a new command is listed here.
 
+/**
+ * special-changes.ts provides all but `daemon` and `docker`, which a cluster in memory lacks. Their rules are tested in
+ * test/daemon/restore-from-target.test.ts and test/cli/migration.
+ */
+export type Need = "volume" | "directory" | "site" | "job" | "backup" | "drill" | "hosts" | "daemon" | "docker";
+
 export interface Change {
   /** `spec`: it can store another spec, or return to an earlier one. `task`: it can only end or start tasks. */
   readonly changes: "spec" | "task";
   /**
    * Its forms, for the service `app` of the project `shop`, which has the secret `shop_key` and the config `shop_conf`.
    * ` && ` joins a command with the one that undoes it, or that it needs first. `NODE` stands for the task's node,
-   * `OTHER` for another node, and `VOLUME` for the task's volume. `-` reads the new value from the input.
+   * `OTHER` for another node, `VOLUME` for the task's volume, and `DIRECTORY` for its directory. `-` reads the new value from the input.
    */
   readonly forms: readonly string[];
   /** What it needs beyond a deployed project with two releases. */
-  readonly needs?: "volume" | "directory" | "site" | "job" | "backup" | "hosts";
+  readonly needs?: Need;
 }
 
 const spec = (...forms: readonly string[]): Change => ({ changes: "spec", forms });
@@ -79,8 +85,8 @@ export const changeCommands: Readonly<Record<string, Change>> = {
   "stack stop": task("stack stop shop && stack deploy shop"),
   "node update": task("node update --availability drain --wait NODE && node update --availability active NODE"),
   "volume move": { ...task("volume move VOLUME OTHER"), needs: "volume" },
-  "volume convert": { ...spec("volume convert ./data"), needs: "directory" },
-  "site maintenance": { ...spec("site maintenance on shop_app && site maintenance off shop_app"), needs: "site" },
+  "volume convert": { ...spec("volume convert DIRECTORY"), needs: "directory" },
+  "site maintenance": { ...spec("site maintenance on shop.test && site maintenance off shop.test"), needs: "site" },
   "job pause": { ...task("job pause shop_app"), needs: "job" },
   "job resume": { ...task("job pause shop_app && job resume shop_app"), needs: "job" },
   "job run": { ...task("job run shop_app", "job run --replace shop_app"), needs: "job" },
@@ -88,19 +94,19 @@ export const changeCommands: Readonly<Record<string, Change>> = {
   "backup run": { ...task("backup run"), needs: "backup" },
   "volume backup": { ...task("volume backup --mode stop -o data.tar VOLUME"), needs: "backup" },
   "volume restore": { ...task("volume restore --yes -i data.tar VOLUME"), needs: "backup" },
-  "system end-drill": { ...task("system end-drill"), needs: "backup" },
-  "system restore": { ...spec("system restore --replace state.backup"), needs: "backup" },
-  "volume forget": { ...task("volume forget VOLUME"), needs: "hosts" },
+  "system end-drill": { ...task("system end-drill"), needs: "drill" },
+  "system restore": { ...spec("system restore --replace state.backup"), needs: "daemon" },
+  "volume forget": { ...task("volume forget --yes VOLUME"), needs: "hosts" },
   "node rm": { ...task("node rm --force NODE"), needs: "hosts" },
   "swarm leave": { ...task("swarm leave --force"), needs: "hosts" },
-  "move back": { ...spec("move back"), needs: "hosts" },
-  "move start": { ...spec("move start"), needs: "hosts" },
+  "move back": { ...spec("move back"), needs: "docker" },
+  "move start": { ...spec("move start"), needs: "docker" },
 };
 
 /** The forms that a deployed project suffices for, each as its command lines. */
-export function changeForms(...needs: readonly Change["needs"][]): readonly (readonly string[])[] {
+export function changeForms(): readonly (readonly string[])[] {
   return Object.values(changeCommands)
-    .filter((change) => change.needs === undefined || needs.includes(change.needs))
+    .filter((change) => change.needs === undefined)
     .flatMap(({ forms }) => forms.map((form) => form.split(" && ")));
 }
 

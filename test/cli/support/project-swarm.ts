@@ -94,6 +94,7 @@ export async function startSwarm() {
     cluster,
     host,
     registry,
+    sent,
     root,
     runs,
     starts,

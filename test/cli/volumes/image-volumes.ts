@@ -120,10 +120,11 @@ function addToHost(
     from.clear();
   };
   host.volumeFiles = {
+    ...host.volumeFiles,
     setAside: async (volume, aside) => move(directoryOf(volume.name), directoryOf(aside.name)),
-    // The cluster has two hosts, so a move comes from the other host.
-    async install({ target: { name } }) {
-      directories.set(name, new Map([...disks].find((disk) => disk !== directories)?.get(name)));
+    // The cluster has two hosts, so a move comes from the other host. A restore brings what the volume has.
+    async install({ target: { name } }, { order }) {
+      if (!order.isRestore) directories.set(name, new Map([...disks].find((disk) => disk !== directories)?.get(name)));
     },
     async merge(volume, target) {
       const from = directoryOf(volume.name);

@@ -43,7 +43,7 @@ export class SentFiles {
       readText: async (digest) => String(this.#blobs.get(digest)),
       remove: async (digest) => void this.#blobs.delete(digest),
       digestOf: (text) => `sha256:${createHash("sha256").update(text).digest("hex")}`,
-      lend: unused,
+      lend: (_digests, use) => use("blobs"),
       adopt: unused,
     },
   };

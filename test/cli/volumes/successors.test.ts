@@ -1,4 +1,5 @@
 // What a single replica has written to an anonymous volume reaches its successor, whichever command creates that task.
+import { resolve } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { NodeAvailability } from "../../../src/gen/skep/v1/specs.ts";
@@ -7,6 +8,8 @@ import { freshSeed } from "../../support/seeds.ts";
 import { changeForms } from "../support/changes.ts";
 import { commandLineOf } from "../support/cluster.ts";
 import { answer } from "../support/io.ts";
+import { problemsOf } from "../support/problems.ts";
+import { allowTransfers, archive, runSpecial, specialForms, withWriter } from "../support/special-changes.ts";
 import { addImageVolumes } from "./image-volumes.ts";
 
 interface Setup {
@@ -34,7 +37,8 @@ function renews({ by, image }: Setup, line: string): boolean {
 }
 
 async function start({ by, image, labels = [] }: Setup) {
-  const cluster = await SimCluster.start({ hosts: 2 });
+  const { cluster, writer } = await withWriter(async () => ({ cluster: await SimCluster.start({ hosts: 2 }) }));
+  allowTransfers(cluster);
   const { containersOf } = await addImageVolumes(cluster, { "empty:1": { "/d": [] }, "filled:1": { "/d": ["own"] } });
   const registry = () => answer(200, { Descriptor: { digest: `sha256:${"1".repeat(64)}` } });
   const run = commandLineOf(cluster, { registry });
@@ -49,14 +53,17 @@ async function start({ by, image, labels = [] }: Setup) {
       deploy,
     };
     const payloads = { secrets: { shop_key: { external: true } }, configs: { shop_conf: { external: true } } };
-    const files = { "compose.yaml": JSON.stringify({ name: "shop", services: { app }, ...payloads }) };
+    const files = { "compose.yaml": JSON.stringify({ name: "shop", services: { app }, ...payloads }), ...archive };
     const node = cluster.running("shop_app")[0]?.nodeId;
     const drained = [...cluster.store.table("node").all()].find(
       ({ id, spec }) =>
         spec?.availability === NodeAvailability.DRAIN && cluster.hosts.some(({ nodeId }) => nodeId === id),
     );
     const other = cluster.hosts.find(({ nodeId }) => nodeId !== node)?.nodeId;
-    const typed = line.replace("NODE", drained?.id ?? node ?? "").replace("OTHER", other ?? "");
+    const typed = line
+      .replace("data.tar", resolve("data.tar"))
+      .replace("NODE", drained?.id ?? node ?? "")
+      .replace("OTHER", other ?? "");
     const result = await run(typed, { files, stdin: `value ${count}`, isMerged: true });
     await cluster.advance(8_000);
     return result;
@@ -78,7 +85,7 @@ async function start({ by, image, labels = [] }: Setup) {
     const { exit, out } = await skep(line);
     expect(exit, `${line}\n${out}`).toBe(0);
   }
-  return { cluster, skep, containers: () => containersOf("shop_app") };
+  return { cluster, writer, skep, containers: () => containersOf("shop_app") };
 }
 
 async function check(setup: Setup, forms: readonly (readonly string[])[]): Promise<void> {
@@ -107,11 +114,8 @@ async function check(setup: Setup, forms: readonly (readonly string[])[]): Promi
   fc.pre(comparisons > 0);
 }
 
-/** The simulator's check of the balancers does not know that a stack's paused task leaves them. */
 const formsFor = ({ by }: Setup) =>
-  changeForms()
-    .filter(([first]) => by === "compose up" || !first?.startsWith("compose pause"))
-    .filter((form) => by !== "service create" || !form.some((line) => /^(compose|stack) /.test(line)));
+  changeForms().filter((form) => by !== "service create" || !form.some((line) => /^(compose|stack) /.test(line)));
 
 test.each(setups)("after %j, each command passes the files on or is refused", { timeout: 300_000 }, async (setup) => {
   const forms = fc.shuffledSubarray(formsFor(setup), { minLength: 6, maxLength: 6 });
@@ -120,4 +124,25 @@ test.each(setups)("after %j, each command passes the files on or is refused", { 
     fc.asyncProperty(forms, (each) => check(setup, each)),
     { numRuns, seed: freshSeed(setups.indexOf(setup) + 1), endOnFailure: true },
   );
+});
+
+/** A job has no successor, and a directory is no anonymous volume. */
+const special = specialForms.filter(({ needs }) => needs !== "job" && needs !== "directory");
+
+test.each(special)("$form passes the files on, or gives them up with their node", async (form) => {
+  const labels = form.needs === "site" ? ["skep.http=http://shop.test:80"] : [];
+  const stage = await start({ by: "stack deploy", image: "empty", labels });
+  const { cluster, skep, containers } = stage;
+  containers()[0]?.write("/d/rows");
+  await cluster.advance(60_000);
+  // After a failover, the volume would have a new home, and nothing to forget.
+  const other =
+    form.form.startsWith("volume forget") && cluster.hosts.find(({ name }) => !cluster.spread("shop_app")[name]);
+  if (other) await skep(`node update --availability pause ${other.name}`);
+  await runSpecial(form, stage);
+  if (other) await skep(`node update --availability active ${other.name}`);
+  const isLost = form.needs === "hosts";
+  if (isLost && !other) expect(JSON.stringify(problemsOf(cluster))).toContain("shop_app.d.");
+  if (!isLost) await skep("service update --force shop_app");
+  expect(containers().map((each) => each.files())).toEqual([isLost ? [] : ["/d/rows"]]);
 });
