@@ -24,15 +24,15 @@ onRealHosts("an anonymous volume of docker stack deploy", () => {
     hosts = await startHosts(1, { images: [busybox] });
     h1 = hosts.host(1);
     await startSwarm(hosts);
-    await deploy("old");
-    await expect.poll(() => inside("old", "echo 1 > /d/rows; ls /d"), patiently).toBe("rows");
-    await expect
-      .poll(async () => (await h1.skep(["service", "explain", "shop_old"])).stdout, patiently)
-      .toContain("shop_old.d.");
   }, 300_000);
   afterAll(() => hosts?.end());
 
   test("is backed up while its first task is stopped", async () => {
+    await deploy("old");
+    await expect.poll(() => inside("old", "echo 1 > /d/rows; ls /d"), patiently).toBe("rows");
+    await expect
+      .poll(async () => (await h1.skep(["service", "explain", "shop_old"], { mayFail: true })).stdout, patiently)
+      .toContain("shop_old.d.");
     await h1.skep(["volume", "backup", "--mode", "stop", "-o", "/run/rows.tar", (await retained()) ?? ""]);
     expect((await h1.exec(["tar", "-tf", "/run/rows.tar"])).stdout).toContain("rows");
     await expect.poll(() => inside("old", "ls /d"), patiently).toBe("rows");
