@@ -27,9 +27,11 @@ export async function withRecord(
   let isRecorded = false;
   const around = (tx: Transaction, write: () => string): string => {
     const before = objectState(tx, object, id);
+    const isCreate = object === "service" && action === "create" && query.get("replaces") !== "";
+    const replaced = isCreate ? [objectState(tx, object, query.get("replaces"))?.name ?? ""] : [];
     const result = underLock(tx, query.get("lock"), write);
     const after = action === "remove" ? undefined : objectState(tx, object, before?.id ?? result);
-    const changes = before && after ? changesBetween(before, after) : [];
+    const changes = before && after ? changesBetween(before, after) : listed("replaces", replaced);
     const known = after ?? before;
     const stack = known?.spec && (stackOf(known.spec) ?? "");
     const subject = { id: known?.id, name: known?.name ?? id, stack, changes };

@@ -116,6 +116,7 @@ async function create(call: LeaderCall): Promise<ApiResponse> {
   const id = await control.services.create(request.id, spec, {
     ...options,
     renewsVolumes: call.query.flag("renewVolumes"),
+    replaces: call.query.get("replaces") || undefined,
   });
   const service = control.view.table("service").get(id);
   const scheduled = scheduleNotice(service);

@@ -1,7 +1,7 @@
 // One session on the leader's side, which sends the most urgent message first. Nothing is queued: each message is made
 // from the current state when the stream can take it. So a slow agent costs no more than a fast one.
 
-import { asError, millis, SwarmError, Wake } from "../../base/index.ts";
+import { asError, type Clock, millis, SwarmError, type Timer, Wake } from "../../base/index.ts";
 import type {
   AgentOpen,
   AttachmentRefusals,
@@ -11,6 +11,7 @@ import type {
   SessionState,
 } from "../../gen/skep/v1/dispatcher.ts";
 import type { LogSubscriptions } from "../../gen/skep/v1/logs.ts";
+import type { SiteReport } from "../../gen/skep/v1/sites.ts";
 import { deepEqual } from "../../model/index.ts";
 import type { View } from "../../store/index.ts";
 import type { LentLogins } from "./lent-logins.ts";
@@ -32,11 +33,14 @@ import { TaskSet, touchedMax } from "./task-set.ts";
 const reportsMax = 16;
 /** The most requests of users that wait for an agent that does not read. */
 const requestsMax = 100;
+/** @limit Sites: time for which a node keeps the old service of a route reachable while its proxy reloads */
+const switchMs = 5_000;
 
 export type ManagerPayload = NonNullable<ManagerMessage["message"]>;
 
 export interface SessionContext {
   readonly view: View;
+  readonly clock: Clock;
   readonly clusterId: string;
   /** The cluster's state for this agent. The object stays the same while nothing changed. */
   readonly state: () => SessionState;
@@ -77,6 +81,8 @@ export class Session implements Sender {
   #sentPrePulls: readonly PrePull[] = [];
   #isPrePullsTouched = true;
   #isSitesTouched = true;
+  #awaitsPort = false;
+  #switching: { readonly timer: Timer; readonly isAwaited: boolean } | undefined;
   /** Whether it is this session's turn to send messages that can wait. */
   #hasSendPermit = false;
 
@@ -186,6 +192,12 @@ export class Session implements Sender {
     if (round !== undefined) this.#context.detach.answered(this.nodeId, round);
   }
 
+  sitesReported(report: SiteReport): void {
+    this.sites.reported(report);
+    if (this.#switching) this.#wakeup.notify();
+    this.#followProxy();
+  }
+
   /** Marks everything for comparison. */
   touchAll(): void {
     this.#networks.touchAll();
@@ -250,6 +262,7 @@ export class Session implements Sender {
   #finish(end: SessionEnd): void {
     this.#end ??= end;
     this.#context.limiter.leave(this);
+    this.#switching?.timer.cancel();
     this.#wakeup.notify();
   }
 
@@ -265,8 +278,8 @@ export class Session implements Sender {
       this.#heartbeat() ??
       this.#stateChange() ??
       this.#requests.shift() ??
-      this.#rateLimitedMessage() ??
       this.#sitesChange() ??
+      this.#rateLimitedMessage() ??
       this.#logsChange() ??
       this.#refusalsChange() ??
       this.#prePullsChange()
@@ -275,7 +288,7 @@ export class Session implements Sender {
 
   /** In one turn: an acknowledgement, a part about networks, and a part about tasks once the networks are complete. */
   #rateLimitedMessage(): ManagerPayload | undefined {
-    const hasMore = this.#networks.hasMore || this.#tasks.hasMore;
+    const hasMore = this.#hasNetworks || this.#tasks.hasMore;
     if (!hasMore && this.#reports.stored === this.#reports.acknowledged) return undefined;
     if (!this.#hasSendPermit) this.#context.limiter.ask(this);
     if (!this.#hasSendPermit) return undefined;
@@ -325,8 +338,14 @@ export class Session implements Sender {
 
   #sitesChange(): ManagerPayload | undefined {
     if (!this.#isSitesTouched) return undefined;
-    const change = this.sites.next(() => this.#context.sites.configFor(this.nodeId));
+    const config = this.#context.sites.configFor(this.nodeId);
+    // Without that port, the proxy could only drop the route for a moment.
+    this.#awaitsPort = config.awaitsPort ?? false;
+    if (this.#awaitsPort) this.#followProxy();
+    if (this.#awaitsPort && this.#switching?.isAwaited) return undefined;
+    const change = this.sites.next(() => config);
     this.#isSitesTouched = change !== undefined;
+    this.#followProxy();
     return change && { $case: "sites", value: change };
   }
 
@@ -348,8 +367,29 @@ export class Session implements Sender {
     return { $case: "prePulls", value: { pulls } };
   }
 
+  get #hasNetworks(): boolean {
+    return this.#networks.hasMore && !this.#switching?.isAwaited;
+  }
+
+  /**
+   * While the proxy switches a route, the balancer must keep the old port and its tasks, or the requests that have
+   * chosen that port would wait in vain. Those tasks do not stop meanwhile, because that awaits the networks.
+   */
+  #followProxy(): void {
+    if (!this.#awaitsPort && !this.sites.isSwitching) {
+      this.#switching?.timer.cancel();
+      this.#switching = undefined;
+    } else if (!this.#switching) {
+      const timer = this.#context.clock.after(switchMs, () => {
+        this.#switching = { timer, isAwaited: false };
+        this.#wakeup.notify();
+      });
+      this.#switching = { timer, isAwaited: true };
+    }
+  }
+
   #networkChange(): ManagerPayload | undefined {
-    if (!this.#networks.hasMore) return undefined;
+    if (!this.#hasNetworks) return undefined;
     const change = this.#networks.next();
     if (!this.#networks.hasMore) this.#tasks.touchAwaitingNetworks();
     return change && { $case: "networks", value: change };

@@ -255,6 +255,7 @@ export class Sessions {
     this.#noteDisks(nodeId, open.disks);
     const session = new Session(newId(random), nodeId, open, {
       view: store,
+      clock,
       clusterId: store.cluster?.id ?? "",
       state: states.of(nodeId),
       logs: () => logs.of(nodeId),
@@ -323,7 +324,7 @@ export class Sessions {
         );
         return this.#storeNode(session, {});
       case "sites":
-        session.sites.reported(message.value);
+        session.sitesReported(message.value);
         return this.#modules.sites.requests.add(session.nodeId, message.value);
       case "disks":
         if (this.#noteDisks(session.nodeId, message.value)) this.#storeNode(session, {});

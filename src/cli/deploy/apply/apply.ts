@@ -7,6 +7,7 @@ import { hasStarted } from "../decide/started.ts";
 import { changeRecord } from "../record.ts";
 import type { DeployRequest } from "../request.ts";
 import { Deployment } from "./deployment.ts";
+import { Predecessors } from "./predecessors.ts";
 import {
   removeAll,
   removeStack,
@@ -16,7 +17,6 @@ import {
   untilStopped,
 } from "./removal.ts";
 import { provideResources } from "./resources.ts";
-import { sendService } from "./send.ts";
 
 export interface Applied {
   /** Whether the command saw all of its services converge. */
@@ -43,12 +43,14 @@ export async function applyPlan(
   if (objects.length > 0 || volumes) await removeStack(stack, objects, false, context);
   if (volumes) await removeVolumes(stack, context, volumes.only);
   if (waiting === undefined) return { hasConverged: false, payloadIds };
+  const predecessors = new Predecessors(plan, context);
   const deployment = new Deployment(
     {
       verb: "deploy",
       stack,
       changes: serviceOperations(plan).map((each) => ({ ...each, spec: withPayloadIds(each.spec, payloadIds) })),
-      send: (operation: ServiceOperation) => sendService(operation, context, plan.warnings),
+      send: (operation: ServiceOperation) => predecessors.send(operation),
+      release: (isReady, beforeOutput) => predecessors.release(isReady, beforeOutput),
       detaches: waiting.until === "submitted",
       suffices: waiting.until === "started" ? hasStarted : undefined,
       monitorMs: waiting.monitorMs,
@@ -63,7 +65,8 @@ export async function applyPlan(
 }
 
 async function removeServices(plan: ProjectPlan, context: CommandContext): Promise<void> {
-  for (const [wave, services] of Map.groupBy(operationsOf(plan, "remove service"), ({ wave }) => wave)) {
+  const first = operationsOf(plan, "remove service").filter(({ succession }) => !succession);
+  for (const [wave, services] of Map.groupBy(first, ({ wave }) => wave)) {
     const objects = services.map(({ name, id }) => ({ kind: "service", name, id }));
     await removeAll(objects, context, wave === undefined ? {} : { releaseVolumes: true });
     if (wave === undefined) continue;

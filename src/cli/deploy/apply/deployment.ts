@@ -46,6 +46,8 @@ export interface DeploymentOptions<Change> {
   readonly verb: "deploy" | "start" | "restart";
   /** Makes one change, and returns the id of its service. */
   readonly send: (change: Change, context: CommandContext) => Promise<string>;
+  /** Removes the services that have waited for others to be ready. Returns whether there were any. */
+  readonly release?: (isReady: (name: string) => boolean, beforeOutput: () => void) => Promise<boolean>;
   readonly stack: string;
   readonly changes: readonly Change[];
   readonly detaches: boolean;
@@ -138,13 +140,22 @@ export class Deployment<Change extends DeployedChange> {
     const warn = warningPrinter(this.#view, io);
     const { verb, monitorMs } = this.#options;
     const endsSoon = verb === "restart" || isShortMonitor(monitorMs);
-    await this.#sendReady();
+    const isReady = (name: string): boolean => {
+      const member = this.#members.get(name);
+      return member === undefined || (this.#options.detaches ? member.sent !== undefined : this.#isDone(member));
+    };
+    const advance = async (): Promise<boolean> => {
+      await this.#sendReady();
+      return (await this.#options.release?.(isReady, () => this.#view.erase())) ?? false;
+    };
+    await advance();
     while (!(this.#options.detaches && this.#allMembers.every(({ sent }) => sent))) {
       this.#record(await retryDuringOutage(() => poller.poll(signal), io, signal));
       for (const { convergence } of this.#allMembers) if (convergence) warn(convergence);
       const exited = this.#options.suffices && this.#exitedDependency();
       if (exited) throw await this.#failure(`failed, because the dependency ${exited} exited with an error`);
-      await this.#sendReady();
+      // A removal changes the state of the routes.
+      if (await advance()) continue;
       if (this.#allMembers.every((member) => this.#isDone(member)) && !this.#awaitsJob()) {
         this.#show(true);
         this.#printHints();

@@ -1,8 +1,7 @@
 // Orders the services of a deploy that moves a route: the old service keeps the route until the new service runs.
 
-import type { ServiceSpec } from "../../../docker/index.ts";
-import { httpRoutes, parseRoutes, routeKey } from "../../../model/index.ts";
 import type { DeployedChange } from "../decide/operations.ts";
+import { routesIn } from "../decide/successions.ts";
 
 type Change = Pick<DeployedChange, "name" | "spec" | "present" | "dependencies" | "after">;
 
@@ -28,9 +27,4 @@ export function routeSuccessors(changes: readonly Change[]): ReadonlyMap<string,
     );
   }
   return successors;
-}
-
-function routesIn(spec: ServiceSpec | undefined): readonly string[] {
-  const routes = parseRoutes(spec?.Labels?.[httpRoutes.name] ?? "");
-  return typeof routes === "string" ? [] : routes.map(routeKey);
 }

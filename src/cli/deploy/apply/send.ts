@@ -16,11 +16,15 @@ import { type ServiceOperation } from "../decide/operations.ts";
 import { wholeSpecPrefix, withClientLabel } from "../decide/specs.ts";
 import { withErrorOrigin } from "../origin.ts";
 
-/** Returns the id of the service. `said`: the warnings that the deploy has printed. */
+/**
+ * Returns the id of the service. `said`: the warnings that the deploy has printed. A new service is
+ * created together with the removal of the service with the id `replaces`.
+ */
 export async function sendService(
   change: ServiceOperation,
   { client, io }: CommandContext,
   said: readonly string[],
+  replaces?: string,
 ): Promise<string> {
   const { action, name, present, spec, auth } = change;
   const headers = auth === undefined ? {} : { "X-Registry-Auth": auth };
@@ -28,6 +32,7 @@ export async function sendService(
     body: withClientLabel(spec),
     headers,
     query: {
+      ...(replaces && { replaces }),
       ...(change.goal === "stopped" && { stopped: true }),
       ...(change.renewsVolumes ? { renewVolumes: true } : isRestart(change) && { restart: true }),
     },

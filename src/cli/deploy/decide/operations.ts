@@ -7,6 +7,7 @@ import type { StackObject } from "../read/removal-snapshot.ts";
 import type { RecordChange } from "../record.ts";
 import type { Trial } from "./draft.ts";
 import { type PayloadChange } from "./facts.ts";
+import type { Succession } from "./successions.ts";
 
 export interface Findings {
   readonly warnings: readonly string[];
@@ -32,6 +33,8 @@ export type Operation = { readonly name: string; readonly reasons: readonly stri
       readonly id: string;
       /** Present: its tasks stop before the next wave is removed, and its retained volumes are released. */
       readonly wave?: number;
+      /** Present: its routes pass to other services, so it is not removed first. */
+      readonly succession?: Succession | undefined;
     }
   | {
       readonly type: "leave service";

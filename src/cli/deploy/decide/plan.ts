@@ -17,6 +17,7 @@ import { type Operation, type ProjectPlan, type ServiceOperation } from "./opera
 import type { Selection } from "./select.ts";
 import { withForceUpdate } from "./specs.ts";
 import { staleFilesRefusal } from "./stale-files.ts";
+import { successionsOf } from "./successions.ts";
 import { judgeJobs } from "./unfinished-jobs.ts";
 
 export function planDeploy(
@@ -43,6 +44,7 @@ export function planDeploy(
     .flatMap((trial) => serviceOperation(trial, request, prepared) ?? [])
     .map((each) => withNewMetadata(each, selection));
   const pruned = request.prunes ? orphans : [];
+  const successions = successionsOf(pruned, services);
   const staying = request.prunes ? [] : orphans.filter((orphan) => isWorthNaming(orphan, request));
   const renews = request.flags["renew-anon-volumes"];
   const existing = new Set(members.map(objectName));
@@ -57,7 +59,11 @@ export function planDeploy(
       const reasons = payload.others.map((other) => `also updates the service ${other}`);
       return { ...payload, type: "payload", reasons } as const;
     }),
-    ...pruned.map((each) => ({ type: "remove service", name: objectName(each), id: each.ID, reasons: [] }) as const),
+    ...pruned.map((each) => {
+      const succession = successions.get(each.ID);
+      const reasons = succession ? [`its routes pass to ${succession.successors.join(", ")}`] : [];
+      return { type: "remove service", name: objectName(each), id: each.ID, succession, reasons } as const;
+    }),
     ...staying.map((orphan) => {
       const reasons = [`not in the Compose file: use ${pruneFlagOf(request)} to remove it`];
       return { type: "leave service", name: objectName(orphan), reasons } as const;

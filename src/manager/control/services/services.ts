@@ -9,6 +9,7 @@ import {
   generatedName,
   isStaged,
   type OneOffCommand,
+  stackOf,
   stagedText,
   validateHealthTest,
   validateService,
@@ -89,13 +90,17 @@ export class Services {
     validateService(named);
     validateHealthTest(named);
     const id = newId(this.#modules.random);
-    return this.#modules.writes.once(requestId, (tx) => {
+    let forgotten: Forgotten = [];
+    const created = await this.#modules.writes.once(requestId, (tx) => {
+      if (options.replaces) forgotten = removeService(tx, predecessorOf(tx, options.replaces, named));
       createService(tx, id, named, this.#now(), options);
       if (options.renewsVolumes) renewUnnamedVolumes(tx, named, this.#now());
       if (options.isStopped) this.#stop(tx, id);
       lookAgainAtSites(tx, id, this.#modules.clock.now());
       return id;
     });
+    logForgotten(this.#modules.log, options.replaces ?? "", forgotten);
+    return created;
   }
 
   /** `version`: the one the caller saw (C2). */
@@ -255,6 +260,15 @@ export class Services {
   }
 }
 
+/** Whoever may create the service may then also remove its predecessor. */
+function predecessorOf(tx: Transaction, input: string, successor: ServiceSpec): Service {
+  const service = findService(tx, input);
+  deployerOf(tx)?.requireService(service);
+  const stack = stackOf(successor);
+  if (stack !== undefined && stackOf(specOf(tx, service)) === stack) return service;
+  throw rpcError("InvalidArgument", "replaces: both services must be in the same stack");
+}
+
 /** Gives the labels of sites effect, although their secrets or the proxy's ports may not be there yet. */
 function withFinalLabels(spec: ServiceSpec, labels: ServiceRequest["finalLabels"]): ServiceSpec {
   if (labels === undefined) return spec;
@@ -278,6 +292,8 @@ interface CreateOptions {
   readonly isRollback?: boolean;
   readonly isStopped?: boolean;
   readonly renewsVolumes?: boolean;
+  /** A service that is removed in the same transaction, so that its routes never lack a service. */
+  readonly replaces?: string | undefined;
   /** As for an update. */
   readonly deploySince?: number | undefined;
   readonly source?: SpecSource | undefined;

@@ -31,6 +31,8 @@ export interface ProxyConfig {
   /** By service id or alias. */
   readonly rules: ReadonlyMap<string, ProxyRules>;
   readonly settings: ProxySettings;
+  /** A route has passed to a service that has no hidden port yet. */
+  readonly awaitsPort?: boolean;
 }
 
 export const emptyConfig: ProxyConfig = {
@@ -45,6 +47,7 @@ export const emptyConfig: ProxyConfig = {
 export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
   const routed = new Map<string, ProxySite>();
   const certificates = new Map<string, ProxyCertificate>();
+  let awaitsPort = false;
   for (const site of sitesOf(view)) {
     const certificate = site.isTls ? certificateOf(view, site) : undefined;
     const { name } = site;
@@ -52,6 +55,7 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
     // A route stays as it was until the allocator has given its new target a port.
     const former = ({ path, service }: ServiceClaim) => {
       const route = before.routed.get(name)?.routes.find((each) => each.path === path);
+      awaitsPort ||= route !== undefined && route.serviceId !== service.id;
       // Another service may have lost its rules, and never had those of the claim.
       const isRuled = needsRules(siteRulesOf(view, service)) || needsRules(before.rules.get(route?.serviceId ?? ""));
       return isRuled && route?.serviceId !== service.id ? undefined : route;
@@ -62,7 +66,7 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
     routed.set(name, { name, routes, redirectTo, ...tls, ...(redirectTo && { redirectServiceId: site.serviceId }) });
     if (certificate) certificates.set(certificate.id, kept(certificate, before.certificates.get(certificate.id)));
   }
-  if (routed.size === 0) return emptyConfig;
+  if (routed.size === 0) return awaitsPort ? { ...emptyConfig, awaitsPort } : emptyConfig;
   const ruled = withRules(view, routed);
   const sites = new Map(ruled.sites.map((site) => [site.name, kept(site, before.sites.get(site.name))]));
   const rules = new Map(ruled.rules.map((each) => [each.serviceId, kept(each, before.rules.get(each.serviceId))]));
@@ -72,11 +76,12 @@ export function proxyConfigOf(view: View, before: ProxyConfig): ProxyConfig {
   const acmeThumbprint = acmeThumbprintOf(view);
   const settings = kept({ trustedProxies, proxyProtocol, fitsMemory, acmeThumbprint }, before.settings);
   const isSame =
+    awaitsPort === (before.awaitsPort ?? false) &&
     settings === before.settings &&
     isSameMap(rules, before.rules) &&
     isSameMap(sites, before.sites) &&
     isSameMap(certificates, before.certificates);
-  return isSame ? before : { routed, sites, certificates, rules, settings };
+  return isSame ? before : { routed, sites, certificates, rules, settings, ...(awaitsPort ? { awaitsPort } : {}) };
 }
 
 /** The canaries' share of the clients; 0: no canary serves. Without a weight it is their share of the tasks. */

@@ -1,7 +1,13 @@
 // Compares the sites that one agent has with those that it should have, and makes the difference part by part.
 // Synchronous; it does not touch the stream.
 
-import { ProxyRules, ProxySite, type SiteChange, type SiteReport } from "../../../gen/skep/v1/sites.ts";
+import {
+  type ProxyRoute,
+  ProxyRules,
+  ProxySite,
+  type SiteChange,
+  type SiteReport,
+} from "../../../gen/skep/v1/sites.ts";
 import { type ProxyState, sealSite } from "../../../model/index.ts";
 import { emptyConfig, type ProxyConfig } from "./proxy-config.ts";
 
@@ -18,7 +24,7 @@ export class SiteSet {
   #sent: ProxyConfig | undefined;
   #number = 0;
   #parts: SiteChange[] = [];
-  #unconfirmed: readonly { readonly number: number; readonly config: ProxyConfig }[] = [];
+  #unconfirmed: readonly { readonly number: number; readonly config: ProxyConfig; readonly movesRoute: boolean }[] = [];
   #served: ProxyConfig | undefined;
   #report: SiteReport | undefined;
   #countedMs = 0;
@@ -40,6 +46,11 @@ export class SiteSet {
   /** The time for which the proxy has reported its clients in this session. */
   get countedMs(): number {
     return this.#countedMs;
+  }
+
+  /** Whether a working proxy may still send the requests of a route to a port that the route has left. */
+  get isSwitching(): boolean {
+    return !this.#report?.fault && this.#unconfirmed.some(({ movesRoute }) => movesRoute);
   }
 
   reachOf(hiddenPort: number): ProxyState["reach"] {
@@ -64,10 +75,20 @@ export class SiteSet {
     if (config === this.#sent) return undefined;
     this.#number += 1;
     this.#parts = partsOf(this.#number, this.#number === 1 ? undefined : this.#sent, config);
+    const movesRoute = this.#sent !== undefined && hasMovedRoute(this.#sent, config);
     this.#sent = config;
-    this.#unconfirmed = [...this.#unconfirmed, { number: this.#number, config }].slice(-unconfirmedMax);
+    this.#unconfirmed = [...this.#unconfirmed, { number: this.#number, config, movesRoute }].slice(-unconfirmedMax);
     return this.#parts.shift();
   }
+}
+
+function hasMovedRoute(from: ProxyConfig, to: ProxyConfig): boolean {
+  return from.sites.values().some((before) => {
+    const after = to.sites.get(before.name);
+    const stays = ({ path, port }: ProxyRoute) =>
+      after?.routes.some((each) => each.path === path && each.port === port);
+    return before !== after && !before.routes.every(stays);
+  });
 }
 
 /** Splits a change into messages. Without `from` the change is whole. */

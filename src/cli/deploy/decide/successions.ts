@@ -1,0 +1,60 @@
+// Decides when a deploy removes an orphan whose routes pass to other services, as after a rename. Pure.
+//
+// Like the old task in an update, the orphan serves until its successors run. It goes earlier, with the first service
+// that cannot run beside it. The proxy then holds the requests until the successor has a task.
+
+import { containerNameOf, modelOf, type Service, type ServiceSpec } from "../../../docker/index.ts";
+import { httpRoutes, parseRoutes, pathsOverlap, routeKey, writtenDataOf } from "../../../model/index.ts";
+import type { ServiceOperation } from "./operations.ts";
+
+export interface Succession {
+  /** The services that take over the orphan's routes. */
+  readonly successors: readonly string[];
+  /** The services that must not be sent while the orphan exists. */
+  readonly rivals: readonly string[];
+}
+
+type Change = Pick<ServiceOperation, "name" | "spec" | "action" | "goal">;
+
+/** By the orphan's ID. An orphan without an entry is removed first. */
+export function successionsOf(pruned: readonly Service[], all: readonly Change[]): ReadonlyMap<string, Succession> {
+  const running = all.filter(({ goal }) => goal === "running");
+  const owners = new Map(running.flatMap(({ name, spec }) => routesIn(spec).map((route) => [route, name] as const)));
+  const passing = pruned.flatMap((orphan) => {
+    const successors = [...new Set(routesIn(orphan.Spec).flatMap((route) => owners.get(route) ?? []))];
+    return successors.length > 0 ? { orphan, successors } : [];
+  });
+  // It may not work without an orphan that is removed first, such as its sidecar.
+  const mayOverlap = passing.length === pruned.length;
+  const sent = all.filter(({ action }) => action !== "keep");
+  return new Map(
+    passing.map(({ orphan, successors }) => {
+      const isRival = ({ name, spec }: Change): boolean =>
+        competes(orphan.Spec, spec) ||
+        (successors.includes(name) && (!mayOverlap || spec.UpdateConfig?.Order === "stop-first"));
+      return [orphan.ID, { successors, rivals: sent.filter(isRival).map(({ name }) => name) }];
+    }),
+  );
+}
+
+export function routesIn(spec: ServiceSpec | undefined): readonly string[] {
+  const routes = parseRoutes(spec?.Labels?.[httpRoutes.name] ?? "");
+  return typeof routes === "string" ? [] : routes.map(routeKey);
+}
+
+/** Whether the service may need the orphan's data, reservations, published ports or container name. */
+function competes(orphan: ServiceSpec, spec: ServiceSpec): boolean {
+  const dataOf = (each: ServiceSpec) => writtenDataOf(modelOf(each)).map(({ id }) => id);
+  const reserves = ({ TaskTemplate }: ServiceSpec) =>
+    Object.keys(TaskTemplate.Resources?.Reservations ?? {}).length > 0;
+  const namesOf = ({ EndpointSpec, TaskTemplate }: ServiceSpec) =>
+    [
+      containerNameOf(TaskTemplate.ContainerSpec?.Labels, 1),
+      ...(EndpointSpec?.Ports ?? []).map(({ PublishedPort }) => PublishedPort),
+    ].filter(Boolean);
+  return (
+    (reserves(orphan) && reserves(spec)) ||
+    !new Set(namesOf(orphan)).isDisjointFrom(new Set(namesOf(spec))) ||
+    dataOf(orphan).some((own) => dataOf(spec).some((other) => own === other || pathsOverlap(own, other)))
+  );
+}
