@@ -48,6 +48,22 @@ test("a lost node gives one message after a minute, and one all-clear", async ()
   expect(pings()).toBe(8);
 });
 
+test("a burst of problems arrives whole, in messages that ntfy accepts", async () => {
+  const { cluster, posts, messages, problems } = await notifying({ hosts: 1 });
+  const constraints = [`node.labels.${"a".repeat(200)}==1`];
+  for (let at = 0; at < 80; at++)
+    await cluster.do(cluster.user.create({ name: `${"web".repeat(19)}${at}`, image: "app:1", constraints }));
+  await cluster.advance(3 * minuteMs);
+  expect(Math.max(...posts().map(({ json = "" }) => Buffer.byteLength(json)))).toBeLessThan(32 * 1024);
+  const heard = messages().flatMap((message) => message.problems.map(({ id }: { id: string }) => id));
+  expect(heard.sort()).toEqual(
+    problems()
+      .map(({ ID }) => ID)
+      .sort(),
+  );
+  expect(heard).toHaveLength(80);
+});
+
 const seeds = Array.from({ length: Number(process.env["SKEP_NOTIFY_SEEDS"] ?? 6) }, (_, at) => at + 1);
 
 test.each(seeds)("an election adds at most one message (seed %i)", async (seed) => {

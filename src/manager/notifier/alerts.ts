@@ -80,8 +80,11 @@ export function unsent(alerts: readonly Alert[]): readonly Alert[] {
   return alerts.filter(({ isSent, hasEnded }) => hasEnded || !isSent);
 }
 
-export function afterDelivery(alerts: readonly Alert[]): readonly Alert[] {
-  return alerts.flatMap((alert) => (alert.hasEnded ? [] : { ...alert, isSent: true }));
+export function afterDelivery(alerts: readonly Alert[], delivered = alerts): readonly Alert[] {
+  return alerts.flatMap((alert) => {
+    if (!delivered.includes(alert)) return alert;
+    return alert.hasEnded ? [] : { ...alert, isSent: true };
+  });
 }
 
 /** The alerts whose time has come. None, while another one follows soon after the first. */

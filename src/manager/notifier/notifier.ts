@@ -3,7 +3,7 @@
 import { millis, truncate, wallTime } from "../../base/index.ts";
 import type { Problem } from "../../docker/index.ts";
 import { type Alert, Outbox, type WebhookFailure } from "../../gen/skep/v1/notifications.ts";
-import { deepEqual, outboxId, settingOf, type WebhookKind, webhookBody } from "../../model/index.ts";
+import { deepEqual, firstBatch, outboxId, settingOf, type WebhookKind, webhookBody } from "../../model/index.ts";
 import { LeaderLoop, type LoopModules } from "../../store/index.ts";
 import type { Webhooks } from "../control/index.ts";
 import { AlertTimer, afterDelivery, unsent } from "./alerts.ts";
@@ -85,9 +85,11 @@ export class Notifier extends LeaderLoop<NotifierModules> {
       ...(news.length === 0 && { notifyFailure: undefined }),
     });
     if (news.length === 0 || !(await this.#mayCall("notify"))) return;
-    const body = webhookBody(store.cluster?.id ?? "", news, this.modules.webhooks.urlOf("notify"));
-    const notifyFailure = await this.#call("notify", body, signal);
-    await this.#store({ notifyFailure, alerts: notifyFailure ? alerts : afterDelivery(alerts) });
+    const swarmId = store.cluster?.id ?? "";
+    const url = this.modules.webhooks.urlOf("notify");
+    const batch = firstBatch(swarmId, news, url);
+    const notifyFailure = await this.#call("notify", webhookBody(swarmId, batch, url), signal);
+    await this.#store({ notifyFailure, alerts: notifyFailure ? alerts : afterDelivery(alerts, batch) });
   }
 
   /** Undefined: the scan failed. That must not stop the leader's other loops. */

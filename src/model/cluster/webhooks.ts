@@ -20,6 +20,11 @@ const urlBytesMax = 4_096;
  */
 const textMax = 1_900;
 const lineMax = 700;
+/**
+ * Older ntfy servers refuse more than 32 KiB.
+ * @limit Notifications: size of a message; further problems follow in the next
+ */
+const bodyBytesMax = 30 * 1024;
 /** The workflows of Teams have changed their hosts before, so their path counts too. */
 const workflowHost = /\.(logic\.azure|api\.powerplatform|powerautomate|flow\.microsoft)\.com$/;
 const workflowPath = /\/triggers\/[^/]+\/paths\/invoke\/?$/;
@@ -56,7 +61,7 @@ export function webhookBody(swarmId: string, alerts: readonly Alert[], url = "")
     severity,
     message,
   }));
-  const text = textOf(swarmId, sorted);
+  const text = withoutEmphasis(textOf(swarmId, sorted));
   const { hostname = "", pathname = "" } = URL.parse(url) ?? {};
   // Google Chat refuses a field that it does not know.
   if (hostname === "chat.googleapis.com") return JSON.stringify({ text });
@@ -73,6 +78,14 @@ export function webhookBody(swarmId: string, alerts: readonly Alert[], url = "")
     allowed_mentions: { parse: [] },
     ...(isWorkflow && teamsCard(text)),
   });
+}
+
+/** Returns the most urgent alerts that fit one message, and at least one. */
+export function firstBatch(swarmId: string, alerts: readonly Alert[], url?: string): readonly Alert[] {
+  let batch = alerts.toSorted((a, b) => rank(a) - rank(b));
+  while (batch.length > 1 && Buffer.byteLength(webhookBody(swarmId, batch, url)) > bodyBytesMax)
+    batch = batch.slice(0, Math.floor(batch.length * 0.9));
+  return batch;
 }
 
 /** Builds an Adaptive Card. Without a card, a workflow of Teams answers 202 and posts nothing. */
@@ -105,6 +118,11 @@ function textOf(swarmId: string, alerts: readonly Alert[]): string {
 function lineOf({ hasEnded, severity, message, remedy }: Alert): string {
   if (hasEnded) return `Resolved: ${message}`;
   return `${severity === "failure" ? "Failure" : "Warning"}: ${message}${remedy && ` Try: ${remedy}`}`;
+}
+
+/** Markdown would drop two asterisks, even on different lines. A backslash would show in the chats that read none. */
+function withoutEmphasis(text: string): string {
+  return text.indexOf("*") === text.lastIndexOf("*") ? text : text.replaceAll("*", "∗");
 }
 
 /** Escapes users' text, so that it mentions nobody, hides no link and begins no line. It adds zero-width spaces. */

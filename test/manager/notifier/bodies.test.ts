@@ -32,6 +32,20 @@ test.each(["https://chat.googleapis.com.test/", "https://chat.test/?a.logic.azur
   },
 );
 
+test("no two asterisks of a text can enclose italics, and the problems keep theirs", () => {
+  const bodyOf = (...messages: string[]) =>
+    JSON.parse(
+      webhookBody(
+        "swarm",
+        messages.map((message) => Alert.fromPartial({ message })),
+      ),
+    );
+  expect(bodyOf("POST /checkout/*").content).toContain("POST /checkout/*");
+  const { content, problems } = bodyOf("POST /checkout/*, GET /cart/*", "GET /a/*");
+  expect(content).toContain("POST /checkout/∗, GET /cart/∗\nWarning: GET /a/∗");
+  expect(problems[1].message).toBe("GET /a/*");
+});
+
 test("the template in a URL of ntfy stays as it is", () => {
   const url = "https://ntfy.test/topic?tpl=1&m={{.text}}";
   expect(webhookUrlIn(Buffer.from(url))).toBe(url);
