@@ -189,3 +189,14 @@ test("neither the page cache nor the cache of ZFS counts as used memory", () => 
   const arc = `c_min                           4    102400\nhdr_size   4    1\nsize                            4    563200\n`;
   expect([shareOf(750), shareOf(50, arc)]).toEqual([0.25, 0.5]);
 });
+
+// https://github.com/moghtech/komodo/pull/1635, https://github.com/riemann/riemann-tools/pull/289
+test.each([
+  ["a host", 4, "", 0.7],
+  ["a guest with less memory than its host", 64, "", 0.95],
+  ["an LXC guest without a memory limit", 4, "91 80 0:44 /proc/meminfo /proc/meminfo rw - fuse.lxcfs lxcfs rw\n", 0.95],
+])("the cache of ZFS counts as free only where it is part of the memory: %s", (_, hostGib, mounts, share) => {
+  const memory = `MemTotal: ${4 * 2 ** 20} kB\nMemAvailable: ${Math.round(0.2 * 2 ** 20)} kB\n`;
+  const arc = `c_min 4 0\nsize 4 ${2 ** 30}\nmemory_all_bytes 4 ${hostGib * 2 ** 30}\n`;
+  expect(hostCountersIn("cpu  1 0 1 8 0 0 0 0", memory, arc, mounts)?.memoryShare).toBeCloseTo(share);
+});
