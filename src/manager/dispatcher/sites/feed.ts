@@ -7,6 +7,7 @@ import type { ReachedLimit } from "../../../gen/skep/v1/sites.ts";
 import {
   type AbsentProxy,
   deepEqual,
+  diskFaultOf,
   isProxyOff,
   networkUnsupportedReason,
   type ProxyFacts,
@@ -185,8 +186,9 @@ export class SiteFeed implements ProxyFacts {
   }
 }
 
-function isUp({ status }: Node): boolean {
-  return status?.state !== NodeState.DOWN && !status?.suspended;
+/** A node with an unusable disk takes no new tasks, but its proxy has all its files in memory. */
+function isUp(node: Node): boolean {
+  return node.status?.state !== NodeState.DOWN && (!node.status?.suspended || diskFaultOf(node) !== undefined);
 }
 
 function runsProxy(view: View, node: Node): boolean {

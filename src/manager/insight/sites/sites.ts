@@ -130,7 +130,7 @@ export class SiteEvaluator {
       conflictOf(site, claim),
       closure && fault("failed", "closed", closure.reason, closure.remedy),
       certificate && certificateAssessment(certificate),
-      proxyAssessment(states),
+      states?.length === 0 ? noProxyAssessment(this.#absent) : proxyAssessment(states),
       ...(redirectTo === undefined ? this.#serviceAssessments(service, states ?? []) : [targetAssessment(first)]),
       redirectTo === undefined ? this.#signInAssessment(claim) : undefined,
       absenceAssessment(this.#absent, Object.keys(guards).length > 0),
@@ -261,13 +261,24 @@ function certificateAssessment({ status, failure, isRetried, delay }: Certificat
   return fault("failed", "certificate", failure ? `${state}: ${failure.reason}` : state, remedy);
 }
 
+/** No proxy reports. That of a suspended node, such as one whose daemon restarts, usually still serves. */
+function noProxyAssessment(absent: readonly AbsentProxy[]): Assessment {
+  const silent = absent.filter(({ cause }) => cause === "silent");
+  const suspended = silent.filter(({ node: { status } }) => status?.suspended && !status.isShuttingDown);
+  if (suspended.length > 0) return fault("pending", "wait", `waiting for the proxy on ${namesOf(suspended)}`);
+  if (silent.length > 0) {
+    const names = namesOf(silent);
+    const reason =
+      silent.length === 1 ? `its only proxy, on ${names}, is down` : `all its proxies, on ${names}, are down`;
+    return fault("failed", "no-proxy", reason, "'skep node ls'");
+  }
+  const remedy =
+    "'skep system status' shows why a node has no overlay networks; also look for the node label skep.http=off";
+  return fault("failed", "no-proxy", "no node can run the proxy", remedy);
+}
+
 function proxyAssessment(states: readonly ProxyState[] | undefined): Assessment | undefined {
   if (states === undefined) return fault("pending", "wait", "only the leader knows the status of the proxies");
-  if (states.length === 0) {
-    const remedy =
-      "'skep system status' shows why a node has no overlay networks; also look for the node label skep.http=off";
-    return fault("failed", "no-proxy", "no node can run the proxy", remedy);
-  }
   const waiting = states.filter(({ state }) => state === "waiting" || state === "stale");
   if (waiting.length > 0) return fault("pending", "wait", `waiting for the proxy on ${namesOf(waiting)}`);
   const failed = states.filter(({ state }) => state === "failed");
