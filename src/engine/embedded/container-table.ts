@@ -144,7 +144,9 @@ export class ContainerTable {
 
   /** The kernel kills a process other than the main one. */
   killChild({ container }: ContainerEntry): void {
-    if (container.phase.kind === "running") this.#emitEvent(container, "oom");
+    if (container.phase.kind !== "running") return;
+    this.set({ ...container, phase: { ...container.phase, hasLostChild: true } });
+    this.#emitEvent(container, "oom");
   }
 
   remove(entry: ContainerEntry): void {

@@ -53,6 +53,8 @@ export interface Running {
   readonly end: PlannedExit | undefined;
   /** Nothing happens in a paused container until it is resumed, or is told to end. */
   readonly isPaused?: boolean;
+  /** As in Docker, the kill of any process sets `OOMKilled` until the next start. */
+  readonly hasLostChild?: boolean;
 }
 
 /** When the container will end, and how, unless something ends it sooner. */
@@ -253,7 +255,10 @@ function afterExit(
 ): ReturnType<typeof nextTransition> {
   const times = { startedWallMs: phase.startedWallMs, finishedWallMs: now.wallMs };
   return {
-    container: { ...container, phase: { kind: "exited", ...times, code: end.code, oom: end.oom } },
+    container: {
+      ...container,
+      phase: { kind: "exited", ...times, code: end.code, oom: end.oom || phase.hasLostChild === true },
+    },
     changes: [...(end.oom ? [{ kind: "oom" } as const] : []), { kind: "died", code: end.code }],
   };
 }

@@ -3,7 +3,7 @@
 import { isKind, sleep } from "../../base/index.ts";
 import type { CreateContainer, PullProgress } from "../../engine/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";
-import { engineCrashedTwiceError, isOwnExitError, isTerminal } from "../../model/index.ts";
+import { engineCrashedTwiceError, isExitError, isOwnExitError, isTerminal } from "../../model/index.ts";
 import { containerConfig } from "../container/config.ts";
 import { taskLabel } from "../container/names.ts";
 import { pullOf } from "../images/pull.ts";
@@ -108,8 +108,9 @@ export class TaskActions {
   }
 
   #mayMissOomEvent({ err }: Report): boolean {
-    const hasMemoryLimit = Boolean(this.#task.assignment.spec?.resources?.limits?.memoryBytes);
-    return err === killedError && hasMemoryLimit && !this.#hasWaitedForOomEvent;
+    const { assignment, hadOomKill, oomKill } = this.#task;
+    if (this.#hasWaitedForOomEvent || oomKill === "at exit" || !isExitError(err)) return false;
+    return hadOomKill || (err === killedError && Boolean(assignment.spec?.resources?.limits?.memoryBytes));
   }
 
   /** The run then decides again. */
@@ -242,8 +243,7 @@ export class TaskActions {
       if (!(await adopt(task, config, this.#modules))) await this.#prepare();
     }
     for (const step of this.#steps) if (step.beforeStart) await step.beforeStart();
-    task.setOomEvent(false);
-    task.setKillEvent(false);
+    task.forgetEvents();
     this.#hasWaitedForOomEvent = false;
     this.#started = "maybe";
     await task.container.start(task.waits, task.calls);

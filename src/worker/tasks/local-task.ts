@@ -11,7 +11,7 @@ import { type ContainerMemo } from "../state.ts";
 import { TaskContainer } from "./container.ts";
 import type { TaskModules } from "./modules.ts";
 import { buildTaskStatus } from "./status.ts";
-import { isIdle, type Report } from "./step.ts";
+import { isIdle, type Report, type StepInput } from "./step.ts";
 
 /** When the task is told to stop, a create or start under way may still take this long. */
 const abortGraceMs = 2_000;
@@ -31,6 +31,9 @@ export interface LocalTaskOptions {
 
 /** `stored`: no leader has assigned the task since this process started. `removed`: the assignment is gone. */
 type Standing = "stored" | "confirmed" | "removed";
+
+/** A container has survived an OOM kill if it still runs after this time. Otherwise the kill is the cause of its exit. */
+export const survivedMs = 5_000;
 
 export class LocalTask {
   readonly id: string;
@@ -66,7 +69,9 @@ export class LocalTask {
   #standing: Standing;
   #memo: ContainerMemo;
   /** What the container's end means, beyond its exit code. */
-  readonly #end = { isInterrupted: false, wasUnhealthy: false, hadOomEvent: false, hadKillEvent: false };
+  readonly #end = { isInterrupted: false, wasUnhealthy: false, hadKillEvent: false };
+  /** When the last events of these kinds came since the container's start. Monotonic. */
+  #eventMs: { readonly oom?: number; readonly die?: number } = {};
   #startedMs: number | undefined;
   #isIdle = false;
   /** Whether the task comes from the local state, and this process has yet to see it take connections. */
@@ -135,9 +140,16 @@ export class LocalTask {
     return this.#end.wasUnhealthy;
   }
 
-  /** Whether the engine has sent an `oom` event since the container's start. */
-  get hadOomEvent(): boolean {
-    return this.#end.hadOomEvent;
+  /** Whether the kernel is known to have killed a process of the task, also under an earlier daemon. */
+  get hadOomKill(): boolean {
+    return this.#eventMs.oom !== undefined || this.#status.container?.oomKills !== undefined;
+  }
+
+  /** For a container that has ended. Only a daemon that got the `die` event knows that no `oom` event came with it. */
+  get oomKill(): StepInput["oomKill"] {
+    const { oom, die } = this.#eventMs;
+    if (oom !== undefined && (die ?? this.#modules.clock.monotonic()) - oom < survivedMs) return "at exit";
+    return this.hadOomKill && die !== undefined ? "earlier" : undefined;
   }
 
   /** Whether the container got a stop signal since its start, and its service does not count that as finishing. */
@@ -233,13 +245,19 @@ export class LocalTask {
     this.#end.wasUnhealthy = true;
   }
 
-  setKillEvent(hadKillEvent: boolean): void {
-    this.#end.hadKillEvent = hadKillEvent;
+  noteKillEvent(): void {
+    this.#end.hadKillEvent = true;
   }
 
-  setOomEvent(hadOomEvent: boolean): void {
-    this.#end.hadOomEvent = hadOomEvent;
-    if (hadOomEvent) this.oomEvents += 1;
+  noteEvent(action: "oom" | "die"): void {
+    this.#eventMs = { ...this.#eventMs, [action]: this.#modules.clock.monotonic() };
+    if (action === "oom") this.oomEvents += 1;
+  }
+
+  /** The container is about to start. */
+  forgetEvents(): void {
+    this.#eventMs = {};
+    this.#end.hadKillEvent = false;
   }
 
   /** The container ended by itself, and this node starts it again. `restart` includes this restart. */

@@ -164,7 +164,7 @@ export class TaskRun {
         this.#needsRestart || (isRunning(container.observed) && this.#steps.some((step) => step.mustStop?.())),
       wasUnhealthy,
       wasStopped: this.task.wasStopped,
-      hadOomEvent: this.task.hadOomEvent,
+      oomKill: this.task.oomKill,
       keepsUnhealthy: this.task.keepsUnhealthy,
       isRemoved,
       writesData: !this.task.isWanted && writesData(assignment),

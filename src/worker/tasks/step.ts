@@ -28,8 +28,11 @@ export interface StepInput {
   readonly mustRestart: boolean;
   /** Whether the container was stopped because it was unhealthy. */
   readonly wasUnhealthy: boolean;
-  /** Whether an `oom` event came since the start. Engines do not store one that comes after the exit. */
-  readonly hadOomEvent?: boolean;
+  /**
+   * When the last OOM kill in the container happened. `earlier`: well before its exit. Absent: the daemon has seen none,
+   * or may have missed the last.
+   */
+  readonly oomKill?: "at exit" | "earlier" | undefined;
   /** Whether someone stopped the container through the engine, so that exit code 0 does not mean it has finished. */
   readonly wasStopped?: boolean;
   /** Whether an unhealthy container keeps running. */
@@ -257,8 +260,9 @@ function failedStep(input: StepInput, state: ExitedState): Step {
   return { kind: "report", report: toFailure(input.status, exitText(state, input)) };
 }
 
-function exitText(state: ExitedState, { wasUnhealthy, hadOomEvent }: StepInput): string {
-  const isOomKilled = state.oomKilled || (hadOomEvent && state.exitCode === sigkillExitCode);
+/** The engine sets `oomKilled` for any process of the container, and keeps it until the next start. */
+function exitText(state: ExitedState, { wasUnhealthy, oomKill }: StepInput): string {
+  const isOomKilled = oomKill ? oomKill === "at exit" : state.oomKilled && state.exitCode === sigkillExitCode;
   const cause = wasUnhealthy ? unhealthyError : state.error || (isOomKilled ? oomCause : "");
   if (state.exitCode === 0) return cause || "task: the container was stopped";
   return taskExitError(state.exitCode, cause);

@@ -567,6 +567,22 @@ describe("an engine that is away", () => {
     expect(bench.told.at(-1)).toBe(`t1 FAILED started ${err}`);
   });
 
+  // https://github.com/aws/amazon-ecs-agent/issues/2467, https://github.com/kubernetes/kubernetes/issues/104454
+  test.each([
+    { script: "exit=3@70s", killAtMs: 1_000, err: "(3)" },
+    { script: "exit=137@70s", killAtMs: 1_000, err: "(137)" },
+    { script: "exit=3@70s", killAtMs: 69_000, err: "(3): OOM killed" },
+    { script: "exit=oom@70s", killAtMs: 1_000, err: "(137): OOM killed" },
+  ])("$script after the OOM kill of a child at $killAtMs ms reads $err", async ({ script, killAtMs, err }) => {
+    const bench = await Bench.start();
+    await bench.assign(task("t1", script));
+    await bench.until(RUNNING, "t1");
+    await bench.clock.advance(killAtMs);
+    bench.engine.killProcess("web.1.t1", { oom: "child" });
+    await bench.clock.advance(75_000 - killAtMs);
+    expect(bench.told.at(-1)).toBe(`t1 FAILED started task: non-zero exit ${err}`);
+  });
+
   test("an exit whose event was lost is found by the sweep", async () => {
     const silent = withOverrides((engine) => ({
       events: (labels, signal) => {
