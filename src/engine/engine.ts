@@ -5,7 +5,7 @@
 
 import type { AttachedContainer } from "./attached.ts";
 import type { CopyConfig, ExecConfig, ExecProcess } from "./exec.ts";
-import type { ImageStore } from "./images.ts";
+import type { ImageSizes, ImageStore } from "./images.ts";
 import type { EngineVolume } from "./volumes.ts";
 
 /** Body of `POST /containers/create`. It uses Docker's own field names, so the real client sends it unchanged. */
@@ -401,6 +401,10 @@ export interface Engine {
    * container is not an error.
    */
   stop(id: string, graceSeconds: number | undefined, signal: AbortSignal): Promise<void>;
+  /** The bytes that each container has written outside its mounts, by its id. Absent: containers have no files. */
+  layerSizes?(signal: AbortSignal): Promise<ReadonlyMap<string, number>>;
+  /** Absent: images take no room. */
+  imageSizes?(signal: AbortSignal): Promise<ImageSizes>;
   /** The paths that a container has added or changed outside its mounts. Absent: containers have no files. */
   writtenFiles?(id: string, signal: AbortSignal): Promise<readonly string[]>;
   rename(id: string, name: string, signal: AbortSignal): Promise<void>;

@@ -6,6 +6,16 @@ export interface StoredImage {
   readonly names: readonly string[];
 }
 
+/** In bytes. */
+export interface ImageSizes {
+  /** The engine's total. With the containerd image store, it may include the containers and the build cache. */
+  readonly images: number;
+  /** What the sizes of the single images prove. */
+  readonly imagesMin: number;
+  /** Without the layers that images have too. */
+  readonly buildCache: number;
+}
+
 export interface ImageStore {
   list(signal: AbortSignal): Promise<readonly StoredImage[]>;
   /** Undefined: the engine has no such image. */

@@ -137,6 +137,7 @@ export class LeaderRuntime {
     const volumeMeter = new VolumeMeter({
       ...modules,
       volumes: this.volumes,
+      calls: this.dispatcher.calls,
       disksOf: (nodeId) => this.dispatcher.disksOf(nodeId),
       isBeingSaved: (name) => this.backups.progressOf(name) !== undefined,
     });

@@ -102,7 +102,7 @@ export class ServiceMetrics {
         .map((node) => ({ labels: { node: nodeName(node), node_id: node.id }, value: networkWarnings(node).length }))
         .filter(({ value }) => value > 0),
     );
-    // @metric {node, node_id} On the leader, for the hosts that have `/run/reboot-required`.
+    // @metric {node, node_id} On the leader, for the hosts that [need one](warnings.md#reboots).
     metrics.collected("skep_node_reboot_required_timestamp_seconds", "Since when a host has needed a reboot.", () =>
       (signal.aborted ? [] : [...view.table("node").all()])
         .map((node) => ({

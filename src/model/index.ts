@@ -79,7 +79,7 @@ export {
   portConflictWarning,
 } from "./networks/warnings.ts";
 export { type Allowance, allowances, allowancesOf, notAllowed } from "./nodes/allowances.ts";
-export type * from "./nodes/disk-contents.ts";
+export * from "./nodes/disk-contents.ts";
 export * from "./nodes/disk-limit.ts";
 export { duplicateError, duplicateFix } from "./nodes/duplicate.ts";
 export { type EngineRequirement, engineRequirementOf, isEngineTooOld } from "./nodes/engine-needs.ts";

@@ -12,6 +12,8 @@ export const tooOldText = "the node runs Skep 0.9 or older, which cannot run bes
 
 /** The first level of each feature that an agent of `oldestRunningLevel` lacks. It ignores the feature's orders and fields. */
 export const firstLevels = {
+  /** It tells what takes the space of its disks, besides volumes. @compat 0.10 */
+  listsDiskUsers: 11,
   /** It also counts the clients of earlier proxy processes, and streams without a limit. @compat 0.10 */
   countsAllClients: 11,
   /** It tells whether it has removed the containers of a service. @compat 0.10 */

@@ -28,6 +28,8 @@ export const additions = {
   "journalMark.began.cause": 11,
   "journalMark.began.origin": 11,
   "node.description.logsDeletedAt": 11,
+  "node.description.hasOutdatedEngine": 11,
+  "task.status.container.oomKills.isHostFull": 11,
   "node.description.overlay.firewall": 11,
   "node.description.usageDeletedAt": 11,
   "release.pending": 11,

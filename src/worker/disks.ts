@@ -23,6 +23,8 @@ export interface DiskFacts {
   readonly totalBytes: number;
   /** Without the blocks that only root may use, as in `df`. */
   readonly freeBytes: number;
+  /** The free blocks that only root may use. */
+  readonly reservedBytes?: number;
   /** 0: the file system has no fixed number of inodes. */
   readonly totalInodes: number;
   readonly freeInodes: number;

@@ -1,11 +1,18 @@
-// Follows whether the host's package manager asks for a reboot.
+// Follows whether an update waits for a reboot of the host.
 
-import { type Clock, sleep, type WallTime, wallTime } from "../base/index.ts";
+import { type Clock, sleep, wallTime } from "../base/index.ts";
+import type { NodeDescription } from "../gen/skep/v1/objects.ts";
 
 const lookEveryMs = 10 * 60_000;
 
-/** Resolves with the time of the request. Undefined: there is none. */
-export type ReadRebootRequest = () => Promise<number | undefined>;
+export interface RebootRequest {
+  readonly sinceMs: number;
+  /** The package manager has not asked by then, but the engine runs code that an update has replaced. */
+  readonly isForEngine: boolean;
+}
+
+/** Undefined: there is no request. */
+export type ReadRebootRequest = () => Promise<RebootRequest | undefined>;
 
 export interface RebootWatchModules {
   readonly clock: Clock;
@@ -15,24 +22,27 @@ export interface RebootWatchModules {
 
 export class RebootWatch {
   readonly #modules: RebootWatchModules;
-  #sinceMs: number | undefined;
+  #request: RebootRequest | undefined;
 
   constructor(modules: RebootWatchModules) {
     this.#modules = modules;
   }
 
-  get since(): WallTime | undefined {
-    return this.#sinceMs === undefined ? undefined : wallTime(this.#sinceMs);
+  get facts(): Pick<NodeDescription, "rebootRequiredSince" | "hasOutdatedEngine"> {
+    if (this.#request === undefined) return {};
+    const { sinceMs, isForEngine } = this.#request;
+    return { rebootRequiredSince: wallTime(sinceMs), ...(isForEngine && { hasOutdatedEngine: true }) };
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, readRebootRequest, onChange } = this.#modules;
     while (readRebootRequest) {
-      const before = this.#sinceMs;
-      const readMs = await readRebootRequest();
+      const before = this.#request;
+      const read = await readRebootRequest();
       // Each further update renews the request.
-      this.#sinceMs = readMs === undefined ? undefined : Math.min(readMs, before ?? readMs);
-      if (this.#sinceMs !== before) onChange();
+      const isRenewed = before && read?.isForEngine === before.isForEngine && read.sinceMs >= before.sinceMs;
+      this.#request = isRenewed ? before : read;
+      if (this.#request !== before) onChange();
       await sleep(clock, lookEveryMs, signal);
     }
   }

@@ -475,7 +475,7 @@ export class Worker {
     const faults = [...(report?.faults ?? []), ...this.#networks.firewallFaults];
     const firewall = report || faults.length > 0 ? { closedPorts: [], keptPorts: [], ...report, faults } : undefined;
     const overlay = { ...this.#networks.ability, warnings: this.#warnings.shown, firewall };
-    const facts = { ...this.#modules.daemonFacts(), ...this.#start, rebootRequiredSince: this.#rebootWatch.since };
+    const facts = { ...this.#modules.daemonFacts(), ...this.#start, ...this.#rebootWatch.facts };
     return info && { ...describeNode(info, facts, overlay, this.#dockerGuard.conflicts), ...this.#deletions };
   }
 

@@ -55,7 +55,7 @@ test("a burst of problems arrives whole, in messages that ntfy accepts", async (
     await cluster.do(cluster.user.create({ name: `${"web".repeat(19)}${at}`, image: "app:1", constraints }));
   await cluster.advance(3 * minuteMs);
   expect(Math.max(...posts().map(({ json = "" }) => Buffer.byteLength(json)))).toBeLessThan(32 * 1024);
-  const heard = messages().flatMap((message) => message.problems.map(({ id }: { id: string }) => id));
+  const heard: string[] = messages().flatMap((message) => message.problems.map(({ id }: { id: string }) => id));
   expect(heard.sort()).toEqual(
     problems()
       .map(({ ID }) => ID)

@@ -28,7 +28,7 @@ import type {
   UserQuery,
 } from "../engine.ts";
 import type { CopyConfig, ExecConfig, ExecProcess } from "../exec.ts";
-import type { ImageStore } from "../images.ts";
+import type { ImageSizes, ImageStore } from "../images.ts";
 import { EngineApi, ignoreNotFound, labelFilter } from "./api.ts";
 import { attach } from "./attach.ts";
 import { withCreatingBinds } from "./binds.ts";
@@ -60,6 +60,7 @@ import {
   withNamedNetworkMode,
 } from "./network-calls.ts";
 import { outageFromEvents } from "./outage.ts";
+import { imageSizes, layerSizes } from "./size-calls.ts";
 import { parseStats } from "./stats.ts";
 import { createVolume, describeVolumes, listVolumes, removeVolume } from "./volume-calls.ts";
 import { protectVolumes } from "./volume-protection.ts";
@@ -227,6 +228,14 @@ export class DockerEngine implements Engine {
       { ...this.#api.execCalls(signal), stream: (...call) => this.#api.stream(...call) },
       signal,
     );
+  }
+
+  layerSizes(signal: AbortSignal): Promise<ReadonlyMap<string, number>> {
+    return layerSizes(this.#api, signal);
+  }
+
+  imageSizes(signal: AbortSignal): Promise<ImageSizes> {
+    return imageSizes(this.#api, signal);
   }
 
   async writtenFiles(id: string, signal: AbortSignal): Promise<readonly string[]> {

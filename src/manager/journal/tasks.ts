@@ -39,7 +39,7 @@ export const taskSubjects = {
         kind: "oom",
         action: "survived",
         severity: "warning",
-        message: `A process in a task of ${name} was OOM-killed, ${limit}. The container kept running.`,
+        message: `A process in a task of ${name} was OOM-killed, ${task.status?.container?.oomKills?.isHostFull ? "because the host ran out of memory" : limit}. The container kept running.`,
       })),
   }),
 };

@@ -1,16 +1,21 @@
 // What only the leader knows of a disk that is short of space, because nodes report it and nothing stores it.
 
-import type { DiskSpace } from "../../gen/skep/v1/dispatcher.ts";
+import type { DiskContent, DiskSpace } from "../../gen/skep/v1/dispatcher.ts";
+
+/** @limit Nodes: timeout for measuring the containers, logs and images of a node that is short of disk space */
+export const diskUsersMs = 30_000;
+
+/** `layers`: what containers have written outside their mounts. `anonymous`: anonymous volumes. */
+export type DiskUserKind = "volume" | "directory" | "anonymous" | "layers" | "logs" | "images" | "build cache" | "skep";
 
 export interface DiskContents {
   readonly disks: readonly DiskSpace[];
-  /** Absent: the node has not measured its volumes. */
-  readonly volumes?: VolumeSizes | undefined;
+  /** Absent: the node has not measured its disks. */
+  readonly measured?: readonly MeasuredDisk[] | undefined;
 }
 
-export interface VolumeSizes {
-  /** The largest first. `isPartial`: the node ran out of time, so the size is a lower bound. */
-  readonly largest: readonly { readonly name: string; readonly bytes: number; readonly isPartial: boolean }[];
-  /** What `volume prune` would free on the node. */
+/** Its users include the volumes and bind directories. */
+export interface MeasuredDisk extends Omit<DiskContent, "paths" | "hasVolumes"> {
+  /** What `volume prune` would free on this disk. */
   readonly prunableBytes: number;
 }

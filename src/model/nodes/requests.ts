@@ -17,6 +17,7 @@ export const nodeRequests = {
   findImage: { answer: "imageFound" },
   listContainers: { answer: "containers", feature: "listsContainers" },
   listCopies: { answer: "copies" },
+  listDiskUsers: { answer: "diskUsers", feature: "listsDiskUsers" },
   listLayers: { answer: "layers" },
   listPaths: { answer: "paths" },
   measureLatency: { answer: "latency" },

@@ -18,6 +18,7 @@ export interface DaemonFacts {
   /** Why this node's manager does not run although it should. */
   readonly managerError?: string | undefined;
   readonly rebootRequiredSince?: WallTime | undefined;
+  readonly hasOutdatedEngine?: boolean | undefined;
 }
 
 export function describeNode(
@@ -45,6 +46,7 @@ export function describeNode(
     managerError: daemon.managerError ?? "",
     overlay,
     ...(daemon.rebootRequiredSince && { rebootRequiredSince: daemon.rebootRequiredSince }),
+    ...(daemon.hasOutdatedEngine && { hasOutdatedEngine: true }),
     ...(daemon.bootId && { bootId: daemon.bootId }),
     ...(daemon.instanceId && { instanceId: daemon.instanceId }),
     dockerSwarm: engine.inSwarm || conflicts.length > 0 ? { isMember: engine.inSwarm, conflicts } : undefined,

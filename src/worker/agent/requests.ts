@@ -10,6 +10,7 @@ import {
   type RequestKind,
   type RequestOf,
 } from "../../model/index.ts";
+import { listDiskUsers } from "../disk-users.ts";
 import { findImage } from "../images/find.ts";
 import type { RetainedLogs } from "../logs/index.ts";
 import { AccessLog } from "../sites/access-log.ts";
@@ -33,6 +34,7 @@ export type RequestHandlers = { readonly [K in RequestKind]: Handler<RequestOf<K
 type Modules = Parameters<typeof listCopies>[1] &
   Parameters<typeof pruneVolumes>[1] &
   Parameters<typeof findImage>[1] &
+  Parameters<typeof listDiskUsers>[1] &
   CountModules &
   TaskRequestModules &
   Pick<SitesModules, "proxy"> & {
@@ -64,6 +66,7 @@ export function requestHandlers(
     findImage: once(findImage),
     listContainers: once(listContainers),
     listCopies: once(listCopies),
+    listDiskUsers: once(listDiskUsers),
     listLayers: once(listLayers),
     listPaths: ({ number }, { answer }) => answer({ number, paths: modules.paths?.() ?? [] }),
     measureLatency: once(async (request, { latency }, signal) => ({

@@ -1,11 +1,10 @@
 // Finds the directory of the containerd that listens on a socket. The engine names only the socket, and containerd's
 // settings may have changed since its start. So this asks the kernel which database the process has open.
 
-import { readdir, readFile, readlink } from "node:fs/promises";
+import { readlink } from "node:fs/promises";
+import { socketOwner } from "./socket-owner.ts";
 
 const database = "/io.containerd.metadata.v1.bolt/meta.db";
-/** The flag of a listening socket in /proc/net/unix. */
-const listens = "00010000";
 /** A search reads all processes, so it is not repeated sooner. */
 const searchEveryMs = 10_000;
 
@@ -28,17 +27,6 @@ export function containerdFinder(): (socket: string) => Promise<string | undefin
 
 /** The entry in /proc for the open database. It ends with the process. */
 async function databaseLink(socket: string): Promise<string | undefined> {
-  const plain = (path = ""): string => path.replace(/^\/var\/run\//, "/run/");
-  const listeners = (await readFile("/proc/net/unix", "utf8")).split("\n").flatMap((line) => {
-    const [, , , flags, , , inode, path] = line.split(/ +/);
-    return flags === listens && plain(path) === plain(socket) ? `socket:[${inode}]` : [];
-  });
-  if (listeners.length === 0) return undefined;
-  for (const pid of (await readdir("/proc")).filter(Number)) {
-    if ((await readFile(`/proc/${pid}/comm`, "utf8").catch(() => "")) !== "containerd\n") continue;
-    const links = (await readdir(`/proc/${pid}/fd`).catch(() => [])).map((number) => `/proc/${pid}/fd/${number}`);
-    const files = await Promise.all(links.map((link) => readlink(link).catch(() => "")));
-    if (files.some((file) => listeners.includes(file))) return links.find((_, at) => files[at]?.endsWith(database));
-  }
-  return undefined;
+  const owner = await socketOwner(socket, "containerd");
+  return owner?.files.entries().find(([, file]) => file.endsWith(database))?.[0];
 }

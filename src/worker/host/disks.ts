@@ -17,6 +17,7 @@ export async function measureDisk(path: string): Promise<DiskFacts | undefined> 
   return {
     totalBytes: bytes(found.blocks),
     freeBytes: bytes(found.bavail),
+    reservedBytes: bytes(Math.max(0, found.bfree - found.bavail)),
     totalInodes: found.files,
     freeInodes: found.ffree,
     isReadOnly,

@@ -1,9 +1,25 @@
-// Reads the file with which the package managers of Debian and Ubuntu ask for a reboot. A reboot deletes it.
+// Finds the updates that wait for a reboot. The package managers of Debian and Ubuntu create a file, which a reboot
+// deletes. But Debian's engine package neither does that nor restarts the engine.
 
-import { stat } from "node:fs/promises";
+import { realpath, stat } from "node:fs/promises";
+import { deletedCodeOf } from "../../base/host/index.ts";
+import type { RebootRequest } from "../reboot-watch.ts";
+import { socketOwner } from "./socket-owner.ts";
 
-/** Later updates write the file again, so its birth counts, if the file system knows it. */
-export async function readRebootRequest(): Promise<number | undefined> {
-  const found = await stat("/run/reboot-required").catch(() => undefined);
-  return found && Math.max(0, Math.floor(Math.min(found.mtimeMs, found.birthtimeMs || found.mtimeMs)));
+/** Returns the oldest request. */
+export async function readRebootRequest(engineSocket: string): Promise<RebootRequest | undefined> {
+  const file = await stat("/run/reboot-required").catch(() => undefined);
+  // Later updates write the file again, so its birth counts, if the file system knows it.
+  const askedMs = file ? Math.min(file.mtimeMs, file.birthtimeMs || file.mtimeMs) : Number.POSITIVE_INFINITY;
+  const engineMs = await engineUpdatedMs(engineSocket).catch(() => Number.POSITIVE_INFINITY);
+  const sinceMs = Math.max(0, Math.floor(Math.min(askedMs, engineMs)));
+  return Number.isFinite(sinceMs) ? { sinceMs, isForEngine: engineMs < askedMs } : undefined;
+}
+
+/** When an update first replaced code that the engine still runs. Infinite: none has. */
+async function engineUpdatedMs(socket: string): Promise<number> {
+  const owner = (await socketOwner(socket, "dockerd")) ?? (await socketOwner(await realpath(socket), "dockerd"));
+  // A package keeps the time of modification from its build. A library may also have a new name.
+  const replacedMs = async (path: string) => (await stat(path).catch(() => undefined))?.ctimeMs ?? Date.now();
+  return Math.min(...(await Promise.all((owner ? await deletedCodeOf(owner.pid) : []).map(replacedMs))));
 }

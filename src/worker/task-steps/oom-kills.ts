@@ -4,16 +4,19 @@
 import { type Timer, wallTime } from "../../base/index.ts";
 import type { Container } from "../../engine/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";
+import { survivedMs } from "../tasks/local-task.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** A container has survived a kill if it still runs after this time. The kills of that time share one report. */
-const survivedMs = 5_000;
+/** Counts how often a container has run out of memory at its own limit. Undefined: the kernel does not tell. */
+export type ReadLimitHits = (containerId: string, pid: number) => Promise<number | undefined>;
 
-export const oomKillsStep: MakeTaskStep = (task, { clock }) => {
+export const oomKillsStep: MakeTaskStep = (task, { clock, readLimitHits }) => {
   let counted = 0;
+  /** The limit hits before the kills of the next report. A restart resets the kernel's count. */
+  let known = { pid: 0, hits: 0 };
   let timer: Timer | undefined;
 
-  const report = (pid: number, events: number): void => {
+  const report = (pid: number, events: number, isHostFull: boolean): void => {
     const { status, container, isWanted } = task;
     const { observed } = container;
     if (!isWanted || !status.container || status.state > TaskState.RUNNING) return;
@@ -21,7 +24,8 @@ export const oomKillsStep: MakeTaskStep = (task, { clock }) => {
     if (!("kind" in observed) && pidOf(observed) !== pid) return;
     const before = status.container.oomKills;
     const lastAt = wallTime(clock.now());
-    const oomKills = { count: (before?.count ?? 0) + events, firstAt: before?.firstAt ?? lastAt, lastAt };
+    const count = (before?.count ?? 0) + events;
+    const oomKills = { count, firstAt: before?.firstAt ?? lastAt, lastAt, ...(isHostFull && { isHostFull }) };
     const { state, message } = status;
     task.report({ state, message }, { ...status, container: { ...status.container, oomKills } });
   };
@@ -29,15 +33,21 @@ export const oomKillsStep: MakeTaskStep = (task, { clock }) => {
   return {
     follow() {
       const { observed } = task.container;
-      if (timer || task.oomEvents === counted || "kind" in observed) return;
+      if (timer || task.oomEvents === counted || "kind" in observed) return undefined;
       const events = task.oomEvents - counted;
       const pid = pidOf(observed);
       counted = task.oomEvents;
-      if (pid === undefined) return;
+      if (pid === undefined) return undefined;
+      let isHostFull = false;
+      // The kills of this time share one report.
       timer = clock.after(survivedMs, () => {
         timer = undefined;
-        report(pid, events);
+        report(pid, events, isHostFull);
         task.wake.notify();
+      });
+      return readLimitHits?.(observed.id, pid).then((hits) => {
+        isHostFull = hits === (known.pid === pid ? known.hits : 0);
+        known = { pid, hits: hits ?? 0 };
       });
     },
     release(): undefined {

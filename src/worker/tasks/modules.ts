@@ -17,6 +17,7 @@ import type { Joining } from "../network/index.ts";
 import type { ProbeResult, RunProbe } from "../probe/probe.ts";
 import type { ProjectFiles } from "../project-files/project-files.ts";
 import { type ContainerMemo } from "../state.ts";
+import type { ReadLimitHits } from "../task-steps/oom-kills.ts";
 import type { AnonymousKeeper } from "../volumes/anonymous/keeper.ts";
 import type { QuiescedVolumes } from "../volumes/quiesced.ts";
 import type { RequiredDataModules } from "../volumes/required-data.ts";
@@ -48,6 +49,7 @@ export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "
   readonly lateAddress?: (() => Promise<string | undefined>) | undefined;
   /** Undefined: tasks do not report their closed ports. */
   readonly readSockets?: ReadSockets | undefined;
+  readonly readLimitHits?: ReadLimitHits | undefined;
   /** Undefined: the health of a task with a probe stays unknown. */
   readonly runProbe?: RunProbe | undefined;
   readonly countProbe: (result: ProbeResult["kind"]) => void;

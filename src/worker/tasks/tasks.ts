@@ -72,6 +72,7 @@ export interface TasksModules extends Environment {
   readonly guardPorts?: TaskModules["guardPorts"];
   readonly connections?: TaskModules["connections"];
   readonly readSockets?: TaskModules["readSockets"];
+  readonly readLimitHits?: TaskModules["readLimitHits"];
   readonly runProbe?: TaskModules["runProbe"];
   readonly awaitingClient?: TaskModules["awaitingClient"];
   readonly contact?: TaskModules["contact"];
@@ -328,6 +329,7 @@ export class Tasks {
       guardPorts: this.#modules.guardPorts,
       connections: this.#modules.connections,
       readSockets: this.#modules.readSockets,
+      readLimitHits: this.#modules.readLimitHits,
       runProbe: this.#modules.runProbe,
       awaitingClient: this.#modules.awaitingClient,
       countProbe: (result) => probes.add(1, { result }),
@@ -481,11 +483,11 @@ export class Tasks {
         return run?.started({ id: containerId, name: run.task.assignment.serviceName, labels });
       case "kill":
         // SIGHUP, SIGUSR1 and SIGUSR2 ask for a reload.
-        return ["1", "10", "12"].includes(labels["signal"] ?? "") ? undefined : run?.task.setKillEvent(true);
+        return ["1", "10", "12"].includes(labels["signal"] ?? "") ? undefined : run?.task.noteKillEvent();
       case "oom":
-        run?.task.setOomEvent(true);
-        return run?.onContainerEvent();
       case "die":
+        run?.task.noteEvent(action);
+        return run?.onContainerEvent();
       case "destroy":
       case "health":
         return run?.onContainerEvent();

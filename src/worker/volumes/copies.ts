@@ -26,7 +26,7 @@ const measureMs = 10_000;
  */
 const copiesAnswerBytesMax = 1024 * 1024;
 /** The engine's name for an anonymous volume. */
-const anonymousVolumeName = /^[0-9a-f]{64}$/;
+export const anonymousVolumeName = /^[0-9a-f]{64}$/;
 
 /** The file system of the engine's host. */
 export interface HostFiles {

@@ -8,6 +8,7 @@ import { statusText } from "../../../src/cli/commands/system/status.ts";
 import { swarmFindings } from "../../../src/cli/doctor/rules/swarm.ts";
 import type { Explanation, SystemStatus } from "../../../src/docker/index.ts";
 import { AccessRole, Credential } from "../../../src/gen/skep/v1/access.ts";
+import { DiskContent } from "../../../src/gen/skep/v1/dispatcher.ts";
 import { Cluster, UpdateState, WaitStage } from "../../../src/gen/skep/v1/objects.ts";
 import { createInsight } from "../../../src/manager/insight/index.ts";
 import { lostPathWarning, stackLabel } from "../../../src/model/index.ts";
@@ -237,18 +238,42 @@ test("a path that `always` blocks names the node that cannot encrypt", async () 
   expect(JSON.stringify(await list())).toContain("install wireguard-tools on h2");
 });
 
-test("the problem of a full disk has the figures of that disk, also if it lacks inodes", async () => {
+const mib = 2 ** 20;
+
+test.each([
+  {
+    cause: "a container",
+    users: [{ kind: "layers", name: "shop_web", container: "shop_web.1.a", bytes: 528 * mib }],
+    says: "100% full, with 0 B left. Largest users: container files of shop_web (528 MiB), volume crm_rows (10 MiB). Unexplained: 62 MiB.",
+    step: "'docker diff shop_web.1.a' on h2",
+  },
+  {
+    cause: "nothing that the node knows",
+    users: [],
+    says: "left. Unexplained: 590 MiB. Largest users: volume crm_rows (10 MiB).",
+    step: "'du -xh -d 3 DIRECTORY' on h2",
+  },
+  {
+    cause: "many small files",
+    space: { freeBytes: 150 * mib, usedInodesShare: 1 },
+    users: [{ kind: "volume", name: "mail", bytes: mib, files: 9_000, isPartial: true }],
+    says: "75% full, with 150 MiB left, and 100% of its inodes are in use. Most files: volume mail (over 9,000). Unexplained: 999 files.",
+    step: "'skep volume ls --node h2'",
+  },
+])("the problem of a disk that $cause has filled names that", async ({ space, users, says, step }) => {
   const { change, list, control } = await healthySwarm();
   const disks = [
     { use: "engine", path: "/var/lib/docker", totalBytes: 1_000, freeBytes: 0 },
-    { use: "skep", path: "/var/lib/skep", totalBytes: 4 * 2 ** 30, freeBytes: 2 ** 30, usedInodesShare: 1 },
+    { use: "skep", path: "/var/lib/skep", totalBytes: 600 * mib, freeBytes: 0, ...space },
   ];
-  const volumes = { largest: [{ name: "mail", bytes: 2 ** 31, isPartial: true }], prunableBytes: 0 };
-  control.diskContentsOf = () => ({ disks, volumes });
+  const all = [{ kind: "volume", name: "crm_rows", bytes: 10 * mib, files: 1 }, ...users];
+  const measured = disks.map(({ use, path }) => ({
+    ...DiskContent.fromPartial({ path, usedBytes: 600 * mib, usedInodes: 10_000, users: use === "skep" ? all : [] }),
+    prunableBytes: 0,
+  }));
+  control.diskContentsOf = () => ({ disks, measured });
   await change((...given) => rows["disk-unusable"].cause(...given));
   const [problem] = (await list()).Problems;
-  expect(problem?.Message).toContain(
-    "75% full, with 1 GiB left, and 100% of its inodes are in use. Largest volumes: mail (over 2 GiB).",
-  );
-  expect(problem?.Remedies[0]).toContain("'skep volume ls --node h2'");
+  expect(problem?.Message).toContain(says);
+  expect(problem?.Remedies[0]).toContain(step);
 });

@@ -25,6 +25,28 @@ test("OOM kills that a container survives are one problem, whose count survives 
   ]);
 });
 
+test("a process that a full host has killed gets no advice to raise its limit", async () => {
+  const { cluster, run, skep, problems } = await watchedSwarm({ hosts: 1 });
+  await run("service create --name web --limit-memory 32M web");
+  const [{ containerId } = expect.unreachable()] = cluster.running("web");
+  const host = cluster.host("w1");
+  const ofHost = "below its memory limit of 32 MiB, so w1 has run out. 'skep service stats' to see what uses";
+  const ofLimit = "The memory limit is 32 MiB. 'skep service update --limit-memory 64M web'";
+  for (const [hits, says] of [
+    [0, ofHost],
+    [2, ofLimit],
+    [2, ofHost],
+  ] as const) {
+    host.limitHits = hits;
+    host.engine.killProcess(containerId, { oom: "child" });
+    await cluster.advance(10_000);
+    expect(problems().map(({ Message, Remedies }) => `${Message} ${Remedies[0]}`)).toEqual([
+      expect.stringContaining(says),
+    ]);
+  }
+  expect((await skep("system history --filter kind=oom")).out).toContain("because the host ran out of memory");
+});
+
 test("without early warnings, an OOM kill that a container survives is only in the journal", async () => {
   const { cluster, run, skep, problems, heard } = await watchedSwarm({ hosts: 1 });
   await run("swarm update --early-warnings off");
@@ -115,7 +137,7 @@ test("a nearly full disk is reported with its figures, its largest volumes and w
   await run("service update -d --constraint-rm node.hostname==w1 media");
   await run("volume move media w2");
   const measure = async (path: string) => {
-    const bytes = path.includes("/db/") ? 60 * 2 ** 30 : 1.5 * 2 ** 30;
+    const bytes = 2 ** 30 * (path.includes("/db/") ? 60 : path.includes("/media/") ? 1.5 : 0.1);
     return { bytes, files: 1, isPartial: false, lastWrite: undefined };
   };
   await withRestart("w1", (host) => {
@@ -124,13 +146,32 @@ test("a nearly full disk is reported with its figures, its largest volumes and w
   });
   await hears(1);
   expect(heard()).toEqual([
-    "Warning: w1 has the lowest priority for new tasks, because Skep's directory /var/lib/skep is running out of space. The disk is 94% full, with 5.6 GiB left. Largest volumes: db (60 GiB), media (1.5 GiB). A volume prune would free 1.5 GiB. Try: 'skep volume prune --node w1'",
+    "Warning: w1 has the lowest priority for new tasks, because Skep's directory /var/lib/skep is running out of space. The disk is 94% full, with 5.6 GiB left. Largest users: volume db (60 GiB), volume media (1.5 GiB). Unexplained: 26 GiB. A volume prune would free 1.5 GiB. Try: 'skep volume prune --node w1'",
   ]);
   await run("volume prune --force --node w1");
   cluster.host("w1").diskUsedPercent = 92.4;
   await cluster.advance(minuteMs);
-  expect(problems()[0]?.Message).toMatch(/92% full, .* volumes: db \(60 GiB\)\. A volume prune would free nothing\.$/);
+  expect(problems()[0]?.Message).toMatch(/92% full, .* users: volume db \(60 GiB\)\. Unexplained: 26 GiB\.$/);
 });
+
+test.each(["a full disk", "a restart of the daemon"])(
+  "%s on a site's only node is no outage of the site",
+  async (cause) => {
+    const { cluster, run, skep, problems } = await watchedSwarm({ hosts: 1 });
+    await run("node update --label-add skep.http=off m1");
+    await run("service create --name web --http http://web.test:80 web");
+    const isFull = cause === "a full disk";
+    if (isFull) cluster.host("w1").diskFault = "full";
+    if (isFull) await run("service scale -d web=2");
+    else await cluster.do(cluster.host("w1").stopDaemon());
+    await cluster.advance(5_000);
+    expect(problems().map(({ Kind }) => Kind)).toEqual([isFull ? "disk-unusable" : "node-suspended"]);
+    expect((await skep("site ls --format {{.State}}")).out).toBe(isFull ? "ready\n" : "pending\n");
+    cluster.host("w1").powerOff();
+    await cluster.advance(10 * minuteMs);
+    expect(JSON.stringify(problems())).toContain("http://web.test is not working: its only proxy, on w1, is down");
+  },
+);
 
 test("only early warnings add a message after all managers were down, and none after a short restart", async () => {
   const { cluster, run, heard, hears } = await watchedSwarm({ managers: 3, hosts: 0 });

@@ -10,7 +10,7 @@ test("a reboot that is a week overdue is a warning, if the setting is on and no 
   const ids = () => problems().map(({ ID }) => ID);
   const warning = `host-warning:${cluster.node("w1").id}:reboot`;
   await withRestart("w1", (host) => {
-    host.rebootRequestMs = cluster.clock.now() - (7 * 24 * 60 - 1) * minuteMs;
+    host.rebootRequest = { sinceMs: cluster.clock.now() - (7 * 24 * 60 - 1) * minuteMs, isForEngine: true };
   });
   expect(ids()).toEqual([]);
   await hears(1, 3 * minuteMs);
@@ -25,11 +25,13 @@ test("a reboot that is a week overdue is a warning, if the setting is on and no 
   }
   expect((await skep("node update --label-add skep.early-warnings=false w1")).err).toContain("must be off or unset");
   await withRestart("w1", (host) => {
-    host.rebootRequestMs = undefined;
+    host.rebootRequest = undefined;
   });
   await hears(2);
   expect(heard()).toEqual([
-    expect.stringMatching(/^Warning: w1 has needed a reboot for 7 days, .* Try: 'ssh -l root [\d.]+ reboot'/),
+    expect.stringMatching(
+      /^Warning: w1 has needed a reboot for 7 days, because its Docker Engine .* Try: 'ssh -l root [\d.]+ reboot'/,
+    ),
     expect.stringMatching(/^Resolved: w1 has needed a reboot/),
   ]);
 });

@@ -20,6 +20,7 @@ import {
   Worker,
   type WorkerHost,
 } from "../../../src/worker/index.ts";
+import type { RebootRequest } from "../../../src/worker/reboot-watch.ts";
 import type { SimDisk } from "../disk.ts";
 import { OwnClock } from "../own-clock.ts";
 import { SimProgram } from "../program.ts";
@@ -63,8 +64,10 @@ export class SimHost {
   answerProbe: (request: ProbeRequest) => ProbeResult = () => ({ kind: "passed" });
   /** A daemon watches its disk only if this is set when it starts. */
   diskUsedPercent: number | undefined;
-  /** Since when it needs a reboot. A daemon watches this only if it is set when the daemon starts. */
-  rebootRequestMs: number | undefined;
+  /** Why it needs a reboot. A daemon watches this only if it is set when the daemon starts. */
+  rebootRequest: RebootRequest | undefined;
+  /** How often each of its containers has reached its memory limit. Undefined: the kernel does not tell. */
+  limitHits: number | undefined;
   /** What all programs of the host use. A daemon measures this only if it is set when the daemon starts. */
   load: HostUsage | undefined;
   /** The bind directories. A daemon sees them only if this is set when it starts. */
@@ -433,7 +436,8 @@ export class SimHost {
           ...this.volumeFiles,
         },
         ...(this.diskUsedPercent !== undefined && { disks: simDisks(program, () => this.diskUsedPercent ?? 0) }),
-        ...(this.rebootRequestMs !== undefined && { readRebootRequest: async () => this.rebootRequestMs }),
+        ...(this.rebootRequest && { readRebootRequest: async () => this.rebootRequest }),
+        readLimitHits: async () => this.limitHits,
         ...(this.#modules.backupTarget && { restic: this.#modules.backupTarget.resticOf(program, disk) }),
         ...(disk && { marks: disk.marks, files: disk.files }),
         ...(this.files && { files: this.files }),

@@ -106,6 +106,8 @@ function agentText(message: AgentMessageBody): string | undefined {
       return undefined;
     case "containers":
       return `containers of ${message.value.serviceIds.length} services`;
+    case "diskUsers":
+      return `the users of ${message.value.disks.length} disks`;
     case "layers":
       return `${message.value.layers.length} written layers`;
     case "paths":
@@ -169,6 +171,8 @@ function managerText(message: ManagerMessageBody): string | undefined {
       return undefined;
     case "listContainers":
       return `list the containers of ${message.value.stack}`;
+    case "listDiskUsers":
+      return "list what fills the disks";
     case "listLayers":
       return "list layers";
     case "listPaths":

@@ -119,6 +119,7 @@ export interface AgentMessage {
     | { readonly $case: "latency"; readonly value: LatencyAnswer }
     | { readonly $case: "signalled"; readonly value: SignalAnswer }
     | { readonly $case: "layers"; readonly value: LayersAnswer }
+    | { readonly $case: "diskUsers"; readonly value: DiskUsersAnswer }
     | { readonly $case: "usageCopied"; readonly value: UsageCopyAnswer }
     | { readonly $case: "containers"; readonly value: ContainersAnswer }
     | undefined;
@@ -175,6 +176,54 @@ export interface DiskSpace {
   readonly freeBytes: number;
   /** From 0 to 1. */
   readonly usedInodesShare?: number | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** Asks a node what takes the space of its disks, besides named volumes and bind directories. */
+export interface DiskUsersRequest {
+  readonly number: number;
+  /** The directories of its disks. */
+  readonly disks: readonly string[];
+  /** The directories of the volumes that the leader has measured. */
+  readonly paths: readonly string[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DiskUsersAnswer {
+  readonly number: number;
+  readonly disks: readonly DiskContent[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DiskContent {
+  /** As in the request. */
+  readonly path: string;
+  /** Without the blocks that are reserved for root. */
+  readonly usedBytes: number;
+  readonly usedInodes: number;
+  /** The largest, and those with the most files. `rest` has the sum of all others. */
+  readonly users: readonly DiskUser[];
+  readonly restBytes: number;
+  readonly restFiles: number;
+  /** The positions of the request's paths that lie on this disk. */
+  readonly paths: readonly number[];
+  /** Whether the engine keeps its volumes here. */
+  readonly hasVolumes: boolean;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface DiskUser {
+  /** A `DiskUserKind` of src/model/nodes/disk-contents.ts. */
+  readonly kind: string;
+  /** The service, or the container that belongs to none. The volume or the directory, for those kinds. */
+  readonly name: string;
+  readonly bytes: number;
+  /** 0: they were not counted. */
+  readonly files: number;
+  /** The node ran out of time, so the figures are lower bounds. */
+  readonly isPartial: boolean;
+  /** The container with the largest share. */
+  readonly container: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -365,6 +414,7 @@ export interface ManagerMessage {
     | { readonly $case: "measureLatency"; readonly value: LatencyRequest }
     | { readonly $case: "signalTasks"; readonly value: SignalRequest }
     | { readonly $case: "listLayers"; readonly value: LayersRequest }
+    | { readonly $case: "listDiskUsers"; readonly value: DiskUsersRequest }
     | { readonly $case: "copyUsage"; readonly value: UsageCopyRequest }
     | { readonly $case: "listContainers"; readonly value: ContainersRequest }
     | undefined;
@@ -1199,6 +1249,9 @@ export const AgentMessage = {
       case "layers":
         LayersAnswer.encode(message.message.value, writer.uint32(7530).fork()).ldelim();
         break;
+      case "diskUsers":
+        DiskUsersAnswer.encode(message.message.value, writer.uint32(11682).fork()).ldelim();
+        break;
       case "usageCopied":
         UsageCopyAnswer.encode(message.message.value, writer.uint32(10242).fork()).ldelim();
         break;
@@ -1385,6 +1438,13 @@ export const AgentMessage = {
 
           message.message = { $case: "layers", value: LayersAnswer.decode(reader, reader.uint32()) };
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.message = { $case: "diskUsers", value: DiskUsersAnswer.decode(reader, reader.uint32()) };
+          continue;
         case 1280:
           if (tag !== 10242) {
             break;
@@ -1505,6 +1565,11 @@ export const AgentMessage = {
     }
     if (object.message?.$case === "layers" && object.message?.value !== undefined && object.message?.value !== null) {
       message.message = { $case: "layers", value: LayersAnswer.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "diskUsers" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "diskUsers", value: DiskUsersAnswer.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "usageCopied" && object.message?.value !== undefined && object.message?.value !== null
@@ -1840,6 +1905,380 @@ export const DiskSpace = {
     message.totalBytes = object.totalBytes ?? 0;
     message.freeBytes = object.freeBytes ?? 0;
     message.usedInodesShare = object.usedInodesShare ?? undefined;
+    return message;
+  },
+};
+
+function createBaseDiskUsersRequest(): DiskUsersRequest {
+  return { number: 0, disks: [], paths: [] };
+}
+
+export const DiskUsersRequest = {
+  encode(message: DiskUsersRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.disks) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.paths) {
+      writer.uint32(26).string(v!);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskUsersRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskUsersRequest() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.disks.push(reader.string());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.paths.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskUsersRequest>): DiskUsersRequest {
+    return DiskUsersRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskUsersRequest>): DiskUsersRequest {
+    const message = createBaseDiskUsersRequest() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.disks = object.disks?.map((e) => e) || [];
+    message.paths = object.paths?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseDiskUsersAnswer(): DiskUsersAnswer {
+  return { number: 0, disks: [] };
+}
+
+export const DiskUsersAnswer = {
+  encode(message: DiskUsersAnswer, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    for (const v of message.disks) {
+      DiskContent.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskUsersAnswer {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskUsersAnswer() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.number = longToNumber(reader.uint64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.disks.push(DiskContent.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskUsersAnswer>): DiskUsersAnswer {
+    return DiskUsersAnswer.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskUsersAnswer>): DiskUsersAnswer {
+    const message = createBaseDiskUsersAnswer() as any;
+    copyUnknown(object, message);
+    message.number = object.number ?? 0;
+    message.disks = object.disks?.map((e) => DiskContent.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDiskContent(): DiskContent {
+  return {
+    path: "",
+    usedBytes: 0,
+    usedInodes: 0,
+    users: [],
+    restBytes: 0,
+    restFiles: 0,
+    paths: [],
+    hasVolumes: false,
+  };
+}
+
+export const DiskContent = {
+  encode(message: DiskContent, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.path !== "") {
+      writer.uint32(10).string(message.path);
+    }
+    if (message.usedBytes !== 0) {
+      writer.uint32(16).uint64(message.usedBytes);
+    }
+    if (message.usedInodes !== 0) {
+      writer.uint32(24).uint64(message.usedInodes);
+    }
+    for (const v of message.users) {
+      DiskUser.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.restBytes !== 0) {
+      writer.uint32(40).uint64(message.restBytes);
+    }
+    if (message.restFiles !== 0) {
+      writer.uint32(48).uint64(message.restFiles);
+    }
+    writer.uint32(58).fork();
+    for (const v of message.paths) {
+      writer.uint32(v);
+    }
+    writer.ldelim();
+    if (message.hasVolumes !== false) {
+      writer.uint32(64).bool(message.hasVolumes);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskContent {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskContent() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.path = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.usedBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.usedInodes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.users.push(DiskUser.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.restBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.restFiles = longToNumber(reader.uint64() as Long);
+          continue;
+        case 7:
+          if (tag === 56) {
+            message.paths.push(reader.uint32());
+
+            continue;
+          }
+
+          if (tag === 58) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.paths.push(reader.uint32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.hasVolumes = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskContent>): DiskContent {
+    return DiskContent.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskContent>): DiskContent {
+    const message = createBaseDiskContent() as any;
+    copyUnknown(object, message);
+    message.path = object.path ?? "";
+    message.usedBytes = object.usedBytes ?? 0;
+    message.usedInodes = object.usedInodes ?? 0;
+    message.users = object.users?.map((e) => DiskUser.fromPartial(e)) || [];
+    message.restBytes = object.restBytes ?? 0;
+    message.restFiles = object.restFiles ?? 0;
+    message.paths = object.paths?.map((e) => e) || [];
+    message.hasVolumes = object.hasVolumes ?? false;
+    return message;
+  },
+};
+
+function createBaseDiskUser(): DiskUser {
+  return { kind: "", name: "", bytes: 0, files: 0, isPartial: false, container: "" };
+}
+
+export const DiskUser = {
+  encode(message: DiskUser, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.files !== 0) {
+      writer.uint32(32).uint64(message.files);
+    }
+    if (message.isPartial !== false) {
+      writer.uint32(40).bool(message.isPartial);
+    }
+    if (message.container !== "") {
+      writer.uint32(50).string(message.container);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskUser {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskUser() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.kind = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.bytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.files = longToNumber(reader.uint64() as Long);
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isPartial = reader.bool();
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.container = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskUser>): DiskUser {
+    return DiskUser.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskUser>): DiskUser {
+    const message = createBaseDiskUser() as any;
+    copyUnknown(object, message);
+    message.kind = object.kind ?? "";
+    message.name = object.name ?? "";
+    message.bytes = object.bytes ?? 0;
+    message.files = object.files ?? 0;
+    message.isPartial = object.isPartial ?? false;
+    message.container = object.container ?? "";
     return message;
   },
 };
@@ -3305,6 +3744,9 @@ export const ManagerMessage = {
       case "listLayers":
         LayersRequest.encode(message.message.value, writer.uint32(7530).fork()).ldelim();
         break;
+      case "listDiskUsers":
+        DiskUsersRequest.encode(message.message.value, writer.uint32(11682).fork()).ldelim();
+        break;
       case "copyUsage":
         UsageCopyRequest.encode(message.message.value, writer.uint32(10242).fork()).ldelim();
         break;
@@ -3498,6 +3940,13 @@ export const ManagerMessage = {
 
           message.message = { $case: "listLayers", value: LayersRequest.decode(reader, reader.uint32()) };
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.message = { $case: "listDiskUsers", value: DiskUsersRequest.decode(reader, reader.uint32()) };
+          continue;
         case 1280:
           if (tag !== 10242) {
             break;
@@ -3631,6 +4080,11 @@ export const ManagerMessage = {
       object.message?.$case === "listLayers" && object.message?.value !== undefined && object.message?.value !== null
     ) {
       message.message = { $case: "listLayers", value: LayersRequest.fromPartial(object.message.value) };
+    }
+    if (
+      object.message?.$case === "listDiskUsers" && object.message?.value !== undefined && object.message?.value !== null
+    ) {
+      message.message = { $case: "listDiskUsers", value: DiskUsersRequest.fromPartial(object.message.value) };
     }
     if (
       object.message?.$case === "copyUsage" && object.message?.value !== undefined && object.message?.value !== null

@@ -223,9 +223,13 @@ export interface NodeDescription {
   readonly dockerSwarm?:
     | DockerSwarmReport
     | undefined;
-  /** Since when the host's package manager has asked for a reboot. */
+  /** Since when an update has waited for a reboot of the host. */
   readonly rebootRequiredSince?:
     | Timestamp
+    | undefined;
+  /** That time is of an update whose files the running engine does not use yet. */
+  readonly hasOutdatedEngine?:
+    | boolean
     | undefined;
   /** Differs after each boot of the host. Absent: unknown. */
   readonly bootId?:
@@ -941,7 +945,11 @@ export interface LocalRestarts {
 export interface OomKills {
   readonly count: number;
   readonly firstAt: Timestamp | undefined;
-  readonly lastAt: Timestamp | undefined;
+  readonly lastAt:
+    | Timestamp
+    | undefined;
+  /** The last kills came from a host that had run out of memory, while the container was below its limit. */
+  readonly isHostFull?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -1933,6 +1941,7 @@ function createBaseNodeDescription(): NodeDescription {
     overlay: undefined,
     dockerSwarm: undefined,
     rebootRequiredSince: undefined,
+    hasOutdatedEngine: undefined,
     bootId: undefined,
     instanceId: undefined,
     logsDeletedAt: undefined,
@@ -1974,6 +1983,9 @@ export const NodeDescription = {
     }
     if (message.rebootRequiredSince !== undefined) {
       Timestamp.encode(message.rebootRequiredSince, writer.uint32(10322).fork()).ldelim();
+    }
+    if (message.hasOutdatedEngine !== undefined) {
+      writer.uint32(10328).bool(message.hasOutdatedEngine);
     }
     if (message.bootId !== undefined) {
       writer.uint32(10242).string(message.bootId);
@@ -2075,6 +2087,13 @@ export const NodeDescription = {
 
           message.rebootRequiredSince = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 1291:
+          if (tag !== 10328) {
+            break;
+          }
+
+          message.hasOutdatedEngine = reader.bool();
+          continue;
         case 1280:
           if (tag !== 10242) {
             break;
@@ -2143,6 +2162,7 @@ export const NodeDescription = {
     message.rebootRequiredSince = (object.rebootRequiredSince !== undefined && object.rebootRequiredSince !== null)
       ? Timestamp.fromPartial(object.rebootRequiredSince)
       : undefined;
+    message.hasOutdatedEngine = object.hasOutdatedEngine ?? undefined;
     message.bootId = object.bootId ?? undefined;
     message.instanceId = object.instanceId ?? undefined;
     message.logsDeletedAt = (object.logsDeletedAt !== undefined && object.logsDeletedAt !== null)
@@ -6575,7 +6595,7 @@ export const LocalRestarts = {
 };
 
 function createBaseOomKills(): OomKills {
-  return { count: 0, firstAt: undefined, lastAt: undefined };
+  return { count: 0, firstAt: undefined, lastAt: undefined, isHostFull: undefined };
 }
 
 export const OomKills = {
@@ -6588,6 +6608,9 @@ export const OomKills = {
     }
     if (message.lastAt !== undefined) {
       Timestamp.encode(message.lastAt, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.isHostFull !== undefined) {
+      writer.uint32(32).bool(message.isHostFull);
     }
     writeUnknown(message, writer);
     return writer;
@@ -6621,6 +6644,13 @@ export const OomKills = {
 
           message.lastAt = Timestamp.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.isHostFull = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6643,6 +6673,7 @@ export const OomKills = {
     message.lastAt = (object.lastAt !== undefined && object.lastAt !== null)
       ? Timestamp.fromPartial(object.lastAt)
       : undefined;
+    message.isHostFull = object.isHostFull ?? undefined;
     return message;
   },
 };

@@ -1,17 +1,56 @@
 // The figures and the next steps that all problems of a disk share.
+//
+// A message ranks everything on that disk, and says how much nothing explains. The first step fits the largest part, so
+// a small volume is never the suspect on a disk that something else has filled.
 
-import { shellQuote } from "../../../base/index.ts";
-import type { DiskSpace } from "../../../gen/skep/v1/dispatcher.ts";
+import { escapeControls, shellQuote } from "../../../base/index.ts";
+import type { DiskSpace, DiskUser } from "../../../gen/skep/v1/dispatcher.ts";
 import type { Node } from "../../../gen/skep/v1/objects.ts";
-import { diskDirectoryText, diskUse, nodeName } from "../../../model/index.ts";
+import { type DiskUserKind, diskDirectoryText, diskUse, type MeasuredDisk, nodeName } from "../../../model/index.ts";
 import { sizeText } from "../names.ts";
 import type { ProblemReport, SwarmFacts } from "./kind.ts";
 
-/** ` The disk is 94% full, with 191 MiB left.` `cause` names its directory. Empty: the leader has no report. */
-export function fillText(node: Node, { diskContentsOf }: SwarmFacts, cause: string): string {
-  const named = diskContentsOf?.(node.id)?.disks.filter((disk) => cause.includes(`${diskDirectoryText(disk)} `)) ?? [];
+const namedMax = 3;
+/** A smaller share of what is in use is no cause. */
+const namedShareMin = 0.01;
+
+export interface DiskWords {
+  /** ` The disk is 94% full, with 191 MiB left.` Empty: the leader has no report. */
+  readonly fill: string;
+  /** ` Largest users: volume db (1.8 GiB), images (600 MiB). Unexplained: 40 MiB.` Empty: they are not measured yet. */
+  readonly users: string;
+  readonly remedies: ProblemReport["remedies"];
+}
+
+/** `cause` names the disk's directory. */
+export function diskWords(node: Node, swarm: SwarmFacts, cause: string): DiskWords {
+  const { disks = [], measured } = swarm.diskContentsOf?.(node.id) ?? {};
+  const named = disks.filter((disk) => cause.includes(`${diskDirectoryText(disk)} `));
   const [disk] = named.sort((a, b) => diskUse(b).percent - diskUse(a).percent);
-  return disk ? ` ${figuresOf(disk)}.` : "";
+  const content = measured?.find(({ path }) => path === disk?.path);
+  const fill = disk ? ` ${figuresOf(disk)}.` : "";
+  const look = `'docker system df', 'df -h' and 'df -i' on ${nodeName(node)}`;
+  if (!disk || !content) return { fill, users: "", remedies: [look] };
+  const key = diskUse(disk).of === "inodes" ? "files" : "bytes";
+  const { largest, unexplained } = ranked(content, key);
+  const amount = (value: number): string => (key === "files" ? value.toLocaleString("en-US") : sizeText(value));
+  const list = largest.map((each) => `${titleOf(each)} (${each.isPartial ? "over " : ""}${amount(each[key])})`);
+  const [first] = largest;
+  const suspect = first && first[key] >= unexplained ? first : undefined;
+  const known = first ? [`${key === "files" ? "Most files" : "Largest users"}: ${list.join(", ")}.`] : [];
+  const rest = `Unexplained: ${amount(unexplained)}${key === "files" ? " files" : ""}.`;
+  const isPrunable = key === "bytes" && content.prunableBytes > namedShareMin * content.usedBytes;
+  const freed = isPrunable ? [`A volume prune would free ${sizeText(content.prunableBytes)}.`] : [];
+  const search = `'du -xh${key === "files" ? " --inodes" : ""} -d 3 DIRECTORY' on ${nodeName(node)}, for the mount point that 'df ${shellQuote(disk.path)}' shows`;
+  const [step = search, ...more] = suspect ? stepsFor(suspect, node, swarm) : [];
+  const prune = isPrunable ? [`'skep volume prune --node ${nodeName(node)}'`] : [];
+  // The webhook shows only the first.
+  const [head = look, ...tail] = suspect?.kind === "volume" ? [...prune, step, ...more] : [step, ...more, ...prune];
+  return {
+    fill,
+    users: ` ${[...(suspect ? [...known, rest] : [rest, ...known]), ...freed].join(" ")}`,
+    remedies: [head, ...tail, look],
+  };
 }
 
 function figuresOf(disk: DiskSpace): string {
@@ -21,23 +60,43 @@ function figuresOf(disk: DiskSpace): string {
   return `The disk is ${Math.round(space)}% full, with ${sizeText(disk.freeBytes)} left${inodes}`;
 }
 
-/** ` Largest volumes: db (1.8 GiB). A volume prune would free 600 MiB.` Empty: the node has not measured them. */
-export function volumesText(node: Node, { diskContentsOf }: SwarmFacts): string {
-  const { largest, prunableBytes = 0 } = diskContentsOf?.(node.id)?.volumes ?? {};
-  if (largest === undefined) return "";
-  if (largest.length === 0) return " No volume holds data there.";
-  const sizes = largest.map(({ name, bytes, isPartial }) => `${name} (${isPartial ? "over " : ""}${sizeText(bytes)})`);
-  const freed = prunableBytes > 0 ? sizeText(prunableBytes) : "nothing";
-  return ` Largest volumes: ${sizes.join(", ")}. A volume prune would free ${freed}.`;
+function ranked({ users, usedBytes, usedInodes, restBytes, restFiles }: MeasuredDisk, key: "bytes" | "files") {
+  const [used, rest] = key === "files" ? [usedInodes, restFiles] : [usedBytes, restBytes];
+  const large = users.filter((each) => each[key] > namedShareMin * used).sort((a, b) => b[key] - a[key]);
+  const explained = users.reduce((sum, each) => sum + each[key], rest);
+  return { largest: large.slice(0, namedMax), unexplained: Math.max(0, used - explained) };
 }
 
-export function diskRemedies(node: Node, { diskContentsOf, view }: SwarmFacts): ProblemReport["remedies"] {
-  const name = nodeName(node);
-  const { largest = [], prunableBytes = 0 } = diskContentsOf?.(node.id)?.volumes ?? {};
-  const movable = largest.find((volume) => view.table("volume").get(volume.name)?.home === node.id);
-  const list = `'skep volume ls --node ${name}' to see what fills the disk`;
-  return [
-    ...(prunableBytes > 0 ? ([`'skep volume prune --node ${name}'`, list] as const) : ([list] as const)),
-    ...(movable && view.table("node").size > 1 ? [`'skep volume move ${shellQuote(movable.name)} NODE'`] : []),
-  ];
+function titleOf({ kind, name }: DiskUser): string {
+  const titles: Readonly<Record<DiskUserKind, string>> = {
+    volume: `volume ${name}`,
+    directory: `directory ${name}`,
+    anonymous: name ? `anonymous volumes of ${name}` : "unused anonymous volumes",
+    layers: `container files of ${name}`,
+    logs: `logs of ${name}`,
+    images: "images",
+    "build cache": "build cache",
+    skep: "Skep's directory",
+  };
+  return escapeControls(titles[kind as DiskUserKind] ?? kind);
+}
+
+/** None of these deletes anything. */
+function stepsFor({ kind, name, container }: DiskUser, node: Node, { view }: SwarmFacts): readonly string[] {
+  const host = nodeName(node);
+  const isMovable = view.table("volume").get(name)?.home === node.id && view.table("node").size > 1;
+  const move = isMovable ? [`'skep volume move ${shellQuote(name)} NODE'`] : [];
+  const search = `'du -xh -d 2 ${shellQuote(name)}' on ${host}`;
+  const ofEngine = [`'docker system df -v' on ${host}`];
+  const steps: Readonly<Record<DiskUserKind, readonly string[]>> = {
+    volume: [`'skep volume ls --node ${host}' to see what fills the disk`, ...move],
+    directory: [search, ...move],
+    anonymous: ofEngine,
+    layers: [`'docker diff ${shellQuote(container)}' on ${host} to see what it has written`],
+    logs: [`'docker logs --tail 20 ${shellQuote(container)}' on ${host} to see what it logs`],
+    images: ofEngine,
+    "build cache": ofEngine,
+    skep: [search],
+  };
+  return steps[kind as DiskUserKind] ?? [];
 }

@@ -3,7 +3,7 @@
 import { humanDuration, millis } from "../../../base/index.ts";
 import type { HostWarning, Node } from "../../../gen/skep/v1/objects.ts";
 import { earlyWarningsLabel, getsEarlyWarnings, nodeName } from "../../../model/index.ts";
-import { diskRemedies, volumesText } from "./disk-words.ts";
+import { diskWords } from "./disk-words.ts";
 import type { ProblemReport, SwarmFacts } from "./kind.ts";
 
 /** @limit Nodes: time for which a host may need a reboot before it gets an early warning */
@@ -20,8 +20,10 @@ export function hostWarnings(node: Node, swarm: SwarmFacts): readonly ProblemRep
 
 function usageReport(node: Node, { cause, message, since }: HostWarning, swarm: SwarmFacts): ProblemReport {
   const report = { key: cause, severity: "warning", message, sinceMs: millis(since) } as const;
-  if (cause === "disk")
-    return { ...report, message: `${message}${volumesText(node, swarm)}`, remedies: diskRemedies(node, swarm) };
+  if (cause === "disk") {
+    const { users, remedies } = diskWords(node, swarm, message);
+    return { ...report, message: `${message}${users}`, remedies };
+  }
   const limit = `'skep service update --limit-${cause} AMOUNT SERVICE' to restrain a service`;
   const history = `'skep service stats --since 24h' to see which service has grown`;
   return { ...report, remedies: [history, limit, "'skep service rebalance' if other nodes have capacity"] };
@@ -31,11 +33,14 @@ function rebootReports(node: Node, { nowMs }: SwarmFacts): readonly ProblemRepor
   const sinceMs = millis(node.description?.rebootRequiredSince);
   if (sinceMs === 0 || nowMs - sinceMs < rebootOverdueMs) return [];
   const name = nodeName(node);
+  const effect = node.description?.hasOutdatedEngine
+    ? "because its Docker Engine still runs code that an update has replaced"
+    : "so its updates are not yet in effect";
   return [
     {
       key: "reboot",
       severity: "warning",
-      message: `${name} has needed a reboot for ${humanDuration(nowMs - sinceMs)}, so its updates are not yet in effect.`,
+      message: `${name} has needed a reboot for ${humanDuration(nowMs - sinceMs)}, ${effect}.`,
       // The webhook's text puts an invisible character after an at sign, which would break the pasted command.
       remedies: [`'ssh -l root ${node.status?.addr || name} reboot' while all other nodes are ready`],
       sinceMs: sinceMs + rebootOverdueMs,

@@ -16,7 +16,7 @@ import {
 import { encryptionRemedies, isLostBehindNat, pathKinds } from "../networks/paths.ts";
 import { proxyKinds } from "../sites/problems.ts";
 import { clockSkewFinding } from "./clock-skew.ts";
-import { diskRemedies, fillText, volumesText } from "./disk-words.ts";
+import { diskWords } from "./disk-words.ts";
 import { firewallBypasses } from "./firewall.ts";
 import { hostWarnings } from "./host-warnings.ts";
 import { type ProblemKinds, type ProblemReport, type SwarmFacts, startGraceMs } from "./kind.ts";
@@ -87,13 +87,14 @@ export const nodeKinds = {
       const fault = diskFaultOf(node);
       if (fault === undefined) return undefined;
       const name = nodeName(node);
+      const { fill, users, remedies } = diskWords(node, swarm, fault);
       return {
         severity: "failure",
-        message: `${name} cannot accept new tasks, because ${fault}.${fillText(node, swarm, fault)}${volumesText(node, swarm)}`,
+        message: `${name} cannot accept new tasks, because ${fault}.${fill}${users}`,
         remedies: [
-          ...diskRemedies(node, swarm),
+          ...remedies,
           `free some space on ${name}, for example with 'docker builder prune'`,
-          `'df -h', 'df -i' and 'dmesg' on ${name}`,
+          `'dmesg' on ${name}`,
         ],
         sinceMs: statusSinceMs(node),
       };
@@ -105,10 +106,11 @@ export const nodeKinds = {
       const pressure = diskPressureOf(node);
       if (pressure === undefined) return undefined;
       const name = nodeName(node);
+      const { fill, users, remedies } = diskWords(node, swarm, pressure);
       return {
         severity: "warning",
-        message: `${name} has the lowest priority for new tasks, because ${pressure}.${fillText(node, swarm, pressure)}${volumesText(node, swarm)}`,
-        remedies: [...diskRemedies(node, swarm), `'docker system df', 'df -h' and 'df -i' on ${name}`],
+        message: `${name} has the lowest priority for new tasks, because ${pressure}.${fill}${users}`,
+        remedies,
         sinceMs: millis(node.status?.diskPressure?.since),
       };
     },

@@ -33,13 +33,15 @@ function oomKillFinding({ service, tasks }: ServiceFacts, swarm: SwarmFacts): Pr
   const count = hit.reduce((sum, task) => sum + countOf(task), 0);
   const more = others.length > 0 ? ` and ${plural(others.length, "other task")}` : "";
   const limit = taskSpecOf(view, worst).task?.resources?.limits?.memoryBytes;
-  const cause = limit ? `The memory limit is ${sizeText(limit)}.` : `It has no memory limit, so ${node} has run out.`;
+  const isAtLimit = limit && !killsOf(worst)?.isHostFull;
+  const room = limit ? `It was below its memory limit of ${sizeText(limit)}` : "It has no memory limit";
+  const cause = isAtLimit ? `The memory limit is ${sizeText(limit)}.` : `${room}, so ${node} has run out.`;
   const raise = `'skep service update --limit-memory ${Math.ceil((limit ?? 0) / 2 ** 19)}M ${name}' to double the limit`;
   return {
     severity: "warning",
     message: `${count} ${count === 1 ? "process" : "processes"} of ${slotName(view, name, worst)} on ${node}${more} ${count === 1 ? "was" : "were"} OOM killed, and the container kept running. ${cause}`,
     remedies: [
-      limit ? raise : `'skep service stats' to see what uses the memory of ${node}`,
+      isAtLimit ? raise : `'skep service stats' to see what uses the memory of ${node}`,
       `'skep service stats --since 24h ${name}' to see whether its memory keeps growing`,
     ],
     sinceMs: Math.min(...hit.map((task) => millis(killsOf(task)?.firstAt))),

@@ -1,18 +1,24 @@
 // Asks a node for the sizes of its volumes, and works out what `volume prune` would free there.
 
 import { copiesToPrune, type SwarmVolumeCopy } from "../../../docker/index.ts";
+import type { DiskUser } from "../../../gen/skep/v1/dispatcher.ts";
 import { Volume } from "../../../gen/skep/v1/volume.ts";
 import {
+  boundDirectoryOf,
   isBindDirectory,
   type NodeVolumes,
   parseCopyName,
-  type VolumeSizes,
   withSuspects,
 } from "../../../model/index.ts";
 import type { View } from "../../../store/index.ts";
 import { buildSurvey } from "./survey.ts";
 
-const largestMax = 3;
+export interface VolumeSizes {
+  /** The volumes and bind directories, the largest first. */
+  readonly users: readonly (DiskUser & { readonly path: string })[];
+  /** What `volume prune` would free on the node. */
+  readonly prunableBytes: number;
+}
 
 export interface SizeSources {
   readonly view: View;
@@ -46,11 +52,16 @@ export async function measureVolumes(nodeId: string, sources: SizeSources): Prom
     const row = withSuspects(rowOf(volume.Name) ?? Volume.fromPartial({ id: volume.Name }), view.table("node"));
     return copiesToPrune(volume, row, false).copies.filter(isHere);
   });
-  const sizes = [...own.copies, ...bound.flatMap(({ copies = [] }) => copies)].flatMap(({ name, usage }) =>
-    usage?.bytes ? { name, bytes: usage.bytes, isPartial: usage.isPartial } : [],
+  const sizes = [...own.copies, ...bound.flatMap(({ copies = [] }) => copies)].flatMap(
+    ({ name, usage, mountpoint, options }) => {
+      if (!usage?.files) return [];
+      const { diskBytes: bytes = usage.bytes, files, isPartial } = usage;
+      const kind = isBindDirectory(name) ? "directory" : "volume";
+      return { kind, name, bytes, files, isPartial, container: "", path: boundDirectoryOf(options) ?? mountpoint };
+    },
   );
   return {
-    largest: sizes.sort((a, b) => b.bytes - a.bytes).slice(0, largestMax),
+    users: sizes.sort((a, b) => b.bytes - a.bytes),
     prunableBytes: prunable.reduce((sum, { Usage }) => sum + (Usage?.Size ?? 0), 0),
   };
 }
