@@ -221,6 +221,7 @@ export class Worker {
       firewall: call && new SiteFirewall({ ...modules, call, warnings: this.#warnings }),
       ingress: () => (modules.kernel ? this.#networks.ingress : "ready"),
       stickyTasks: () => this.#networks.stickyTasks,
+      setSuccessors: (ports) => this.#networks.setSuccessors(ports),
       hasTasks: (port) => !modules.kernel || this.#networks.hasTasksAt(port),
       areTasksDown: (port) => this.#networks.areTasksDownAt(port),
       warnings: this.#warnings,

@@ -101,6 +101,7 @@ export class Networks {
 
   #publishers: readonly Publisher[] | undefined;
   #hostRoutes: readonly string[] = [];
+  #successors: ReadonlyMap<number, number> = new Map();
 
   constructor(modules: NetworksModules) {
     this.#modules = modules;
@@ -120,6 +121,7 @@ export class Networks {
       paths: ({ tunnel }) => this.#tunnelGate.allowed(this.#paths.plan, tunnel),
       publishers: () => this.#publishers,
       hostRoutes: () => this.#hostRoutes,
+      successors: () => this.#successors,
       unchecked: () => this.#peerRoutes?.unchecked,
     });
     this.#names = new Names({
@@ -269,6 +271,13 @@ export class Networks {
     if (deepEqual(publishers, this.#publishers)) return;
     this.#publishers = publishers;
     this.#reconciler.schedule(true);
+  }
+
+  /** Takes the hidden ports that lead to the tasks of another. */
+  setSuccessors(ports: ReadonlyMap<number, number>): void {
+    if (deepEqual([...ports], [...this.#successors])) return;
+    this.#successors = ports;
+    this.#reconciler.schedule();
   }
 
   /** Takes the node's tasks, because those in the host's network may need routes. */

@@ -43,6 +43,8 @@ export interface ReconcilerModules extends Environment {
   readonly publishers: () => readonly Publisher[] | undefined;
   /** The fixed addresses that the host itself must reach. */
   readonly hostRoutes: () => readonly string[];
+  /** By a former hidden port of a route, its present one. */
+  readonly successors?: () => ReadonlyMap<number, number>;
   /** Absent: there are none. */
   readonly unchecked?: () => ReadonlySet<string> | undefined;
   /** Absent: every published port gets its rule. */
@@ -321,7 +323,8 @@ export class Reconciler {
     // Until the engine has listed its bridges, only a device that Skep has set up is known to have no gateway of its own.
     const routed = bridged.filter(({ head }) => this.bridges.isListed || have.gateways.bridges.has(head.vni));
     const paths = this.#modules.paths(have);
-    const known = withGateways(this.#withAllowedPorts(withTunnel(wantedTables(bridged, local()), paths), have), routed);
+    const wanted = wantedTables(bridged, local(), this.#modules.successors?.());
+    const known = withGateways(this.#withAllowedPorts(withTunnel(wanted, paths), have), routed);
     const heads = routed.map(({ head }) => head);
     this.#fastPath?.want(routed, known, local(), paths.mtu);
     const all = withHostPorts(

@@ -22,7 +22,11 @@ export const noTables: Tables = {
 };
 
 /** `local`: this host's data-path address. `withGateways` and `withTunnel` complete the tables. */
-export function wantedTables(networks: readonly KnownNetwork[], local: string): Tables {
+export function wantedTables(
+  networks: readonly KnownNetwork[],
+  local: string,
+  successors?: ReadonlyMap<number, number>,
+): Tables {
   if (networks.length === 0) return noTables;
   const tables = new Map<number, NetworkTable>();
   const peers = new Set<string>();
@@ -42,7 +46,7 @@ export function wantedTables(networks: readonly KnownNetwork[], local: string): 
     tables.set(vni, { port, remote, ...remote6Of(network, remote) });
   }
   const ingress = networks.filter(({ head }) => head.ingress);
-  const balancer = wantedBalancer(networks, local);
+  const balancer = wantedBalancer(networks, local, successors);
   return {
     networks: tables,
     firewall: { udpPort, peers, ports: new Set(ingress.flatMap(portsOf)), isIntact: true },

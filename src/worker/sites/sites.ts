@@ -9,6 +9,7 @@ import type { HalfClosed } from "./half-closed.ts";
 import { type LiveState, noSites, type Proxy, type SiteFaults, type SiteSet } from "./proxy.ts";
 import { Reach, type ReachModules } from "./reach.ts";
 import { summed } from "./requests.ts";
+import { PortSuccessors } from "./successors.ts";
 
 /** Time between two reports of requests. */
 const reportMs = 2_000;
@@ -35,6 +36,8 @@ export interface SitesModules
   readonly ingress: () => IngressState;
   /** Undefined: the node does not know its networks yet. */
   readonly stickyTasks?: () => LiveState["tasks"] | undefined;
+  /** Has the balancer lead each of these hidden ports to the tasks of another, unless it has tasks of its own. */
+  readonly setSuccessors?: (ports: ReadonlyMap<number, number>) => void;
   /** Without a session the report is dropped. */
   readonly report: (report: SiteReport) => void;
 }
@@ -44,6 +47,7 @@ export class Sites {
   readonly #wake = new Wake();
   readonly #faultLog: ProblemLog;
   readonly #reach: Reach;
+  readonly #successors = new PortSuccessors();
   /** The parts of a change whose last message has not come yet. */
   #parts: SiteChange[] = [];
   #set = noSites;
@@ -163,6 +167,7 @@ export class Sites {
     const ingress = set.sites.length > 0 ? this.#ingress() : "ready";
     if (this.#fault === "" && ingress === "ready") session.applied = number;
     const fault = this.#fault || (typeof ingress === "object" ? ingress.fault : "");
+    if (this.#fault === "") this.#modules.setSuccessors?.(this.#successors.follow(set, clock.monotonic()));
     this.#reach.follow(this.#isStarted ? set : noSites);
     if (fault === "") this.#faultLog.recovered();
     else this.#faultLog.failed({ fault });

@@ -98,12 +98,33 @@ test.each<[string, object, object, readonly string[], string?]>([
   expect(services()).toEqual(Object.keys(after).sort());
 });
 
+test.each([
+  [{}, atOnce],
+  [withData, held],
+])("the rollback of a rename with %j loses no request", async (more, outcomes) => {
+  const { skep, deploy, underLoad, services } = await start({ web: site("a", more) });
+  await deploy({ api: site("a", more) });
+  const found = await underLoad(["a"], () => skep("stack rollback shop", { isMerged: true }));
+  expect([found.exit, found.outcomes, services()], found.out).toEqual([0, outcomes, ["web"]]);
+});
+
 test("the old service keeps its route if its successor does not run", async () => {
   const { deploy, underLoad, services } = await start({ web: site("a") });
   const found = await underLoad(["a"], () =>
     deploy({ api: site("a", { command: "false" }) }, "compose -p shop up --wait --wait-timeout 5 --remove-orphans"),
   );
   expect([found.exit, found.outcomes, services()]).toEqual([1, atOnce, ["api", "web"]]);
+});
+
+test.each([
+  ["pass to its successor", { api: site("a b") }, held],
+  ["never pass an access rule of its successor", { api: site("a b", {}, allowed) }, ["503", "served"]],
+  ["never reach the service of another route", { one: site("a"), two: site("b") }, ["503", "served"]],
+])("the requests that wait for a service without a task %s", async (_, after, outcomes) => {
+  const { cluster, skep, deploy, underLoad } = await start({ web: site("a b") });
+  await skep("service scale shop_web=0");
+  await cluster.advance(1_000);
+  expect(await underLoad(["a"], () => deploy(after))).toMatchObject({ exit: 0, outcomes });
 });
 
 test("the old service is gone before any service that writes its data exists", async () => {

@@ -86,7 +86,9 @@ onRealHosts(...needs(["haproxy"], "a route", { timeout: timeoutMs }), () => {
     ["a running service", { api: app("api"), idle: app("idle", routed) }, ["api", "idle"]],
     ["a service that replaces two", { one: app("one", withData) }, ["idle", "one"]],
     ["a renamed service with a volume", { two: app("two", withData) }, ["one", "two"]],
+    ["the successor of a service without a task", { three: app("three", routed) }, ["three"]],
   ])("that passes to %s loses no request", async (name, services, answers) => {
+    if (answers.length === 1) await host.skep("service scale shop_two=0".split(" "), { timeoutMs });
     const stopFile = join(host.directory, `stop-${answers.join("-")}`);
     const counted = run(client, stopFile, ...hosts.all.map(({ address }) => address));
     await up(services).finally(() => writeFileSync(stopFile, ""));

@@ -18,8 +18,12 @@ import { zonePreference } from "./zones.ts";
 
 type Frontend = readonly [frontend: string, backends: readonly string[]];
 
-/** `local`: this host's data-path address. */
-export function wantedBalancer(networks: readonly KnownNetwork[], local: string): Balancer {
+/** `local`: this host's data-path address. `successors`: by a former hidden port of a route, its present one. */
+export function wantedBalancer(
+  networks: readonly KnownNetwork[],
+  local: string,
+  successors: ReadonlyMap<number, number> = new Map(),
+): Balancer {
   const interfaces = new Map<number, BalancerInterface>();
   const frontends = new Map<string, readonly string[]>();
   const sources: SourceSets[] = [];
@@ -34,6 +38,10 @@ export function wantedBalancer(networks: readonly KnownNetwork[], local: string)
     sources.push({ ...fixedSources(network, own), strict: new Set(strictTargets([...own, ...(kept?.strict ?? [])])) });
     if (kept) clients = clientSetsOf(kept, network.head.vni);
     for (const [frontend, backends] of frontendsOf(network, relays, local)) frontends.set(frontend, backends);
+  }
+  for (const [former, present] of successors) {
+    const backends = frontends.get(`tcp/${present}`);
+    if (backends && !frontends.has(`tcp/${former}`)) frontends.set(`tcp/${former}`, backends);
   }
   const refused = refusedAddresses(
     networks.filter(({ head }) => interfaces.has(head.vni)),
