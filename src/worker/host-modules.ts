@@ -11,7 +11,7 @@ import type { PayloadDirectory } from "./payloads/directory.ts";
 import type { SentCopies, SyncedDirectories } from "./project-files/storage.ts";
 import type { ReadRebootRequest } from "./reboot-watch.ts";
 import type { Proxy } from "./sites/proxy.ts";
-import type { ReadLimitHits } from "./task-steps/oom-kills.ts";
+import type { ReadLimitHits } from "./tasks/modules.ts";
 import type { ReadHostCounters } from "./usage/rates.ts";
 import type { HostFiles } from "./volumes/copies.ts";
 import type { VolumeMarks } from "./volumes/marks.ts";

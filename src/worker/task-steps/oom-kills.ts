@@ -7,9 +7,6 @@ import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { survivedMs } from "../tasks/local-task.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** Counts how often a container has run out of memory at its own limit. Undefined: the kernel does not tell. */
-export type ReadLimitHits = (containerId: string, pid: number) => Promise<number | undefined>;
-
 export const oomKillsStep: MakeTaskStep = (task, { clock, readLimitHits }) => {
   let counted = 0;
   /** The limit hits before the kills of the next report. A restart resets the kernel's count. */

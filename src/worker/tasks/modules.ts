@@ -17,13 +17,15 @@ import type { Joining } from "../network/index.ts";
 import type { ProbeResult, RunProbe } from "../probe/probe.ts";
 import type { ProjectFiles } from "../project-files/project-files.ts";
 import { type ContainerMemo } from "../state.ts";
-import type { ReadLimitHits } from "../task-steps/oom-kills.ts";
 import type { AnonymousKeeper } from "../volumes/anonymous/keeper.ts";
 import type { QuiescedVolumes } from "../volumes/quiesced.ts";
 import type { RequiredDataModules } from "../volumes/required-data.ts";
 import type { WriteGate } from "../volumes/write-gate.ts";
 import type { Semaphore } from "./semaphore.ts";
 import type { Visitors } from "./visitors.ts";
+
+/** Counts how often a container has run out of memory at its own limit. Undefined: the kernel does not tell. */
+export type ReadLimitHits = (containerId: string, pid: number) => Promise<number | undefined>;
 
 /** The modules that all tasks of a node share. */
 export interface TaskModules extends RemovalModules, Omit<RequiredDataModules, "engine"> {

@@ -18,6 +18,7 @@ const site = (routes: string, more: object = {}, { labels, ...deploy }: Record<s
 });
 const withData = { volumes: ["data:/data"] };
 const allowed = { labels: { "skep.http.allow": "192.0.2.0/24" } };
+const bothPaths = "http://a.test:80,http://a.test/old:80";
 const published = { ports: ["8080:80"] };
 
 /** Each request of the CLI takes longer than a node waits for further changes, and a reload takes longer still. */
@@ -137,6 +138,12 @@ test("the old service is gone before any service that writes its data exists", a
   look();
   await deploy({ worker: { image: "a", ...withData }, api: site("a", { depends_on: ["worker"] }) });
   expect([...seen].filter((names) => names.includes("web"))).toEqual(["web"]);
+});
+
+test("a route that ends with the old service gets no exemption from its successor's access rule", async () => {
+  const { cluster, deploy } = await start({ web: { image: "a", deploy: { labels: { "skep.http": bothPaths } } } });
+  expect(await deploy({ api: site("a", {}, allowed) })).toMatchObject({ exit: 0 });
+  expect([...cluster.store.table("protection").all()].map(({ id }) => id)).toEqual(["a.test"]);
 });
 
 test("a service replaces only one of its own stack, and the audit trail names that one", async () => {

@@ -2,8 +2,7 @@
 
 import type { CommandContext } from "../../command.ts";
 import { DaemonError, isNotFound } from "../../errors.ts";
-import { operationsOf, type ProjectPlan, type ServiceOperation } from "../decide/operations.ts";
-import type { Succession } from "../decide/successions.ts";
+import { operationsOf, type ProjectPlan, type ServiceOperation, type Succession } from "../decide/operations.ts";
 import { removeAll } from "./removal.ts";
 import { sendService } from "./send.ts";
 

@@ -7,7 +7,6 @@ import type { StackObject } from "../read/removal-snapshot.ts";
 import type { RecordChange } from "../record.ts";
 import type { Trial } from "./draft.ts";
 import { type PayloadChange } from "./facts.ts";
-import type { Succession } from "./successions.ts";
 
 export interface Findings {
   readonly warnings: readonly string[];
@@ -50,6 +49,13 @@ export type Operation = { readonly name: string; readonly reasons: readonly stri
       readonly only: readonly string[] | undefined;
     }
 );
+
+export interface Succession {
+  /** The services that take over the orphan's routes. */
+  readonly successors: readonly string[];
+  /** The services that must not be sent while the orphan exists. */
+  readonly rivals: readonly string[];
+}
 
 export interface ServiceOperation extends Trial {
   readonly type: "service";

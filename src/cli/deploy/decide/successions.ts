@@ -5,14 +5,7 @@
 
 import { containerNameOf, modelOf, type Service, type ServiceSpec } from "../../../docker/index.ts";
 import { httpRoutes, parseRoutes, pathsOverlap, routeKey, writtenDataOf } from "../../../model/index.ts";
-import type { ServiceOperation } from "./operations.ts";
-
-export interface Succession {
-  /** The services that take over the orphan's routes. */
-  readonly successors: readonly string[];
-  /** The services that must not be sent while the orphan exists. */
-  readonly rivals: readonly string[];
-}
+import type { ServiceOperation, Succession } from "./operations.ts";
 
 type Change = Pick<ServiceOperation, "name" | "spec" | "action" | "goal">;
 
@@ -29,8 +22,11 @@ export function successionsOf(pruned: readonly Service[], all: readonly Change[]
   const sent = all.filter(({ action }) => action !== "keep");
   return new Map(
     passing.map(({ orphan, successors }) => {
+      // A route that ends with the orphan must not be exempted from an access rule that the deploy adds above it.
+      const dropsRoute = routesIn(orphan.Spec).some((route) => !owners.has(route));
       const isRival = ({ name, spec }: Change): boolean =>
         competes(orphan.Spec, spec) ||
+        (dropsRoute && routesIn(spec).length > 0) ||
         (successors.includes(name) && (!mayOverlap || spec.UpdateConfig?.Order === "stop-first"));
       return [orphan.ID, { successors, rivals: sent.filter(isRival).map(({ name }) => name) }];
     }),
