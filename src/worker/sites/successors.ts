@@ -4,16 +4,22 @@
 // works, the balancer leads the old port to the tasks of the new. The request has passed the old rules and is already
 // rewritten, so that needs one successor for all routes of the port, with the same paths, access rules and protocols.
 
-import type { ProxySite } from "../../gen/skep/v1/sites.ts";
+import type { ProxyRoute } from "../../gen/skep/v1/sites.ts";
 import { deepEqual, holdSeconds } from "../../model/index.ts";
 import { noSites, type SiteSet } from "./proxy.ts";
 
-/** A route that has left a port. */
-interface Departure {
+/** The proxy counts its attempts, so a request can wait somewhat longer than the stated time. */
+const rememberedMs = 2 * holdSeconds * 1_000;
+
+interface Route {
   readonly port: number;
-  readonly name: string;
-  readonly path: string;
+  /** What decides whether a request of the site is admitted, and in which form its task gets it. */
   readonly terms: unknown;
+}
+
+/** A route as it was before its port or its terms changed. */
+interface Departure extends Route {
+  readonly key: string;
   readonly untilMs: number;
 }
 
@@ -27,20 +33,17 @@ export class PortSuccessors {
     this.#set = set;
     this.#departures = this.#departures.filter(({ untilMs }) => untilMs > nowMs);
     if (set === before && this.#departures.length === 0) return new Map();
-    const sites = new Map(set.sites.map((site) => [site.name, site]));
-    const portOf = (name: string, path: string) => sites.get(name)?.routes.find((each) => each.path === path)?.port;
-    const untilMs = nowMs + holdSeconds * 1_000;
-    const departed = before.sites.flatMap((site) =>
-      site.routes.flatMap(({ path, port }) =>
-        portOf(site.name, path) === port ? [] : { port, name: site.name, path, terms: termsOf(site, before), untilMs },
-      ),
+    const routes = routesOf(set);
+    const untilMs = nowMs + rememberedMs;
+    const departed = [...(set === before ? [] : routesOf(before))].flatMap(([key, route]) =>
+      deepEqual(routes.get(key), route) ? [] : { ...route, key, untilMs },
     );
     this.#departures = [...this.#departures, ...departed];
-    const successorOf = ({ name, path, terms }: Departure): number | undefined => {
-      const site = sites.get(name);
-      return site && deepEqual(termsOf(site, set), terms) ? portOf(name, path) : undefined;
+    const successorOf = ({ key, terms }: Departure): number | undefined => {
+      const route = routes.get(key);
+      return deepEqual(route?.terms, terms) ? route?.port : undefined;
     };
-    const used = new Set(set.sites.flatMap(({ routes }) => routes.map(({ port }) => port)));
+    const used = new Set(routes.values().map(({ port }) => port));
     const successors = new Map<number, number>();
     for (const [port, departures] of Map.groupBy(this.#departures, (each) => each.port)) {
       const [successor, ...others] = new Set(departures.map(successorOf));
@@ -50,16 +53,17 @@ export class PortSuccessors {
   }
 }
 
-/** What decides whether a request of the site is admitted, and in which form its task gets it. */
-function termsOf({ routes, closed }: ProxySite, { rules = [] }: SiteSet): unknown {
-  const ofRoutes = routes.map(({ path, serviceId, isH2c, speaksTls = false }) => {
-    const {
-      passwords,
-      allowed = [],
-      signIn,
-      stripsPath = false,
-    } = rules.find((each) => each.serviceId === serviceId) ?? {};
+/** By name and path. */
+function routesOf({ sites, rules = [] }: SiteSet): ReadonlyMap<string, Route> {
+  const byService = new Map(rules.map((each) => [each.serviceId, each]));
+  const termsOf = ({ path, serviceId, isH2c, speaksTls = false }: ProxyRoute) => {
+    const { passwords, allowed = [], signIn, stripsPath = false } = byService.get(serviceId) ?? {};
     return { path, isH2c, speaksTls, passwords, allowed, signIn, stripsPath };
-  });
-  return { closed, ofRoutes };
+  };
+  return new Map(
+    sites.flatMap(({ name, routes, closed }) => {
+      const terms = { closed, routes: routes.map(termsOf) };
+      return routes.map(({ path, port }) => [name + path, { port, terms }] as const);
+    }),
+  );
 }

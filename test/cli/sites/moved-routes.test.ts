@@ -105,7 +105,7 @@ test.each([
 ])("the rollback of a rename with %j loses no request", async (more, outcomes) => {
   const { skep, deploy, underLoad, services } = await start({ web: site("a", more) });
   await deploy({ api: site("a", more) });
-  const found = await underLoad(["a"], () => skep("stack rollback shop", { isMerged: true }));
+  const found = await underLoad(["a"], () => skep("stack rollback --to 1 shop", { isMerged: true }));
   expect([found.exit, found.outcomes, services()], found.out).toEqual([0, outcomes, ["web"]]);
 });
 
