@@ -35,7 +35,7 @@ interface Command {
 
 interface Case {
   readonly sizes: readonly [number, number];
-  /** The replicas of each service that exists before the commands. Absent: the swarm is empty. */
+  /** The replicas of each service that exists before the commands. Absent: only one runs, so the node has the image. */
   readonly replicas?: number;
   readonly commands: readonly Command[];
 }
@@ -102,7 +102,7 @@ async function costsOf({ program }: Version, { sizes, replicas, commands }: Case
   const [node = "node", ...own] = program;
   try {
     await manager.http.ok("POST", "/swarm/init", { body: { ListenAddr: manager.addr, AdvertiseAddr: manager.addr } });
-    if (replicas !== undefined) await fill(manager, size, replicas);
+    await fill(manager, replicas === undefined ? 1 : size, replicas ?? 1);
     // The watch takes CPU time too, so it counts against the large swarm.
     const isWatched = size === sizes[1];
     if (isWatched) manager.watchLag();
