@@ -19,7 +19,7 @@ const firstStartWaitMs = 12_000;
 const pollMs = 250;
 
 /** @throws SwarmError with the code `stack-busy` if the result depends on a task that is still starting */
-export async function withNodeFacts<T>(call: LeaderCall, validate: (facts: NodeFacts) => T): Promise<T> {
+export async function withNodeFacts<T>(call: LeaderCall, validate: (facts: NodeFacts) => T | Promise<T>): Promise<T> {
   const { node, clock } = call.shared.modules;
   const { view } = call.control;
   // A manager that no longer leads reaches no node, and its write fails in any case.

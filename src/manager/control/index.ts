@@ -18,6 +18,7 @@
 export type { Happening, RowChange, Transaction, View } from "../../store/index.ts";
 export {
   allSpecsOf,
+  atOnce,
   copiesRowOf,
   findImage,
   heldSpecOf,
@@ -135,6 +136,7 @@ export {
   type DataValidation,
   onlyReads,
   validateDataChange,
+  validateDataInSteps,
   validateDataRemoval,
   validateRunData,
 } from "./volumes/validation.ts";

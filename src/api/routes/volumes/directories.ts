@@ -7,16 +7,20 @@ import {
   decodeService,
   encodeFinding,
   type FolderContent,
+  type Reader,
   stackLabel,
 } from "../../../docker/index.ts";
 import { type Mount, ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import {
+  atOnce,
   directoryNodeOf,
+  mapInSteps,
   type NodeFacts,
+  pinned,
   planConversion,
   Stack,
   specOf,
-  validateDataChange,
+  validateDataInSteps,
 } from "../../../manager/control/index.ts";
 import {
   isBindDirectory,
@@ -86,12 +90,13 @@ async function inspect(call: LeaderCall): Promise<ApiResponse> {
 }
 
 async function planData(call: LeaderCall): Promise<ApiResponse> {
-  const { view } = call.control;
-  const after = specsIn(call);
+  const { view, turns } = call.control;
   const body = readBody(call.request, "DataPlanRequest");
+  const after = await turns.finish(decodeSpecs(body, call.id));
   const stack = new Stack(view, call.id);
   const before = [...stack.allServices.values()].map((service) => specOf(view, service));
-  const others = before.filter((spec) => !after.some((each) => each.annotations?.name === spec.annotations?.name));
+  const names = new Set(after.map(({ annotations }) => annotations?.name));
+  const others = before.filter(({ annotations }) => !names.has(annotations?.name));
   const ends = new Map(Object.entries(body.textMap("Folders")));
   const pruneFlag = ["--remove-orphans", "--prune"].find((flag) => flag === body.text("PruneFlag"));
   const named = (body.has("Orphans") || body.has("PruneFlag")) && {
@@ -99,20 +104,26 @@ async function planData(call: LeaderCall): Promise<ApiResponse> {
   };
   const change = { cause: "deploy", before, after, staying: body.flag("Prune") ? [] : others, ends, ...named } as const;
   if (body.flag("Prune")) await learnRecentWrites(call, others);
-  const answer = await withNodeFacts(call, (facts): DataPlan => {
-    const Nodes = after.flatMap((spec) => {
+  const answer = await withNodeFacts(call, async (facts): Promise<DataPlan> => {
+    using state = pinned(view);
+    const nodeOf = (spec: ServiceSpec) => {
       const Service = spec.annotations?.name ?? "";
-      const NodeID = stack.allServices.has(Service) ? undefined : directoryNodeOf(view, spec, facts);
-      return NodeID ? { Service, NodeID } : [];
-    });
-    return { Findings: validateDataChange(view, change, facts).map(encodeFinding), ...(Nodes.length > 0 && { Nodes }) };
+      const NodeID = stack.allServices.has(Service) ? undefined : directoryNodeOf(state, spec, facts);
+      return NodeID ? [{ Service, NodeID }] : [];
+    };
+    const Nodes = (await turns.finish(mapInSteps(after, nodeOf))).flat();
+    const findings = await turns.finish(validateDataInSteps(state, change, facts));
+    return { Findings: findings.map(encodeFinding), ...(Nodes.length > 0 && { Nodes }) };
   });
   return jsonText(JSON.stringify(answer));
 }
 
 function specsIn({ request, id }: LeaderCall): readonly ServiceSpec[] {
-  const body = readBody(request, "DataPlanRequest");
-  const specs = body.objects("Services").map((each) => decodeService(each));
+  return atOnce(decodeSpecs(readBody(request, "DataPlanRequest"), id));
+}
+
+function* decodeSpecs(body: Reader, id: string): Generator<void, readonly ServiceSpec[]> {
+  const specs = yield* mapInSteps(body.objects("Services"), (each) => decodeService(each));
   const mounts = specs.flatMap(({ task }) => task?.container?.mounts ?? []);
   if (Math.max(specs.length, mounts.length, Object.keys(body.textMap("Folders")).length) > mountsMax)
     throw invalid(`a request can have at most ${mountsMax} services, mounts and directories`);

@@ -43,10 +43,10 @@ export class NodeFacts implements DataFacts {
   }
 
   /** Resolves with the result of `validate`, once the nodes have answered all that it asks. */
-  async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, validate: () => T): Promise<T> {
+  async settle<T>(volumes: Pick<NodeVolumes, "list">, clock: Clock, validate: () => T | Promise<T>): Promise<T> {
     for (;;) {
       this.undecided.clear();
-      const result = validate();
+      const result = await validate();
       const looks = [...this.#open.looks];
       const resolvedOnly = [...this.#open.links].filter((name) => !this.#open.looks.has(name));
       const names = [...looks, ...resolvedOnly];

@@ -41,8 +41,10 @@ import {
   writtenDataOf,
 } from "../../../model/index.ts";
 import {
+  atOnce,
   conflictRemedies,
   directoriesToResolve,
+  mapInSteps,
   nameKey,
   newWriteConflictsOf,
   releasesOf,
@@ -69,27 +71,39 @@ export interface DataValidation {
 }
 
 export function validateDataChange(view: View, change: DataChange, facts: NodeFacts): readonly DataFinding[] {
+  return atOnce(validateDataInSteps(view, change, facts));
+}
+
+/** The same with one service a step, for a change of many services. The view must not change between two steps. */
+export function* validateDataInSteps(
+  view: View,
+  change: DataChange,
+  facts: NodeFacts,
+): Generator<void, readonly DataFinding[]> {
   const { cause, before, after } = change;
-  const earlierOf = (spec: ServiceSpec) => before.find((old) => nameOf(old) === nameOf(spec));
+  const earlier = Map.groupBy(before, nameOf);
+  const earlierOf = (spec: ServiceSpec) => earlier.get(nameOf(spec))?.[0];
   const added = after.filter((spec) => !earlierOf(spec) && dataUsesOf(spec).length > 0);
   const stack = cause === "deploy" ? stackOf(added[0]) : undefined;
   const removed = added.length > 0 && cause !== "rollback" ? leftDirectoriesOf(view, stack, added.map(nameOf)) : [];
   const withKept = (spec: ServiceSpec) => withKeptVolumes(view, spec);
   const kept = { ...change, before: before.map(withKept), after: after.map(withKept) };
-  const earlierKeptOf = (spec: ServiceSpec) => kept.before.find((old) => nameOf(old) === nameOf(spec));
+  const earlierKept = Map.groupBy(kept.before, nameOf);
+  const earlierKeptOf = (spec: ServiceSpec) => earlierKept.get(nameOf(spec))?.[0];
+  yield;
   // The volumes without a name have findings of their own.
   const left = validateLeftData({ ...kept, before: before.map((spec) => withKeptMounts(spec, [])) }, removed, facts);
   return [
     ...left,
     ...readOnlyLeft(view, change, facts),
-    ...after.flatMap((spec) => validateMountedData(view, spec, earlierOf(spec), facts)),
-    ...after.flatMap((spec) => firstUses(view, spec, earlierOf(spec), facts)),
+    ...(yield* mapInSteps(after, (spec) => validateMountedData(view, spec, earlierOf(spec), facts))).flat(),
+    ...(yield* mapInSteps(after, (spec) => firstUses(view, spec, earlierOf(spec), facts))).flat(),
     ...yieldingToFailure(view, change, [
       ...unnamedLeft(view, kept),
-      ...after.flatMap((spec) => takeoverConflicts(view, spec, facts)),
+      ...(yield* mapInSteps(after, (spec) => takeoverConflicts(view, spec, facts))).flat(),
       ...emptyCopies(view, change),
     ]),
-    ...kept.after.flatMap((spec) => hiddenFiles(earlierKeptOf(spec), spec, facts)),
+    ...(yield* mapInSteps(kept.after, (spec) => hiddenFiles(earlierKeptOf(spec), spec, facts))).flat(),
     ...secondWriters(view, change, facts),
     ...splitTrees(view, change, facts),
     ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
