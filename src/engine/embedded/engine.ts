@@ -231,7 +231,10 @@ export class EmbeddedEngine implements Engine {
 
   async *logs(id: string, options: LogOptions, signal: AbortSignal): AsyncGenerator<LogLine, void, undefined> {
     const engineRun = await this.#process.enter(signal);
-    yield* readLogLines(this.#containerTable.get(id).log, options, engineRun, signal);
+    const { container, log } = this.#containerTable.get(id);
+    if (container.config.HostConfig.LogConfig?.Type === "none")
+      throw new SwarmError("Unimplemented", "configured logging driver does not support reading");
+    yield* readLogLines(log, options, engineRun, signal);
   }
 
   async volumes(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<readonly string[]> {

@@ -20,6 +20,7 @@ import {
   removedServices,
   warnOfPatterns,
 } from "../service/logs.ts";
+import { isOnlyUnreadable, warnOfUnreadable } from "../service/unreadable-logs.ts";
 
 interface Line {
   readonly stream: LogFrame["stream"];
@@ -102,6 +103,7 @@ export async function printLogs(
         )
         .catch(({ message }: Error) => {
           if (signal.aborted) return;
+          if (isOnlyUnreadable(message)) return warnOfUnreadable(service.Spec.Name ?? "", io);
           io.stderr.write(`${service.Spec.Name}: ${message}\n`);
           exitCode = 1;
           if (++failures === readings.length) broken.abort();
