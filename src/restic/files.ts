@@ -1,7 +1,7 @@
 // Reads the output of `restic ls --json` and `restic cat tree`. A node wrote the snapshot, so each field may be anything.
 
 import { bytesOfPath, exactByte, type SavedFile, type SavedName } from "../model/index.ts";
-import { countOf, fieldOf } from "./tags.ts";
+import { countOf, fieldOf, textOf } from "./tags.ts";
 
 /** The top directory of each snapshot of a volume. */
 export const treeName = "tree";
@@ -38,9 +38,9 @@ export function parseSavedFile(message: unknown, top: string): SavedFile | undef
 export function parseSavedNames(tree: unknown): readonly SavedName[] {
   const nodes = fieldOf(tree, "nodes");
   return (Array.isArray(nodes) ? nodes : []).map((node) => ({
-    name: unquoted(String(fieldOf(node, "name"))),
+    name: unquoted(textOf(node, "name")),
     type: types.get(fieldOf(node, "type")) ?? "other",
-    target: String(fieldOf(node, "linktarget") ?? ""),
+    target: textOf(node, "linktarget"),
   }));
 }
 

@@ -81,6 +81,11 @@ export function fieldOf(value: unknown, key: string): unknown {
   return typeof value === "object" && value !== null ? (value as Record<string, unknown>)[key] : undefined;
 }
 
+export function textOf(value: unknown, key: string): string {
+  const field = fieldOf(value, key);
+  return typeof field === "string" ? field : "";
+}
+
 export function countOf(value: unknown, key: string): number {
   const count = fieldOf(value, key);
   return typeof count === "number" && Number.isSafeInteger(count) && count > 0 ? count : 0;

@@ -28,7 +28,7 @@ export function needsWithNetworks(view: View, spec: ServiceSpec, networkIds: rea
   const encryption = networks.some((network) => isEncrypted(network?.spec));
   return needsBySpec
     .getOrInsertComputed(spec, () => new Map())
-    .getOrInsertComputed(`${joinsOverlay} ${encryption} ${drivers}`, () =>
+    .getOrInsertComputed(`${joinsOverlay} ${encryption} ${drivers.join()}`, () =>
       needsOf(spec, drivers, { joinsOverlay, encryption }),
     );
 }

@@ -51,9 +51,8 @@ export function exactByte(byte: number): string {
 }
 
 export function bytesOfPath(exact: string): Buffer {
-  const bytesOf = (char: string) =>
-    char.isWellFormed() ? [...Buffer.from(char)] : char.charCodeAt(0) - strayByteBase;
-  return Buffer.from([...exact].flatMap(bytesOf));
+  const bytesOf = (char: string) => (char.isWellFormed() ? [...Buffer.from(char)] : char.charCodeAt(0) - strayByteBase);
+  return Buffer.from(Array.from(exact, bytesOf).flat());
 }
 
 /** An exact path as a user can type it. */

@@ -8,7 +8,6 @@ import type { Volume } from "../../gen/skep/v1/volume.ts";
 import {
   hasChosenPrefer,
   hasOneSlot,
-  isBindDirectory,
   isCopyLost,
   isDataSource,
   isDirectoryPath,

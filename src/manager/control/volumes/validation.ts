@@ -48,7 +48,6 @@ import {
   nameKey,
   newWriteConflictsOf,
   releasesOf,
-  specOf,
   specsOfStack,
   type View,
   withKeptVolumes,

@@ -54,7 +54,7 @@ async function firstMissing({ mountpoint }: EngineVolume, entry: VolumeEntry): P
     const wasDirectory = count < names.length || entry.isDirectory;
     if (found.isDirectory() === wasDirectory) continue;
     const now = found.isDirectory() ? "directory" : found.isSymbolicLink() ? "symlink" : "file";
-    const text = `${path} is now a ${now}, but was ${wasDirectory ? "a" : "no"} directory in the backup: move it away first`;
+    const text = `${path.toString()} is now a ${now}, but was ${wasDirectory ? "a" : "no"} directory in the backup: move it away first`;
     throw new SwarmError("FailedPrecondition", escapeControls(text));
   }
   return undefined;
