@@ -23,12 +23,15 @@ export interface SourceFile {
 }
 
 /** All `.ts` and `.tsx` files below `root`. */
-export function readSources(root: string): SourceFile[] {
+export function readSourcePaths(root: string): string[] {
   return readdirSync(root, { recursive: true, encoding: "utf8" })
     .map((path) => path.split(sep).join("/"))
     .filter((path) => /\.tsx?$/.test(path))
-    .sort()
-    .map((path) => sourceFile(path, readFileSync(join(root, path), "utf8")));
+    .sort();
+}
+
+export function readSources(root: string): SourceFile[] {
+  return readSourcePaths(root).map((path) => sourceFile(path, readFileSync(join(root, path), "utf8")));
 }
 
 export function sourceFile(path: string, text: string): SourceFile {
@@ -84,7 +87,7 @@ function importOf(path: string, target: string, isTypeOnly: boolean, names: read
 }
 
 /** Replaces comments with spaces. Strings and templates stay, so that `"//"` in a string is not taken for a comment. */
-function blankComments(text: string): string {
+export function blankComments(text: string): string {
   return text.replace(
     /("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\[\s\S]|[^`\\])*`)|\/\*[\s\S]*?\*\/|\/\/[^\n]*/g,
     (match, string: string | undefined) => string ?? match.replace(/[^\n]/g, " "),

@@ -34,6 +34,14 @@ test("it works in a stack that is broken otherwise, and never was whole", async 
   expect(["web", "added", "broken"].map(image)).toEqual(["fix", undefined, "a"]);
 });
 
+test("after down, it returns to the release that ran before", async () => {
+  const { release, deploy, ok, image } = await startShop();
+  await release(["web: {image: a}", "db: {image: a}"]);
+  await ok("compose -p shop down");
+  expect((await deploy([`web: {image: b, ${crash}}`, "db: {image: a}"], undo)).exit).toBe(1);
+  expect(["web", "db"].map(image)).toEqual(["a", "a"]);
+});
+
 test("a deploy that changes nothing undoes nothing", async () => {
   const { release, deploy, image } = await startShop();
   await release(["web: {image: a}"]);
