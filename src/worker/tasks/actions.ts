@@ -124,8 +124,10 @@ export class TaskActions {
   }
 
   async #handleExit(exit: Report, signal: AbortSignal): Promise<void> {
+    // An event may discard what is known of the container during the wait, and with it the exit code.
+    const { observed } = this.#task.container;
     const report = await this.#withCause(exit, signal);
-    const status = this.#task.statusAfter(report);
+    const status = this.#task.statusAfter(report, observed);
     for (const step of this.#steps) if (step.restartsAfter && (await step.restartsAfter(status))) return;
     this.#task.report(report, status);
   }

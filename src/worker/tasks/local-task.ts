@@ -277,11 +277,11 @@ export class LocalTask {
     this.#modules.setIdle(this.#assignment, idle);
   }
 
-  statusAfter(report: Report): TaskStatus {
+  statusAfter(report: Report, observed = this.container.observed): TaskStatus {
     const cause = this.wasUnhealthy && report.err?.endsWith(unhealthyError) ? this.probed?.reason : undefined;
     const err = cause ? `${report.err}: ${cause}` : report.state === TaskState.SHUTDOWN && this.stopError;
     const explained = err ? { ...report, err } : report;
-    return buildTaskStatus(explained, this.#status, this.container.observed, this.#modules.clock.now());
+    return buildTaskStatus(explained, this.#status, observed, this.#modules.clock.now());
   }
 
   /** Gives the task its next state, and reports it. */
