@@ -128,9 +128,9 @@ onRealHosts(...needs(programs, "the recipe", { timeout }), () => {
 
   test("for a password works, whereas a rotation alone is warned of", async () => {
     // On a quiet site, the first requests fail only after the tasks have converged.
-    const rotation = project.run("printf other | skep secret rotate shop_password - > log 2>&1; cat log");
-    const converged = async () => (await project.attempt("grep -c '^verify: .* converged' log")).text.trim();
-    await swarm.until("both services have converged", async () => (await converged()) === "2");
+    const rotation = project.run("printf other | skep secret rotate shop_password - 2>&1");
+    const states = async () => await project.run("skep service inspect -f '{{json .UpdateStatus}}' shop_db shop_web");
+    await swarm.until("both services have converged", async () => (await states()).match(/"completed"/g)?.length === 2);
     const { output: warned } = await underTraffic("wrong", () => rotation);
     expect(warned).toContain("WARNING: http://shop.test does not work: ");
     expect(warned).not.toContain("is served by");
