@@ -1,6 +1,6 @@
 // The states of the copies in rows that earlier releases have stored. Such a row lists nodes, and has no `diverged`.
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { wallTime } from "../../../src/base/index.ts";
 import { Node } from "../../../src/gen/skep/v1/objects.ts";
 import { type DeepPartial, Volume } from "../../../src/gen/skep/v1/volume.ts";
@@ -56,4 +56,50 @@ test("a restore examines all of a failed-over copy, also if its node has a set-a
   const change = { by: "restore", to: "n3", restoredMs: 2_000, isInstalled: true } as const;
   const { abandoned } = copyTransitions.homeChanged(row, nodes, change);
   expect(abandoned.find(({ nodeId }) => nodeId === "n2")).toEqual({ nodeId: "n2", at: wallTime(0) });
+});
+
+describe("after 80 nodes have come and gone", () => {
+  const home = Node.fromPartial({ id: "home" });
+  const beside = (id: string) => {
+    const all = [home, Node.fromPartial({ id })];
+    return { get: (wanted: string) => all.find((node) => node.id === wanted), all: () => all };
+  };
+  type Step = (row: Volume, nodes: ReturnType<typeof beside>, id: string) => Volume;
+  const { copyFound, copyExamined, copyRemoved, homeChanged, dismissed } = copyTransitions;
+  const replica: Step = (row, nodes, id) => copyFound(row, nodes, [id], { state: "replica" });
+  const loss: Step = (row, nodes, nodeId) => copyExamined(row, nodes, { of: "writes", nodeId, isDiverged: true });
+  const setAside: Step = (row, nodes, nodeId) => {
+    const renamed = copyRemoved(replica(row, nodes, nodeId), nodes, { nodeId, name: "data", mayHaveSetAside: true });
+    return copyExamined(renamed, nodes, { of: "names", nodeId, names: [`data.skep-aside-${nodeId}`] });
+  };
+  const steps: Readonly<Record<string, Step>> = {
+    replica,
+    loss,
+    "set-aside copy": setAside,
+    failover: (row, nodes, to) =>
+      homeChanged({ ...row, warning: { ...warning, at: wallTime(1) } }, nodes, { by: "failover", to }),
+    restore: (row, nodes, to) => homeChanged(row, nodes, { by: "restore", to, restoredMs: 1, isInstalled: true }),
+    date: (row, nodes, nodeId) => copyExamined(row, nodes, { of: "lastWrite", nodeId, at: wallTime(1) }),
+  };
+  const first = Volume.fromPartial({ id: "data", home: "home" });
+  const after = (step: Step, start = first): Volume =>
+    Array.from({ length: 80 }, (_, at) => `n${at}`).reduce((row, id) => step(row, beside(id), id), start);
+
+  test.each(Object.entries(steps))("each with a %s, the row is small", (_, step) => {
+    const lists = Object.values(after(step)).filter(Array.isArray);
+    expect(Math.max(...lists.map(({ length }) => length))).toBeLessThanOrEqual(34);
+  });
+
+  test("the row has the member's copy, the latest removed nodes, and the only copy of its kind", () => {
+    const row = after(replica, loss(first, beside("early"), "early"));
+    expect(row.split.slice(-3)).toEqual(["n77", "n78", "n79"]);
+    expect(textOf(namedCopyOn(row, "n79"))).toBe("diverged replica warning");
+    expect(row.newer).toEqual(["early"]);
+  });
+
+  test("the first one's set-aside copy is still diverged when its host returns, until a user dismisses it", () => {
+    const row = after(setAside);
+    const stateIn = (each: Volume) => setAsideCopyOn(each, "returned", "data.skep-aside-n0").state;
+    expect([stateIn(row), stateIn(dismissed(row, []))]).toEqual(["diverged", "superseded"]);
+  });
 });

@@ -7,6 +7,7 @@
 import { millis } from "../../../base/index.ts";
 import { HomeCopyState, type OldCopy, Volume } from "../../../gen/skep/v1/volume.ts";
 import { isBindDirectory } from "../data.ts";
+import { withRemovedBounded } from "./removed.ts";
 import { hasAnyLostWrites } from "./states.ts";
 import { copyListOf, withCopyList } from "./stored.ts";
 import { type KnownNodes, suspectsOf, withFutureSuspects, withSearchAdvanced } from "./suspects.ts";
@@ -22,7 +23,7 @@ function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume
   const { to } = change;
   const context = contextOf(row, nodes);
   const before = copyListOf(row);
-  const after = transitions.homeChanged(before, context, change);
+  const after = withRemovedBounded(transitions.homeChanged(before, context, change), nodes);
   const next = {
     ...withCopyList(row, after),
     hostname: nodes.get(to)?.description?.hostname ?? "",
@@ -56,20 +57,23 @@ function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume
 
 function copyFound(row: Volume, nodes: KnownNodes, nodeIds: readonly string[], found: FoundCopy): Volume {
   const copies = copyListOf(row);
-  const next = withCopyList(row, transitions.copyFound(copies, contextOf(row, nodes), nodeIds, found));
+  const after = transitions.copyFound(copies, contextOf(row, nodes), nodeIds, found);
+  const next = withCopyList(row, withRemovedBounded(after, nodes));
   const suffix = found.state === "superseded" ? found.suffix : undefined;
   const others = transitions.otherNodesAmong(copies, nodes, nodeIds);
   return { ...next, oldCopies: others.reduce((all, id) => withRename(all, id, suffix), row.oldCopies) };
 }
 
 function copyExamined(row: Volume, nodes: KnownNodes, result: Examination): Volume {
-  const listed = withCopyList(row, transitions.copyExamined(copyListOf(row), contextOf(row, nodes), result));
+  const after = transitions.copyExamined(copyListOf(row), contextOf(row, nodes), result);
+  const listed = withCopyList(row, withRemovedBounded(after, nodes));
   if (result.of === "nodes") return listed;
   const next = withSearchAdvanced(listed, nodes);
   if (result.of === "home" && result.isInReach) return { ...next, staleWrites: [] };
   if (result.of !== "lastWrite") return next;
   const { nodeId, at } = result;
-  return { ...next, staleWrites: [...row.staleWrites.filter((each) => each.nodeId !== nodeId), { nodeId, at }] };
+  const others = row.staleWrites.filter((each) => each.nodeId !== nodeId && nodes.get(each.nodeId));
+  return { ...next, staleWrites: [...others, { nodeId, at }] };
 }
 
 export interface RemovedCopy {
