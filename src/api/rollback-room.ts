@@ -30,11 +30,12 @@ export async function validateCapacity(
         (await tryPlan(tried.map((each) => ({ ...each, spec: withPorts(each.spec, undefined) })))));
   const planned =
     (await tryWithFewerPorts(changes)) ?? (await tryWithFewerPorts(changes.filter(({ service }) => service))) ?? [];
+  const countInPlaceOf = runningInPlaceOf(control.view, removals);
   return planned.flatMap(({ plan: { Name, Rollout, Tasks, Unplaced, UnplacedWhy } }): ChangeFinding | readonly [] => {
     const lack = `no node can run ${plural(Unplaced, "task")} of ${Name}: ${UnplacedWhy?.Reason}`;
     const created = steps.find(({ action, name }) => action === "create" && name === Name)?.spec;
     const mayStop = Rollout?.Order === "stop-first" || Rollout?.IsDefaultOrder;
-    const stopped = created ? runningInPlaceOf(control.view, created, removals) : mayStop ? Tasks.Running : 0;
+    const stopped = created ? countInPlaceOf(created) : mayStop ? Tasks.Running : 0;
     if (Tasks.After - Unplaced >= Math.min(stopped, Tasks.After))
       return created && Unplaced > 0 ? { service: Name, text: lack } : [];
     return {

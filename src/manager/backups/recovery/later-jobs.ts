@@ -2,18 +2,20 @@
 
 import { millis } from "../../../base/index.ts";
 import { localDataOf } from "../../../model/index.ts";
-import { specOf, type View } from "../../../store/index.ts";
+import { derived, possibleUsersOf, specOf, type View } from "../../../store/index.ts";
 import { isJobInEffect } from "../../control/index.ts";
 
+const jobsOf = derived((view) => [...view.table("service").all()].filter(({ jobStatus }) => jobStatus));
+
 export function laterJobWarnings(view: View, volume: string, snapshotMs: number): readonly string[] {
-  const users = [...view.table("service").all()].filter((service) =>
+  const users = possibleUsersOf(view, volume).filter((service) =>
     localDataOf(specOf(view, service), service.id, 1).some(({ id }) => id === volume),
   );
   // A migration usually reaches the database over a network, and mounts no volume.
   const networks = new Set(
     users.flatMap((user) => specOf(view, user).task?.networks.map(({ target }) => target) ?? []),
   );
-  return [...view.table("service").all()].flatMap((service) => {
+  return jobsOf(view).flatMap((service) => {
     const { name, jobStatus, schedule } = service;
     if (schedule || millis(jobStatus?.lastExecution) <= snapshotMs) return [];
     const isNear =

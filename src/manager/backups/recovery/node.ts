@@ -14,7 +14,7 @@ import {
   type NodeCopies,
   nodeName,
 } from "../../../model/index.ts";
-import { groupVolumesOf, type View } from "../../../store/index.ts";
+import { derived, groupVolumesOf, type View } from "../../../store/index.ts";
 import { type Group, groupToMove, nodeBlocker, rankedNodes } from "../../volumes/mover/index.ts";
 import { overwriteHint, successorOf } from "../../volumes/transfer/index.ts";
 import { isDown, isEmpty } from "./loss.ts";
@@ -95,8 +95,17 @@ export function spaceOf({ tree }: NodeQuery["snapshot"]): number {
 /** Why the volume's tasks will not run on a node that a user chose. */
 export function blockerForTasks(view: View, volume: string, node: Node): string | undefined {
   const group = groupOf(view, volume);
-  return group.home === node.id || group.users.length === 0 ? undefined : nodeBlocker(view, group, node);
+  if (group.home === node.id || group.users.length === 0) return undefined;
+  const known = knownBlockers(view);
+  const byNode = known.byUsers.getOrInsertComputed(group.users, () => new Map());
+  return byNode.getOrInsertComputed(node, () => nodeBlocker(known.view, group, node));
 }
+
+/** The volumes of a group have the same users, and a search for lost volumes asks for each of them. */
+const knownBlockers = derived((view) => ({
+  view,
+  byUsers: new WeakMap<Group["users"], Map<Node, string | undefined>>(),
+}));
 
 /** The nodes that have files under the name. */
 export function holdersOf({ volume, answers }: Omit<NodeQuery, "snapshot">): readonly Node[] {
@@ -133,12 +142,13 @@ function groupOf(view: View, id: string): Group {
 
 /** The node that has data of another service of the group, for example because that was restored first. */
 function nodeOfOtherMembers(view: View, { users }: Group): Node | undefined {
-  const rows = users.flatMap(({ service, slot }) => groupVolumesOf(view, { serviceId: service.id, slot }));
-  return rows.flatMap((row) => liveHome(view, row) ?? [])[0];
+  // The members of a group share one list.
+  const lists = new Set(users.map(({ service, slot }) => groupVolumesOf(view, { serviceId: service.id, slot })));
+  return [...lists].flat().flatMap((row) => liveHome(view, row) ?? [])[0];
 }
 
 function givenNode(view: View, { users }: Group, query: NodeQuery): Node | undefined {
-  const tied = users.flatMap(({ slot, ids }) => (slot > 0 ? [...ids] : []));
+  const tied = [...new Set(users.flatMap(({ slot, ids }) => (slot > 0 ? [ids] : [])))].flatMap((ids) => [...ids]);
   const [home] = [query.volume, ...tied].flatMap((id) => liveHome(view, view.table("volume").get(id)) ?? []);
   if (home) return home;
   if (view.table("volume").get(query.volume))

@@ -60,6 +60,8 @@ interface Inputs extends RollbackOptions {
   readonly target: Release;
   readonly facts: NodeFacts;
   readonly nowMs: number;
+  /** The services of the target, by each of their routes. */
+  readonly claims: ReadonlyMap<string, readonly { readonly name: string }[]>;
 }
 
 export function planRollback(stack: Stack, options: RollbackOptions, facts: NodeFacts, nowMs: number): RollbackPlan {
@@ -70,12 +72,19 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
       `nothing was rolled back, because this is the first deploy of ${stack.name}`,
     );
   const target = undo?.target ?? findTarget(stack, options.to);
-  const inputs = { ...options, stack, target, facts, nowMs };
+  const routes = target.services.flatMap((each) =>
+    siteClaimsOf(stack.specOf(each)).map((claim) => ({ name: each.name, route: routeKey(claim) })),
+  );
+  const inputs = { ...options, stack, target, facts, nowMs, claims: Map.groupBy(routes, ({ route }) => route) };
   const except = options.except.map((name) => fullName(inputs, name));
   const isIncluded = ({ name }: { name: string }): boolean => !except.includes(name);
   const added = [...stack.services.values()].filter(({ name }) => !memberOf(target, name));
+  const returning = target.services.filter(
+    ({ name }) => added.length > 0 && stack.changesSince(target, name).length > 0,
+  );
+  const needed = new Set(returning.flatMap((each) => needsOf(stack.specOf(each), stack.services.has(each.name))));
   const parts = [
-    ...added.filter(isIncluded).map((service) => planRemoval(inputs, service)),
+    ...added.filter(isIncluded).map((service) => planRemoval(stack, service, needed)),
     ...target.services
       .filter(isIncluded)
       .map((member) =>
@@ -117,38 +126,50 @@ function fullName({ stack, target }: Inputs, given: string): string {
 }
 
 /** An added service goes last, because the new tasks may need it until they are replaced. */
-function planRemoval({ stack, target }: Inputs, service: Service): Part {
+function planRemoval(stack: Stack, service: Service, needed: ReadonlySet<Holding>): Part {
   const { name, id } = service;
   if (stack.runsOnce(service) && [...stack.view.table("task").by("service", id)].some(isWorking))
     return { warnings: [`${name} is not removed, because it has not finished yet.`] };
-  const spec = stack.specOf(service);
-  const returning = target.services.filter((each) => stack.changesSince(target, each.name).length > 0);
-  const isLast = !returning.some((each) => isInTheWay(spec, stack.specOf(each), stack.services.has(each.name)));
+  const isLast = !holdingsOf(stack.specOf(service)).some((each) => needed.has(each));
   return { steps: [step({ action: "remove", name, id, isLast })] };
 }
 
 const isWorking = (task: Task): boolean => isActive(task) && !task.restart?.backoffMs;
 
-/** Whether a service has a port, the data or the room that a returning service needs, as after a new name. */
-function isInTheWay(spec: ServiceSpec, returning: ServiceSpec, exists: boolean): boolean {
-  const holdings = (each: ServiceSpec): readonly (string | number)[] => [
-    ...(each.endpoint?.ports.flatMap(({ publishedPort }) => publishedPort || []) ?? []),
-    ...(each.sites && !(spec.sites && returning.sites) ? proxyPorts : []),
-    ...writtenDataOf(each).map(({ id }) => id),
-  ];
+/** A port, data or room. A service that holds what a returning service needs is in its way, as after a new name. */
+type Holding = string | number;
+
+function holdingsOf(spec: ServiceSpec): readonly Holding[] {
   const { memoryBytes, nanoCpus } = spec.task?.resources?.reservations ?? {};
-  return (
-    (!exists && Boolean(memoryBytes || nanoCpus)) || holdings(spec).some((each) => holdings(returning).includes(each))
-  );
+  return [...portsAndDataOf(spec, "for sites", "for a service"), ...(memoryBytes || nanoCpus ? ["some room"] : [])];
 }
 
-/** Counts the running tasks of the services that go before this service can return, as after a new name. */
-export function runningInPlaceOf(view: View, returning: ServiceSpec, removals: readonly string[]): number {
-  return removals
+function needsOf(spec: ServiceSpec, exists: boolean): readonly Holding[] {
+  return [...portsAndDataOf(spec, "for a service", "for sites"), ...(exists ? [] : ["some room"])];
+}
+
+/** Sites share the proxy's ports with each other, but not with a service that publishes one of them. */
+function portsAndDataOf(spec: ServiceSpec, ifSites: string, ifPublished: string): readonly Holding[] {
+  const ports = spec.endpoint?.ports.flatMap(({ publishedPort }) => publishedPort || []) ?? [];
+  const ofProxy = spec.sites ? [ifSites] : proxyPorts.flatMap((port) => (ports.includes(port) ? ifPublished : []));
+  return [...ports, ...ofProxy, ...writtenDataOf(spec).map(({ id }) => id)];
+}
+
+/** Counts the running tasks of the services that go before a service can return, as after a new name. */
+export function runningInPlaceOf(view: View, removals: readonly string[]): (returning: ServiceSpec) => number {
+  const going = removals
     .flatMap((id) => view.table("service").get(id) ?? [])
-    .filter((each) => each.name === returning.annotations?.name || isInTheWay(specOf(view, each), returning, false))
-    .flatMap(({ id }) => [...view.table("task").by("service", id)])
-    .filter((task) => isTaskRunning(view, task)).length;
+    .map((service) => ({
+      name: service.name,
+      holdings: holdingsOf(specOf(view, service)),
+      running: [...view.table("task").by("service", service.id)].filter((task) => isTaskRunning(view, task)).length,
+    }));
+  return (returning) => {
+    const needed = new Set(needsOf(returning, false));
+    return going
+      .filter(({ name, holdings }) => name === returning.annotations?.name || holdings.some((each) => needed.has(each)))
+      .reduce((sum, { running }) => sum + running, 0);
+  };
 }
 
 function planReturn(inputs: Inputs, member: ReleasedService): Part {
@@ -214,13 +235,9 @@ function tagWarnings(name: string, present: ServiceSpec, restored: ServiceSpec):
 }
 
 /** The services that get a route of this service back. It keeps serving until they run. */
-function routeTakers({ stack, target }: Inputs, name: string, present: ServiceSpec): readonly string[] {
-  const routes = siteClaimsOf(present).map(routeKey);
-  const takes = (other: ReleasedService): boolean =>
-    siteClaimsOf(stack.specOf(other)).some((claim) => routes.includes(routeKey(claim)));
-  return routes.length === 0
-    ? []
-    : target.services.flatMap((other) => (other.name !== name && takes(other) ? other.name : []));
+function routeTakers({ claims }: Inputs, name: string, present: ServiceSpec): readonly string[] {
+  const takers = siteClaimsOf(present).flatMap((claim) => claims.get(routeKey(claim)) ?? []);
+  return [...new Set(takers.map((each) => each.name))].filter((other) => other !== name);
 }
 
 /** Whether a user chose the number of replicas. A rollback under load must not take them away, but it ends a stop. */
@@ -270,9 +287,10 @@ function validateSteps(
 ): readonly ChangeFinding[] {
   const namesOf = (...actions: readonly string[]) =>
     steps.flatMap(({ action, name }) => (actions.includes(action) ? name : []));
+  const changed = new Set(namesOf("update", "remove"));
   const specsOf = (isChanged: boolean) =>
     [...stack.services.values()]
-      .filter(({ name }) => namesOf("update", "remove").includes(name) === isChanged)
+      .filter(({ name }) => changed.has(name) === isChanged)
       .map((each) => stack.specOf(each));
   const after = namesOf("update", "create").flatMap((name) => stack.specIn(target, name) ?? []);
   const change = {

@@ -4,8 +4,8 @@ import { type Clock, newId, type Random, SwarmError, wallTime } from "../../../b
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { RollbackStep } from "../../../gen/skep/v1/releases.ts";
 import { PayloadSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
-import { deepEqual, isJob, isStopped, type PayloadKind, withStop } from "../../../model/index.ts";
-import { nameKey, type Transaction } from "../../../store/index.ts";
+import { deepEqual, isJob, isStopped, type PayloadKind, stackOf, withStop } from "../../../model/index.ts";
+import { nameKey, revisionOf, type Transaction } from "../../../store/index.ts";
 import { checkNetworksExist, createNetwork } from "../networks/networks.ts";
 import { outdatedServices, updateServices } from "../payloads/move.ts";
 import { isRevokedVersion, withoutRevoked } from "../payloads/revocations.ts";
@@ -36,11 +36,12 @@ export function trySteps<T extends RollbackStep>(
   modules: StepModules,
 ): readonly T[] {
   const done: T[] = [];
+  const mayBeStopped = new Stack(draft, stack).services.values().some(isStopped);
   for (let left = steps; left.length > 0;) {
     const refusals = new Map<T, SwarmError>();
     for (const step of left) {
       try {
-        applyStep(draft, stack, step, modules);
+        applyStep(draft, stack, step, modules, mayBeStopped);
         done.push(step);
         // The allocator will take back the ports that the service no longer asks for.
         const [updated] = step.action === "update" ? draft.table("service").by("name", nameKey(step.name)) : [];
@@ -61,40 +62,59 @@ export function refusalText({ action, kind, name }: RollbackStep, { message }: S
   return `cannot ${action} ${kind} ${name}: ${message.replace(/^rpc error: code = \w+ desc = /, "")}`;
 }
 
-export function applyStep(tx: Transaction, stackName: string, step: RollbackStep, modules: StepModules): Forgotten {
-  const stack = new Stack(tx, stackName);
-  if (step.kind !== "secret" && step.kind !== "config" && step.action === "remove") {
-    const service = stack.services.get(step.name);
-    return service?.id === step.id ? removeService(tx, service) : [];
-  }
-  restore(tx, stack, step, modules);
+/** `mayBeStopped` false: no service of the stack is stopped, which spares a walk of the stack for each step. */
+export function applyStep(
+  tx: Transaction,
+  stack: string,
+  step: RollbackStep,
+  modules: StepModules,
+  mayBeStopped = true,
+): Forgotten {
+  if (step.kind === "secret" || step.kind === "config") restorePayload(tx, new Stack(tx, stack), step.kind, step);
+  else if (step.action === "remove") {
+    const service = memberNamed(tx, stack, step.name);
+    if (service?.id === step.id && !service.isPlaceholder) return removeService(tx, service);
+  } else restore(tx, stack, step, modules, mayBeStopped);
   return [];
 }
 
-function restore(tx: Transaction, stack: Stack, step: RollbackStep, modules: StepModules): void {
-  if (step.kind === "secret" || step.kind === "config") return restorePayload(tx, stack, step.kind, step);
-  const service = stack.services.get(step.name);
+function memberNamed(tx: Transaction, stack: string, name: string): Service | undefined {
+  return [...tx.table("service").by("name", nameKey(name))].find(
+    (each) => each.name === name && !each.oneOffOf && stackOf(storedSpecOf(tx, each)) === stack,
+  );
+}
+
+const storedSpecOf = (tx: Transaction, { id, revision }: Service): ServiceSpec => revisionOf(tx, id, revision).spec;
+
+function restore(
+  tx: Transaction,
+  stack: string,
+  step: RollbackStep,
+  modules: StepModules,
+  mayBeStopped: boolean,
+): void {
+  const member = memberNamed(tx, stack, step.name);
+  const service = member?.isPlaceholder ? undefined : member;
+  // A rollback starts nothing, so a user can stop a harmful release and go back before the next start.
+  const staysStopped = service ? isStopped(service) : mayBeStopped && new Stack(tx, stack).isStopped;
   const stored = tx.table("revision").get(step.id)?.spec;
   if (!stored || (step.action === "update" && !service)) throw new SwarmError("NotFound", "it was removed");
   // `compose down` has removed the stack's networks, and `up` has created only those that the newer file has.
   for (const { spec, ...network } of removedNetworksOf(tx, withCurrentNetworks(tx, stored)))
     if (spec) createNetwork(tx, newId(modules.random), { ...network, spec });
   const released = withCurrentNetworks(tx, stored);
-  const placeholder = service ? undefined : stack.allServices.get(step.name);
-  if (placeholder) removeService(tx, placeholder);
-  const spec = withoutRevoked(tx, restoredSpec(tx, released, service && stack.specOf(service), step.keepsReplicas));
+  if (member?.isPlaceholder) removeService(tx, member);
+  const spec = withoutRevoked(tx, restoredSpec(tx, released, service && storedSpecOf(tx, service), step.keepsReplicas));
   const nowMs = modules.clock.now();
   checkNetworksExist(tx, spec);
-  if (service && step.action === "update") returnToSpec(tx, stack, service, spec, nowMs);
+  if (service && step.action === "update") returnToSpec(tx, service, spec, nowMs);
   else createService(tx, newId(modules.random), spec, wallTime(nowMs), { isRollback: true });
-  // A rollback starts nothing, so a user can stop a harmful release and go back before the next start.
   const [row] = tx.table("service").by("name", nameKey(step.name));
-  const staysStopped = service ? isStopped(service) : stack.isStopped;
   if (row && staysStopped && !isStopped(row)) tx.put("service", withStop(row, spec, nowMs));
 }
 
-function returnToSpec(tx: Transaction, stack: Stack, service: Service, spec: ServiceSpec, nowMs: number): void {
-  const present = stack.specOf(service);
+function returnToSpec(tx: Transaction, service: Service, spec: ServiceSpec, nowMs: number): void {
+  const present = storedSpecOf(tx, service);
   // A job has no rollback, and an update does not run a job that has a schedule. An update refuses another mode.
   if (isJob(spec) || spec.mode?.$case !== present.mode?.$case) {
     const options = { rollback: false, registryAuthFrom: "spec", bindsAuthToRegistry: true, nowMs } as const;

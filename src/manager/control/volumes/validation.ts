@@ -275,12 +275,13 @@ function unnamedLeft(view: View, { cause, before, after, staying }: DataChange):
 
 /** A rollback gives the written data to an earlier program. */
 function olderImages({ before, after }: DataChange, facts: NodeFacts): readonly DataFinding[] {
-  const isIn = (specs: readonly ServiceSpec[], spec: ServiceSpec) =>
-    specs.some((each) => nameOf(each) === nameOf(spec));
+  const namesBefore = new Set(before.map(nameOf));
+  const namesAfter = new Set(after.map(nameOf));
   return after.flatMap((spec) =>
     before.flatMap((newer) => {
       // The same service, or one that the rollback removes and one that it brings back, as after a rename.
-      const isPair = nameOf(newer) === nameOf(spec) || !(isIn(before, spec) || isIn(after, newer));
+      const isPair =
+        nameOf(newer) === nameOf(spec) || !(namesBefore.has(nameOf(spec)) || namesAfter.has(nameOf(newer)));
       const isOlder = isPair && newer.task?.container?.image !== spec.task?.container?.image;
       const data = isOlder ? sharedSingleWriterData(newer, spec, facts) : undefined;
       const text = `${nameOf(spec)} reverts to its earlier image, which must be able to read what the newer image wrote to ${data}`;

@@ -15,7 +15,7 @@ import {
   zoneOf,
 } from "../../../model/index.ts";
 import { firstFilterFailure, nodeInfoOf, placementRequest, replacingOn } from "../../../scheduler/index.ts";
-import { anonymousVolumesOf, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.ts";
+import { anonymousVolumesOf, derived, networkIdsOf, type View, visitorsCutOffFrom } from "../../../store/index.ts";
 import { consentBlocker, oddPathBlocker } from "./directories.ts";
 import { type MoveFacts, noFacts, sourceBlocker, targetBlocker } from "./facts.ts";
 import { type Group, groupToMove, isLive, type VolumeConsumer } from "./group.ts";
@@ -118,10 +118,12 @@ export function needingRoom({ users, home, volumes }: Group): readonly VolumeCon
   );
 }
 
+const movingVolumes = derived((view) => [...view.table("volume").all()].filter(({ move }) => move));
+
 /** The other groups that are on their way to the node. */
 function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readonly Group[] {
   const firsts = new Map<string, Volume>();
-  for (const volume of view.table("volume").all()) {
+  for (const volume of movingVolumes(view)) {
     const isOther = volume.home !== nodeId && !own.some(({ id }) => id === volume.id);
     if (volume.move?.to === nodeId && isOther) firsts.set(volume.move.id, volume);
   }
@@ -135,7 +137,7 @@ function arrivingAt(view: View, nodeId: string, { volumes: own }: Group): readon
 export function rankedNodes(view: View, { home, volumes, users }: Group): readonly Node[] {
   const services = new Set(users.map(({ service }) => service.id));
   const arriving = new Map<string, number>();
-  for (const { move } of view.table("volume").all()) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
+  for (const { move } of movingVolumes(view)) if (move) arriving.set(move.to, (arriving.get(move.to) ?? 0) + 1);
   const source = view.table("node").get(home);
   const scoreOf = (node: Node): readonly number[] => {
     const { id } = node;

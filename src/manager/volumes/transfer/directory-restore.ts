@@ -2,8 +2,11 @@
 
 import { SwarmError, shellQuote } from "../../../base/index.ts";
 import { isBindDirectory, isCopyLost, isWithin, localDataOf, stackOf } from "../../../model/index.ts";
-import { specOf, type View } from "../../../store/index.ts";
+import { derived, specOf, type View } from "../../../store/index.ts";
 import { nodesWriting, volumeUsers } from "../../control/index.ts";
+
+/** A search for lost volumes asks for each directory. */
+const knownUsers = derived((view) => volumeUsers(view));
 
 /** Refuses a directory that has become a volume. `saved`: the data whose backup is wanted; absent for an archive. */
 export function requireUnconverted(view: View, directory: string, saved?: string): void {
@@ -23,7 +26,7 @@ export function requireUnconverted(view: View, directory: string, saved?: string
  */
 export function requireNoInnerWriter(view: View, directory: string, nodeId: string): void {
   if (!isBindDirectory(directory)) return;
-  const users = volumeUsers(view);
+  const users = knownUsers(view);
   const owners = (users.get(directory) ?? []).map(({ service }) => service);
   const stacks = new Set(owners.map((service) => stackOf(specOf(view, service))));
   const inner = [...users].filter(([path]) => isWithin(path, directory) && !isWithin(directory, path));

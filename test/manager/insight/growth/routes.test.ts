@@ -3,7 +3,9 @@
 
 import { expect, test } from "vitest";
 import { routes } from "../../../../src/api/routes/index.ts";
+import { archiveFrames } from "../../../../src/docker/index.ts";
 import { countReads } from "../../../support/reads.ts";
+import { completeSwarm } from "./complete.ts";
 import { homeId, specOf, swarmWith } from "./swarm.ts";
 
 const small = 10;
@@ -18,7 +20,26 @@ const ids: Readonly<Record<string, string>> = {
   stack: "shop0",
   volume: "shop0_s0",
   secret: "shop0_s0",
+  config: "settings",
   network: "ingress",
+};
+
+const otherIds: Readonly<Record<string, string>> = { "/skep/v1/jobs/{id}": "nightly" };
+
+/** The routes that may fail here, and why their reads need no count. Any other failure hides a route's reads. */
+const uncounted: Readonly<Record<string, string>> = {
+  "/services/{id}/logs": "streams from the nodes of one service",
+  "/tasks/{id}/logs": "streams from the node of one task",
+  "/skep/v1/sites/logs": "reads the proxies' files",
+  "/skep/v1/usage/history": "reads the manager's files",
+  "/skep/v1/nodes/{id}/paths": "asks one node about its routes to the others",
+  "/skep/v1/backups/{id}/files": "reads one snapshot",
+  "/skep/v1/kept-backups": "reads the backup target",
+  "/skep/v1/images/distribution": "is about one stored image",
+  "/skep/v1/images/files": "reads one stored file",
+  "/skep/v1/images/missing": "looks for stored files",
+  "/skep/v1/images/presence": "asks the nodes about one image",
+  "/skep/v1/images/logins": "only keeps the logins in memory",
 };
 
 /** The requests to the plans that have a body, by path and by name. Any other POST gets an empty object. */
@@ -37,32 +58,44 @@ function bodiesFor(count: number): Readonly<Record<string, Readonly<Record<strin
       remove: { Remove: changed.map(({ Service }) => Service), Services: [] },
     },
     "/skep/v1/stacks/{id}/data-plan": { update: { Services: changed.map(({ Spec }) => Spec) } },
+    "/skep/v1/stacks/{id}/rollback-plan": {
+      "to changed services": { To: 2 },
+      "to other services": { To: 1, Force: true },
+    },
     "/skep/v1/nodes/{id}/plan": { drain: { Role: "worker", Availability: "drain" } },
   };
 }
 
 /** Counts the reads of each request, in each state of the swarm. */
 async function readsIn(stacks: number, servicesOfEach: number): Promise<ReadonlyMap<string, number>> {
-  const { api, store, clock, enableBackups, drainHome, loseHome } = await swarmWith(stacks, servicesOfEach);
+  const swarm = await swarmWith(stacks, servicesOfEach);
+  const { api, store, clock, enableBackups, drainHome, loseHome } = swarm;
+  const failures: string[] = [];
   const bodies = bodiesFor(servicesOfEach);
   const reads = new Map<string, number>();
-  const ask = async (method: string, path: string, body: object): Promise<number> => {
+  /** Resolves with the error, also if a stream has it. */
+  const ask = async (method: string, path: string, body: object): Promise<string | undefined> => {
     const over = new AbortController();
     const request = {
       id: "",
       method,
       path,
-      query: "",
+      query: path.endsWith("/tags") ? "stack=shop0" : "",
       body: Buffer.from(method === "GET" ? "" : JSON.stringify(body)),
     };
     const headers = { "content-type": "application/json" };
     const reply = await api.handle({ caller: { kind: "local" }, ...request, headers, closed: () => over.signal });
-    if ("passToEngine" in reply) return 0;
+    if ("passToEngine" in reply) return "passed to the engine";
     if (reply.body.kind === "pieces") Array.from(reply.body.pieces);
-    // The first piece of the overview has the whole swarm.
-    if (reply.body.kind === "stream" && path.endsWith("/overview")) for await (const _ of reply.body.stream) break;
+    const text = reply.body.kind === "bytes" ? Buffer.from(reply.body.bytes).toString() : "";
+    let error = reply.status < 300 ? undefined : `${reply.status} ${text}`;
+    for await (const piece of reply.body.kind === "stream" ? reply.body.stream : []) {
+      if (piece[0] === archiveFrames.failure) error = Buffer.from(piece).toString();
+      // The first piece of the overview has the whole swarm.
+      if (path.endsWith("/overview")) break;
+    }
     over.abort();
-    return reply.status;
+    return error;
   };
   const countAll = async (state: string): Promise<void> => {
     for (const { method, path, action, object, where } of routes) {
@@ -70,20 +103,28 @@ async function readsIn(stacks: number, servicesOfEach: number): Promise<Readonly
       for (const [what, body] of Object.entries(bodies[path] ?? { "": {} })) {
         const name = `${state}: ${method} ${path} ${what}`.trim();
         const request = async (): Promise<void> => {
-          const status = await clock.finish(ask(method, path.replace("{id}", ids[object] ?? "none"), body), 60_000);
-          if (what !== "") expect(status, name).toBe(200);
+          const id = otherIds[path] ?? ids[object] ?? "none";
+          const error = await clock.finish(ask(method, path.replace("{id}", id), body), 60_000);
+          if (error && !(path in uncounted)) failures.push(`${name}: ${error}`);
+          if (!error && path in uncounted) failures.push(`${name} works, and needs no exception`);
         };
         if (/problems|explain|overview/.test(path)) await clock.advance(rescanMs);
+        // Otherwise the request shares results with an earlier one, which covers more of a small swarm.
+        await swarm.change(({ tx }) =>
+          tx.put("volume", { ...(tx.table("volume").get("shop0_s0") ?? expect.unreachable()) }),
+        );
         reads.set(name, await countReads(store, request));
       }
     }
   };
+  await completeSwarm(swarm);
   await enableBackups();
   await countAll("running");
   await drainHome();
   await countAll("a node drained");
   await loseHome();
   await countAll("a node down");
+  expect(failures).toEqual([]);
   return reads;
 }
 
