@@ -35,20 +35,18 @@ export class Recreations {
     const isCompose = objectAt(body, "Labels").field(containerNameLabel) !== undefined;
     if (!isCompose || state.local !== "active" || label("com.docker.swarm.node.id") !== state.nodeId) return undefined;
     const service = label("com.docker.swarm.service.name");
+    const stack = label(stackLabel);
     const slot = label(taskNameLabel).replace(/[^.]+$/, "");
     const ofSlot = async () =>
       (await listTasks(this.#modules)).filter(({ Labels }) => Labels?.[taskNameLabel]?.startsWith(slot));
     if ((await ofSlot()).some(({ Labels }) => Labels?.[taskNameLabel] === label(taskNameLabel)))
       throw new SwarmError(
         "AlreadyExists",
-        `a copy of a container of ${service} would share its volumes: use 'skep compose up -d --force-recreate'`,
+        `a copy of a container of ${service} would share its volumes: use 'skep compose -p ${stack} up -d --force-recreate'`,
       );
     // The tool's stop may have stopped the service. A worker cannot have done that, and is refused here.
     const selection = bytesOf(JSON.stringify({ Services: [service] }));
-    await this.#ask(
-      { ...request, query: "", body: selection },
-      `/skep/v1/stacks/${encodeURIComponent(label(stackLabel))}/start`,
-    );
+    await this.#ask({ ...request, query: "", body: selection }, `/skep/v1/stacks/${encodeURIComponent(stack)}/start`);
     for (
       const endMs = clock.monotonic() + waitMaxMs;
       clock.monotonic() < endMs;
@@ -60,14 +58,17 @@ export class Recreations {
       if ((await this.#imageIdOf(image, request.closed())) !== ImageID)
         throw new SwarmError(
           "FailedPrecondition",
-          `${service} is running again, but not with the requested image: update it with 'skep compose pull' and 'skep compose up -d'`,
+          `${service} is running again, but not with the requested image: update it with 'skep compose -p ${stack} pull' and 'skep compose -p ${stack} up -d'`,
         );
       for (const id of this.#handedAtMs.keys()) if (!this.isRecent(id)) this.#handedAtMs.delete(id);
       this.#handedAtMs.set(Id, clock.monotonic());
       const Warnings = [`The container has the settings of service ${service}, not those of this request`];
       return jsonText(JSON.stringify({ Id, Warnings }), 201);
     }
-    throw new SwarmError("FailedPrecondition", `${service} has no new container on this node: see 'skep compose ps'`);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${service} has no new container on this node: see 'skep compose -p ${stack} ps'`,
+    );
   }
 
   /** The tool goes on to reconnect the container to its networks, which it has already joined. */

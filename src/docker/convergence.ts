@@ -391,7 +391,7 @@ function tryMs(task: TaskFacts): number {
 function lastError(spec: ServiceSpec, tasks: readonly TaskFacts[]): string | undefined {
   const last = tasks.findLast((task) => task.error || (repeats(spec) && hasCompleted(task)));
   const isDefault = spec.Labels?.[stackLabel] !== undefined && !spec.TaskTemplate.RestartPolicy;
-  const fix = `set restart: "no"${isDefault ? ", or deploy with 'skep compose up'" : ""}`;
+  const fix = `set restart: "no"${isDefault ? `, or deploy with 'skep compose -p ${spec.Labels?.[stackLabel]} up'` : ""}`;
   return last && (last.error || `exits with 0 and starts again: to run it once, ${fix}`);
 }
 

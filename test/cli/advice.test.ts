@@ -30,6 +30,13 @@ test.each([
   expect(shop.volumes()).toEqual(more ? ["shop_data"] : ["shop_data", "staging_data"]);
 });
 
+test("the advice to create a second project does not deploy the checkout's own", async () => {
+  const shop = await startShop(["web: {image: web:1}"]);
+  const [line = ""] = suggested(await shop.skep("compose -p staging -f shop/compose.yaml start"));
+  await shop.ok(line.replace("up -d", "-f shop/compose.yaml up --wait"));
+  expect(shop.running().map(({ service }) => service)).toEqual(["staging_web"]);
+});
+
 test("no advice deletes a volume to apply a setting, or to free its name", async () => {
   const shop = await startShop([db], volumes);
   await shop.ok("compose up -d", "backup init /mnt/backups", "backup run", "backup restore shop_data --as kept");

@@ -114,7 +114,7 @@ function joinRefusal(name: string, isOfProject: boolean): SwarmError {
   return new SwarmError("PermissionDenied", `${name} belongs to a service: ${fix}`);
 }
 
-const inFile = `"networks" in the Compose file, and run 'skep compose up -d'`;
+const inFile = `"networks" in the Compose file, and repeat your 'up'`;
 const isOfProject = (container: EngineContainer | undefined) =>
   isTask(container) && containerNameLabel in (container?.Config?.Labels ?? {});
 

@@ -2,6 +2,7 @@
 // All other defaults are settings of their own.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
+import { stackOf } from "../access/confinement/stacks.ts";
 
 export const defaultsLabel = "skep.stack.defaults";
 
@@ -14,7 +15,7 @@ export const confinedLabel = "skep.stack.confined";
 /** The Docker CLI's `stack deploy` replaces the whole spec, and knows only Swarm's defaults. */
 export function lostDefaultsWarning(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
   if (!before?.annotations?.labels[defaultsLabel] || spec.annotations?.labels[defaultsLabel]) return undefined;
-  return `${spec.annotations?.name} loses Compose's defaults, such as the client's IP address on published ports. Run 'skep compose up' to restore them.`;
+  return `${spec.annotations?.name} loses Compose's defaults, such as the client's IP address on published ports. Run 'skep compose -p ${stackOf(before)} up' to restore them.`;
 }
 
 /** On a container in the host's network: the fixed addresses that its node must reach, separated by commas. */

@@ -65,7 +65,7 @@ test("stack deploy points to compose up when a service keeps exiting with 0", as
   const { skep } = await startProject("seed: {image: a, command: 'true'}");
   expect(await skep("stack deploy --timeout 8s")).toMatchObject({
     exit: 1,
-    err: expect.stringContaining("'skep compose up'"),
+    err: expect.stringContaining("'skep compose -p shop up'"),
   });
 });
 

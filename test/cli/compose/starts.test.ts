@@ -163,7 +163,7 @@ describe("a job", () => {
   // https://github.com/docker/compose/issues/12098
   test("that has failed leaves a service absent, which a start names", async () => {
     const absent = (key: string) =>
-      `WARNING: shop_${key} does not exist, because shop_migrate did not complete in its deploy: 'skep compose up -d' creates it\n`;
+      `WARNING: shop_${key} does not exist, because shop_migrate did not complete in its deploy: 'skep compose -p shop up -d' creates it\n`;
     const first = await start(...release(1, "false"));
     await first.run("compose up -d");
     expect(await runsOf(first, "compose start", "compose -p shop start")).toEqual([

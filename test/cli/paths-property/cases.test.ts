@@ -198,7 +198,8 @@ test("restart and start name a renewed certificate [docker-lnmp#9, docker/docs#1
   expect(await must("compose restart")).not.toContain("WARNING");
   save({ cert: "new" });
   expect(await must("compose restart db")).not.toContain("WARNING");
-  const warning = "keep the old content of secret shop_cert. To apply the new content, run 'skep compose up -d web'";
+  const warning =
+    "keep the old content of secret shop_cert. To apply the new content, run 'skep compose -p shop up -d web'";
   for (const verb of ["restart", "start"]) expect(await must(`compose ${verb} web`)).toContain(warning);
 });
 

@@ -81,7 +81,10 @@ export class AttachedUp {
     this.#report();
     if (isInterrupted) {
       if (this.#aborts) await this.stop();
-      else io.stderr.write("\nDetached. The services keep running: use 'skep compose stop' to stop them.\n");
+      else
+        io.stderr.write(
+          `\nDetached. The services keep running: use 'skep compose -p ${this.#project.stack.name} stop' to stop them.\n`,
+        );
       return interruptedCode;
     }
     if (flags["exit-code-from"]) return this.#chosen?.code ?? 1;

@@ -24,7 +24,7 @@ export async function warnOfChangedPayloads({ flags, args, client, io }: Compose
   });
   const names = changed.flat();
   if (names.length === 0) return;
-  const command = ["skep compose up -d", ...args.map(shellQuote)].join(" ");
+  const command = [`skep compose -p ${stack?.name} up -d`, ...args.map(shellQuote)].join(" ");
   warn(
     [
       escapeControls(

@@ -33,7 +33,7 @@ export function requireMounted({ Spec }: Service, path: string): void {
   const subject = `service "${keyOf(Spec)}" has no container yet`;
   if (!hasOneSlot(modelOf(Spec)))
     throw new CliError(
-      `${subject}, and its replicas may get different nodes. Start it first, or use 'skep compose run'`,
+      `${subject}, and its replicas may get different nodes. Start it first, or use 'skep compose -p ${Spec.Labels?.[stackLabel]} run'`,
     );
   if (!mount?.Source || (mount.Type !== "volume" && mount.Type !== "bind"))
     throw new CliError(

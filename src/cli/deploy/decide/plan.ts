@@ -90,7 +90,7 @@ export function planDeploy(
   const warnings = [
     ...prepared.warnings,
     ...[...(jobs?.skipped.values() ?? [])].flatMap((text) => text ?? []),
-    ...(request.command === "up" && refusals.length === 0 ? keptOwnerWarnings(services) : []),
+    ...(request.command === "up" && refusals.length === 0 ? keptOwnerWarnings(file.name, services) : []),
     ...deployed.flatMap(({ action, plan }) => (action === "keep" ? [] : (plan.Losses ?? []))),
     ...deployed.flatMap((each) => manualScaleOf(each, request.flags.auto !== undefined)?.warning ?? []),
     ...(refusals.length > 0 && !request.isDryRun ? [] : newDigestWarnings(services)),
@@ -111,12 +111,12 @@ function withDue(trial: Trial): Trial {
 }
 
 /** Compose recreates a service whose steps have changed. Scripts rely on a running service being kept. */
-function keptOwnerWarnings(services: readonly ServiceOperation[]): readonly string[] {
+function keptOwnerWarnings(stack: string, services: readonly ServiceOperation[]): readonly string[] {
   return services.flatMap(({ name, key, action, plan, present }) => {
     const isKept = action === "keep" || (action === "update" && !plan.Rollout);
     const hasStep = services.some((each) => each.precedes?.service === name && each.action !== "keep");
     return isKept && hasStep && present?.ServiceStatus?.RunningTasks
-      ? `${name} keeps running while its pre_start step runs. If it reads the step's result only when it starts, run 'skep compose restart ${key}' afterwards`
+      ? `${name} keeps running while its pre_start step runs. If it reads the step's result only when it starts, run 'skep compose -p ${stack} restart ${key}' afterwards`
       : [];
   });
 }

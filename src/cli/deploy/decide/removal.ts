@@ -33,7 +33,7 @@ function planDown(project: Outline, request: RemovalRequest, snapshot: RemovalSn
   const { members, objects, recordId } = snapshot;
   if (snapshot.isPreview && targets.length === 0) {
     if (deletesVolumes) return { operations: [{ type: "remove preview", name, reasons: ["with all of its volumes"] }] };
-    const fix = "add --volumes, or use 'skep compose stop'";
+    const fix = `add --volumes, or use 'skep compose -p ${name} stop'`;
     return { refusals: [`${name} is a preview, which is removed only with its volumes: ${fix}`] };
   }
   const chosen = chooseRemoved(project, request, members);

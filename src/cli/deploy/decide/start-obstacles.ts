@@ -14,7 +14,7 @@ import { closureOf, keyOf, type Outline } from "./keys.ts";
  * it out.
  */
 export function missingServices(
-  { services }: Outline,
+  { name: stack, services }: Outline,
   { command, targets }: StartRequest,
   state: ProjectState,
 ): ReadonlyMap<string, string> {
@@ -27,7 +27,7 @@ export function missingServices(
     [...Uncreated, ...Services].find(({ Name }) => Name === name)?.After;
   const leftOut = Uncreated.map(({ Name }) => Name);
   const whole = services ? declared.flatMap(({ name, isActive }) => (isActive ? name : [])) : leftOut;
-  const fix = command === "compose" ? "'skep compose up -d' creates it" : "deploy again to create it";
+  const fix = command === "compose" ? `'skep compose -p ${stack} up -d' creates it` : "deploy again to create it";
   return new Map(
     (targets.length > 0 ? namesOf(targets) : whole).flatMap((name) => {
       if (memberOf(name)) return [];

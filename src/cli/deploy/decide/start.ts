@@ -98,7 +98,7 @@ function refusalsOf(
   const idle = targets.find((key) => members.some((each) => each.Placeholder && keyOf(each.Spec) === key));
   if (verb === "restart" || (asked.length > 0 && idle === undefined)) return [];
   const subject = idle === undefined ? `project "${name}"` : `service "${idle}"`;
-  return [`${subject} has no container to start: use 'skep compose up -d'`];
+  return [`${subject} has no container to start: use 'skep compose -p ${name} up -d'`];
 }
 
 function orphansWithData(chosen: readonly Service[], { members, declared }: ProjectState): readonly Service[] {

@@ -48,7 +48,7 @@ export async function withMovedTags(
     if (moved.length === 0) return { ...service, isTagUnchecked: own.some(({ ImageID }) => ImageID === undefined) };
     const tag = taggedImageOf(service.spec);
     const pulled = hasDigest(Image) ? await pulledBuildOf(service.spec, moved, sources) : undefined;
-    if (!pulled && !flags["force-recreate"]) requireOneImage(service, nodes);
+    if (!pulled && !flags["force-recreate"]) requireOneImage(stack.name, service, nodes);
     if (!hasDigest(Image)) return { ...service, movedTags: [tag] };
     return { ...service, currentBuild: pulled ?? withContainer(service.spec, { Image: tag }), isChosenAgain: true };
   };
@@ -96,7 +96,7 @@ async function pulledBuildOf(spec: ServiceSpec, moved: readonly NodeTag[], sourc
 }
 
 /** A node without the tag would pull the registry's image, if the service has come from there. */
-function requireOneImage(service: StackService, nodes: readonly NodeTag[]): void {
+function requireOneImage(stack: string, service: StackService, nodes: readonly NodeTag[]): void {
   const { Hostname, ImageID: id } = nodes.find(({ Moved }) => Moved) ?? {};
   const isPulled = hasDigest(usedImageOf(service).Image);
   const others = nodes.filter(({ ImageID }) => ImageID !== id && (isPulled || ImageID));
@@ -106,7 +106,7 @@ function requireOneImage(service: StackService, nodes: readonly NodeTag[]): void
     escapeControls(
       `${service.origin}: ${taggedImageOf(service.spec)} is a new image on ${Hostname}, but not on ${names}.`,
     ) +
-      "\nNothing was changed. Load the image on each node, or push it to a registry and run 'skep compose pull'. " +
+      `\nNothing was changed. Load the image on each node, or push it to a registry and run 'skep compose -p ${stack} pull'. ` +
       "To run whichever image a task's node has, add --force-recreate.",
   );
 }
