@@ -94,7 +94,7 @@ describe("the owner of two sidecars", () => {
     const warningsOf = async (line: string) => (await skep(`compose ${line}`)).err.match(/.*not deploy.*/g) ?? [];
     expect(await warningsOf("up -d vpn")).toEqual([]);
     edit(...file(after, "ports: ['83:83']"));
-    const warning = `WARNING: a has changed in the Compose file, but this command does not deploy it: ${effect}. Run 'skep compose up -d a'`;
+    const warning = `WARNING: a has changed in the Compose file, but this command does not deploy it: ${effect}. Run 'skep compose -p shop up -d a'`;
     for (const line of ["up -d vpn", "--dry-run up -d vpn", "up -d b", "up -d --no-deps b"])
       expect(await warningsOf(line), line).toEqual([warning]);
     for (const line of ["up -d a", "up -d vpn"])

@@ -109,7 +109,12 @@ export function ownerSpec(service: StackService, members: readonly Service[], le
  * Warns of each sidecar whose ports or site differ between the file and `spec`, which the command gives to their owner.
  * `left`: the keys of the existing services that the command leaves as they are, by name.
  */
-export function keptKeyWarnings(owner: StackService, spec: ServiceSpec, left: ReadonlyMap<string, string>): string[] {
+export function keptKeyWarnings(
+  stack: string,
+  owner: StackService,
+  spec: ServiceSpec,
+  left: ReadonlyMap<string, string>,
+): string[] {
   const stored = tryParseJson(spec.Labels?.[originsLabel] ?? "");
   const kept = isRecord(stored) ? stored : {};
   const inFile = originsInFile(owner);
@@ -125,7 +130,7 @@ export function keptKeyWarnings(owner: StackService, spec: ServiceSpec, left: Re
   });
   return [...Map.groupBy(effects, ({ key }) => key)].map(([key, own]) => {
     const texts = [...new Set(own.map(({ text }) => text))].join(", ");
-    return `${key} has changed in the Compose file, but this command does not deploy it: ${texts}. Run 'skep compose up -d ${key}'`;
+    return `${key} has changed in the Compose file, but this command does not deploy it: ${texts}. Run 'skep compose -p ${stack} up -d ${key}'`;
   });
 }
 

@@ -154,7 +154,7 @@ function leftSidecarWarnings(
   );
   return file.services.flatMap((owner) => {
     const spec = left.size > 0 && candidates.find(({ name }) => name === owner.name)?.spec;
-    return spec ? keptKeyWarnings(owner, spec, left) : [];
+    return spec ? keptKeyWarnings(file.name, owner, spec, left) : [];
   });
 }
 
