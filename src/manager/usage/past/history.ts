@@ -17,6 +17,8 @@ import { diskKey, diskOf, type FigureOf, type Kind, pulseKey, seriesName } from 
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
+/** As a node reports them. */
+const diskOrder: readonly PastDisk["Use"][] = ["skep", "engine", "data"];
 /** A working leader has written all samples that are older. */
 const lagMaxMs = 80_000;
 /** A new leader has taken its first sample within this time. */
@@ -85,6 +87,7 @@ export class PastUsageReader {
     const all: readonly PastDisk[] = await Promise.all(
       stored
         .map(diskOf)
+        .sort((a, b) => diskOrder.indexOf(a.Use) - diskOrder.indexOf(b.Use))
         .map(async (disk) => ({ ...disk, ...(await this.#read("disk", diskKey(nodeId, disk), periods, range)) })),
     );
     return { ...periods, Disks: all.filter(({ MeasuredSeconds }) => MeasuredSeconds.some(Boolean)) };
