@@ -13,7 +13,11 @@ async function rig(afterPause: () => Promise<unknown>) {
   const { a, jobs, copier, signal } = await transferRig();
   sh(a.add("data"), "echo precious > file");
   const store = {
-    table: () => ({ all: () => [], get: (id: string) => ({ id, home: "a", status: { state: NodeState.READY } }) }),
+    table: () => ({
+      all: () => [],
+      by: () => [],
+      get: (id: string) => ({ id, home: "a", status: { state: NodeState.READY } }),
+    }),
   };
   const moves = { describe: () => ({ services: ["db"] }) };
   const run = jobs.run.bind(jobs);
