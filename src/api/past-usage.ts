@@ -47,7 +47,7 @@ export async function pastService(call: LeaderCall): Promise<{ readonly name: st
   return { name: found.name, service: found };
 }
 
-/** Nothing can be missing from the time before the swarm, so that is no gap. */
+/** The time before the swarm was created does not count as a gap. */
 export function coverageOf(control: Control, sinceMs: number, gaps: readonly string[]): Coverage {
   const nowMs = control.swarmTime();
   const createdMs = millis(control.view.cluster?.meta?.createdAt);

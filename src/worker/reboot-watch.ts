@@ -11,7 +11,7 @@ export interface RebootRequest {
   readonly isForEngine: boolean;
 }
 
-/** Undefined: there is no request. */
+/** Resolves to undefined if no reboot is required. */
 export type ReadRebootRequest = () => Promise<RebootRequest | undefined>;
 
 export interface RebootWatchModules {

@@ -10,7 +10,7 @@
 const shortageMinMs = 30 * 60_000;
 
 export interface DiskRoom {
-  /** How far the free space is below what should stay free. Zero or less: there is no shortage. */
+  /** The bytes needed to reach the minimum free space. Zero or negative if the disk has enough. */
   readonly lackingBytes: number;
   /** The most that a deletion would free. */
   readonly deletableBytes: number;

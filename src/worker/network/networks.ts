@@ -273,7 +273,7 @@ export class Networks {
     this.#reconciler.schedule(true);
   }
 
-  /** Takes the hidden ports that lead to the tasks of another. */
+  /** Sets the internal ports of sites that forward to the tasks of the service that has taken over their route. */
   setSuccessors(ports: ReadonlyMap<number, number>): void {
     if (deepEqual([...ports], [...this.#successors])) return;
     this.#successors = ports;

@@ -25,7 +25,7 @@ export class Predecessors {
     );
   }
 
-  /** Removes the rivals of the service, and sends it. Returns its id. */
+  /** Removes the orphans that conflict with the service, and then creates or updates it. Returns its id. */
   async send(change: ServiceOperation): Promise<string> {
     const { name, action } = change;
     // In one transaction, so that the route has a service at all times.

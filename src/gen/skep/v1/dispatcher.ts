@@ -205,7 +205,7 @@ export interface DiskContent {
   readonly users: readonly DiskUser[];
   readonly restBytes: number;
   readonly restFiles: number;
-  /** The positions of the request's paths that lie on this disk. */
+  /** The indexes of the requested paths that are on this disk. */
   readonly paths: readonly number[];
   /** Whether the engine keeps its volumes here. */
   readonly hasVolumes: boolean;

@@ -11,7 +11,7 @@ import { sizeText } from "../names.ts";
 import type { ProblemReport, SwarmFacts } from "./kind.ts";
 
 const namedMax = 3;
-/** A smaller share of what is in use is no cause. */
+/** A message names only those that take at least this share of the used space. */
 const namedShareMin = 0.01;
 
 export interface DiskWords {

@@ -40,7 +40,7 @@ export async function listRules(modules: ReadModules): Promise<Listings> {
   if (isUfwActive(ipv4)) return ["ufw", ipv4, await listIptables(modules, "ip6tables")];
   if (!(await firewalls.hasFirewalld())) return [];
   const list: Batch = { command: ["nft", "-j", "-s", "list", "table", "inet", "firewalld"] };
-  // Only a missing table is no error.
+  // Ignores the failure only if the table does not exist.
   const json = (await call(optional(list))) ?? ((await hasTable(modules, "firewalld")) ? await call(list) : undefined);
   return json === undefined ? [] : ["firewalld", json.replace(/, "expires": \d+/g, "")];
 }
