@@ -19,7 +19,7 @@ FROM ${BASE}
 RUN command -v dockerd || { \
       apt-get update && \
       apt-get install -y --no-install-recommends ca-certificates docker.io \
-        iproute2 nftables iptables conntrack haproxy rsync wireguard-tools && \
+        iproute2 nftables iptables conntrack haproxy rsync btrfs-progs wireguard-tools && \
       rm -rf /var/lib/apt/lists/*; \
     }
 COPY --from=build /src/package.json /src/LICENSE /src/README.md /opt/skep/

@@ -12,6 +12,7 @@ haproxy required haproxy haproxy
 conntrack optional conntrack conntrack-tools
 perl optional perl-base perl-interpreter
 rsync optional rsync rsync
+btrfs optional btrfs-progs btrfs-progs
 wg optional wireguard-tools wireguard-tools
 tar optional tar tar
 find optional findutils findutils"
@@ -86,6 +87,8 @@ install_libraries() {
 # $1 is "install" or "upgrade". A host that runs Skep already gets its upgrade even without the packages.
 install_programs() {
   install_missing "$programs" has && return
+  # Only pools need it, and RHEL has no such package.
+  [ "$missing" != " btrfs-progs" ] || return 0
   if [ "$1" = install ] && [ -n "$lacks_required" ]; then
     echo "install.sh: programs are missing, so Skep was not installed. $remedy" >&2
     return 1

@@ -12,7 +12,7 @@ root=$(mktemp -d "$directory.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 
 installed=systemd,procps,curl,iproute2,iptables,runc,docker-cli,openssh-server,sudo
-offered="nftables conntrack haproxy rsync wireguard-tools libatomic1 docker.io docker-cli runc iptables ca-certificates bzip2"
+offered="nftables conntrack haproxy rsync btrfs-progs wireguard-tools libatomic1 docker.io docker-cli runc iptables ca-certificates bzip2"
 download="mkdir -p \"\$1/usr/share/offered/partial\"
   APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG apt-get install -qq --reinstall --download-only -o Dir::Cache::archives=\"\$1/usr/share/offered\" $offered"
 # A namespace of its own ends the mounts of an interrupted build.

@@ -15,7 +15,7 @@ root=$work/root
 system=systemd-sysv,dbus,udev,kmod,linux-image-cloud-amd64,initramfs-tools,e2fsprogs,apparmor,procps,openssh-server
 engine=docker.io,docker-cli,ca-certificates
 # The .deb depends on these packages, or suggests them.
-skep=iproute2,nftables,iptables,conntrack,haproxy,rsync,wireguard-tools,libatomic1
+skep=iproute2,nftables,iptables,conntrack,haproxy,rsync,btrfs-progs,wireguard-tools,libatomic1
 small_initrd='mkdir -p "$1/etc/initramfs-tools/conf.d"; cd "$1/etc/initramfs-tools"
   echo MODULES=list > conf.d/list; echo virtio_blk > modules'
 # A namespace of its own ends the mounts of an interrupted build.

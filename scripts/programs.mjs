@@ -20,6 +20,7 @@ export const programs = {
   bash: { debian: "bash" },
   // The plain busybox cannot run in an image of its own.
   bindfs: { debian: "bindfs" },
+  btrfs: { debian: "btrfs-progs" },
   busybox: { debian: "busybox-static", find: () => whichAll("busybox").find((path) => !succeeds("ldd", path)) },
   bzip2: { debian: "bzip2" },
   caddy: { conda: "caddy=2", file: "caddy", only: "bench" },

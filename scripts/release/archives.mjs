@@ -87,7 +87,7 @@ Architecture: ${node.arch}
 Maintainer: The Skep project
 Installed-Size: ${kib}
 Pre-Depends: ${libraries.join(", ")}
-Depends: iproute2, nftables, iptables, conntrack, haproxy, rsync, wireguard-tools
+Depends: iproute2, nftables, iptables, conntrack, haproxy, rsync, btrfs-progs, wireguard-tools
 ${hasRestic ? "" : "Recommends: restic (>= 0.17)\n"}Suggests: docker-ce | docker.io, wireguard-go
 Section: admin
 Priority: optional

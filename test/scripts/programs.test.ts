@@ -63,6 +63,11 @@ test.each([
   expect(result).toEqual({ status: 0, stderr: "", calls: expect.stringMatching(calls) });
 });
 
+test("installs btrfs-progs, but does not warn on a system that has no such package", () => {
+  const result = install("install", ["btrfs"], ["dnf", "exit 1"]);
+  expect(result).toEqual({ status: 0, stderr: "", calls: expect.stringMatching(/ btrfs-progs\n$/) });
+});
+
 test("waits for the lock of apt, but not for ever", () => {
   const locked = 'echo "E: Could not get lock /var/lib/x"; exit 100';
   const once = `[ "$2" = install ] || exit 0; [ -e tried ] || { : > tried; ${locked}; }; provide`;
