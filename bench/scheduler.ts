@@ -13,7 +13,7 @@ import { newTask } from "../src/model/index.ts";
 import { nextTurn } from "../src/raft/host/index.ts";
 import { Scheduler } from "../src/scheduler/index.ts";
 import { encodeEntry, encodeTransaction } from "../src/store/entry.ts";
-import { type Rows, Store, type TableName } from "../src/store/index.ts";
+import { newestLevel, type Rows, Store, type TableName } from "../src/store/index.ts";
 import { aNode, aService } from "../test/support/memory.ts";
 import { type Turns, watchTurns } from "./support/turns.ts";
 
@@ -153,7 +153,10 @@ function openStore(): { store: Store; fill: Fill } {
     for (let at = 0; at < rows.length; at += 1_000) {
       const meta = { version: store.version + 1, createdAt: undefined, updatedAt: undefined };
       const changes = rows.slice(at, at + 1_000).map((row) => ({ kind: "put", table, row: { ...row, meta } }) as never);
-      store.apply({ term: 0, data: encodeEntry(1, store.version, [encodeTransaction(changes)]) });
+      store.apply({
+        term: 0,
+        data: encodeEntry(newestLevel, store.version, [encodeTransaction(changes, newestLevel)]),
+      });
     }
   };
   return { store, fill };

@@ -225,6 +225,8 @@ export {
   nodesToExamine,
   nodesToProtect,
   setAsideCopyOn,
+  staleNodesOf,
+  unaskedNodesOf,
 } from "./volumes/copies/states.ts";
 export { type KnownNodes, withSuspects } from "./volumes/copies/suspects.ts";
 export type { FoundCopy } from "./volumes/copies/transitions.ts";

@@ -3,6 +3,7 @@
 import { asBuffer, invariant } from "../base/index.ts";
 import type { Task, TaskStatus } from "../gen/skep/v1/objects.ts";
 import { type Change as ChangeMessage, type Row, Table as TableCode } from "../gen/skep/v1/store.ts";
+import { downgraded, upgraded } from "./migrations/rows.ts";
 import type { AnyRow, Rows, TableName } from "./schema.ts";
 
 type Put = { readonly [T in TableName]: { readonly kind: "put"; readonly table: T; readonly row: Rows[T] } }[TableName];
@@ -50,11 +51,11 @@ const codes: Readonly<Record<TableName, TableCode>> = {
 };
 const names = new Map(Object.entries(codes).map(([name, code]) => [code, name as TableName]));
 
-/** The wire form of a change. */
-export function encodeChange(change: Change): ChangeMessage {
+/** The wire form of a change in a swarm of this level. */
+export function encodeChange(change: Change, level: number): ChangeMessage {
   switch (change.kind) {
     case "put":
-      return { kind: { $case: "put", value: encodeRow(change.table, change.row) } };
+      return { kind: { $case: "put", value: encodeRow(change.table, change.row, level) } };
     case "delete":
       return { kind: { $case: "delete", value: { table: codes[change.table], id: change.id } } };
     case "status":
@@ -84,8 +85,8 @@ export function decodeChange(message: ChangeMessage): Change {
   }
 }
 
-export function encodeRow(table: TableName, row: AnyRow): Row {
-  return { row: { $case: table, value: row } as NonNullable<Row["row"]> };
+export function encodeRow(table: TableName, row: AnyRow, level: number): Row {
+  return { row: { $case: table, value: downgraded(table, row, level) } as NonNullable<Row["row"]> };
 }
 
 export function decodeRow(message: Row): { table: TableName; row: AnyRow } {
@@ -94,7 +95,7 @@ export function decodeRow(message: Row): { table: TableName; row: AnyRow } {
   // Decoded bytes are a view of their entry or chunk. Each page of the trail would keep a whole one in memory.
   if (row.$case === "audit")
     return { table: "audit", row: { ...row.value, records: asBuffer(new Uint8Array(row.value.records)) } };
-  return { table: row.$case, row: row.value };
+  return { table: row.$case, row: upgraded(row.$case, row.value) };
 }
 
 const unversionedTables: readonly TableName[] = ["audit", "journalEvent", "journalMark", "stackLock"];

@@ -5,7 +5,7 @@ import type { WallTime } from "../base/index.ts";
 import { invariant } from "../base/index.ts";
 import type { Cluster, Task, TaskStatus } from "../gen/skep/v1/objects.ts";
 import { advancesVersion, type Change, withStatus } from "./change.ts";
-import { clusterLevel, newestLevel, withoutNewerFields } from "./format.ts";
+import { atLevel, clusterLevel, newestLevel } from "./format.ts";
 import { type OverlayEntry, OverlayTable, tombstone } from "./overlay-table.ts";
 import { type Rows, type TableName, tableNames } from "./schema.ts";
 import { type ReadTable, Table } from "./table.ts";
@@ -80,7 +80,7 @@ export class Draft implements Transaction {
       createdAt: previous?.meta?.createdAt ?? this.#now,
       updatedAt: this.#now,
     };
-    const stamped = withoutNewerFields(table, { ...row, meta } as Rows[T], this.#level);
+    const stamped = atLevel(table, { ...row, meta } as Rows[T], this.#level);
     this.#write(target, row.id, stamped, previous !== undefined);
     this.#changes.push({ kind: "put", table, row: stamped } as Change);
     if (table === "task") this.tasksWritten.push(stamped as Task);
@@ -99,7 +99,7 @@ export class Draft implements Transaction {
     const target = this.#table("task");
     const task = target.get(taskId);
     invariant(task !== undefined, "a status is written to a task that exists", { taskId });
-    const written = withoutNewerFields("task", withStatus(task, status, this.version + 1), this.#level);
+    const written = atLevel("task", withStatus(task, status, this.version + 1), this.#level);
     this.#write(target, taskId, written, true);
     this.#changes.push({ kind: "status", taskId, status: written.status ?? status });
     this.tasksWritten.push(task);

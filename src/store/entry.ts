@@ -29,8 +29,8 @@ export const entrySharedMax = 500;
 const transactionsTag = (3 << 3) | 2;
 
 /** The wire form of one transaction. */
-export function encodeTransaction(changes: readonly Change[]): Uint8Array {
-  return TransactionMessage.encode({ changes: changes.map(encodeChange) }).finish();
+export function encodeTransaction(changes: readonly Change[], level: number): Uint8Array {
+  return TransactionMessage.encode({ changes: changes.map((change) => encodeChange(change, level)) }).finish();
 }
 
 /** Makes an entry of encoded transactions. `format`: the swarm's level once the entry is applied. */

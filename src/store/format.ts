@@ -3,6 +3,7 @@
 
 import { invariant, SwarmError } from "../base/index.ts";
 import type { Cluster, Node } from "../gen/skep/v1/objects.ts";
+import { downgraded, upgraded } from "./migrations/rows.ts";
 import { anyManager, type Rows, type TableName } from "./schema.ts";
 import type { View } from "./view.ts";
 
@@ -38,6 +39,12 @@ export const additions = {
   "revision.spec.sharesVolumes": 11,
   "stackLock.deploy.replaced": 11,
   "task.drainedFrom": 11,
+  "replicaCopies.copies": 11,
+  "volume.copies": 11,
+  "enum CopyRole.COPY_ROLE_UNCONFIRMED": 11,
+  "enum CopyRole.COPY_ROLE_HOME": 11,
+  "enum CopyRole.COPY_ROLE_IN_USE": 11,
+  "enum CopyRole.COPY_ROLE_STALE": 11,
   "volume.keptAt.followsSlot": 11,
   "volume.keptAt.hasImageFiles": 11,
   "volume.keptAt.prunedImage": 11,
@@ -119,7 +126,12 @@ export function checkFormat(what: string, format: number): void {
 
 /** The row as the store would write it now. */
 export function asStored<T extends TableName>({ cluster }: View, table: T, row: Rows[T]): Rows[T] {
-  return withoutNewerFields(table, row, clusterLevel(cluster));
+  return atLevel(table, row, clusterLevel(cluster));
+}
+
+/** The row as the managers read it, once it is written at this level. */
+export function atLevel<T extends TableName>(table: T, row: Rows[T], level: number): Rows[T] {
+  return level >= newestLevel ? row : upgraded(table, withoutNewerFields(table, downgraded(table, row, level), level));
 }
 
 /** The row without the fields added above the level; the same object if it has none. */

@@ -33,7 +33,7 @@ function* encodeChunks(
       const writer = SnapshotRows.encode({ rows: [] });
       for (; at < rows.length && writer.len < chunkBytes; at++) {
         const row = rows[at];
-        if (row) Row.encode(encodeRow(table, row), writer.uint32(rowTag).fork()).ldelim();
+        if (row) Row.encode(encodeRow(table, row, header.format), writer.uint32(rowTag).fork()).ldelim();
       }
       yield SnapshotChunk.encode({}).uint32(rowsTag).bytes(writer.finish()).finish();
     }

@@ -288,7 +288,7 @@ export class Store implements View {
         else job.reject(run.error);
         continue;
       }
-      const bytes = encodeTransaction(draft.pending);
+      const bytes = encodeTransaction(draft.pending, clusterLevel(draft.cluster));
       const full = changesTotal + draft.pending.length > entryChangesMax || bytesTotal + bytes.length > entryBytesMax;
       if (full) {
         const rows = draft.pending.length;

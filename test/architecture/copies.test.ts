@@ -3,15 +3,15 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { readSources, type SourceFile, sourceFile } from "./source.ts";
 
-const owner = /^(model\/volumes\/copies|gen)\//;
-const stateFields = "split|newer|abandoned|diverged|inUse|departed|dismissed";
-const listFields = `${stateFields}|stale|unasked|staleWrites|oldCopies|lostCopy`;
+const owner = /^(model\/volumes\/copies|store\/migrations|gen)\//;
+const stateFields = "hasReplicaWrites|hasLostWrites|failover|examination|isUnasked|setAsideName";
+const listFields = `${stateFields}|staleWrites|oldCopies|lostCopy`;
 
 /** These objects are no rows. */
 const others: Readonly<Record<string, string>> = {
-  "api/events/swarm.ts": "stale",
-  "manager/control/previews/open.ts": "unasked",
   "manager/volumes/mover/arrival.ts": "home",
+  "manager/volumes/mover/facts.ts": "copies",
+  "scheduler/homes/replica-tracker.ts": "copies",
 };
 
 function handlesRows({ imports }: SourceFile, text: string): boolean {
@@ -46,7 +46,7 @@ function misusedFields({ code }: SourceFile): readonly string[] {
     const isPattern = /^\s*(=[^=]|:\s*[A-Z]|of\b|(,[\w\s,]*)?\)\s*(:[^=;]*)?=>)/.test(after);
     if (isPattern) return keysIn(inside, stateFields);
     const isRow = inside.includes("...") || /Volume\.(fromPartial|create)\($/.test(before);
-    return keysIn(inside, isRow ? `${listFields}|home` : listFields);
+    return keysIn(inside, isRow ? `${listFields}|home|copies` : listFields);
   });
   const read = [...code.matchAll(new RegExp(`[^.]\\.(${stateFields})\\b(?!\\()`, "g"))].map(([, key = ""]) => key);
   return [...new Set([...inBraces, ...read])];
@@ -66,11 +66,11 @@ test("no other file writes the home or the copies, or reads their states", () =>
 test.each([
   ["home", 'tx.put("volume", { ...row, home: to });'],
   ["home", 'tx.put("volume", Volume.fromPartial({ id, home }));'],
-  ["stale", 'tx.put("volume", { ...row, move: { to }, stale });'],
-  ["unasked", 'const fields = { unasked: [] }; tx.put("volume", { ...row, ...fields });'],
-  ["split", 'view.table("volume").get(id)?.split.includes(nodeId);'],
-  ["departed", 'tx.put("replicaCopies", { ...row, departed: [] });'],
-  ["newer", 'const { newer } = view.table("volume").get(id);'],
+  ["copies", 'tx.put("volume", { ...row, move: { to }, copies });'],
+  ["oldCopies", 'const fields = { oldCopies: [] }; tx.put("volume", { ...row, ...fields });'],
+  ["hasReplicaWrites", 'view.table("volume").get(id)?.copies[0].hasReplicaWrites;'],
+  ["copies", 'tx.put("replicaCopies", { ...row, copies: [] });'],
+  ["failover", 'const { failover } = view.table("volume").get(id).copies[0];'],
 ])("a use of %s is found in %s", (field, text) => {
   expect(violations([[sourceFile("manager/other.ts", text), text]])).toEqual([`manager/other.ts: ${field}`]);
 });

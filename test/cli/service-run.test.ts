@@ -106,7 +106,7 @@ test("a run goes to the data, also at 0 replicas, and is no second writer", asyn
     expect((await post("services/shop_db/run", { Cmd })).message).toContain("second writer of the volume shop_data");
   await ok("service scale shop_db=0");
   for (const _ of [1, 2]) expect((await run("db")).nodeId).toBe(homes()[0]?.home);
-  expect(homes()).toMatchObject([{ service: "shop_db", stale: [] }]);
+  expect(homes()).toMatchObject([{ service: "shop_db", copies: [] }]);
 });
 
 test.each([

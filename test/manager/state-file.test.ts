@@ -14,6 +14,7 @@ import { noopSealer, RaftMember, type Sealer, seedMember } from "../../src/raft/
 import { entryChangesMax } from "../../src/store/entry.ts";
 import { newestLevel, Store, tableNames } from "../../src/store/index.ts";
 import { SeededRandom, SimDisk, VirtualClock } from "../simulator/index.ts";
+import { listed, staleOn } from "../support/copies.ts";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../support/memory.ts";
 
 const unlockKey = new Uint8Array(32).fill(9);
@@ -236,10 +237,13 @@ describe("the restored swarm", () => {
   });
 
   test("has the homes of volumes marked as uncertain, and no move that would overwrite newer data", async () => {
-    const row = { ...Volume.fromPartial({ id: "data", home: "w1", move: { id: "move", to: "m3" } }), stale: ["m2"] };
+    const row = {
+      ...Volume.fromPartial({ id: "data", home: "w1", move: { id: "move", to: "m3" } }),
+      copies: staleOn("m2"),
+    };
     await memory.writer.update((tx) => tx.put("volume", row));
     const kept = (await restored(await backup())).table("volume").get("data");
-    expect([kept?.home, kept?.stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
+    expect([kept?.home, listed(kept).stale, kept?.isUnverified, kept?.move]).toEqual(["w1", ["m2"], true, undefined]);
   });
 
   test.each(["m1", "w1"])("claims no copy of an image, because the backup has no layers (on %s)", async (nodeId) => {
@@ -367,7 +371,7 @@ describe("a restore on a host that was a worker", () => {
     await memory.writer.update((tx) => tx.put("volume", Volume.fromPartial({ id: "data", home, copy: { mark: "a" } })));
     const lastSnapshot = async () => last as BackupSnapshot | undefined;
     const row = (await restored(await backup(), { ...worker, lastSnapshot })).table("volume").get("data");
-    expect([row?.home, row?.stale, row?.copy?.state]).toEqual(expected);
+    expect([row?.home, listed(row).stale, row?.copy?.state]).toEqual(expected);
   });
 });
 

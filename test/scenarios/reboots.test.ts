@@ -8,6 +8,7 @@ import { summarizeTasks } from "../../src/manager/insight/index.ts";
 import type { LeaderRuntime } from "../../src/manager/leader-runtime.ts";
 import { commandLineOf } from "../cli/support/cluster.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../simulator/cluster/index.ts";
+import { listed } from "../support/copies.ts";
 
 /** The first host has a task of each service. */
 async function start(services: readonly SimServiceOptions[], options: SimClusterOptions = { hosts: 2 }) {
@@ -88,7 +89,7 @@ describe("without a drain", () => {
       await cluster.eventually("all tasks run", () => counts() === "2,1,1,2");
       expect(await skep("service rebalance web")).toMatchObject({ exit: 0 });
     }
-    expect([hostsOf("db"), cluster.store.table("volume").get("data")?.stale]).toEqual([[home], []]);
+    expect([hostsOf("db"), listed(cluster.store.table("volume").get("data")).stale]).toEqual([[home], []]);
   });
 
   test("a leader that shuts down logs no error", async () => {

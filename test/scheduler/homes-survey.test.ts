@@ -4,6 +4,7 @@ import { Image } from "../../src/gen/skep/v1/images.ts";
 import { ContainerStatus } from "../../src/gen/skep/v1/objects.ts";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.ts";
 import { sentPlatform } from "../../src/model/index.ts";
+import { copiesWith, listed, staleOn } from "../support/copies.ts";
 import { directory, down, homesFixture, volume } from "./homes-fixture.ts";
 
 async function started(options = {}) {
@@ -25,7 +26,7 @@ describe("R-521 a volume without a row", () => {
     w.copy("n2", 100);
     w.copy("n3", 200);
     await w.add("db1");
-    expect([w.where("db1"), w.row().home, w.row().stale, w.warnings]).toEqual(["n3", "n3", ["n2", "n1"], []]);
+    expect([w.where("db1"), w.row().home, listed(w.row()).stale, w.warnings]).toEqual(["n3", "n3", ["n2", "n1"], []]);
   });
 
   test("holds its task back if that node does not fit", async () => {
@@ -137,7 +138,7 @@ describe("a node that does not answer", () => {
     await w.clock.advance(14_000);
     expect(w.where("db1")).toBe("waiting for its data (volume data may be on a node that has not responded: n3)");
     await w.clock.advance(1_100);
-    expect([w.where("db1"), w.row().unasked]).toEqual(["n1", ["n3"]]);
+    expect([w.where("db1"), listed(w.row()).unasked]).toEqual(["n1", ["n3"]]);
     expect(w.warnings).toEqual(["db.1 was placed on n1 with a new volume data, while n3 did not respond"]);
   });
 
@@ -179,7 +180,7 @@ describe("a node that does not answer", () => {
     await w.node("n3", down);
     await w.add("db1");
     await w.node("n3");
-    expect(w.row()).toMatchObject({ home: "n1", stale: ["n3"], unasked: [] });
+    expect(listed(w.row())).toMatchObject({ home: "n1", stale: ["n3"], unasked: [] });
     expect(w.warnings[1]).toBe("n3 has returned with another copy of volume data, but tasks use the copy on n1");
   });
 
@@ -188,9 +189,9 @@ describe("a node that does not answer", () => {
     w.copy("n1", 4);
     w.copy("n3", 5);
     await w.node("n3", down);
-    await w.home("n1", { unasked: ["n3"] });
+    await w.home("n1", { copies: copiesWith({ unasked: ["n3"] }) });
     await w.node("n3");
-    expect(w.row()).toMatchObject({ home: "n3", stale: ["n1"], unasked: [] });
+    expect(listed(w.row())).toMatchObject({ home: "n3", stale: ["n1"], unasked: [] });
   });
 });
 
@@ -200,7 +201,7 @@ describe("a running task gives its volume a home", () => {
     w.copy("n1", 9);
     w.copy("n2", 1, inUse);
     await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
-    expect(w.row()).toMatchObject({ home: "n2", stale: ["n1"], service: "db" });
+    expect(listed(w.row())).toMatchObject({ home: "n2", stale: ["n1"], service: "db" });
   });
 
   test("when its service is scaled down to it", async () => {
@@ -217,7 +218,7 @@ describe("a running task gives its volume a home", () => {
     w.copy("n1", 9);
     w.copy("n2", 1);
     await w.add(["db1", { nodeId: "n2", state: "RUNNING" }]);
-    expect(w.row()).toMatchObject({ home: "n1", stale: ["n2"] });
+    expect(listed(w.row())).toMatchObject({ home: "n1", stale: ["n2"] });
   });
 });
 
@@ -233,7 +234,7 @@ describe("a row from a backup", () => {
     expect(w.where("db1")).toContain("has not responded: n3");
     await w.node("n3");
     await w.clock.advance(1_000);
-    expect([w.where("db1"), w.row().stale, w.row().isUnverified]).toEqual(["n3", ["n1"], false]);
+    expect([w.where("db1"), listed(w.row()).stale, w.row().isUnverified]).toEqual(["n3", ["n1"], false]);
     // Nobody knows whether a move has copied them.
     expect(w.warnings).toEqual(["the old copy of volume data on n1 may have writes that the tasks do not see"]);
   });
@@ -259,10 +260,15 @@ describe("a row from a backup", () => {
       if (cluster?.spec) tx.put("cluster", { ...cluster, spec: { ...cluster.spec, dataPolicy: undefined } });
       tx.delete("node", "n3");
     });
-    await w.home("n3", { isUnverified: true, hostname: "n3", stale, copy: { state: HomeCopyState.MISSING, mark: "" } });
+    await w.home("n3", {
+      isUnverified: true,
+      hostname: "n3",
+      copies: staleOn(...stale),
+      copy: { state: HomeCopyState.MISSING, mark: "" },
+    });
     await w.add("db1");
     await w.clock.advance(61_000);
-    expect([w.row().home, w.row().stale, w.warnings]).toEqual(["n3", ["n1"], []]);
+    expect([w.row().home, listed(w.row()).stale, w.warnings]).toEqual(["n3", ["n1"], []]);
     expect(w.where("db1")).toContain("waiting for its data");
   });
 
@@ -274,7 +280,7 @@ describe("a row from a backup", () => {
     w.copy("again", 1);
     await w.node("again", { hostname: "n3" });
     await w.clock.advance(61_000);
-    expect([w.where("db1"), w.row().stale, w.warnings]).toEqual(["again", ["n3"], []]);
+    expect([w.where("db1"), listed(w.row()).stale, w.warnings]).toEqual(["again", ["n3"], []]);
   });
 
   test.each(["down", "removed"])("lets no task of an upgraded swarm start empty while the home is %s", async (how) => {
@@ -314,7 +320,7 @@ describe("a node that rejoins under a new id", () => {
     await w.add("db1");
     w.copy("again", 1);
     await w.node("again", { hostname: "n3" });
-    expect([w.where("db1"), w.row().stale]).toEqual(["again", []]);
+    expect([w.where("db1"), listed(w.row()).stale]).toEqual(["again", []]);
   });
 
   test("is not mistaken for a host that was lost before a restore", async () => {
@@ -331,7 +337,7 @@ describe("a node that rejoins under a new id", () => {
     await w.node("n3", down);
     await w.add("db1");
     await w.clock.advance(15_000);
-    expect([w.where("db1"), w.row().abandoned, w.warnings]).toEqual(["again", [], []]);
+    expect([w.where("db1"), listed(w.row()).abandoned, w.warnings]).toEqual(["again", [], []]);
   });
 
   test("is not the home without the volume, or under another hostname", async () => {
@@ -360,7 +366,7 @@ describe("a node that rejoins under a new id", () => {
     w.copy("n1", 1);
     await w.home("");
     await w.add("db1");
-    expect([w.where("db1"), w.row().stale]).toEqual(["n2", ["n1"]]);
+    expect([w.where("db1"), listed(w.row()).stale]).toEqual(["n2", ["n1"]]);
   });
 });
 
@@ -402,7 +408,7 @@ test.each([
   await w.add(["db1", { state: "RUNNING", nodeId: "n1" }]);
   await w.setState("db1", "RUNNING", "SHUTDOWN", { container: ContainerStatus.fromPartial({ containerId: "c" }) });
   await w.node("n1", down);
-  await w.home("n2", { stale: ["n1"] });
+  await w.home("n2", { copies: staleOn("n1") });
   await w.add("db2");
   await w.clock.advance(20_000);
   expect(w.where("db2")).toEqual(outcome);

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { MovePhase } from "../../src/gen/skep/v1/volume.ts";
 import { dataWaitOf, nodeSetOf, planPlacement } from "../../src/scheduler/index.ts";
 import { boundVolumesOf, revisionOf } from "../../src/store/index.ts";
+import { listed, staleOn } from "../support/copies.ts";
 import { directory, down, drained, homesFixture, paused, volume } from "./homes-fixture.ts";
 
 async function started(options = {}) {
@@ -19,7 +20,7 @@ describe("R-519 the first home", () => {
   test("is written in the transaction that assigns the task", async () => {
     const w = await started();
     await w.add("db1");
-    expect(w.row()).toMatchObject({ home: "n1", hostname: "n1", service: "db", slot: 1, stale: [] });
+    expect(listed(w.row())).toMatchObject({ home: "n1", hostname: "n1", service: "db", slot: 1, stale: [] });
     expect(w.row().meta?.version).toBe(w.task("db1").meta?.version);
     expect(boundVolumesOf(w.store, w.task("db1"))).toEqual([w.row()]);
   });
@@ -81,17 +82,17 @@ describe.each(["follow", "pin"])("under %s a task", (policy) => {
     await w.add("db1");
     expect(w.where("db1")).toBe("waiting for its data (volume data is on old, which has left the swarm)");
     for (const id of ["n1", "n2", "n3"]) w.copy(id, 1);
-    await w.home("", { stale: ["n1", "n2", "n3"] });
+    await w.home("", { copies: staleOn("n1", "n2", "n3") });
     expect(w.where("db1")).toContain("volume data was forgotten, and every suitable node has a stale copy");
     await w.node("n4");
-    expect([w.where("db1"), w.row().home, w.row().stale]).toEqual(["n4", "n4", ["n1", "n2", "n3"]]);
+    expect([w.where("db1"), w.row().home, listed(w.row()).stale]).toEqual(["n4", "n4", ["n1", "n2", "n3"]]);
   });
 
   test("avoids a stale copy of forgotten data even if only that node has its directory", async () => {
     const w = await started({ policy, mounts: [volume("data"), directory("/nfs")] });
     w.copy("n1", 1);
     w.copy("n1", 1, { name: "/nfs", isShared: true });
-    await w.home("", { stale: ["n1"] });
+    await w.home("", { copies: staleOn("n1") });
     await w.add("db1");
     expect(w.where("db1")).toMatch(/^waiting.*\/nfs/);
   });
@@ -117,7 +118,7 @@ describe("under prefer a task", () => {
     expect([w.warnings, w.counted.skep_scheduler_data_warnings_total]).toEqual([[message], 1]);
     expect(w.row()).toMatchObject({ home: "n3", warning: { message } });
     await w.setState("db1", "RUNNING");
-    expect(w.row()).toMatchObject({ home: "n1", stale: ["n3"], successor: "" });
+    expect(listed(w.row())).toMatchObject({ home: "n1", stale: ["n3"], successor: "" });
   });
 
   test("keeps its home if it never started elsewhere", async () => {
@@ -140,7 +141,7 @@ describe("under prefer a task", () => {
     await w.node("n1");
     await w.setState("db2", "STARTING", "REMOVE");
     await w.setState("db2", "RUNNING");
-    expect(w.row()).toMatchObject({ home: "n1", stale: ["n2"], successor: "" });
+    expect(listed(w.row())).toMatchObject({ home: "n1", stale: ["n2"], successor: "" });
   });
 
   test.each(["pin", "follow"])("does not take the home from a service under %s that waits", async (policy) => {
@@ -187,7 +188,7 @@ describe("under prefer a task", () => {
     await w.home("n3");
     await w.add("tool1");
     await w.setState("tool1", "RUNNING");
-    expect(w.row()).toMatchObject({ home: "n3", stale: ["n1"] });
+    expect(listed(w.row())).toMatchObject({ home: "n3", stale: ["n1"] });
     expect(w.warnings).toHaveLength(1);
   });
 
@@ -240,7 +241,7 @@ describe("a task goes to the home", () => {
     await w.home("n3");
     await w.add(["db1", { slot: 1 }], ["db2", { slot: 2 }], ["db3", { slot: 3 }]);
     expect(["db1", "db2", "db3"].map(w.where)).toEqual(["n3", "n1", "n2"]);
-    expect(w.row()).toMatchObject({ home: "n3", stale: ["n1", "n2"] });
+    expect(listed(w.row())).toMatchObject({ home: "n3", stale: ["n1", "n2"] });
   });
 
   test("after a move, and no task is placed while the move switches", async () => {

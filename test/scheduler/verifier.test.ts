@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { ContainerStatus, type TaskState } from "../../src/gen/skep/v1/objects.ts";
 import { HomeCopyState } from "../../src/gen/skep/v1/volume.ts";
+import { staleOn } from "../support/copies.ts";
 import { directory, homesFixture, volume } from "./homes-fixture.ts";
 
 const path = "/srv/db";
@@ -95,7 +96,7 @@ describe("a task whose home is asked", () => {
     await w.end("db1");
     w.mute.add("n1");
     w.away.add("n2");
-    await w.write((tx) => tx.put("volume", { ...w.row(), stale: ["n2"] }));
+    await w.write((tx) => tx.put("volume", { ...w.row(), copies: staleOn("n2") }));
     await w.add("db2");
     const asked = () => w.questions.filter(({ nodeIds }) => nodeIds?.includes("n2")).length;
     const atFirst = asked();

@@ -5,6 +5,7 @@ import { wallTime } from "../../src/base/index.ts";
 import { VolumeCopy } from "../../src/gen/skep/v1/copies.ts";
 import { HomeCopyState, Volume } from "../../src/gen/skep/v1/volume.ts";
 import { verifiedCopy, withOlderCopy } from "../../src/scheduler/homes/verify.ts";
+import { copiesWith, listed } from "../support/copies.ts";
 import { memoryStore } from "../support/memory.ts";
 
 const { store } = memoryStore();
@@ -52,8 +53,11 @@ test.each([
   const nowMs = 86_500_000;
   const row = {
     ...Volume.fromPartial({ id: "data", home: "n2" }),
-    abandoned: [{ nodeId: "n1", at: wallTime(nowMs - 60_000) }],
+    copies: copiesWith({ abandoned: [{ nodeId: "n1", at: wallTime(nowMs - 60_000) }] }),
   };
   const next = withOlderCopy(store, row, "n1", VolumeCopy.fromPartial(copy), nowMs);
-  expect([next.warning, next.row.abandoned.length]).toEqual([warning && expect.stringContaining(warning), watched]);
+  expect([next.warning, listed(next.row).abandoned.length]).toEqual([
+    warning && expect.stringContaining(warning),
+    watched,
+  ]);
 });

@@ -11,6 +11,7 @@ import type { SimHost } from "../simulator/cluster/host.ts";
 import { SimCluster } from "../simulator/cluster/index.ts";
 import { addressOf } from "../simulator/cluster/network.ts";
 import { SeededRandom } from "../simulator/index.ts";
+import { listed } from "../support/copies.ts";
 import { freshSeed } from "../support/seeds.ts";
 
 const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => at + 1);
@@ -124,7 +125,7 @@ async function homeAfterJoin(event: string, isClone: boolean): Promise<string | 
   if (event === "node rm") await cluster.do(cluster.user.removeNode(original.nodeId, true));
   // The cluster's check knows no rejoins, and would stop at any change of the home.
   await (isClone ? cluster : cluster.clock).advance(25_000);
-  const { home, warning, stale } = cluster.store.table("volume").get("data") ?? expect.unreachable();
+  const { home, warning, stale } = listed(cluster.store.table("volume").get("data"));
   if (!isClone && event !== "node rm")
     expect([warning?.message, stale]).toEqual([expect.stringContaining("clone"), [original.nodeId]]);
   return cluster.hosts.find(({ nodeId }) => nodeId === home)?.name;
@@ -152,7 +153,7 @@ async function homeAfterLoss(event: string, ageMs: number): Promise<string | und
   Object.assign(clone.disk?.directoryOf("data") ?? expect.unreachable(), snapshot.directory);
   Object.assign(clone.disk ?? {}, { stamp: snapshot.stamp });
   await (ageMs > 0 && event !== "a refusal" ? cluster : cluster.clock).advance(25_000);
-  const { home, stale } = cluster.store.table("volume").get("data") ?? expect.unreachable();
+  const { home, stale } = listed(cluster.store.table("volume").get("data"));
   expect(stale.includes(clone.nodeId)).toBe(home !== clone.nodeId);
   return cluster.hosts.find(({ nodeId }) => nodeId === home)?.name;
 }

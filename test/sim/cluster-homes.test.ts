@@ -5,6 +5,7 @@ import type { Task } from "../../src/gen/skep/v1/objects.ts";
 import type { Volume } from "../../src/gen/skep/v1/volume.ts";
 import type { Transaction } from "../../src/store/index.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../simulator/cluster/index.ts";
+import { listed } from "../support/copies.ts";
 
 const db: SimServiceOptions = { name: "db", volume: "data", stopGraceMs: 100, restartDelayMs: 0 };
 
@@ -83,7 +84,10 @@ describe("a task stays with its volume", () => {
     expect([second === first.name, hostsOf(cluster)]).toEqual([false, [second]]);
     first.powerOn();
     await after(cluster, cluster.user.force("db"));
-    expect([hostsOf(cluster), cluster.store.table("volume").get("data")?.stale]).toEqual([[second], [first.nodeId]]);
+    expect([hostsOf(cluster), listed(cluster.store.table("volume").get("data")).stale]).toEqual([
+      [second],
+      [first.nodeId],
+    ]);
   });
 });
 

@@ -6,6 +6,7 @@ import { copyTransitions, replicaTransitions } from "../../src/model/index.ts";
 import { Store, type Writer } from "../../src/store/index.ts";
 import { noWrites } from "../simulator/cluster/data/disk.ts";
 import type { SimHost } from "../simulator/cluster/host.ts";
+import { copiesWith, listed, staleOn } from "../support/copies.ts";
 import * as act from "./copies/actions.ts";
 import { directory, keptRule, namedRule, volume, World, type WorldOptions } from "./copies/world.ts";
 
@@ -253,7 +254,7 @@ test("after a restore of the swarm, a replica's newer copy does not supersede th
   await play(w, () => act.scale(w, 0));
   const newer = other.disk?.directoryOf(volume) ?? expect.unreachable();
   newer.content = { ...newer.content, lastWriteMs: w.cluster.clock.now() };
-  await rewriteRow(w, { stale: [], split: [], isUnverified: true });
+  await rewriteRow(w, { copies: [], isUnverified: true });
   await play(
     w,
     () => act.scale(w, 1),
@@ -271,7 +272,7 @@ test("a copy that 0.8 has set aside after a failover outlives a restore", async 
     () => act.bringBack(w, home),
   );
   await play(w, () => act.move(w, home));
-  await rewriteRow(w, { newer: [], diverged: [] });
+  await rewriteRow(w, { copies: staleOn(...listed(w.cluster.store.table("volume").get(volume)).stale) });
   await w.cluster.advance(75_000);
   await play(
     w,
@@ -340,7 +341,11 @@ const spyOn = <Name extends keyof typeof copyTransitions>(name: Name) => vi.spyO
 const plantedBugs: Record<string, Planted> = {
   "a change of the home that forgets the target's copy": {
     rule: namedRule,
-    plant: () => spyOn("homeChanged").mockImplementation((...args) => ({ ...homeChanged(...args), split: [] })),
+    plant: () =>
+      spyOn("homeChanged").mockImplementation((...args) => {
+        const row = homeChanged(...args);
+        return { ...row, copies: copiesWith({ ...listed(row), split: [] }) };
+      }),
     story: () => setReplicaAside("a drain"),
   },
   // `prefer` releases the writes of replicas, but not these.

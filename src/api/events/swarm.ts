@@ -14,7 +14,14 @@ import type { Network, Node, Payload, Service } from "../../gen/skep/v1/objects.
 import { NodeAvailability, NodeRole } from "../../gen/skep/v1/specs.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
 import { type RowChange, revisionId, type View } from "../../manager/control/index.ts";
-import { addedNotes, deepEqual, type PayloadKind, payloadName, withAutoscaledReplicas } from "../../model/index.ts";
+import {
+  addedNotes,
+  deepEqual,
+  type PayloadKind,
+  payloadName,
+  staleNodesOf,
+  withAutoscaledReplicas,
+} from "../../model/index.ts";
 
 export interface SwarmEvent {
   readonly type: "node" | "service" | "network" | "volume" | PayloadKind;
@@ -73,7 +80,11 @@ function volumeEvent(
   if (row === undefined) return { type: "volume", action: "remove", id, attributes: { name: id }, time: now };
   const factsOf = (volume: Volume) => {
     const record = encodeVolumeRecord(volume, [], view);
-    return { node: record.Home?.Hostname ?? "", state: stateOfHome(record), stale: String(volume.stale.length) };
+    return {
+      node: record.Home?.Hostname ?? "",
+      state: stateOfHome(record),
+      stale: String(staleNodesOf(volume).length),
+    };
   };
   const old = previous && factsOf(previous);
   const facts = factsOf(row);

@@ -16,6 +16,7 @@ import {
   parseCopyName,
   type RemovedCopy,
   redactOptions,
+  staleNodesOf,
   withSuspects,
 } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
@@ -60,10 +61,10 @@ export async function survey(call: LeaderCall, { names, measure }: SurveyRequest
         id,
         ...oldCopies.map(({ suffix }) => copyName(id, "aside", suffix)),
       ]),
-      nodeIds: directories.flatMap(({ home, stale, oldCopies }) => [
-        home,
-        ...stale,
-        ...oldCopies.map(({ nodeId }) => nodeId),
+      nodeIds: directories.flatMap((row) => [
+        row.home,
+        ...staleNodesOf(row),
+        ...row.oldCopies.map(({ nodeId }) => nodeId),
       ]),
       measure,
       withinMs,

@@ -11,6 +11,7 @@ import {
   isCopyLost,
   type KnownNodes,
   nodesToExamine,
+  staleNodesOf,
   withSuspects,
 } from "../../model/index.ts";
 import { timeText } from "../json/write.ts";
@@ -89,7 +90,7 @@ function encodeLoss(row: Volume, nodes: NodeTable): Pick<VolumeRecord, "Loss" | 
     (node) => !isUp && node.status?.state === NodeState.READY && millis(node.meta?.createdAt) > sinceMs,
   );
   const stale = row.staleWrites
-    .filter(({ nodeId, at }) => at !== undefined && row.stale.includes(nodeId) && nodes.get(nodeId))
+    .filter(({ nodeId, at }) => at !== undefined && staleNodesOf(row).includes(nodeId) && nodes.get(nodeId))
     .toSorted((a, b) => millis(b.at) - millis(a.at))
     .map(({ nodeId, at }) => ({ Node: encodeVolumeNode(nodeId, nodes), LastWrite: timeText(at) }));
   return {

@@ -50,6 +50,7 @@ import {
   satisfiesAll,
   singleWriterDataOf,
   stableRevisionOf,
+  staleNodesOf,
   stateOf,
   statusAtMs,
   updatesReaders,
@@ -122,8 +123,8 @@ export interface ServiceContext {
   awaitsCopy(task: Task): boolean;
   /** The volume for whose move or backup the task must stop now. */
   switchingVolume(task: Task): Volume | undefined;
-  /** The volumes that the task may use only on their homes. Under `prefer`, a warning allows another copy. */
-  bindingVolumes(task: Task): readonly Volume[];
+  /** The task's volumes of which its node has only a stale copy. Under `prefer`, a warning allows that copy. */
+  volumesLeftBehind(task: Task): readonly Volume[];
   /** Whether the task's node has an unusable disk, and no other node can take its replacement. */
   readonly waitsForDisk: (task: Task) => boolean;
   /** How far the node of the old task is with the image of a candidate that lacks a node. */
@@ -227,9 +228,11 @@ function revisionContext(
     volumesToMove: (slot) => volumesToMove(inputs.groups ?? view, spec, { serviceId: service.id, slot }),
     awaitsCopy: (task) => isDraining(view.table("node").get(task.nodeId)) && usesTreeOfNode(view, task),
     switchingVolume: (task) => switchingVolumeOf(view, task),
-    bindingVolumes: (task) => {
+    volumesLeftBehind: (task) => {
       const mayLeave = dataPolicyOf(spec, view.cluster) === "prefer";
-      return boundVolumesOf(view, task).filter(({ warning }) => !mayLeave || warning === undefined);
+      return boundVolumesOf(view, task).filter(
+        (row) => staleNodesOf(row).includes(task.nodeId) && !(mayLeave && row.warning),
+      );
     },
     waitsForDisk: diskWaits(view, service, spec),
     pullState: (old, candidate) => (inputs.isDryRun ? { kind: "done" } : pullStateOf(view, old, candidate)),

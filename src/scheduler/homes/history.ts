@@ -2,7 +2,16 @@
 
 import { type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
-import { createdAtMs, isJob, isOnNode, isWanted, keepsUnnamed, replacedIdOf, stateOf } from "../../model/index.ts";
+import {
+  createdAtMs,
+  isJob,
+  isOnNode,
+  isWanted,
+  keepsUnnamed,
+  replacedIdOf,
+  staleNodesOf,
+  stateOf,
+} from "../../model/index.ts";
 import { ownerTaskOf, slotKey, taskSpecOf, unnamedVolumesOf, type View } from "../../store/index.ts";
 
 /**
@@ -39,6 +48,8 @@ export function successorNode(view: View, { successor }: Volume): string | undef
 }
 
 /** Whether the node is the data's home, or was until a move or a restore. */
-export function hasBeenOn({ home, stale, oldCopies }: Volume, nodeId: string): boolean {
-  return home === nodeId || stale.includes(nodeId) || oldCopies.some((each) => each.nodeId === nodeId);
+export function hasBeenOn(row: Volume, nodeId: string): boolean {
+  return (
+    row.home === nodeId || staleNodesOf(row).includes(nodeId) || row.oldCopies.some((each) => each.nodeId === nodeId)
+  );
 }

@@ -47,7 +47,9 @@ import {
   requiredNodeOf,
   satisfiesAll,
   stackOf,
+  staleNodesOf,
   targetNodeOf,
+  unaskedNodesOf,
   writtenDataOf,
 } from "../../model/index.ts";
 import {
@@ -170,7 +172,7 @@ class Decision {
       this.#choosePreferred() ??
       anywhere;
     const staysHome = homed.length > 0 && this.inputs.blocker === undefined;
-    const hasStaleCopy = ({ id }: NodeInfo): boolean => forgotten.some(({ stale }) => stale.includes(id));
+    const hasStaleCopy = ({ id }: NodeInfo): boolean => forgotten.some((row) => staleNodesOf(row).includes(id));
     return this.directories.narrow(choice, (info) => !staysHome && !hasStaleCopy(info));
   }
 
@@ -286,8 +288,8 @@ class Decision {
   }
 
   /** Whether a restored swarm waits for a home that has never answered, instead of starting empty. */
-  #awaitsRestore({ home, unasked }: Volume): boolean {
-    return unasked.includes(home) && !hasChosenPrefer(this.#user.spec, this.#context.view.cluster);
+  #awaitsRestore(row: Volume): boolean {
+    return unaskedNodesOf(row).includes(row.home) && !hasChosenPrefer(this.#user.spec, this.#context.view.cluster);
   }
 
   /** The home, if it can take the task, or else the obstacle. */
@@ -299,7 +301,7 @@ class Decision {
       if (rejoinedNodes(view, row).length > 0) return rejoinedHome(view, row, info ? "down" : "removed");
     }
     if (info === undefined) return removedHome(row);
-    const stale = forgotten.find((other) => other.stale.includes(row.home));
+    const stale = forgotten.find((other) => staleNodesOf(other).includes(row.home));
     if (stale !== undefined)
       return { cause: "stale", text: `${homesText(view, [row])}, which has a stale copy of ${dataName(stale.id)}` };
     // A pause keeps the tasks that a node has. A slot that cannot go elsewhere would otherwise end at its next restart.
@@ -346,8 +348,9 @@ class Decision {
   /** Chooses a node. Forgotten data starts empty, so its task gets the best node without a stale copy. */
   #chooseWithoutStaleCopy(forgotten: readonly Volume[]): Choice | undefined {
     const { nodes, group, nowMs } = this.#context;
-    const staleOn = (info: NodeInfo): Volume | undefined => forgotten.find(({ stale }) => stale.includes(info.id));
-    if (forgotten.every(({ stale }) => stale.length === 0)) return undefined;
+    const staleOn = (info: NodeInfo): Volume | undefined =>
+      forgotten.find((row) => staleNodesOf(row).includes(info.id));
+    if (forgotten.every((row) => staleNodesOf(row).length === 0)) return undefined;
     this.watched.push(anyNode);
     const fitting = [...nodes.all()].filter((info) => failedFilter(this.#context, info) === undefined);
     const order = comparator({ ...group, nodes, nowMs });

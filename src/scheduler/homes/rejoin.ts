@@ -4,7 +4,7 @@ import { millis } from "../../base/index.ts";
 import { type VolumeCopy } from "../../gen/skep/v1/copies.ts";
 import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
-import { isResponsive } from "../../model/index.ts";
+import { isResponsive, staleNodesOf } from "../../model/index.ts";
 import { type View } from "../../store/index.ts";
 
 /** A node may rejoin this long before the leader marks its former self Down. */
@@ -35,6 +35,6 @@ export function isFromEarlierDisk({ copy }: Volume, { diskStamp }: VolumeCopy): 
   return diskStamp !== undefined && diskStamp < (copy?.diskStamp ?? 0);
 }
 
-function isOtherHost({ home, stale }: Volume, { id, namesakes }: Node): boolean {
-  return stale.includes(id) || namesakes?.ids.includes(home) === true;
+function isOtherHost(row: Volume, { id, namesakes }: Node): boolean {
+  return staleNodesOf(row).includes(id) || namesakes?.ids.includes(row.home) === true;
 }

@@ -19,6 +19,7 @@ import {
   namedCopyOn,
   replicaNodesOf,
   replicaTransitions,
+  staleNodesOf,
   stateOf,
 } from "../../model/index.ts";
 import { type RowChange, specOf, type View } from "../../store/index.ts";
@@ -91,7 +92,7 @@ export class ReplicaTracker {
     } else if (change.table === "replicaCopies") {
       if (change.row === undefined) for (const ids of this.#measured.values()) ids.delete(change.id);
       else if (change.previous === undefined) this.#audit();
-      else for (const nodeId of departedAsRow(change.row).stale) this.#due.add(nodeId);
+      else for (const nodeId of staleNodesOf(departedAsRow(change.row))) this.#due.add(nodeId);
     }
   }
 

@@ -10,6 +10,7 @@ import {
   isTerminal,
   isWanted,
   replacedIdOf,
+  staleNodesOf,
   stateOf,
 } from "../../model/index.ts";
 import { boundVolumesOf, dataUserOf, slotKey, taskSpecOf, type View } from "../../store/index.ts";
@@ -32,9 +33,11 @@ export function reservedRoomOf(view: View, { serviceId, slot }: SlotOfService): 
   if (current === undefined || service === undefined) return room;
   const last = lastPlacedTask(view, { id: "", serviceId, slot }) ?? (replacedIdOf(current) ? current : undefined);
   const next = { ...current, revision: service.revision };
-  for (const { home, stale, move, arrival } of last === undefined ? [] : boundVolumesOf(view, current)) {
+  for (const row of last === undefined ? [] : boundVolumesOf(view, current)) {
+    const { home, move, arrival } = row;
     if (last?.nodeId === home) room.set(home, last);
-    else if (last === current ? current.nodeId === "" : stale.includes(last?.nodeId ?? "")) room.set(home, next);
+    else if (last === current ? current.nodeId === "" : staleNodesOf(row).includes(last?.nodeId ?? ""))
+      room.set(home, next);
     if (move !== undefined && move.to !== home) room.set(move.to, next);
     if (arrival !== undefined) room.set(arrival.from, next);
   }

@@ -36,7 +36,9 @@ import {
   nodeName,
   optionalCopy,
   requiredNodeOf,
+  staleNodesOf,
   stateOf,
+  unaskedNodesOf,
 } from "../../model/index.ts";
 import { boundVolumesOf, dataUserOf, nodeLevel, nodeNameById, type View } from "../../store/index.ts";
 import type { DataLocation } from "./decision.ts";
@@ -85,7 +87,7 @@ export function resolveHome(view: View, query: HomeQuery): HomeResolution {
   if (row.isUnverified) return resolveAfterRestore(view, row, evidence);
   if (row.home === "") return resolveForgotten(view, row, evidence);
   const next = homeAfterRejoin(view, row, evidence) ?? homeAfterLateAnswer(view, row, evidence);
-  const awaited = [...row.unasked, row.home, ...rejoinedNodes(view, row).map(({ id }) => id)];
+  const awaited = [...unaskedNodesOf(row), row.home, ...rejoinedNodes(view, row).map(({ id }) => id)];
   const isOpen = evidence.silent.some((node) => awaited.includes(node.id) && isResponsive(node));
   if (isOpen && evidence.waitedMs < firstLookupTimeoutMs) return resolution(evidence, false);
   return resolution(evidence, true, next);
@@ -94,7 +96,9 @@ export function resolveHome(view: View, query: HomeQuery): HomeResolution {
 /** Whether the nodes can now tell something new about the row. */
 export function needsVerification(view: View, row: Volume): boolean {
   if (row.isUnverified) return true;
-  const returned = row.unasked.flatMap((id) => view.table("node").get(id) ?? []).some(isResponsive);
+  const returned = unaskedNodesOf(row)
+    .flatMap((id) => view.table("node").get(id) ?? [])
+    .some(isResponsive);
   return row.move === undefined && (returned || rejoinedNodes(view, row).length > 0);
 }
 
@@ -216,7 +220,7 @@ function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeR
   // A restored manager may have the id of the old one, on a host that may never have had the data.
   const isGone = evidence.copies.has(row.home) && evidence.copies.get(row.home) === undefined;
   const candidates =
-    row.home === "" || isGone ? nodeCopies.filter(({ node }) => !row.stale.includes(node.id)) : nodeCopies;
+    row.home === "" || isGone ? nodeCopies.filter(({ node }) => !staleNodesOf(row).includes(node.id)) : nodeCopies;
   const rejoined = nodeCopies.filter(
     ({ node, copy }) => isNewerNamesake(view, row, node) && !isFromEarlierDisk(row, copy),
   );
@@ -244,7 +248,8 @@ function resolveForgotten(view: View, row: Volume, evidence: Evidence): HomeReso
   if (evidence.waitedMs < firstLookupTimeoutMs && evidence.silent.some(isResponsive))
     return resolution(evidence, false);
   const next = withSilent(view, withCopies(view, row, evidence), []);
-  const isSame = row.unasked.length === 0 && next.stale.toSorted().join() === row.stale.toSorted().join();
+  const isSame =
+    unaskedNodesOf(row).length === 0 && staleNodesOf(next).toSorted().join() === staleNodesOf(row).toSorted().join();
   return resolution(evidence, true, isSame ? undefined : { row: next });
 }
 
@@ -272,12 +277,14 @@ function homeAfterRejoin(view: View, row: Volume, { nodeCopies }: Evidence): Row
 /** Decides the home again. A copy that turns up later wins only if it was written last and no task is on the home. */
 function homeAfterLateAnswer(view: View, row: Volume, evidence: Evidence): RowUpdate | undefined {
   const { copies, nodeCopies } = evidence;
-  const unasked = row.unasked.filter((id) => !copies.has(id) && (id === row.home || view.table("node").get(id)));
-  if (unasked.length === row.unasked.length || row.move !== undefined) return undefined;
-  const late = nodeCopies.filter(({ node }) => row.unasked.includes(node.id));
+  const unasked = unaskedNodesOf(row).filter(
+    (id) => !copies.has(id) && (id === row.home || view.table("node").get(id)),
+  );
+  if (unasked.length === unaskedNodesOf(row).length || row.move !== undefined) return undefined;
+  const late = nodeCopies.filter(({ node }) => unaskedNodesOf(row).includes(node.id));
   const next = withForeignCopies(view, withSilent(view, row, unasked), late);
   // The newest of the late copies that the row did not know.
-  const newcomer = lastWritten(late.filter(({ node }) => node.id !== row.home && !row.stale.includes(node.id)));
+  const newcomer = lastWritten(late.filter(({ node }) => node.id !== row.home && !staleNodesOf(row).includes(node.id)));
   const contenders = nodeCopies.filter(({ node }) => node.id === row.home || late.some((each) => each.node === node));
   // Without the home's own response, nothing shows that another copy is newer.
   const best = copies.has(row.home) ? lastWritten(contenders, row.home) : undefined;
@@ -300,7 +307,7 @@ function isUsedAtHome(view: View, row: Volume): boolean {
 
 /** The row with exactly the stale copies that the answers show, and those of silent nodes. */
 function withCopies(view: View, row: Volume, { copies, nodeCopies }: Evidence): Volume {
-  const gone = row.stale.filter((id) => copies.has(id) && copies.get(id) === undefined);
+  const gone = staleNodesOf(row).filter((id) => copies.has(id) && copies.get(id) === undefined);
   const removal = { name: row.id, mayHaveSetAside: !isBindDirectory(row.id) };
   const left = gone.reduce(
     (next, nodeId) => copyTransitions.copyRemoved(next, view.table("node"), { ...removal, nodeId }),

@@ -2,7 +2,7 @@
 
 import { type Task } from "../../gen/skep/v1/objects.ts";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.ts";
-import { isCopyLost } from "../../model/index.ts";
+import { isCopyLost, staleNodesOf } from "../../model/index.ts";
 import { type DataUser, dataUserOf, isBoundToHome, type View, volumesToMove } from "../../store/index.ts";
 import { type DecisionInputs } from "./decision.ts";
 import { treeNodeIds, treesOf } from "./trees.ts";
@@ -18,7 +18,7 @@ export function signatureOf(view: View, user: DataUser): string {
     return row
       ? [
           row.home,
-          row.home === "" && row.stale,
+          row.home === "" && staleNodesOf(row),
           row.successor,
           isSwitching(row),
           row.isUnverified,

@@ -2,7 +2,7 @@
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
-import { copyTransitions, hasChosenPrefer, namedCopyOn, sharedDataOf } from "../../model/index.ts";
+import { copyTransitions, hasChosenPrefer, namedCopyOn, sharedDataOf, staleNodesOf } from "../../model/index.ts";
 import { dataUserOf, taskSpecOf, type View } from "../../store/index.ts";
 import type { DecisionInputs } from "./decision.ts";
 
@@ -20,7 +20,7 @@ export function rowsSplitBy(view: View, task: Task): readonly Volume[] {
 export function withSplitCopies(view: View, row: Volume): Volume {
   const hasReplica = (nodeId: string): boolean =>
     [...view.table("task").by("node", nodeId)].some((task) => splittingIdsOf(view, task).includes(row.id));
-  return copyTransitions.copyFound(row, view.table("node"), row.stale.filter(hasReplica), { state: "replica" });
+  return copyTransitions.copyFound(row, view.table("node"), staleNodesOf(row).filter(hasReplica), { state: "replica" });
 }
 
 /** The directories without a home that the task will write on its node's own disk. */

@@ -33,6 +33,7 @@ import {
   mayStartEmpty,
   type NodeCopies,
   nodesToExamine,
+  staleNodesOf,
   stateOf,
   withSuspects,
 } from "../../model/index.ts";
@@ -249,7 +250,7 @@ export class Verifier {
     if (node === undefined || node.status?.state === NodeState.DOWN) this.#stamps.lost(id);
     else this.#inventory.noteNode(id);
     for (const row of this.#modules.store.table("volume").all())
-      if (row.home === id || row.stale.includes(id) || row.lostCopy) this.#due.add(row.id);
+      if (row.home === id || staleNodesOf(row).includes(id) || row.lostCopy) this.#due.add(row.id);
   }
 
   /** A volume that no service names may be removed. So its home is asked when the last service leaves, or one comes. */
@@ -281,7 +282,7 @@ export class Verifier {
   #nodesToAsk(row: Volume): readonly string[] {
     if (row.move) return [row.home];
     const isDated = (id: string): boolean => row.staleWrites.some(({ nodeId }) => nodeId === id);
-    const undated = isOutOfReach(this.#modules.store, row) ? row.stale.filter((id) => !isDated(id)) : [];
+    const undated = isOutOfReach(this.#modules.store, row) ? staleNodesOf(row).filter((id) => !isDated(id)) : [];
     const unexamined = nodesToExamine(withSuspects(row, this.#modules.store.table("node")));
     return [...new Set([row.home, ...undated, ...unexamined])];
   }

@@ -158,7 +158,7 @@ export function newerCopiesOn(view: View, nodeId: string): readonly string[] {
 
 /** A row without a home for each volume whose replicas have left a copy behind. */
 export function departedRowsOf(view: View): readonly Volume[] {
-  return [...view.table("replicaCopies").all()].map(departedAsRow).filter(({ stale }) => stale.length > 0);
+  return [...view.table("replicaCopies").all()].map(departedAsRow).filter(({ copies }) => copies.length > 0);
 }
 
 /** The row from which the states of the data's copies follow, also if it has no home. */

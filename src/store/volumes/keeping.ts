@@ -27,6 +27,7 @@ import {
   preStartOwnerOf,
   retainsImageFiles,
   stackOf,
+  staleNodesOf,
   stateOf,
 } from "../../model/index.ts";
 import type { Transaction } from "../draft.ts";
@@ -202,7 +203,7 @@ function endTakeover(tx: Transaction, task: Task, name: string, left: readonly s
   if (!row?.keptAt || !(row.keptAt.from.length > 0 || row.keptAt.releasedAt)) return;
   for (const id of row.keptAt.from) {
     const emptied = tx.table("volume").get(id);
-    const isOnlyCopy = emptied?.home === task.nodeId && emptied.stale.length === 0;
+    const isOnlyCopy = emptied?.home === task.nodeId && staleNodesOf(emptied).length === 0;
     if (isOnlyCopy && !copiesOf(emptied).some(({ causes }) => causes.length > 0) && !left.includes(id))
       tx.delete("volume", id);
   }

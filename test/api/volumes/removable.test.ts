@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { copiesToPrune, copiesToRemove, type SwarmVolume } from "../../../src/docker/index.ts";
 import { Volume } from "../../../src/gen/skep/v1/volume.ts";
+import { staleOn } from "../../support/copies.ts";
 
-const row = Volume.fromPartial({ id: "data", home: "h1", stale: ["h2"] });
+const row = Volume.fromPartial({ id: "data", home: "h1", copies: staleOn("h2") });
 const nodeOf = (Hostname: string) => ({ ID: Hostname, Hostname, State: "ready" });
 const written = (time: string | undefined) => ({
   Usage: { Size: 1, Files: 1, LastWrite: time && `2026-01-01T${time}Z` },

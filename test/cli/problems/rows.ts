@@ -26,6 +26,7 @@ import type { problemKinds } from "../../../src/manager/insight/index.ts";
 import { type ProxyFacts, portConflictWarning } from "../../../src/model/index.ts";
 import type { Transaction } from "../../../src/store/index.ts";
 import { workerId } from "../../api/fixture.ts";
+import { copiesWith } from "../../support/copies.ts";
 import { loneCertificate } from "../../support/lone-certificate.ts";
 import { aService, aTask, putService, type ServiceOptions, type TaskOptions } from "../../support/memory.ts";
 
@@ -308,7 +309,7 @@ export const rows = {
     says: "Former replicas or other containers wrote their own copies of the volume data on h3.",
     cause(scene) {
       scene.tx.put("node", Node.fromPartial({ id: "third", description: { hostname: "h3" } }));
-      putData(scene, { stale: ["third"], split: ["third"] });
+      putData(scene, { copies: copiesWith({ stale: ["third"], split: ["third"] }) });
     },
   },
   "volume-move-failed": {

@@ -1,8 +1,10 @@
 // `skep volume` against whole clusters in memory.
+
 import { describe, expect, test, vi } from "vitest";
 import { wallTime } from "../../../src/base/index.ts";
 import { humanSize } from "../../../src/cli/commands/volumes/words.ts";
 import { runCli } from "../../../src/cli/index.ts";
+import { listed, staleOn } from "../../support/copies.ts";
 import { answer, fakeIo } from "../support/io.ts";
 import { withDatabase } from "../support/volumes.ts";
 
@@ -17,7 +19,7 @@ async function withCopies() {
   swarm.add("w2", "data.skep-aside-1");
   swarm.add("w3", "data.skep-staging-m1");
   swarm.add("w3", "cache", { team: "a" });
-  await swarm.put("data", { stale: [swarm.idOf("w2")] });
+  await swarm.put("data", { copies: staleOn(swarm.idOf("w2")) });
   return swarm;
 }
 
@@ -115,7 +117,7 @@ describe("rm", () => {
     const { skep, namesOn, row, idOf } = await withCopies();
     expect(await skep("volume rm --node w2 data data.skep-aside-1")).toMatchObject({ exit: 0, err: "" });
     expect([namesOn("w1"), namesOn("w2")]).toEqual([["data"], []]);
-    expect(row()).toMatchObject({ home: idOf("w1"), stale: [] });
+    expect(listed(row())).toMatchObject({ home: idOf("w1"), stale: [] });
   });
 
   test("drops the row with the last copy, and says so the second time", async () => {
@@ -145,7 +147,7 @@ describe("rm", () => {
     await down("w2");
     await cluster.eventually("db has stopped", () => cluster.containers().length === 0);
     expect(await skep("volume rm data")).toMatchObject(failure("w2: remove data: the node is not responding"));
-    expect(row()).toMatchObject({ home: "", stale: [idOf("w2")] });
+    expect(listed(row())).toMatchObject({ home: "", stale: [idOf("w2")] });
     await skep("node rm w2");
     expect(await skep("volume rm data")).toMatchObject({ exit: 0 });
     expect(row()).toBeUndefined();
@@ -187,7 +189,7 @@ describe("prune", () => {
     await cluster.eventually("db has stopped", () => cluster.containers().length === 0);
     expect(await skep("volume prune", { stdin: "y" })).toMatchObject({ exit: 0, err: "" });
     expect(linesOf(await skep(states))).toEqual(["cache@w3:local", "data@w1:home"]);
-    expect(row()?.stale).toEqual([]);
+    expect(listed(row()).stale).toEqual([]);
     await skep("volume prune -af --filter label=team");
     expect(linesOf(await skep(states))).toEqual(["data@w1:home"]);
     await skep("volume prune -af");
@@ -225,7 +227,7 @@ describe("forget", () => {
     );
     expect(row()?.home).toBe(idOf("w1"));
     expect(await skep("volume forget data", { stdin: "y" })).toMatchObject({ exit: 0 });
-    expect(row()).toMatchObject({ home: "", stale: [idOf("w1")] });
+    expect(listed(row())).toMatchObject({ home: "", stale: [idOf("w1")] });
     expect(await skep("volume forget data")).toEqual({ exit: 0, out: "data\n", err: "" });
   });
 });

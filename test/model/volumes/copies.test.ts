@@ -2,15 +2,17 @@
 
 import { describe, expect, test } from "vitest";
 import { wallTime } from "../../../src/base/index.ts";
+import type { VolumeLists } from "../../../src/gen/skep/v1/migrations.ts";
 import { Node } from "../../../src/gen/skep/v1/objects.ts";
 import { type DeepPartial, Volume } from "../../../src/gen/skep/v1/volume.ts";
 import { type Copy, copyTransitions, namedCopyOn, nodesToProtect, setAsideCopyOn } from "../../../src/model/index.ts";
+import { copiesWith, listed } from "../../support/copies.ts";
 
 const warning = { message: "something" };
 const textOf = (copy: Copy | undefined) => (copy ? [copy.state, ...copy.causes].join(" ") : "none");
 
 // The row, and the states of n2's copy under the volume's name and of its set-aside copies.
-const rows: readonly (readonly [string, DeepPartial<Volume>, string, string])[] = [
+const rows: readonly (readonly [string, DeepPartial<Volume & VolumeLists>, string, string])[] = [
   ["a move from n2", { home: "n1", stale: ["n2"] }, "superseded", "superseded"],
   ["a move to n2", { home: "n2", stale: ["n1"] }, "home", "superseded"],
   ["a replica on n2", { home: "n1", stale: ["n2"], split: ["n2"] }, "diverged replica", "diverged replica"],
@@ -36,7 +38,7 @@ const rows: readonly (readonly [string, DeepPartial<Volume>, string, string])[] 
 ];
 
 test.each(rows)("after %s", (_, fields, named, setAside) => {
-  const row = Volume.decode(Volume.encode(Volume.fromPartial({ id: "data", ...fields })).finish());
+  const row = Volume.fromPartial({ id: "data", ...fields, copies: copiesWith(fields) });
   expect([namedCopyOn(row, "n2"), setAsideCopyOn(row, "n2", "data.skep-aside-1")].map(textOf)).toEqual([
     named,
     setAside,
@@ -52,9 +54,14 @@ test("a restore examines all of a failed-over copy, also if its node has a set-a
     { nodeId: "n2", name: "data", at: wallTime(1_000) },
   ];
   const later = { ...warning, at: wallTime(3_000) };
-  const row = Volume.fromPartial({ id: "data", home: "n1", stale: ["n2"], diverged, warning: later });
+  const row = Volume.fromPartial({
+    id: "data",
+    home: "n1",
+    copies: copiesWith({ stale: ["n2"], diverged }),
+    warning: later,
+  });
   const change = { by: "restore", to: "n3", restoredMs: 2_000, isInstalled: true } as const;
-  const { abandoned } = copyTransitions.homeChanged(row, nodes, change);
+  const { abandoned } = listed(copyTransitions.homeChanged(row, nodes, change));
   expect(abandoned.find(({ nodeId }) => nodeId === "n2")).toEqual({ nodeId: "n2", at: wallTime(0) });
 });
 
@@ -86,12 +93,12 @@ describe("after 80 nodes have come and gone", () => {
     Array.from({ length: 80 }, (_, at) => `n${at}`).reduce((row, id) => step(row, beside(id), id), start);
 
   test.each(Object.entries(steps))("each with a %s, the row is small", (_, step) => {
-    const lists = Object.values(after(step)).filter(Array.isArray);
+    const lists = Object.values({ ...listed(after(step)), copies: [] }).filter(Array.isArray);
     expect(Math.max(...lists.map(({ length }) => length))).toBeLessThanOrEqual(34);
   });
 
   test("the row has the member's copy, the latest removed nodes, and the only copy of its kind", () => {
-    const row = after(replica, loss(first, beside("early"), "early"));
+    const row = listed(after(replica, loss(first, beside("early"), "early")));
     expect(row.split.slice(-3)).toEqual(["n77", "n78", "n79"]);
     expect(textOf(namedCopyOn(row, "n79"))).toBe("diverged replica warning");
     expect(row.newer).toEqual(["early"]);

@@ -12,6 +12,7 @@ import type { SimHost } from "../../simulator/cluster/host.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../simulator/cluster/index.ts";
 import { Model } from "../../simulator/cluster/model.ts";
 import { SeededRandom } from "../../simulator/index.ts";
+import { listed } from "../../support/copies.ts";
 import { freshSeed } from "../../support/seeds.ts";
 
 const url = "/mnt/backups";
@@ -114,7 +115,12 @@ describe("backup restore", () => {
     const { exit, err } = await w.skep("backup restore --yes data");
     expect(exit, err).toBe(0);
     const abandoned = [{ nodeId: w.home.nodeId }];
-    expect(row()).toMatchObject({ home: starting.nodeId, stale: [w.home.nodeId], abandoned, warning: undefined });
+    expect(listed(row())).toMatchObject({
+      home: starting.nodeId,
+      stale: [w.home.nodeId],
+      abandoned,
+      warning: undefined,
+    });
     await w.cluster.advance(120_000);
     const tasks = w.cluster.tasks("db").filter(({ nodeId }) => nodeId === starting.nodeId);
     expect(tasks.filter(({ status }) => status?.state === TaskState.RUNNING)).toEqual([
@@ -132,7 +138,7 @@ describe("backup restore", () => {
     await w.cluster.advance(30_000);
     await w.skep("volume prune -f");
     expect(w.copies()).toContain(`${w.home.name}:data`);
-    expect(w.cluster.store.table("volume").get("data")?.newer).toEqual([w.home.nodeId]);
+    expect(listed(w.cluster.store.table("volume").get("data")).newer).toEqual([w.home.nodeId]);
   });
 
   test("names a job that ran after the snapshot, and keeps its question out of STDOUT", async () => {

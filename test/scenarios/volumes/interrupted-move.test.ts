@@ -6,6 +6,7 @@ import type { LeaderRuntime } from "../../../src/manager/leader-runtime.ts";
 import { copiesOf } from "../../../src/model/index.ts";
 import { commandLineOf } from "../../cli/support/cluster.ts";
 import { SimCluster } from "../../simulator/cluster/index.ts";
+import { listed } from "../../support/copies.ts";
 
 async function database(
   options: { readonly hosts: number; readonly managers?: number },
@@ -56,7 +57,7 @@ test("the leader's host is switched off in the last pass: the next drain reports
   await cluster.eventually("db has moved", () => cluster.running("db")[0]?.host === target, 120_000);
   await cluster.advance(15_000);
   expect((await skep("volume ls")).out + (await skep("service explain db")).out).not.toMatch(/own copies/);
-  expect([row()?.split, row()?.diverged]).toEqual([[], []]);
+  expect([listed(row()).split, listed(row()).diverged]).toEqual([[], []]);
 });
 
 test.each([

@@ -8,6 +8,7 @@ import { MovePhase } from "../../../src/gen/skep/v1/volume.ts";
 import { findService } from "../../../src/manager/control/index.ts";
 import type { LeaderRuntime } from "../../../src/manager/leader-runtime.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../simulator/cluster/index.ts";
+import { listed } from "../../support/copies.ts";
 
 /** A cluster in which the service `db` runs on the volume `data`. */
 async function database(serviceOptions: Partial<SimServiceOptions> = {}, options: SimClusterOptions = {}) {
@@ -138,7 +139,7 @@ describe("a drain under follow", () => {
     await cluster.eventually("the copy begins", () => row()?.move?.phase === MovePhase.COPYING);
     expect(isUntouched()).toBe(true);
     await untilLeft();
-    expect(row()).toMatchObject({ home: cluster.node(hostsOf()[0] ?? "").id, stale: [cluster.node(home).id] });
+    expect(listed(row())).toMatchObject({ home: cluster.node(hostsOf()[0] ?? "").id, stale: [cluster.node(home).id] });
     expect([row()?.move, row()?.failure]).toEqual([undefined, undefined]);
   });
 

@@ -5,6 +5,7 @@ import { NodeState, type Task } from "../../../src/gen/skep/v1/objects.ts";
 import type { DeepPartial } from "../../../src/gen/skep/v1/specs.ts";
 import { hastyReplacements } from "../../simulator/cluster/checks/pace.ts";
 import type { SimServiceOptions } from "../../simulator/cluster/index.ts";
+import { staleOn } from "../../support/copies.ts";
 import type { NodeOptions } from "../../support/memory.ts";
 import { down, drained, edges, type Fixture, state } from "./rows.ts";
 
@@ -62,7 +63,7 @@ edges("a mass failure is paced", {
   "a task on a stale copy is replaced at once, but not one at its home": [
     found,
     async (w, bug) => {
-      await w.volume(bug ? {} : { home: "n2", stale: ["n1"] });
+      await w.volume(bug ? {} : { home: "n2", copies: staleOn("n1") });
       return replace(w, { service: { volume: "data" } });
     },
   ],

@@ -6,6 +6,7 @@ import { HomeCopyState, MovePhase, type Volume } from "../../../src/gen/skep/v1/
 import { brokenAffinities } from "../../simulator/cluster/checks/affinity.ts";
 import { homeViolations } from "../../simulator/cluster/checks/homes.ts";
 import { doublePorts, misplacements } from "../../simulator/cluster/checks/placement.ts";
+import { copiesWith, staleOn } from "../../support/copies.ts";
 import { down, drained, edges, type Fixture, state, stopped } from "./rows.ts";
 
 const assign = (w: Fixture, id: string, fields: DeepPartial<Task> = {}) =>
@@ -117,7 +118,7 @@ const lostHome = /lost its home/;
 edges("no task starts away from its home unasked", {
   "a forgotten volume gets a new home, but not a volume with stale copies": [
     lostHome,
-    (w, bug) => rehome(w, { home: bug ? "n1" : "", stale: ["n3"] }),
+    (w, bug) => rehome(w, { home: bug ? "n1" : "", copies: staleOn("n3") }),
   ],
   "a successor takes the home along, but a warning alone does not": [
     lostHome,
@@ -125,7 +126,7 @@ edges("no task starts away from its home unasked", {
   ],
   "a node that was not asked may become the home, but not a node with a stale copy": [
     lostHome,
-    (w, bug) => rehome(w, bug ? { stale: ["n2"] } : { unasked: ["n2"] }),
+    (w, bug) => rehome(w, bug ? { copies: staleOn("n2") } : { copies: copiesWith({ unasked: ["n2"] }) }),
   ],
   "a home from a backup of the swarm may change, but not a home that lacks its data": [
     lostHome,

@@ -11,6 +11,7 @@ import { unjustifiedStops } from "../../simulator/cluster/checks/reasons.ts";
 import { RestCheck } from "../../simulator/cluster/checks/rest.ts";
 import { SlotsCheck } from "../../simulator/cluster/checks/slots.ts";
 import { containersOf } from "../../simulator/cluster/containers.ts";
+import { staleOn } from "../../support/copies.ts";
 import { aHost, at, down, edges, type Fixture, state, stopped } from "./rows.ts";
 
 const removed = { desiredState: TaskState.REMOVE };
@@ -221,7 +222,7 @@ edges("a short outage restarts nothing", {
     async (w, bug) => {
       await w.service("db", { volume: "data" });
       await w.task("db1");
-      await w.volume({ home: "n3", stale: [bug ? "n2" : "n1"] });
+      await w.volume({ home: "n3", copies: staleOn(bug ? "n2" : "n1") });
       return stopsInOutage(w);
     },
   ],
@@ -230,7 +231,11 @@ edges("a short outage restarts nothing", {
     async (w, bug) => {
       await w.service("db", { volume: "data", dataPolicy: "prefer" });
       await w.task("db1");
-      await w.volume({ home: "n3", stale: ["n1"], warning: bug ? { message: "it started elsewhere" } : undefined });
+      await w.volume({
+        home: "n3",
+        copies: staleOn("n1"),
+        warning: bug ? { message: "it started elsewhere" } : undefined,
+      });
       return stopsInOutage(w);
     },
   ],

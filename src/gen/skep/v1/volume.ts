@@ -12,6 +12,26 @@ import { Meta } from "./objects.ts";
 
 export const protobufPackage = "skep.v1";
 
+export const CopyRole = {
+  /** UNCONFIRMED - The node is not known to have a copy under the volume's name, or has left the swarm. */
+  UNCONFIRMED: 0,
+  /** HOME - The tasks use this copy. A row stores this role in `home`. */
+  HOME: 1,
+  /** IN_USE - The data has no home, and replicas use this copy, or did until the last of them stopped. */
+  IN_USE: 2,
+  /** STALE - The node has a copy that is not the home's. */
+  STALE: 3,
+} as const;
+
+export type CopyRole = typeof CopyRole[keyof typeof CopyRole];
+
+export namespace CopyRole {
+  export type UNCONFIRMED = typeof CopyRole.UNCONFIRMED;
+  export type HOME = typeof CopyRole.HOME;
+  export type IN_USE = typeof CopyRole.IN_USE;
+  export type STALE = typeof CopyRole.STALE;
+}
+
 export const HomeCopyState = {
   PRESENT: 0,
   /** OPTIONAL - A task may start empty: no task has had the data yet, no service named it, or a user removed it through Skep. */
@@ -53,8 +73,8 @@ export interface Volume {
     | undefined;
   /** The id of the node that has the data. Empty: a user forgot the data, so the next task starts empty. */
   readonly home: string;
-  /** The ids of other nodes that have an older copy. */
-  readonly stale: readonly string[];
+  /** What is known about the copies on all nodes. The home has a record only if there is more to say than `home` does. */
+  readonly copies: readonly CopyRecord[];
   /** Absent: the data stays where it is. */
   readonly move:
     | VolumeMove
@@ -70,8 +90,6 @@ export interface Volume {
   readonly hostname: string;
   /** The row comes from a backup. No task is placed until the nodes have said which copy was written last. */
   readonly isUnverified: boolean;
-  /** The ids of nodes that did not answer when the home was chosen. They are asked when they return. */
-  readonly unasked: readonly string[];
   /** The last time that a task started, or may have started, without this data. Absent: never. */
   readonly warning:
     | DataWarning
@@ -82,14 +100,10 @@ export interface Volume {
   readonly copy:
     | HomeCopy
     | undefined;
-  /** The nodes that may have data which a user gave up. Each is asked for writes after the given time. */
-  readonly abandoned: readonly NodeTime[];
   /** Present: lost data was replaced, and its host may still join as a new node. */
   readonly lostCopy?:
     | LostCopy
     | undefined;
-  /** The ids of the nodes whose copies have such writes, until a user dismisses them. */
-  readonly newer: readonly string[];
   /** The last write of each stale copy, while the home's copy is lost. Without a time, the copy is empty. */
   readonly staleWrites: readonly NodeTime[];
   /** The last move, until its tasks have started on the new home. If they cannot, the data returns. */
@@ -98,8 +112,6 @@ export interface Volume {
     | undefined;
   /** The anonymous volumes that the last task of each service had below this volume. */
   readonly anonymous: readonly AnonymousPath[];
-  /** The ids of the nodes on which a replica has written a copy of its own. The home lacks those files. */
-  readonly split: readonly string[];
   /** The named volume that has taken this directory's place. No task starts on the directory. */
   readonly convertedTo?:
     | string
@@ -118,8 +130,6 @@ export interface Volume {
   readonly provisionalHome?:
     | string
     | undefined;
-  /** The diverged copies that `split` and `newer` cannot describe, until a user dismisses them. */
-  readonly diverged: readonly DivergedCopy[];
   /** Present: the last restore has brought the hostnames under which the data was written. */
   readonly restoredHostnames?: RestoredHostnames | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
@@ -146,25 +156,51 @@ export interface ReplicaCopies {
   readonly meta:
     | Meta
     | undefined;
-  /** The ids of the nodes whose copies the tasks write, or wrote until the last of them stopped. */
-  readonly inUse: readonly string[];
-  /** The ids of the nodes whose replicas have left, while other tasks went on. */
-  readonly departed: readonly string[];
-  /** The ids of the nodes whose departed copies a user has given up. */
-  readonly dismissed: readonly string[];
   /** Present: the nodes had files in the directory, so only a copy that has changed after this time has writes. */
-  readonly mountedAt?: Timestamp | undefined;
+  readonly mountedAt?:
+    | Timestamp
+    | undefined;
+  /** The copy of a replica that has left is stale, and has a replica's writes until a user dismisses them. */
+  readonly copies: readonly CopyRecord[];
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
-export interface DivergedCopy {
+/** One copy of a volume or a directory. src/model/volumes/copies/list.ts has the invariants. */
+export interface CopyRecord {
   readonly nodeId: string;
-  /** The name of a set-aside copy. The volume's own name: a failover has left the copy behind. */
-  readonly name: string;
-  /** The node was in `split` when the copy was set aside. */
-  readonly isFromReplica: boolean;
-  /** The time of the failover. */
+  /**
+   * The name of a set-aside copy, which has a record only if it has a replica's writes or else lost writes.
+   * Absent: the node's copy under the volume's name, together with those of its set-aside copies whose names are unknown.
+   */
+  readonly setAsideName?: string | undefined;
+  readonly role: CopyRole;
+  /** A replica has written on this node while it was not the home. */
+  readonly hasReplicaWrites: boolean;
+  /** The node has writes that a restore or `volume forget` has left behind, or that were set aside after a failover. */
+  readonly hasLostWrites: boolean;
+  /** Present: the tasks have started elsewhere without this copy. */
+  readonly failover:
+    | CopyFailover
+    | undefined;
+  /** Present: the node has yet to be asked for writes that the home lacks. */
+  readonly examination:
+    | CopyExamination
+    | undefined;
+  /** The node did not respond when the home was chosen. It is asked when it returns. */
+  readonly isUnasked: boolean;
+  /** The time of the row's warning, if only that warning showed that this set-aside copy has diverged. */
+  readonly warnedAt: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface CopyFailover {
   readonly at: Timestamp | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface CopyExamination {
+  /** The home lacks the writes after this time. */
+  readonly since: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -294,7 +330,7 @@ export interface LostCopy {
   readonly at:
     | Timestamp
     | undefined;
-  /** Nodes that were created later have yet to be added to `abandoned`. */
+  /** Nodes that were created later have yet to get an examination. */
   readonly searchedUntil: Timestamp | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -352,30 +388,25 @@ function createBaseVolume(): Volume {
     id: "",
     meta: undefined,
     home: "",
-    stale: [],
+    copies: [],
     move: undefined,
     failure: undefined,
     service: "",
     slot: 0,
     hostname: "",
     isUnverified: false,
-    unasked: [],
     warning: undefined,
     successor: "",
     copy: undefined,
-    abandoned: [],
     lostCopy: undefined,
-    newer: [],
     staleWrites: [],
     arrival: undefined,
     anonymous: [],
-    split: [],
     convertedTo: undefined,
     keptAt: undefined,
     stack: undefined,
     oldCopies: [],
     provisionalHome: undefined,
-    diverged: [],
     restoredHostnames: undefined,
   };
 }
@@ -391,8 +422,8 @@ export const Volume = {
     if (message.home !== "") {
       writer.uint32(26).string(message.home);
     }
-    for (const v of message.stale) {
-      writer.uint32(34).string(v!);
+    for (const v of message.copies) {
+      CopyRecord.encode(v!, writer.uint32(58).fork()).ldelim();
     }
     if (message.move !== undefined) {
       VolumeMove.encode(message.move, writer.uint32(42).fork()).ldelim();
@@ -412,9 +443,6 @@ export const Volume = {
     if (message.isUnverified !== false) {
       writer.uint32(184).bool(message.isUnverified);
     }
-    for (const v of message.unasked) {
-      writer.uint32(194).string(v!);
-    }
     if (message.warning !== undefined) {
       DataWarning.encode(message.warning, writer.uint32(202).fork()).ldelim();
     }
@@ -424,14 +452,8 @@ export const Volume = {
     if (message.copy !== undefined) {
       HomeCopy.encode(message.copy, writer.uint32(802).fork()).ldelim();
     }
-    for (const v of message.abandoned) {
-      NodeTime.encode(v!, writer.uint32(810).fork()).ldelim();
-    }
     if (message.lostCopy !== undefined) {
       LostCopy.encode(message.lostCopy, writer.uint32(834).fork()).ldelim();
-    }
-    for (const v of message.newer) {
-      writer.uint32(842).string(v!);
     }
     for (const v of message.staleWrites) {
       NodeTime.encode(v!, writer.uint32(818).fork()).ldelim();
@@ -441,9 +463,6 @@ export const Volume = {
     }
     for (const v of message.anonymous) {
       AnonymousPath.encode(v!, writer.uint32(1042).fork()).ldelim();
-    }
-    for (const v of message.split) {
-      writer.uint32(1202).string(v!);
     }
     if (message.convertedTo !== undefined) {
       writer.uint32(1210).string(message.convertedTo);
@@ -459,9 +478,6 @@ export const Volume = {
     }
     if (message.provisionalHome !== undefined) {
       writer.uint32(8722).string(message.provisionalHome);
-    }
-    for (const v of message.diverged) {
-      DivergedCopy.encode(v!, writer.uint32(8642).fork()).ldelim();
     }
     if (message.restoredHostnames !== undefined) {
       RestoredHostnames.encode(message.restoredHostnames, writer.uint32(9602).fork()).ldelim();
@@ -498,12 +514,12 @@ export const Volume = {
 
           message.home = reader.string();
           continue;
-        case 4:
-          if (tag !== 34) {
+        case 7:
+          if (tag !== 58) {
             break;
           }
 
-          message.stale.push(reader.string());
+          message.copies.push(CopyRecord.decode(reader, reader.uint32()));
           continue;
         case 5:
           if (tag !== 42) {
@@ -547,13 +563,6 @@ export const Volume = {
 
           message.isUnverified = reader.bool();
           continue;
-        case 24:
-          if (tag !== 194) {
-            break;
-          }
-
-          message.unasked.push(reader.string());
-          continue;
         case 25:
           if (tag !== 202) {
             break;
@@ -575,26 +584,12 @@ export const Volume = {
 
           message.copy = HomeCopy.decode(reader, reader.uint32());
           continue;
-        case 101:
-          if (tag !== 810) {
-            break;
-          }
-
-          message.abandoned.push(NodeTime.decode(reader, reader.uint32()));
-          continue;
         case 104:
           if (tag !== 834) {
             break;
           }
 
           message.lostCopy = LostCopy.decode(reader, reader.uint32());
-          continue;
-        case 105:
-          if (tag !== 842) {
-            break;
-          }
-
-          message.newer.push(reader.string());
           continue;
         case 102:
           if (tag !== 818) {
@@ -616,13 +611,6 @@ export const Volume = {
           }
 
           message.anonymous.push(AnonymousPath.decode(reader, reader.uint32()));
-          continue;
-        case 150:
-          if (tag !== 1202) {
-            break;
-          }
-
-          message.split.push(reader.string());
           continue;
         case 151:
           if (tag !== 1210) {
@@ -659,13 +647,6 @@ export const Volume = {
 
           message.provisionalHome = reader.string();
           continue;
-        case 1080:
-          if (tag !== 8642) {
-            break;
-          }
-
-          message.diverged.push(DivergedCopy.decode(reader, reader.uint32()));
-          continue;
         case 1200:
           if (tag !== 9602) {
             break;
@@ -691,7 +672,7 @@ export const Volume = {
     message.id = object.id ?? "";
     message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
     message.home = object.home ?? "";
-    message.stale = object.stale?.map((e) => e) || [];
+    message.copies = object.copies?.map((e) => CopyRecord.fromPartial(e)) || [];
     message.move = (object.move !== undefined && object.move !== null)
       ? VolumeMove.fromPartial(object.move)
       : undefined;
@@ -702,23 +683,19 @@ export const Volume = {
     message.slot = object.slot ?? 0;
     message.hostname = object.hostname ?? "";
     message.isUnverified = object.isUnverified ?? false;
-    message.unasked = object.unasked?.map((e) => e) || [];
     message.warning = (object.warning !== undefined && object.warning !== null)
       ? DataWarning.fromPartial(object.warning)
       : undefined;
     message.successor = object.successor ?? "";
     message.copy = (object.copy !== undefined && object.copy !== null) ? HomeCopy.fromPartial(object.copy) : undefined;
-    message.abandoned = object.abandoned?.map((e) => NodeTime.fromPartial(e)) || [];
     message.lostCopy = (object.lostCopy !== undefined && object.lostCopy !== null)
       ? LostCopy.fromPartial(object.lostCopy)
       : undefined;
-    message.newer = object.newer?.map((e) => e) || [];
     message.staleWrites = object.staleWrites?.map((e) => NodeTime.fromPartial(e)) || [];
     message.arrival = (object.arrival !== undefined && object.arrival !== null)
       ? VolumeArrival.fromPartial(object.arrival)
       : undefined;
     message.anonymous = object.anonymous?.map((e) => AnonymousPath.fromPartial(e)) || [];
-    message.split = object.split?.map((e) => e) || [];
     message.convertedTo = object.convertedTo ?? undefined;
     message.keptAt = (object.keptAt !== undefined && object.keptAt !== null)
       ? KeptAt.fromPartial(object.keptAt)
@@ -726,7 +703,6 @@ export const Volume = {
     message.stack = object.stack ?? undefined;
     message.oldCopies = object.oldCopies?.map((e) => OldCopy.fromPartial(e)) || [];
     message.provisionalHome = object.provisionalHome ?? undefined;
-    message.diverged = object.diverged?.map((e) => DivergedCopy.fromPartial(e)) || [];
     message.restoredHostnames = (object.restoredHostnames !== undefined && object.restoredHostnames !== null)
       ? RestoredHostnames.fromPartial(object.restoredHostnames)
       : undefined;
@@ -862,7 +838,7 @@ export const RestoredHostnames_ByServiceEntry = {
 };
 
 function createBaseReplicaCopies(): ReplicaCopies {
-  return { id: "", meta: undefined, inUse: [], departed: [], dismissed: [], mountedAt: undefined };
+  return { id: "", meta: undefined, mountedAt: undefined, copies: [] };
 }
 
 export const ReplicaCopies = {
@@ -873,17 +849,11 @@ export const ReplicaCopies = {
     if (message.meta !== undefined) {
       Meta.encode(message.meta, writer.uint32(18).fork()).ldelim();
     }
-    for (const v of message.inUse) {
-      writer.uint32(26).string(v!);
-    }
-    for (const v of message.departed) {
-      writer.uint32(34).string(v!);
-    }
-    for (const v of message.dismissed) {
-      writer.uint32(42).string(v!);
-    }
     if (message.mountedAt !== undefined) {
       Timestamp.encode(message.mountedAt, writer.uint32(50).fork()).ldelim();
+    }
+    for (const v of message.copies) {
+      CopyRecord.encode(v!, writer.uint32(58).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -910,33 +880,19 @@ export const ReplicaCopies = {
 
           message.meta = Meta.decode(reader, reader.uint32());
           continue;
-        case 3:
-          if (tag !== 26) {
-            break;
-          }
-
-          message.inUse.push(reader.string());
-          continue;
-        case 4:
-          if (tag !== 34) {
-            break;
-          }
-
-          message.departed.push(reader.string());
-          continue;
-        case 5:
-          if (tag !== 42) {
-            break;
-          }
-
-          message.dismissed.push(reader.string());
-          continue;
         case 6:
           if (tag !== 50) {
             break;
           }
 
           message.mountedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.copies.push(CopyRecord.decode(reader, reader.uint32()));
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -955,42 +911,65 @@ export const ReplicaCopies = {
     copyUnknown(object, message);
     message.id = object.id ?? "";
     message.meta = (object.meta !== undefined && object.meta !== null) ? Meta.fromPartial(object.meta) : undefined;
-    message.inUse = object.inUse?.map((e) => e) || [];
-    message.departed = object.departed?.map((e) => e) || [];
-    message.dismissed = object.dismissed?.map((e) => e) || [];
     message.mountedAt = (object.mountedAt !== undefined && object.mountedAt !== null)
       ? Timestamp.fromPartial(object.mountedAt)
       : undefined;
+    message.copies = object.copies?.map((e) => CopyRecord.fromPartial(e)) || [];
     return message;
   },
 };
 
-function createBaseDivergedCopy(): DivergedCopy {
-  return { nodeId: "", name: "", isFromReplica: false, at: undefined };
+function createBaseCopyRecord(): CopyRecord {
+  return {
+    nodeId: "",
+    setAsideName: undefined,
+    role: 0,
+    hasReplicaWrites: false,
+    hasLostWrites: false,
+    failover: undefined,
+    examination: undefined,
+    isUnasked: false,
+    warnedAt: undefined,
+  };
 }
 
-export const DivergedCopy = {
-  encode(message: DivergedCopy, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+export const CopyRecord = {
+  encode(message: CopyRecord, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.nodeId !== "") {
       writer.uint32(10).string(message.nodeId);
     }
-    if (message.name !== "") {
-      writer.uint32(18).string(message.name);
+    if (message.setAsideName !== undefined) {
+      writer.uint32(18).string(message.setAsideName);
     }
-    if (message.isFromReplica !== false) {
-      writer.uint32(24).bool(message.isFromReplica);
+    if (message.role !== 0) {
+      writer.uint32(24).int32(message.role);
     }
-    if (message.at !== undefined) {
-      Timestamp.encode(message.at, writer.uint32(34).fork()).ldelim();
+    if (message.hasReplicaWrites !== false) {
+      writer.uint32(32).bool(message.hasReplicaWrites);
+    }
+    if (message.hasLostWrites !== false) {
+      writer.uint32(40).bool(message.hasLostWrites);
+    }
+    if (message.failover !== undefined) {
+      CopyFailover.encode(message.failover, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.examination !== undefined) {
+      CopyExamination.encode(message.examination, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.isUnasked !== false) {
+      writer.uint32(64).bool(message.isUnasked);
+    }
+    if (message.warnedAt !== undefined) {
+      Timestamp.encode(message.warnedAt, writer.uint32(74).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
   },
 
-  decode(input: _m0.Reader | Uint8Array, length?: number): DivergedCopy {
+  decode(input: _m0.Reader | Uint8Array, length?: number): CopyRecord {
     const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
     let end = length === undefined ? reader.len : reader.pos + length;
-    const message = createBaseDivergedCopy() as any;
+    const message = createBaseCopyRecord() as any;
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
@@ -1006,17 +985,113 @@ export const DivergedCopy = {
             break;
           }
 
-          message.name = reader.string();
+          message.setAsideName = reader.string();
           continue;
         case 3:
           if (tag !== 24) {
             break;
           }
 
-          message.isFromReplica = reader.bool();
+          message.role = reader.int32() as any;
           continue;
         case 4:
-          if (tag !== 34) {
+          if (tag !== 32) {
+            break;
+          }
+
+          message.hasReplicaWrites = reader.bool();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.hasLostWrites = reader.bool();
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.failover = CopyFailover.decode(reader, reader.uint32());
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.examination = CopyExamination.decode(reader, reader.uint32());
+          continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.isUnasked = reader.bool();
+          continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.warnedAt = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<CopyRecord>): CopyRecord {
+    return CopyRecord.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CopyRecord>): CopyRecord {
+    const message = createBaseCopyRecord() as any;
+    copyUnknown(object, message);
+    message.nodeId = object.nodeId ?? "";
+    message.setAsideName = object.setAsideName ?? undefined;
+    message.role = object.role ?? 0;
+    message.hasReplicaWrites = object.hasReplicaWrites ?? false;
+    message.hasLostWrites = object.hasLostWrites ?? false;
+    message.failover = (object.failover !== undefined && object.failover !== null)
+      ? CopyFailover.fromPartial(object.failover)
+      : undefined;
+    message.examination = (object.examination !== undefined && object.examination !== null)
+      ? CopyExamination.fromPartial(object.examination)
+      : undefined;
+    message.isUnasked = object.isUnasked ?? false;
+    message.warnedAt = (object.warnedAt !== undefined && object.warnedAt !== null)
+      ? Timestamp.fromPartial(object.warnedAt)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseCopyFailover(): CopyFailover {
+  return { at: undefined };
+}
+
+export const CopyFailover = {
+  encode(message: CopyFailover, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(10).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CopyFailover {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCopyFailover() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
             break;
           }
 
@@ -1031,16 +1106,62 @@ export const DivergedCopy = {
     return message;
   },
 
-  create(base?: DeepPartial<DivergedCopy>): DivergedCopy {
-    return DivergedCopy.fromPartial(base ?? {});
+  create(base?: DeepPartial<CopyFailover>): CopyFailover {
+    return CopyFailover.fromPartial(base ?? {});
   },
-  fromPartial(object: DeepPartial<DivergedCopy>): DivergedCopy {
-    const message = createBaseDivergedCopy() as any;
+  fromPartial(object: DeepPartial<CopyFailover>): CopyFailover {
+    const message = createBaseCopyFailover() as any;
     copyUnknown(object, message);
-    message.nodeId = object.nodeId ?? "";
-    message.name = object.name ?? "";
-    message.isFromReplica = object.isFromReplica ?? false;
     message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    return message;
+  },
+};
+
+function createBaseCopyExamination(): CopyExamination {
+  return { since: undefined };
+}
+
+export const CopyExamination = {
+  encode(message: CopyExamination, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.since !== undefined) {
+      Timestamp.encode(message.since, writer.uint32(10).fork()).ldelim();
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CopyExamination {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCopyExamination() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.since = Timestamp.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<CopyExamination>): CopyExamination {
+    return CopyExamination.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CopyExamination>): CopyExamination {
+    const message = createBaseCopyExamination() as any;
+    copyUnknown(object, message);
+    message.since = (object.since !== undefined && object.since !== null)
+      ? Timestamp.fromPartial(object.since)
+      : undefined;
     return message;
   },
 };

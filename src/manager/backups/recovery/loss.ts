@@ -4,7 +4,7 @@ import { millis } from "../../../base/index.ts";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.ts";
 import { type Node, NodeState } from "../../../gen/skep/v1/objects.ts";
 import { HomeCopyState, type Volume } from "../../../gen/skep/v1/volume.ts";
-import { continuesBackups, isCopyLost, type NodeCopies, nodeName } from "../../../model/index.ts";
+import { continuesBackups, isCopyLost, type NodeCopies, nodeName, staleNodesOf } from "../../../model/index.ts";
 import { rejoinedNodes } from "../../../scheduler/index.ts";
 import type { View } from "../../../store/index.ts";
 
@@ -50,7 +50,7 @@ export function lossOf(view: View, row: Volume, answers: readonly NodeCopies[], 
     if (copy === undefined || isEmpty(copy)) continue;
     if (rejoinedNodes(view, row).some(({ id }) => id === node.id))
       return { kind: "open", reason: `${nodeName(node)} has rejoined with the data` };
-    if (!row.stale.includes(node.id)) return otherCopy(node, undefined);
+    if (!staleNodesOf(row).includes(node.id)) return otherCopy(node, undefined);
     if (!isFromInterruptedRestore(row, node, copy)) older.push({ node, writtenMs: writtenMsOf(copy, nowMs) });
   }
   return { kind: "lost", older };

@@ -13,6 +13,7 @@ import {
   routesOf,
   stackIn,
   stackOf,
+  staleNodesOf,
 } from "../../../model/index.ts";
 import { releasesOf, revisionsByImage, specOf, type Transaction, type WriterModules } from "../../../store/index.ts";
 import type { Control } from "../control.ts";
@@ -122,7 +123,7 @@ export class PreviewRemoval {
     if (moving) return [`the volume ${moving.id} is being moved`];
     const ran = store.table("stack").get(this.#stack)?.previewNodes?.ids;
     // A move or a restore puts a volume on a node without running a task there.
-    const used = ran && new Set([...ran, ...own.flatMap(({ home, stale }) => [home, ...stale])]);
+    const used = ran && new Set([...ran, ...own.flatMap((row) => [row.home, ...staleNodesOf(row)])]);
     const nodes = [...store.table("node").all()].filter(({ id, status }) => {
       if (used?.has(id) === false && status?.state !== NodeState.READY) return false;
       const wasAlwaysAway =

@@ -16,6 +16,7 @@ import {
   type NodeCopies,
   type NodeVolumes,
   savesCheckouts,
+  staleNodesOf,
 } from "../../../model/index.ts";
 import {
   allowsNode,
@@ -216,7 +217,7 @@ function review(
   writes: Writes,
 ): void {
   const isPinned = directory.mounted.some(({ writers }) => writers.some(({ spec }) => asksForOneHome(spec)));
-  if (isPinned || row.stale.length + row.oldCopies.length > 0)
+  if (isPinned || staleNodesOf(row).length + row.oldCopies.length > 0)
     return tx.put("volume", { ...row, provisionalHome: undefined });
   const isSilent = !responses.some(({ node, copies }) => node.id === row.home && copies);
   // A fresh clone on another node must not take the place of data that a restore can bring back.

@@ -15,6 +15,7 @@ import {
   type RemovedCopy,
   replicaNodesOf,
   replicaTransitions,
+  staleNodesOf,
   stateOf,
 } from "../../../model/index.ts";
 import { dataUserOf, nameKey, type Transaction, type View } from "../../../store/index.ts";
@@ -64,7 +65,10 @@ export class VolumeRecords {
       if (row === undefined && replicas) return name;
       if (row === undefined) throw new SwarmError("NotFound", `volume ${name} has no home`);
       if (row.convertedTo !== undefined) {
-        const back = copyTransitions.homeChanged(row, tx.table("node"), { by: "choice", to: row.stale[0] ?? "" });
+        const back = copyTransitions.homeChanged(row, tx.table("node"), {
+          by: "choice",
+          to: staleNodesOf(row)[0] ?? "",
+        });
         tx.put("volume", { ...back, hostname: row.hostname, convertedTo: undefined });
         return name;
       }
@@ -142,7 +146,7 @@ function dropCopy(tx: Transaction, copy: RemovedCopy, users: ReadonlyMap<string,
   const suspects = mayStillBeWritten(tx, copy) ? [copy.nodeId] : [];
   const next = copyTransitions.copyFound(removed, nodes, suspects, { state: "unexamined" });
   const hasDiverged = copiesOf(next).some(({ nodeId, causes }) => causes.length > 0 && nodes.get(nodeId));
-  if (next.home === "" && next.stale.length === 0 && !hasDiverged && !isNamed) tx.delete("volume", row.id);
+  if (next.home === "" && staleNodesOf(next).length === 0 && !hasDiverged && !isNamed) tx.delete("volume", row.id);
   else if (!deepEqual(next, row)) tx.put("volume", next);
 }
 

@@ -11,6 +11,7 @@ import {
   isBindDirectory,
   isGlobal,
   localDataOf,
+  nodesInUseOf,
 } from "../../../model/index.ts";
 import type { PlannedPlacement } from "../../../scheduler/index.ts";
 import {
@@ -163,7 +164,8 @@ export class DataPlanner {
   /** A written directory of a checkout may have no home, and its task then starts on any clone. */
   #noteUnhomed(id: string, Task: string, nodeId: string): void {
     const view = this.#draft;
-    const { inUse = [] } = (isBindDirectory(id) && view.table("replicaCopies").get(id)) || {};
+    const replicas = isBindDirectory(id) && view.table("replicaCopies").get(id);
+    const inUse = replicas ? nodesInUseOf(replicas) : [];
     for (const from of inUse.filter((each) => each !== nodeId && view.table("node").get(each)))
       this.#steps.push({
         Volume: id,

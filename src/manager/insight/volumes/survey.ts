@@ -13,7 +13,7 @@ import {
 } from "../../../docker/index.ts";
 import { VolumeCopy } from "../../../gen/skep/v1/copies.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
-import { isLocalVolume, type NodeCopies, parseCopyName } from "../../../model/index.ts";
+import { isLocalVolume, type NodeCopies, parseCopyName, staleNodesOf } from "../../../model/index.ts";
 import {
   copiesRowOf,
   nestedVolumes,
@@ -75,9 +75,10 @@ function copiesByVolume(
     }
   }
   const answered = new Set(answers.filter(({ copies }) => copies).map(({ node }) => node.id));
-  for (const { id: name, home, stale } of rows) {
+  for (const row of rows) {
+    const name = row.id;
     const found = byVolume.get(name) ?? [];
-    for (const nodeId of new Set([home, ...stale])) {
+    for (const nodeId of new Set([row.home, ...staleNodesOf(row)])) {
       if (nodeId === "" || found.some((each) => each.nodeId === nodeId && each.copy.name === name)) continue;
       const presence = answered.has(nodeId) ? "missing" : "unknown";
       found.push({ nodeId, copy: VolumeCopy.fromPartial({ name }), presence });
@@ -96,7 +97,7 @@ function copyRole(
   if (row?.home === nodeId) return "home";
   // A service that has grown to several replicas writes the copy of each of its nodes.
   const isShared = users.length > 0 && !users.some(({ isOnlyCopy }) => isOnlyCopy);
-  if (!row?.stale.includes(nodeId) || isShared) return "local";
+  if (!row || !staleNodesOf(row).includes(nodeId) || isShared) return "local";
   return users.some(({ service }) => nodesWriting(view, service.id, copy.name).includes(nodeId)) ? "local" : "stale";
 }
 

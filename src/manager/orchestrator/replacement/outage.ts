@@ -95,9 +95,7 @@ function hasStarted(context: ServiceContext, task: Task): boolean {
  */
 function hasLostHome(context: ServiceContext, task: Task): boolean {
   const startedMs = millis(task.outage?.startedAt);
-  return context
-    .bindingVolumes(task)
-    .some(({ stale, meta }) => stale.includes(task.nodeId) && millis(meta?.updatedAt) >= startedMs);
+  return context.volumesLeftBehind(task).some(({ meta }) => millis(meta?.updatedAt) >= startedMs);
 }
 
 function hasNodeReturned(context: ServiceContext, task: Task): boolean {

@@ -3,7 +3,8 @@
 // A host that joins again gets a new ID. So a removed node's record only tells that such a copy exists somewhere, and
 // has the new nodes searched for it. Some records of each kind tell that as well as all of them.
 
-import { type CopyList, type NamedRecord, namedRecordsOf, patched, setAsideRecordsOf } from "./list.ts";
+import type { CopyRecord } from "../../../gen/skep/v1/volume.ts";
+import { type CopyList, namedRecordsOf, patched, setAsideRecordsOf } from "./list.ts";
 import type { KnownNodes } from "./suspects.ts";
 
 /** @limit Volumes: copies of each kind on removed nodes that a volume's record lists; the others stay protected from Skep's prune */
@@ -21,6 +22,6 @@ export function withRemovedBounded(copies: CopyList, nodes: KnownNodes): CopyLis
   return all.filter((copy) => !surplus.has(copy));
 }
 
-function kindOf({ role, hasReplicaWrites, hasLostWrites, failover, examination, isUnasked }: NamedRecord): string {
+function kindOf({ role, hasReplicaWrites, hasLostWrites, failover, examination, isUnasked }: CopyRecord): string {
   return [role, hasReplicaWrites, hasLostWrites, Boolean(failover), Boolean(examination), isUnasked].join();
 }

@@ -4,10 +4,9 @@
 // has left is stale and has a replica's writes, until a user dismisses them. The list has a table of its own, because a
 // volume's row without a home means that a user has forgotten the data.
 
-import { type ReplicaCopies, Volume } from "../../../gen/skep/v1/volume.ts";
-import { type CopyList, checked, nodesWhere, nodesWithRole, patched } from "./list.ts";
+import { type CopyRecord, CopyRole, type ReplicaCopies, Volume } from "../../../gen/skep/v1/volume.ts";
+import { type CopyList, checked, copyListOf, nodesWhere, nodesWithRole, patched, withCopyList } from "./list.ts";
 import { copyTransitions } from "./rows.ts";
-import { copyListOf, replicaListOf, withCopyList, withReplicaList } from "./stored.ts";
 import type { KnownNodes } from "./suspects.ts";
 import { dismissed } from "./transitions.ts";
 
@@ -38,14 +37,14 @@ function useChanged(copies: CopyList, nodes: KnownNodes, { writing, replicas, is
     // When the last task stops, its copy remains the one that the next task would see.
     const hasLeft = writing.length > 0 ? !writing.includes(nodeId) : hasReplicaWrites;
     return isNeeded && hasLeft
-      ? { role: "stale", hasReplicaWrites: true }
-      : { role: "in use", hasReplicaWrites: false };
+      ? { role: CopyRole.STALE, hasReplicaWrites: true }
+      : { role: CopyRole.IN_USE, hasReplicaWrites: false };
   });
 }
 
 /** A node has a copy with files. A copy that the list has keeps its state. */
 function copyFound(copies: CopyList, nodeId: string): CopyList {
-  return copies.some((copy) => copy.nodeId === nodeId) ? copies : patched(copies, [nodeId], { role: "in use" });
+  return copies.some((copy) => copy.nodeId === nodeId) ? copies : patched(copies, [nodeId], { role: CopyRole.IN_USE });
 }
 
 /** The node has no copy, or one without files. */
@@ -55,23 +54,28 @@ function copyRemoved(copies: CopyList, nodeId: string): CopyList {
 
 /** The nodes that have a copy in any state. */
 export function replicaNodesOf(row: ReplicaCopies): readonly string[] {
-  return replicaListOf(row).map(({ nodeId }) => nodeId);
+  return row.copies.map(({ nodeId }) => nodeId);
+}
+
+/** The nodes whose copies the tasks write, or wrote until the last of them stopped. */
+export function nodesInUseOf(row: ReplicaCopies): readonly string[] {
+  return nodesWithRole(row.copies, CopyRole.IN_USE);
 }
 
 /** The nodes whose copies replicas use or have left, until a user dismisses them. */
 export function replicaWritersOf(row: ReplicaCopies): readonly string[] {
-  return nodesWithWrites(replicaListOf(row));
+  return nodesWithWrites(row.copies);
 }
 
 /** The departed copies as the row of a volume, from which `copiesOf` reads them as diverged. */
 export function departedAsRow(row: ReplicaCopies): Volume {
-  const departed = replicaListOf(row).filter((copy) => copy.kind === "named" && copy.hasReplicaWrites);
-  return withCopyList(Volume.fromPartial({ id: row.id }), departed);
+  const departed = row.copies.filter(({ hasReplicaWrites }) => hasReplicaWrites);
+  return { ...Volume.fromPartial({ id: row.id }), copies: departed };
 }
 
 /** The row of data that has got a home, with the copies that the replicas had written by then. */
 export function withReplicaCopies(row: Volume, nodes: KnownNodes, replicas: ReplicaCopies): Volume {
-  const ids = nodesWithWrites(replicaListOf(replicas));
+  const ids = nodesWithWrites(replicas.copies);
   const next = copyTransitions.copyFound(row, nodes, ids, { state: "replica" });
   // `copyFound` ignores a removed node, whose host may join again with its copy.
   const removed = ids.filter((id) => !nodes.get(id));
@@ -80,10 +84,18 @@ export function withReplicaCopies(row: Volume, nodes: KnownNodes, replicas: Repl
 
 /** The nodes whose copies no user has given up. */
 function nodesWithWrites(copies: CopyList): readonly string[] {
-  return [...nodesWithRole(copies, "in use"), ...nodesWhere(copies, ({ hasReplicaWrites }) => hasReplicaWrites)];
+  return [...nodesWithRole(copies, CopyRole.IN_USE), ...nodesWhere(copies, ({ hasReplicaWrites }) => hasReplicaWrites)];
 }
 
 function onRow<Args extends readonly unknown[]>(transition: (copies: CopyList, ...args: Args) => CopyList) {
-  return (row: ReplicaCopies, ...args: Args): ReplicaCopies =>
-    withReplicaList(row, checked(transition(replicaListOf(row), ...args)));
+  return (row: ReplicaCopies, ...args: Args): ReplicaCopies => ({
+    ...row,
+    copies: checked(transition(row.copies, ...args)).toSorted((a, b) => rankOf(a) - rankOf(b)),
+  });
+}
+
+/** Users see the copies in use first, then those whose replicas have left, and then the dismissed ones. */
+function rankOf({ role, hasReplicaWrites }: CopyRecord): number {
+  if (role === CopyRole.IN_USE) return 0;
+  return hasReplicaWrites ? 1 : 2;
 }

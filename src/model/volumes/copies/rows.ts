@@ -5,11 +5,11 @@
 // none of them a state: the home's hostname and mark, the warning, the dates of stale copies, and pending renames.
 
 import { millis } from "../../../base/index.ts";
-import { HomeCopyState, type OldCopy, Volume } from "../../../gen/skep/v1/volume.ts";
+import { type CopyRecord, HomeCopyState, type OldCopy, Volume } from "../../../gen/skep/v1/volume.ts";
 import { isBindDirectory } from "../data.ts";
+import { copyListOf, namedRecordOn, withCopyList } from "./list.ts";
 import { withRemovedBounded } from "./removed.ts";
 import { hasAnyLostWrites } from "./states.ts";
-import { copyListOf, withCopyList } from "./stored.ts";
 import { type KnownNodes, suspectsOf, withFutureSuspects, withSearchAdvanced } from "./suspects.ts";
 import type { CopyContext, Examination, FoundCopy, HomeChange } from "./transitions.ts";
 import * as transitions from "./transitions.ts";
@@ -39,8 +39,10 @@ function homeChanged(row: Volume, nodes: KnownNodes, change: HomeChange): Volume
       const oldCopies = withRename(next.oldCopies, row.home, change.suffix);
       return { ...next, oldCopies: oldCopies.filter(({ nodeId, isSetAside }) => isSetAside || nodeId !== to) };
     }
-    case "conversion":
-      return { ...next, stale: [row.home, ...next.stale.filter((id) => id !== row.home)] };
+    case "conversion": {
+      const rankOf = ({ nodeId }: CopyRecord): number => (nodeId === row.home ? 0 : 1);
+      return { ...next, copies: next.copies.toSorted((a, b) => rankOf(a) - rankOf(b)) };
+    }
     case "takeover":
       return withFutureSuspects(next, nodes, millis(change.since));
     case "restore":
@@ -120,9 +122,7 @@ function contextOf(row: Volume, nodes: KnownNodes): CopyContext {
     warning: row.warning,
     isHomeCopyMissing: row.copy?.state === HomeCopyState.MISSING,
     suspects: suspectsOf(row, nodes),
-    // The node's other entries are set-aside copies.
-    leftBehindAt: (id) =>
-      row.diverged.find(({ nodeId, name }) => nodeId === id && name === row.id)?.at ?? row.warning?.at,
+    leftBehindAt: (id) => namedRecordOn(row.copies, id).failover?.at ?? row.warning?.at,
   };
 }
 

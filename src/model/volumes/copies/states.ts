@@ -4,9 +4,16 @@
 // diverged: a copy that is kept in vain costs disk space, and one that is deleted in error costs data.
 
 import { millis } from "../../../base/index.ts";
-import type { Volume } from "../../../gen/skep/v1/volume.ts";
-import { type CopyList, type NamedRecord, namedRecordOn, namedRecordsOf, setAsideRecordsOf } from "./list.ts";
-import { copyListOf } from "./stored.ts";
+import { type CopyRecord, CopyRole, type Volume } from "../../../gen/skep/v1/volume.ts";
+import {
+  type CopyList,
+  copyListOf,
+  namedRecordOn,
+  namedRecordsOf,
+  nodesWhere,
+  nodesWithRole,
+  setAsideRecordsOf,
+} from "./list.ts";
 
 export interface Copy {
   readonly nodeId: string;
@@ -31,28 +38,28 @@ export function copiesOf(row: Volume): readonly Copy[] {
   const list = copyListOf(row);
   const warned = warningCauses(list, row);
   const named = namedRecordsOf(list).flatMap((record) => namedCopyOf(record, row.id, warned) ?? []);
-  // Users see these in the order in which their writes were found.
-  const unlisted = [...new Set([...row.split, ...row.newer, row.home])].flatMap(
-    (nodeId) => unlistedCopyOf(namedRecordOn(list, nodeId)) ?? [],
+  const unlisted = namedRecordsOf(list).flatMap((record) => unlistedCopyOf(record) ?? []);
+  const setAside = setAsideRecordsOf(list).map((record) =>
+    copyWith(record.nodeId, record.setAsideName, causesOfWrites(record), false),
   );
-  const setAside = setAsideRecordsOf(list).map(({ nodeId, name, cause }) => copyWith(nodeId, name, [cause], false));
   return [...named, ...unlisted, ...setAside];
 }
 
-function namedCopyOf(record: NamedRecord, name: string, warned: readonly Cause[]): Copy | undefined {
+function namedCopyOf(record: CopyRecord, name: string, warned: readonly Cause[]): Copy | undefined {
   const { nodeId, role, failover, examination, isUnasked } = record;
-  if (role === "home") return { nodeId, name, state: "home", causes: [] };
+  if (role === CopyRole.HOME) return { nodeId, name, state: "home", causes: [] };
   const isUnexamined = examination !== undefined || isUnasked;
-  if (role !== "stale" && !isUnexamined && !failover) return undefined;
-  const causes = role === "stale" ? [...causesOfWrites(record), ...warned] : [];
+  if (role !== CopyRole.STALE && !isUnexamined && !failover) return undefined;
+  const causes = role === CopyRole.STALE ? [...causesOfWrites(record), ...warned] : [];
   return copyWith(nodeId, name, failover ? [...causes, "failover"] : causes, isUnexamined);
 }
 
 /** Without a stale copy, the node's own writes can only be in set-aside copies. So can what the home has yet to examine. */
-function unlistedCopyOf(record: NamedRecord): Copy | undefined {
+function unlistedCopyOf(record: CopyRecord): Copy | undefined {
   const { nodeId, role, examination } = record;
   const causes = causesOfWrites(record);
-  const exists = role !== "stale" && (causes.length > 0 || (role === "home" && examination !== undefined));
+  const exists =
+    role !== CopyRole.STALE && (causes.length > 0 || (role === CopyRole.HOME && examination !== undefined));
   return exists ? copyWith(nodeId, undefined, causes, examination !== undefined) : undefined;
 }
 
@@ -91,9 +98,7 @@ export function hasOnlyWarning(row: Volume): boolean {
 
 /** Whether there is a warning, and no record says which copy it is about. */
 export function isWarningUnexplained(copies: CopyList, warning: object | undefined): boolean {
-  const isExplained = copies.some((copy) =>
-    copy.kind === "named" ? copy.hasLostWrites || copy.failover : copy.cause === "loss" && !copy.warnedAt,
-  );
+  const isExplained = copies.some(({ hasLostWrites, failover, warnedAt }) => (hasLostWrites && !warnedAt) || failover);
   return warning !== undefined && !isExplained;
 }
 
@@ -103,12 +108,22 @@ export function isWarned(copies: CopyList, warning: object | undefined): boolean
 }
 
 export function hasAnyLostWrites(copies: CopyList): boolean {
-  return copies.some((copy) => (copy.kind === "named" ? copy.hasLostWrites : copy.cause === "loss"));
+  return copies.some(({ hasLostWrites }) => hasLostWrites);
 }
 
 /** The nodes that are asked for writes which a restore or `volume forget` has left behind. */
-export function nodesToExamine({ abandoned }: Volume): readonly string[] {
-  return abandoned.map(({ nodeId }) => nodeId);
+export function nodesToExamine({ copies }: Volume): readonly string[] {
+  return nodesWhere(copies, ({ examination }) => examination);
+}
+
+/** The nodes other than the home that have a copy under the volume's name, in the order of their discovery. */
+export function staleNodesOf({ copies }: Volume): readonly string[] {
+  return nodesWithRole(copies, CopyRole.STALE);
+}
+
+/** The nodes that did not respond when the home was chosen. They are asked when they return. */
+export function unaskedNodesOf({ copies }: Volume): readonly string[] {
+  return nodesWhere(copies, ({ isUnasked }) => isUnasked);
 }
 
 /** The time after which the node's writes are missing on the home. Undefined: the node is not to be examined. */
@@ -117,7 +132,7 @@ export function examinedSinceMs(row: Volume, nodeId: string): number | undefined
   return examination && millis(examination.since);
 }
 
-function causesOfWrites({ hasReplicaWrites, hasLostWrites }: NamedRecord): readonly Cause[] {
+function causesOfWrites({ hasReplicaWrites, hasLostWrites }: CopyRecord): readonly Cause[] {
   return [...(hasReplicaWrites ? (["replica"] as const) : []), ...(hasLostWrites ? (["loss"] as const) : [])];
 }
 

@@ -3,8 +3,7 @@
 import { millis, type WallTime, wallTime } from "../../../base/index.ts";
 import type { Node } from "../../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";
-import { type CopyList, checked, homeOf, withExaminations } from "./list.ts";
-import { copyListOf, withCopyList } from "./stored.ts";
+import { type CopyList, checked, copyListOf, homeOf, withCopyList, withExaminations } from "./list.ts";
 
 export interface KnownNodes {
   get(id: string): Node | undefined;

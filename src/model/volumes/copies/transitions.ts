@@ -18,17 +18,17 @@
 
 import { invariant, millis, type WallTime, wallTime } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
+import { CopyRecord, CopyRole } from "../../../gen/skep/v1/volume.ts";
 import {
   type CopyList,
   checked,
   homeOf,
-  type NamedRecord,
+  isNamed,
   namedRecordOn,
   namedRecordsOf,
   nodesWhere,
   nodesWithRole,
   patched,
-  type SetAsideRecord,
   setAsideRecordsOf,
   withExaminations,
   withoutDuplicates,
@@ -80,7 +80,7 @@ export function homeChanged(copies: CopyList, context: CopyContext, change: Home
 /** A transfer has renamed the node's copy. A failover describes only a named copy, so it turns into lost writes (T2). */
 function withCopySetAside(copies: CopyList, { warning }: CopyContext, nodeId: string): CopyList {
   return patched(copies, [nodeId], ({ role, failover, hasLostWrites }) => {
-    const isLeftBehind = failover !== undefined || (role === "stale" && isWarned(copies, warning));
+    const isLeftBehind = failover !== undefined || (role === CopyRole.STALE && isWarned(copies, warning));
     return { failover: undefined, hasLostWrites: hasLostWrites || isLeftBehind };
   });
 }
@@ -94,9 +94,11 @@ function withCopyInUse(copies: CopyList, nodeId: string): CopyList {
 function withHome(copies: CopyList, { nodes }: CopyContext, to: string): CopyList {
   const former = homeOf(copies);
   if (to === former) return copies;
-  return withStale(patched(patched(copies, [former], { role: "unconfirmed" }), [to], { role: "home" }), nodes, [
-    former,
-  ]);
+  return withStale(
+    patched(patched(copies, [former], { role: CopyRole.UNCONFIRMED }), [to], { role: CopyRole.HOME }),
+    nodes,
+    [former],
+  );
 }
 
 /** `copies` has the new home already, and the former home's copy is stale there. */
@@ -108,7 +110,7 @@ function withFormerHomeSettled(before: CopyList, copies: CopyList, context: Copy
     case "move":
       return copies;
     case "conversion":
-      return patched(copies, [former], { role: "stale" });
+      return patched(copies, [former], { role: CopyRole.STALE });
     case "failover":
       // Without a warning, a user has dismissed the failover while the task was starting.
       if (former === change.to || warning === undefined) return copies;
@@ -128,13 +130,17 @@ function withFormerHomeSettled(before: CopyList, copies: CopyList, context: Copy
 /** Both IDs name one host, so the former ID has no copy of its own, and its set-aside copies belong to the new ID. */
 function withNewNodeId(copies: CopyList, former: string, to: string): CopyList {
   const old = namedRecordOn(copies, former);
-  const cleared = patched(copies, [former], { role: "unconfirmed", hasReplicaWrites: false, hasLostWrites: false });
+  const cleared = patched(copies, [former], {
+    role: CopyRole.UNCONFIRMED,
+    hasReplicaWrites: false,
+    hasLostWrites: false,
+  });
   const merged = patched(cleared, [to], (own) => ({
     hasReplicaWrites: own.hasReplicaWrites || old.hasReplicaWrites,
     hasLostWrites: own.hasLostWrites || old.hasLostWrites,
   }));
   return withoutDuplicates(
-    merged.map((copy) => (copy.kind === "set aside" && copy.nodeId === former ? { ...copy, nodeId: to } : copy)),
+    merged.map((copy) => (!isNamed(copy) && copy.nodeId === former ? { ...copy, nodeId: to } : copy)),
   );
 }
 
@@ -146,7 +152,7 @@ function withDataGivenUp(before: CopyList, copies: CopyList, context: CopyContex
   const { nodes, warning } = context;
   const former = homeOf(before);
   const home = homeOf(copies);
-  const stale = nodesWithRole(before, "stale");
+  const stale = nodesWithRole(before, CopyRole.STALE);
   const unasked = nodesWhere(before, ({ isUnasked }) => isUnasked);
   const isSilent = (id: string): boolean => nodes.get(id)?.status?.state !== NodeState.READY;
   const isWarningKept = hasAnyLostWrites(copies);
@@ -170,7 +176,7 @@ function withDataGivenUp(before: CopyList, copies: CopyList, context: CopyContex
   const shown = home === "" ? [] : [...stale, ...unasked, former].filter((id) => id !== home);
   const failedOver = isWarningKept ? [] : nodesWhere(copies, ({ failover }) => failover);
   const settled = patched(patched(copies, failedOver, { failover: undefined }), unasked, { isUnasked: false });
-  return withExaminations(patched(settled, shown, { role: "stale" }), toExamine, sinceOf);
+  return withExaminations(patched(settled, shown, { role: CopyRole.STALE }), toExamine, sinceOf);
 }
 
 /** Whether a restore or `forget` that makes `to` the home may leave writes behind. One in place overwrites them on purpose. */
@@ -216,7 +222,7 @@ function withFound(
       return patched(listed, ids, { hasReplicaWrites: true });
     case "foreign": {
       // Nobody knows who wrote it. A warning suggests the task that it is about, and otherwise a replica is likely.
-      const stale = nodesWithRole(copies, "stale");
+      const stale = nodesWithRole(copies, CopyRole.STALE);
       const added = ids.filter((id) => !stale.includes(id));
       return patched(listed, added, warning ? { failover: { at: warning.at } } : { hasReplicaWrites: true });
     }
@@ -274,11 +280,11 @@ function withUnasked(copies: CopyList, nodeIds: readonly string[]): CopyList {
 function withHomeExamined(copies: CopyList, nodes: KnownNodes): CopyList {
   const ended = nodesWhere(
     copies,
-    ({ nodeId, role, examination }) => examination && (role === "home" || !nodes.get(nodeId)),
+    ({ nodeId, role, examination }) => examination && (role === CopyRole.HOME || !nodes.get(nodeId)),
   );
   return patched(copies, ended, ({ role, hasLostWrites }) => ({
     examination: undefined,
-    hasLostWrites: hasLostWrites || role === "home",
+    hasLostWrites: hasLostWrites || role === CopyRole.HOME,
   }));
 }
 
@@ -291,18 +297,19 @@ function withSetAsideNames(
 ): CopyList {
   const own = namedRecordOn(copies, nodeId);
   // While the node has a stale copy, the writes may be in that one, so its record keeps them.
-  const passesWrites = own.role !== "stale" && hasOwnWrites(own);
-  const recordOf = (name: string): SetAsideRecord | readonly [] => {
+  const passesWrites = own.role !== CopyRole.STALE && hasOwnWrites(own);
+  const recordOf = (name: string): CopyRecord | readonly [] => {
     // A host that has joined again has the copies of its former node.
-    const known = setAsideRecordsOf(copies).find((copy) => copy.name === name);
+    const known = setAsideRecordsOf(copies).find((copy) => copy.setAsideName === name);
     if (known) return { ...known, nodeId };
-    const record = { kind: "set aside", nodeId, name } as const;
-    if (passesWrites) return { ...record, cause: own.hasLostWrites ? "loss" : "replica", warnedAt: undefined };
-    return isWarningUnexplained(copies, warning) ? { ...record, cause: "loss", warnedAt: warning?.at } : [];
+    const record = CopyRecord.fromPartial({ nodeId, setAsideName: name });
+    if (passesWrites) return { ...record, hasLostWrites: own.hasLostWrites, hasReplicaWrites: !own.hasLostWrites };
+    return isWarningUnexplained(copies, warning) ? { ...record, hasLostWrites: true, warnedAt: warning?.at } : [];
   };
   // Nobody lists all set-aside directories, so a list without one does not show that it is gone.
   const kept = copies.filter(
-    (copy) => isDirectory || copy.kind === "named" || copy.nodeId !== nodeId || names.includes(copy.name),
+    ({ nodeId: id, setAsideName }) =>
+      isDirectory || setAsideName === undefined || id !== nodeId || names.includes(setAsideName),
   );
   const next = withoutDuplicates([...kept, ...names.flatMap(recordOf)]);
   return passesWrites ? patched(next, [nodeId], { hasReplicaWrites: false, hasLostWrites: false }) : next;
@@ -322,8 +329,8 @@ export function copyRemoved(copies: CopyList, context: CopyContext, removal: Rem
   const current = withStale(copies, context.nodes, []);
   const left =
     setAsideName === undefined
-      ? patched(current, [nodeId], { role: "unconfirmed", failover: undefined })
-      : current.filter((copy) => copy.kind === "named" || copy.nodeId !== nodeId || copy.name !== setAsideName);
+      ? patched(current, [nodeId], { role: CopyRole.UNCONFIRMED, failover: undefined })
+      : current.filter((copy) => copy.nodeId !== nodeId || copy.setAsideName !== setAsideName);
   const next = mayHaveSetAside ? left : withSetAsideNames(left, context, nodeId, []);
   // The unasked nodes could only have changed the choice of the home.
   const isHomeRemoved = setAsideName === undefined && nodeId === homeOf(copies);
@@ -338,7 +345,7 @@ export function dismissed(copies: CopyList, written: readonly string[]): CopyLis
   const diverged = nodesWhere(copies, (copy) => hasOwnWrites(copy) || copy.failover);
   return checked(
     patched(namedRecordsOf(copies), diverged, ({ nodeId, role, hasReplicaWrites }) => ({
-      hasReplicaWrites: hasReplicaWrites && role === "stale" && written.includes(nodeId),
+      hasReplicaWrites: hasReplicaWrites && role === CopyRole.STALE && written.includes(nodeId),
       hasLostWrites: false,
       failover: undefined,
     })),
@@ -353,12 +360,12 @@ export function otherNodesAmong(copies: CopyList, nodes: KnownNodes, nodeIds: re
 
 /** Gives these nodes a stale copy, and takes it from those that have left the swarm. Their writes stay on record (T1). */
 function withStale(copies: CopyList, nodes: KnownNodes, nodeIds: readonly string[]): CopyList {
-  const removed = nodesWithRole(copies, "stale").filter((id) => !nodes.get(id));
-  const current = patched(copies, removed, { role: "unconfirmed" });
-  return patched(current, otherNodesAmong(copies, nodes, nodeIds), { role: "stale" });
+  const removed = nodesWithRole(copies, CopyRole.STALE).filter((id) => !nodes.get(id));
+  const current = patched(copies, removed, { role: CopyRole.UNCONFIRMED });
+  return patched(current, otherNodesAmong(copies, nodes, nodeIds), { role: CopyRole.STALE });
 }
 
-function hasOwnWrites({ hasReplicaWrites, hasLostWrites }: NamedRecord): boolean {
+function hasOwnWrites({ hasReplicaWrites, hasLostWrites }: CopyRecord): boolean {
   return hasReplicaWrites || hasLostWrites;
 }
 

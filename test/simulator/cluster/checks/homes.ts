@@ -96,8 +96,8 @@ function placementProblem(task: Task, view: View): string | undefined {
 }
 
 /** The scheduler changes a home only for a task under prefer, or for a copy that it could not ask for before. */
-function mayChange({ home, successor, unasked, isUnverified }: Volume): boolean {
-  return home === "" || successor !== "" || unasked.length > 0 || isUnverified;
+function mayChange({ home, successor, copies, isUnverified }: Volume): boolean {
+  return home === "" || successor !== "" || copies.some(({ isUnasked }) => isUnasked) || isUnverified;
 }
 
 interface VolumeUse {

@@ -3,6 +3,7 @@
 
 import { NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../../../../src/gen/skep/v1/specs.ts";
+import { staleNodesOf } from "../../../../src/model/index.ts";
 import { dataUserOf, type RowChange, slotKey, specOf, type View } from "../../../../src/store/index.ts";
 import { hasLostOwner } from "./groups.ts";
 import { satisfiesAll } from "./placement.ts";
@@ -48,7 +49,7 @@ function hasOtherReason({ serviceId, nodeId, revision }: Task, view: View): bool
 export function isOnStaleCopy(task: Task, view: View): boolean {
   const { policy, data } = dataUserOf(view, task);
   const rows = data.flatMap(({ id }) => view.table("volume").get(id) ?? []);
-  return rows.some(({ stale, warning }) => stale.includes(task.nodeId) && (policy !== "prefer" || !warning));
+  return rows.some((row) => staleNodesOf(row).includes(task.nodeId) && (policy !== "prefer" || !row.warning));
 }
 
 function isReplaced({ id, serviceId, slot, nodeId }: Task, view: View): boolean {
