@@ -14,7 +14,7 @@ export function ingressOf(view: View): Network | undefined {
   return network;
 }
 
-/** Whether a service has received an ingress port or a hidden port. */
+/** Whether a service has received an ingress port or an internal port. */
 export function isMeshUsed(view: View): boolean {
   const [service] = view.table("service").by("mesh", inMesh);
   return service !== undefined;

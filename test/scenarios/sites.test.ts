@@ -55,7 +55,7 @@ async function withSite(labels: Record<string, string> = {}, replicas = 2) {
   };
 }
 
-test("every node gets the site and a hidden port that no host opens, and a freed port is not given again", async () => {
+test("every node gets the site and an internal port that no host opens, and a freed port is not given again", async () => {
   const { cluster, hosts, first, service, served, backends } = await withSite();
   const port = served()?.port;
   expect(hosts.map(({ proxy }) => proxy.served?.sites.length)).toEqual(hosts.map(() => 1));
@@ -69,7 +69,7 @@ test("every node gets the site and a hidden port that no host opens, and a freed
   expect(served()?.port).not.toBe(port);
 });
 
-test("a hidden port keeps its tasks when its route gets an address list", async () => {
+test("an internal port keeps its tasks when its route gets an address list", async () => {
   const { cluster, served, backends, relabel } = await withSite();
   await relabel({ "skep.http.allow": "192.0.2.0/24" });
   await cluster.advance(5_000);

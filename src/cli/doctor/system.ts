@@ -1,7 +1,7 @@
 // The shell script that describes a host, and the reader of its output. Pure.
 import { parseOutput, shellQuote } from "../../base/index.ts";
 import { program as taskProbe } from "../../gen/perl/task-probe.ts";
-import { firstHiddenPort } from "../../model/index.ts";
+import { firstInternalPort } from "../../model/index.ts";
 import { contains, isEngineBridge, isSkepDevice } from "./addresses.ts";
 import type { Disk, Ipv6Facts, Link, Route, SystemFacts, Translation } from "./facts.ts";
 
@@ -50,7 +50,7 @@ containerd_directory() {
 }
 task_ports() {
   nsenter --net=/run/netns/skep-lb nft list map ip balancer ports | grep -oE 'tcp \. [0-9]+' | cut -d ' ' -f 3 | sort -rn |
-    awk 'NR <= 3 { print $1 ":" ($1 >= ${firstHiddenPort} ? 65529 : 0) } END { if (NR == 0) print "9:0" }'
+    awk 'NR <= 3 { print $1 ":" ($1 >= ${firstInternalPort} ? 65529 : 0) } END { if (NR == 0) print "9:0" }'
 }
 failed_trials() {
   cat /proc/[0-9]*/cmdline | tr '\0' '\n' | sed -n 's|\(/skep-proxy-[0-9a-f]*\)/[0-9]*/haproxy.cfg$|\1/trial|p' | sort -u |

@@ -8,7 +8,7 @@
 // does not exist yet.
 //
 // Everything here can be rebuilt from the store, with three exceptions. An address's time in quarantine starts again,
-// and a new leader knows neither the rest of a freed hidden port nor the last node of a deleted task.
+// and a new leader knows neither the rest of a freed internal port nor the last node of a deleted task.
 //
 // For example, a task waits in a full network:
 //
@@ -26,7 +26,7 @@ import {
   type Task,
   TaskState,
 } from "../../gen/skep/v1/objects.ts";
-import { deepEqual, isOnNode, isTerminal, stateOf, usesMesh } from "../../model/index.ts";
+import { deepEqual, internalPortsOf, isOnNode, isTerminal, stateOf, usesMesh } from "../../model/index.ts";
 import {
   ingressOf,
   isMeshUsed,
@@ -36,7 +36,7 @@ import {
   type Transaction,
   type View,
 } from "../../store/index.ts";
-import { hiddenNumbersOf, hiddenPortRestMs } from "./hidden-ports.ts";
+import { internalPortNumbersOf, internalPortQuarantineMs } from "./internal-ports.ts";
 import { Ipam } from "./ipam.ts";
 import { AddressPools } from "./pools.ts";
 import { reconcile } from "./reconcile.ts";
@@ -80,7 +80,7 @@ export class Allocator extends LeaderLoop {
   readonly #lastNodeByOwner = new Map<string, string>();
   /** Ended addresses with the monotonic time at which they are free, in that order. */
   readonly #quarantine = new Map<string, number>();
-  /** Freed hidden ports, with the monotonic time at which they may be given again. */
+  /** Freed internal ports, with the monotonic time at which they may be given again. */
   readonly #resting = new Map<number, number>();
 
   override *rebuild(): Iterable<void> {
@@ -231,9 +231,9 @@ export class Allocator extends LeaderLoop {
   }
 
   #noteService(id: string, row: Service | undefined, previous: Service | undefined): void {
-    for (const port of hiddenNumbersOf(previous)) {
-      if (!hiddenNumbersOf(row).includes(port))
-        this.#resting.set(port, this.modules.clock.monotonic() + hiddenPortRestMs);
+    for (const port of internalPortNumbersOf(previous)) {
+      if (!internalPortNumbersOf(row).includes(port))
+        this.#resting.set(port, this.modules.clock.monotonic() + internalPortQuarantineMs);
     }
     const isSameSpec = row !== undefined && row.revision === previous?.revision;
     if (!isSameSpec || !deepEqual(row.endpoint, previous?.endpoint)) this.#wake(freePort);
@@ -330,7 +330,7 @@ export class Allocator extends LeaderLoop {
     }
   }
 
-  /** Frees the hidden ports that have rested long enough, and queues the services that wait for a port. */
+  /** Frees the internal ports that have rested long enough, and queues the services that wait for a port. */
   #endRests(): void {
     const nowMs = this.modules.clock.monotonic();
     for (const [port, dueMs] of this.#resting) {
@@ -349,7 +349,9 @@ export class Allocator extends LeaderLoop {
   #joinsNetworks(service: Service): boolean {
     const spec = specOf(this.modules.store, service);
     return (
-      (spec.task?.networks.length ?? 0) > 0 || usesMesh(spec) || (service.endpoint ?? service.hidden) !== undefined
+      (spec.task?.networks.length ?? 0) > 0 ||
+      usesMesh(spec) ||
+      (service.endpoint ?? internalPortsOf(service)) !== undefined
     );
   }
 

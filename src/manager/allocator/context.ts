@@ -14,7 +14,7 @@ export interface ReconcileContext {
   readonly subnetErrors: Map<string, string>;
   /** Why services lack an ingress port, by their id. */
   readonly portErrors: Map<string, string>;
-  /** Whether a hidden port was freed too recently to be given again. */
+  /** Whether an internal port was freed too recently to be given again. */
   readonly isResting: (port: number) => boolean;
   /** The last node of tasks and attachments that are gone, by their id. */
   readonly lastNodeByOwner: ReadonlyMap<string, string>;

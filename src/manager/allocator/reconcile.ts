@@ -15,7 +15,7 @@ import { ingressOf, isMeshUsed, specOf, type Transaction, taskSpecOf, type View 
 import { attachedNetworkIds, reconcileAttachment } from "./attach.ts";
 import type { ReconcileContext } from "./context.ts";
 import { allocatorWait, grant, pendingStatus } from "./grant.ts";
-import { giveHiddenPorts } from "./hidden-ports.ts";
+import { assignInternalPorts } from "./internal-ports.ts";
 import type { Ipam } from "./ipam.ts";
 import { publish } from "./publish.ts";
 import { allocationOf } from "./subnets.ts";
@@ -110,7 +110,7 @@ function reconcilePorts(context: ReconcileContext, id: string): readonly string[
   const service = tx.table("service").get(id);
   const unpublished = service && publish(tx, service);
   const published = tx.table("service").get(id);
-  const lack = (published && giveHiddenPorts(tx, published, context.isResting)) ?? unpublished;
+  const lack = (published && assignInternalPorts(tx, published, context.isResting)) ?? unpublished;
   if (lack === undefined) portErrors.delete(id);
   else portErrors.set(id, lack);
   if (service === undefined || !usesMesh(specOf(tx, service))) return [];

@@ -2,6 +2,7 @@
 
 import { onAbort } from "../../base/index.ts";
 import type { ProxyFacts, RequestCount } from "../../model/index.ts";
+import { internalPortsOf } from "../../model/index.ts";
 import type { LoopModules } from "../../store/index.ts";
 import { SiteEvaluator } from "../insight/index.ts";
 
@@ -12,7 +13,7 @@ type SiteMetricsModules = Pick<LoopModules, "store" | "metrics" | "clock"> & { r
 /** The series end with the leadership. */
 export async function offerSiteMetrics(modules: SiteMetricsModules, signal: AbortSignal): Promise<void> {
   const { store, metrics, clock, proxies } = modules;
-  const routed = () => (signal.aborted ? [] : [...store.table("service").all()].filter(({ hidden }) => hidden));
+  const routed = () => (signal.aborted ? [] : [...store.table("service").all()].filter(internalPortsOf));
   const counted = (field: keyof RequestCount) => () =>
     routed().flatMap(({ id, name }) =>
       (["stable", "canary"] as const).map((side) => ({

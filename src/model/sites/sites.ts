@@ -1,7 +1,7 @@
 // The sites of one spec. An earlier release stored any label unchecked, so labels count only beside `spec.sites`, which
 // control sets after its checks.
 
-import type { Node } from "../../gen/skep/v1/objects.ts";
+import type { HiddenPorts, Node, Service } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { httpRedirects, httpRoutes } from "../labels/sites.ts";
 import { type Route, routeUrl } from "./routes.ts";
@@ -13,8 +13,16 @@ export const proxyPorts: readonly number[] = [80, 443];
  * The balancer's ports for routes, which no host opens. They lie above the kernel's ephemeral ports.
  * @limit Sites: routed container ports in a swarm; with `skep.canary` each counts twice
  */
-export const hiddenPortCount = 4_500;
-export const firstHiddenPort = 61_000;
+export const internalPortCount = 4_500;
+export const firstInternalPort = 61_000;
+
+/**
+ * Returns the load balancer ports through which the proxies reach a service, or undefined if it has no sites. The stored
+ * field is named `hidden`, and keeps that name because proto/ stays compatible with the last release.
+ */
+export function internalPortsOf(service: Pick<Service, "hidden"> | undefined): HiddenPorts["ports"] | undefined {
+  return service?.hidden?.ports;
+}
 
 /** A route, or a whole name that redirects. */
 export interface SiteClaim extends Route {

@@ -4,10 +4,10 @@ import { macOf } from "../../model/index.ts";
 import { macRangeOf } from "./address.ts";
 import { type Batch, nft, optional } from "./batch.ts";
 import { hostGatewayChains, untrackedRule } from "./gateway/rules.ts";
-import { hiddenGuardChains } from "./hidden-guard.ts";
 import { leaveZone } from "./host-firewall/firewalld.ts";
 import { lossChains, lossCounters } from "./host-firewall/losses.ts";
 import { aliasSubnet } from "./host-ports/tables.ts";
+import { internalPortChains } from "./internal-port-rules.ts";
 import type { FirewallRules, IngressIsolation } from "./kernel.ts";
 import { type BaseChain, elementsText, noTableText, tableText } from "./nft.ts";
 import { peerRouteRules, peerRouteSets } from "./peer-routes.ts";
@@ -46,7 +46,7 @@ export function firewallChains(udpPort: number): readonly BaseChain[] {
       hook: "nat hook prerouting priority -101",
       rules: publish.map((rule) => `ip daddr != 127.0.0.0/8 ${rule}`),
     },
-    ...hiddenGuardChains,
+    ...internalPortChains,
     { name: "c_out", hook: "nat hook output priority -101", rules: publish },
     {
       // The balancer would not answer these clients through the uplink.

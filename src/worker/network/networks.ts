@@ -197,7 +197,7 @@ export class Networks {
     return this.#reconciler.hasFrontend(`tcp/${port}`);
   }
 
-  /** Whether this hidden port leads only to tasks on Down nodes. */
+  /** Whether this internal port leads only to tasks on Down nodes. */
   areTasksDownAt(port: number): boolean {
     const network = [...this.rows.values()].find(({ head }) => head.ingress);
     const service = [...(network?.services() ?? [])].find(({ hidden }) =>
@@ -207,12 +207,12 @@ export class Networks {
     return network.index.servingEndpoints(service.id).every(({ presumedState }) => presumedState !== undefined);
   }
 
-  /** The tasks of sticky services, by hidden port. Undefined: the leader has not sent them yet. */
+  /** The tasks of sticky services, by internal port. Undefined: the leader has not sent them yet. */
   get stickyTasks(): ReadonlyMap<number, readonly TaskPort[]> | undefined {
     const network = [...this.rows.values()].find(({ head }) => head.ingress);
     return (
       network &&
-      Map.groupBy(taskPortsOf(network, zonePreference(network, this.#paths.local)), ({ hiddenPort }) => hiddenPort)
+      Map.groupBy(taskPortsOf(network, zonePreference(network, this.#paths.local)), ({ internalPort }) => internalPort)
     );
   }
 

@@ -43,7 +43,7 @@ export interface ReconcilerModules extends Environment {
   readonly publishers: () => readonly Publisher[] | undefined;
   /** The fixed addresses that the host itself must reach. */
   readonly hostRoutes: () => readonly string[];
-  /** By a former hidden port of a route, its present one. */
+  /** By a former internal port of a route, its present one. */
   readonly successors?: () => ReadonlyMap<number, number>;
   /** Absent: there are none. */
   readonly unchecked?: () => ReadonlySet<string> | undefined;

@@ -8,7 +8,7 @@ import {
   type NetworkPart,
   NetworkRow,
 } from "../../gen/skep/v1/dispatcher.ts";
-import { deepEqual } from "../../model/index.ts";
+import { deepEqual, internalPortsOf } from "../../model/index.ts";
 import type { NetworkRows } from "./rows.ts";
 
 /**
@@ -44,5 +44,5 @@ function hasStarted(before: NetworkEndpoint | undefined, after: NetworkEndpoint)
 
 /** The proxy follows the rows by itself, and expects the balancer to know each task. */
 function hasSite(network: NetworkRows, serviceId: string): boolean {
-  return [...network.services()].some(({ id, hidden }) => id === serviceId && hidden);
+  return [...network.services()].some((service) => service.id === serviceId && internalPortsOf(service));
 }

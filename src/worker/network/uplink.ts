@@ -11,7 +11,10 @@ export const balancerNamespace = "skep-lb";
 export const balancerNamespacePath = `/run/netns/${balancerNamespace}`;
 export const uplinkPrefix = 30;
 export const uplinkSubnet = `169.254.202.0/${uplinkPrefix}`;
-/** The user and the group of the proxy, which alone may use the hidden ports. Distributions give this id to no account. */
+/**
+ * The user and the group of the proxy, which alone may use the internal ports. Distributions give this id to no
+ * account.
+ */
 export const proxyUser = 65_529;
 /** The port of the name server. Containers ask port 53 of their gateway, and the firewall redirects that. */
 export const namePort = 5300;

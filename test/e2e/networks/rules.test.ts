@@ -95,7 +95,7 @@ onRealHosts("the balancer's rules", () => {
   });
 });
 
-onRealHosts("the guard of the hidden ports", () => {
+onRealHosts("the guard of the internal ports", () => {
   test("lets the proxy send, root only connect, and no other user do either", async () => {
     const rules = {
       udpPort: 4789,

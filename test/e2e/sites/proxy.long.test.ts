@@ -61,7 +61,7 @@ onRealHosts(...needs(programs, "the proxy of a node"), () => {
     await visitor.untilServed(h2, url);
   });
 
-  test("tells the task the real client, and nobody else reaches the hidden port", async () => {
+  test("tells the task the real client, and nobody else reaches the internal port", async () => {
     await sh(h2, "ip addr add fd30::2/64 dev eth0 nodad");
     await visitor.machine.run("ip addr add fd30::240/64 dev eth0 nodad".split(" "));
     const clientAt = async (address: string) =>

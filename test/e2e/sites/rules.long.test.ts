@@ -47,14 +47,14 @@ async function statuses(flags: readonly string[] = [], url = `https://${name}/`)
   return (await Promise.all(asked)).join(" ");
 }
 
-async function hiddenPortOf(site: string): Promise<string | undefined> {
+async function internalPortOf(site: string): Promise<string | undefined> {
   const routes = (await first.exec(["sh", "-c", `grep -h ^${site} /run/skep-proxy-*/*/routes.map`])).stdout;
   return /:(\d+),/.exec(routes)?.[1];
 }
 
-/** The users of a host that get the page. Without `address` they ask the site's hidden port. */
+/** The users of a host that get the page. Without `address` they ask the site's internal port. */
 async function usersReaching(host: Host, site: string, address?: string): Promise<readonly number[]> {
-  const url = `http://${address ?? `169.254.202.2:${await hiddenPortOf(site)}`}/page`;
+  const url = `http://${address ?? `169.254.202.2:${await internalPortOf(site)}`}/page`;
   const asked = everyone.map(async (user) => {
     const words = ["setpriv", `--reuid=${user}`, "curl", "-sm5", "--noproxy", "*", url];
     return (await host.exec(words, { mayFail: true })).stdout.includes("Shop") ? [user] : [];
@@ -116,8 +116,8 @@ onRealHosts(...needs(["haproxy", "pebble", "curl"], "the rules of a site", { tim
     expect((await serviceContainers(hosts, "staging_web")).map(({ id }) => id)).toEqual(before.map(({ id }) => id));
   });
 
-  test("the hidden port is closed to other machines, to containers and to the host's users", async () => {
-    const port = await hiddenPortOf(name);
+  test("the internal port is closed to other machines, to containers and to the host's users", async () => {
+    const port = await internalPortOf(name);
     expect(await usersReaching(first, name)).toEqual([proxyUser]);
     const url = `http://169.254.202.2:${port}/page`;
     const wget = ["timeout", "3", "wget", "-qO-", url];

@@ -3,10 +3,10 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Address, Network, TaskState, TaskStatus } from "../../../src/gen/skep/v1/objects.ts";
 import { type DeepPartial, EndpointMode, type ServiceSpec } from "../../../src/gen/skep/v1/specs.ts";
-import { hiddenPortRestMs } from "../../../src/manager/allocator/hidden-ports.ts";
 import { Allocator } from "../../../src/manager/allocator/index.ts";
+import { internalPortQuarantineMs } from "../../../src/manager/allocator/internal-ports.ts";
 import { defaultIngress } from "../../../src/manager/control/index.ts";
-import { firstHiddenPort, hiddenPortCount, waitReasonOf } from "../../../src/model/index.ts";
+import { firstInternalPort, internalPortCount, waitReasonOf } from "../../../src/model/index.ts";
 import { networkLackingNodeAddress, type Transaction } from "../../../src/store/index.ts";
 import { aNode, aService, aTask, type MemoryStore, memoryStore, putService } from "../../support/memory.ts";
 
@@ -322,10 +322,10 @@ test("ten thousand tasks in a /16 get their addresses without slowing down", asy
   expect(overlayMs).toBeLessThan(10 * plainMs + 1_000);
 }, 60_000);
 
-test("a site that finds every hidden port resting gets one when that rest ends", async () => {
-  const ports = Array.from({ length: hiddenPortCount }, (_, at) => ({
+test("a site that finds every internal port resting gets one when that rest ends", async () => {
+  const ports = Array.from({ length: internalPortCount }, (_, at) => ({
     target: at + 1,
-    port: firstHiddenPort + at,
+    port: firstInternalPort + at,
     canaryPort: 0,
   }));
   await write((tx) => {
@@ -336,7 +336,7 @@ test("a site that finds every hidden port resting gets one when that rest ends",
   const spec = { annotations: { name: "new", labels: { "skep.http": "a.test:80" } }, sites: {} };
   await write((tx) => putService(tx, aService({ id: "new", spec })));
   const hidden = () => m.store.table("service").get("new")?.hidden?.ports;
-  await m.clock.advance(hiddenPortRestMs - 1);
+  await m.clock.advance(internalPortQuarantineMs - 1);
   expect(hidden()).toBeUndefined();
   await m.clock.advance(1);
   expect(hidden()).toMatchObject([{ target: 80 }]);

@@ -26,7 +26,7 @@ test("two nodes give a flat hour with a weighted mean, and a time without report
 
 test("a late report does not count for a task that started during its period", async () => {
   const clock = new VirtualClock();
-  const view = { table: () => ({ get: () => ({ hidden: {} }) }) } as unknown as View;
+  const view = { table: () => ({ get: () => ({ hidden: { ports: [] } }) }) } as unknown as View;
   const counts = new SiteRequestCounts(view, clock);
   const report = async (periodMs: number, errors: number) => {
     await clock.advance(periodMs);

@@ -1,9 +1,9 @@
-// The zone preference of a site's hidden ports.
+// The zone preference of a site's internal ports.
 
 import { expect, test } from "vitest";
 import { EndpointState, NetworkRow } from "../../../src/gen/skep/v1/dispatcher.ts";
 import { HiddenPort } from "../../../src/gen/skep/v1/objects.ts";
-import { hiddenFrontends } from "../../../src/worker/network/balancer/hidden-ports.ts";
+import { internalFrontends } from "../../../src/worker/network/balancer/internal-ports.ts";
 import { zonePreference } from "../../../src/worker/network/balancer/zones.ts";
 import { NetworkRows } from "../../../src/worker/network/rows.ts";
 import { aHead, own } from "./support.ts";
@@ -23,6 +23,6 @@ test("a site's canary gets its share in a distant zone, while the stable request
     rows.put(NetworkRow.encode(NetworkRow.fromPartial({ row: { $case: "endpoint", value } })).finish());
   }
   const ports = [HiddenPort.fromPartial({ target: 80, port: 61_000, canaryPort: 61_001 })];
-  const frontends = hiddenFrontends(ports, rows.index.servingEndpoints("web"), zonePreference(rows, own));
+  const frontends = internalFrontends(ports, rows.index.servingEndpoints("web"), zonePreference(rows, own));
   expect(frontends.map(({ backends }) => backends.map(({ taskId }) => taskId))).toEqual([["near"], ["canary"]]);
 });

@@ -1,6 +1,6 @@
 // The rules for a host's firewall. The probes show whether it lets the ports in.
 import { closedNftChains, plural } from "../../../base/index.ts";
-import { firstHiddenPort } from "../../../model/index.ts";
+import { firstInternalPort } from "../../../model/index.ts";
 import { needsTunnel } from "../addresses.ts";
 import { type CheckResult, failure, orOk, warning } from "../diagnostic.ts";
 import type { Context, Host } from "../facts.ts";
@@ -55,7 +55,7 @@ function taskPath({ taskProbes = [] }: Host): readonly CheckResult[] {
   const has = (outcome: string): boolean => taskProbes.some((each) => each.outcome === outcome);
   const blocked = (outcome: string, cause: string, remedy: string): readonly CheckResult[] =>
     // Without a site, nothing may need this path.
-    taskProbes.some((each) => each.outcome === outcome && each.port >= firstHiddenPort)
+    taskProbes.some((each) => each.outcome === outcome && each.port >= firstInternalPort)
       ? [failure("tasks-blocked", `${cause}, so sites fail, and the host cannot reach its published ports`, remedy)]
       : [warning("tasks-blocked", `${cause}, so the host cannot reach its published ports or serve a site`, remedy)];
   const subnets = `${uplinkSubnet}, ${hostPortSubnet}`;

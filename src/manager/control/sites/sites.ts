@@ -12,8 +12,7 @@ import {
 import {
   claimsCollide,
   deepEqual,
-  firstHiddenPort,
-  hiddenPortCount,
+  firstInternalPort,
   httpAllow,
   httpAuth,
   httpCertificate,
@@ -21,6 +20,7 @@ import {
   httpPage,
   httpPassword,
   httpRoutes,
+  internalPortCount,
   isWanted,
   type PayloadKind,
   proxyNodeLabel,
@@ -101,7 +101,7 @@ export function withAskedSites(view: View, asked: ServiceSpec, stored: ServiceSp
 /** Refuses ports and sites that the service could not get. The spec must name its networks by id. */
 export function checkEndpoint(view: View, serviceId: string, spec: ServiceSpec): void {
   checkPorts(view, serviceId, spec);
-  checkHiddenRange(view, serviceId, spec);
+  checkInternalRange(view, serviceId, spec);
   const port = proxyPortOf(spec);
   const hasSites = siteClaimsOf(spec).length > 0;
   if (port === undefined && !hasSites) return;
@@ -269,15 +269,15 @@ function checkRoutesFree(view: View, serviceId: string, spec: ServiceSpec): void
   }
 }
 
-/** Refuses to publish a hidden port. A proxy may still send requests to a hidden port that was freed. */
-function checkHiddenRange(view: View, serviceId: string, spec: ServiceSpec): void {
-  const used = Math.min(ingressOf(view)?.hiddenPortsGiven ?? 0, hiddenPortCount);
+/** Refuses to publish an internal port. A proxy may still send requests to an internal port that was freed. */
+function checkInternalRange(view: View, serviceId: string, spec: ServiceSpec): void {
+  const used = Math.min(ingressOf(view)?.hiddenPortsGiven ?? 0, internalPortCount);
   const own = view.table("service").get(serviceId)?.endpoint?.ports ?? [];
   for (const { protocol, publishMode, publishedPort: port } of spec.endpoint?.ports ?? []) {
     if (protocol !== PortProtocol.TCP || publishMode !== PublishMode.INGRESS) continue;
-    if (port < firstHiddenPort || port >= firstHiddenPort + used) continue;
+    if (port < firstInternalPort || port >= firstInternalPort + used) continue;
     if (own.some((each) => each.publishedPort === port && each.protocol === protocol)) continue;
-    const range = `${firstHiddenPort} to ${firstHiddenPort + hiddenPortCount - 1}`;
+    const range = `${firstInternalPort} to ${firstInternalPort + internalPortCount - 1}`;
     throw rpcError("InvalidArgument", `port '${port}' is reserved for the swarm's sites: use a port outside ${range}`);
   }
 }

@@ -1,7 +1,7 @@
 // The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.ts";
-import { deepEqual, isWanted, portStateOf, roleOf, settingOf, zoneOf } from "../../../model/index.ts";
+import { deepEqual, internalPortsOf, isWanted, portStateOf, roleOf, settingOf, zoneOf } from "../../../model/index.ts";
 import { networkOwnerOf, type RowChange, sidecarsNaming, specOf, type View } from "../../../store/index.ts";
 import { NetworkFeed } from "./feed.ts";
 import { endpointRow, ipOf, isPlaced, isServing, isUnready, serviceRow } from "./rows.ts";
@@ -65,7 +65,8 @@ export class NetworkFeeds {
     for (const serviceId of this.#ownersIn(changes))
       for (const { id } of this.#view.table("task").by("service", serviceId)) this.#noteOwner(id, changed);
     if (changes.some(({ table }) => table === "protection"))
-      for (const { id, hidden } of this.#view.table("service").all()) if (hidden) this.#noteOwner(id, changed);
+      for (const service of this.#view.table("service").all())
+        if (internalPortsOf(service)) this.#noteOwner(service.id, changed);
     if (changes.some(encryptionChanged))
       for (const { id } of this.#view.table("node").all()) this.#noteOwner(id, changed);
     for (const networkId of changed) {
@@ -207,7 +208,7 @@ function endpointChanged(task: Task | undefined, previous: Task | undefined): bo
 
 function serviceChanged(service: Service | undefined, previous: Service | undefined): boolean {
   if (portStateOf(service) !== portStateOf(previous)) return true;
-  if (!deepEqual(service?.hidden, previous?.hidden)) return true;
+  if (!deepEqual(internalPortsOf(service), internalPortsOf(previous))) return true;
   return service?.revision !== previous?.revision || !deepEqual(service?.endpoint, previous?.endpoint);
 }
 

@@ -85,11 +85,11 @@ export function serviceRow(view: View, serviceId: string, networkId: string): Ne
   return { row: { $case: "service", value } };
 }
 
-/** The service's row in the ingress network, which has its published and hidden ports, and no aliases. */
+/** The service's row in the ingress network, which has its published and internal ports, and no aliases. */
 function meshRow(view: View, service: Service, networkId: string): NetworkRow | undefined {
-  const { id, name, endpoint, hidden } = service;
+  const { id, name, endpoint, hidden: internalPorts } = service;
   const [vip = ""] = virtualAddressesOf(view, id, networkId).map(ipOf);
-  if (vip === "" || (endpoint ?? hidden) === undefined) return undefined;
+  if (vip === "" || (endpoint ?? internalPorts) === undefined) return undefined;
   const state = portStateOf(service);
   const ports = (state === "closed" ? [] : openPortsOf(view, service, endpoint?.ports ?? [])).map(
     ({ protocol, publishedPort, targetPort, hostIp }) => ({
@@ -100,12 +100,22 @@ function meshRow(view: View, service: Service, networkId: string): NetworkRow | 
     }),
   );
   const kept = keepsClientAddress(specOf(view, service)) && { keepsClientAddress: true };
-  const sticky = hidden && httpSticky.of(specOf(view, service)) === "true" && { isSticky: true };
+  const sticky = internalPorts && httpSticky.of(specOf(view, service)) === "true" && { isSticky: true };
   const sockets = state === "rules" && { hasNoSockets: true };
   return {
     row: {
       $case: "service",
-      value: { id, name, aliases: [], vip, ports, ...kept, ...sockets, ...sticky, ...(hidden && { hidden }) },
+      value: {
+        id,
+        name,
+        aliases: [],
+        vip,
+        ports,
+        ...kept,
+        ...sockets,
+        ...sticky,
+        ...(internalPorts && { hidden: internalPorts }),
+      },
     },
   };
 }

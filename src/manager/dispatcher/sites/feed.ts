@@ -8,6 +8,7 @@ import {
   type AbsentProxy,
   deepEqual,
   diskFaultOf,
+  internalPortsOf,
   isProxyOff,
   networkUnsupportedReason,
   type ProxyFacts,
@@ -168,14 +169,14 @@ export class SiteFeed implements ProxyFacts {
   #serviceChanged(row: Service | undefined, previous: Service | undefined): boolean {
     const hasSites = (service: Service | undefined): boolean =>
       service !== undefined &&
-      (service.hidden ?? this.#view.table("revision").get(revisionId(service.id, service.revision))?.spec?.sites) !==
-        undefined;
+      (internalPortsOf(service) ??
+        this.#view.table("revision").get(revisionId(service.id, service.revision))?.spec?.sites) !== undefined;
     if (!hasSites(row) && !hasSites(previous)) return row === undefined && this.#config !== emptyConfig;
     const parts = (service: Service | undefined) => {
-      const { revision, hidden, rolledBack, updateStatus, stoppedAt, autoscaledReplicas } = service ?? {};
+      const { revision, rolledBack, updateStatus, stoppedAt, autoscaledReplicas } = service ?? {};
       return [
         revision,
-        hidden,
+        internalPortsOf(service),
         rolledBack,
         stoppedAt,
         autoscaledReplicas === 0,

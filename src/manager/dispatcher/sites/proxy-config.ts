@@ -8,7 +8,14 @@ import {
   type ProxySettings,
   type ProxySite,
 } from "../../../gen/skep/v1/sites.ts";
-import { awaitsSafeguards, canaryWeight, deepEqual, httpRetry, settingOf } from "../../../model/index.ts";
+import {
+  awaitsSafeguards,
+  canaryWeight,
+  deepEqual,
+  httpRetry,
+  internalPortsOf,
+  settingOf,
+} from "../../../model/index.ts";
 import {
   acmeThumbprintOf,
   certificateFor,
@@ -31,7 +38,7 @@ export interface ProxyConfig {
   /** By service id or alias. */
   readonly rules: ReadonlyMap<string, ProxyRules>;
   readonly settings: ProxySettings;
-  /** A route has passed to a service that has no hidden port yet. */
+  /** A route has passed to a service that has no internal port yet. */
   readonly awaitsPort?: boolean;
 }
 
@@ -101,15 +108,15 @@ function certificateOf(view: View, site: Site): ProxyCertificate | undefined {
   return bundle && { id, pem: bundle.chain + bundle.key };
 }
 
-/** Undefined: the service has no hidden port for the route yet. */
+/** Undefined: the service has no internal port for the route yet. */
 function routeOf(view: View, claim: ServiceClaim): ProxyRoute | undefined {
   const { service, path, port: target, isH2c, isPlain, speaksTls } = claim;
-  const hidden = service.hidden?.ports.find((each) => each.target === target);
-  if (hidden === undefined) return undefined;
-  const share = hidden.canaryPort ? canaryShareOf(view, service) : 0;
-  const canary = share > 0 ? { port: hidden.canaryPort, share } : undefined;
+  const internal = internalPortsOf(service)?.find((each) => each.target === target);
+  if (internal === undefined) return undefined;
+  const share = internal.canaryPort ? canaryShareOf(view, service) : 0;
+  const canary = share > 0 ? { port: internal.canaryPort, share } : undefined;
   const options = { ...(speaksTls && { speaksTls }), ...(retriesGets(view, service) && { retriesGets: true }) };
-  return { path, serviceId: service.id, port: hidden.port, isH2c, isPlain, canary, ...options };
+  return { path, serviceId: service.id, port: internal.port, isH2c, isPlain, canary, ...options };
 }
 
 function retriesGets(view: View, service: Service): boolean {

@@ -3,6 +3,7 @@
 import type { Clock } from "../../../base/index.ts";
 import type { SiteReport } from "../../../gen/skep/v1/sites.ts";
 import {
+  internalPortsOf,
   type RecentRequests,
   type RequestCount,
   type RequestFacts,
@@ -53,7 +54,7 @@ export class SiteRequestCounts implements RequestFacts {
     const byService = new Map<string, RequestCount>();
     const routed = requests
       .map((each) => ({ ...each, serviceId: serviceOfAlias(each.serviceId) }))
-      .filter(({ serviceId }) => this.#view.table("service").get(serviceId)?.hidden !== undefined);
+      .filter(({ serviceId }) => internalPortsOf(this.#view.table("service").get(serviceId)) !== undefined);
     this.#history.add(routed, periodMs);
     for (const { serviceId, isCanary, ...reported } of routed) {
       const count = { requests: reported.requests, errors: Math.min(reported.errors, reported.requests) };

@@ -53,8 +53,8 @@ export class SiteSet {
     return !this.#report?.fault && this.#unconfirmed.some(({ movesRoute }) => movesRoute);
   }
 
-  reachOf(hiddenPort: number): ProxyState["reach"] {
-    return this.#reach.get(hiddenPort);
+  reachOf(internalPort: number): ProxyState["reach"] {
+    return this.#reach.get(internalPort);
   }
 
   reported(report: SiteReport): void {

@@ -1,19 +1,19 @@
 // Gives each task of a sticky service a port of the balancer, so the proxy can choose it. Only this node knows the port,
 // and no host opens it.
 
-import { firstHiddenPort, parseIpv4 } from "../../../model/index.ts";
+import { firstInternalPort, internalPortsOf, parseIpv4 } from "../../../model/index.ts";
 import type { KnownNetwork } from "../rows.ts";
-import { hiddenFrontends } from "./hidden-ports.ts";
+import { internalFrontends } from "./internal-ports.ts";
 import type { Preference } from "./zones.ts";
 
-/** Between the ports that managers choose to publish and the hidden ports. */
+/** Between the ports that managers choose to publish and the internal ports. */
 const firstPort = 32_768;
-const portCount = firstHiddenPort - firstPort;
+const portCount = firstInternalPort - firstPort;
 /** Keeps the ports of one task apart from those of its neighbours. */
 const stride = 4_099;
 
 export interface TaskPort {
-  readonly hiddenPort: number;
+  readonly internalPort: number;
   readonly port: number;
   /** The same on every node. */
   readonly cookie: string;
@@ -36,17 +36,19 @@ export function taskPortsOf(ingress: KnownNetwork, prefer?: Preference): readonl
     return undefined;
   };
   const sticky = services.filter(({ isSticky }) => isSticky).sort((a, b) => (a.id < b.id ? -1 : 1));
-  return sticky.flatMap(({ id, hidden }) => {
+  return sticky.flatMap((service) => {
+    const { id } = service;
+    const ports = internalPortsOf(service) ?? [];
     const serving = ingress.index.servingEndpoints(id);
-    const preferred = hiddenFrontends(hidden?.ports ?? [], serving, prefer);
-    return hiddenFrontends(hidden?.ports ?? [], serving).flatMap(({ port: hiddenPort, backends }, at) => {
+    const preferred = internalFrontends(ports, serving, prefer);
+    return internalFrontends(ports, serving).flatMap(({ port: internalPort, backends }, at) => {
       const near = new Set(preferred[at]?.backends.map(({ ip }) => ip));
       return backends.flatMap(({ taskId, ...task }): readonly TaskPort[] => {
         const port = free((parseIpv4(task.ip) ?? 0) + at * stride);
         const cookie = taskId.replace(/\W/g, "").slice(-12);
         return port === undefined
           ? []
-          : [{ hiddenPort, port, cookie, task, ...(!near.has(task.ip) && { isDistant: true }) }];
+          : [{ internalPort, port, cookie, task, ...(!near.has(task.ip) && { isDistant: true }) }];
       });
     });
   });

@@ -5,12 +5,12 @@
 // task, and relays to the task's address in its own network.
 
 import { EndpointState, type MeshPort, type NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.ts";
-import { byDefaultRoute } from "../../../model/index.ts";
+import { byDefaultRoute, internalPortsOf } from "../../../model/index.ts";
 import { protocolNames } from "../../container/ports.ts";
 import { type ClientSets, senderElement } from "../client-address/rules.ts";
 import { type KeptClients, keptClients, strictTargets } from "../client-address/wanted.ts";
 import type { KnownNetwork } from "../rows.ts";
-import { hiddenFrontends } from "./hidden-ports.ts";
+import { internalFrontends } from "./internal-ports.ts";
 import { fixedSources, mergeSources, type SourceSets } from "./sources.ts";
 import { addressFrontend, type Balancer, type BalancerInterface, type BalancerRules, interfaceName } from "./tables.ts";
 import { taskPortsOf } from "./task-ports.ts";
@@ -18,7 +18,7 @@ import { zonePreference } from "./zones.ts";
 
 type Frontend = readonly [frontend: string, backends: readonly string[]];
 
-/** `local`: this host's data-path address. `successors`: by a former hidden port of a route, its present one. */
+/** `local`: this host's data-path address. `successors`: by a former internal port of a route, its present one. */
 export function wantedBalancer(
   networks: readonly KnownNetwork[],
   local: string,
@@ -144,14 +144,15 @@ function* frontendsOf(
 ): Generator<Frontend, void, undefined> {
   const prefer = zonePreference(network, local);
   const { vni, ingress } = network.head;
-  for (const { id, vip, formerVip, ports, hidden } of network.services()) {
+  for (const service of network.services()) {
+    const { id, vip, formerVip, ports } = service;
     const ips = network.index.serving(id);
     if (!ips) continue;
     const preferred = prefer?.(network.index.servingEndpoints(id));
     if (ingress) {
       const serving = network.index.servingEndpoints(id);
       yield* publishedFrontends(ports, preferred ?? serving, relays);
-      for (const { port, backends } of hidden ? hiddenFrontends(hidden.ports, serving, prefer) : [])
+      for (const { port, backends } of internalFrontends(internalPortsOf(service) ?? [], serving, prefer))
         yield [`tcp/${port}`, backends.map(({ ip, port }) => `${relays.get(ip) ?? ip}:${port}`).sort()];
     } else {
       const backends = preferred?.map(({ ip }) => ip).sort() ?? ips;

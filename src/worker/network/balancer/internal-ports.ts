@@ -4,27 +4,27 @@ import type { NetworkEndpoint } from "../../../gen/skep/v1/dispatcher.ts";
 import type { HiddenPort } from "../../../gen/skep/v1/objects.ts";
 import type { Preference } from "./zones.ts";
 
-export interface HiddenFrontend {
+export interface InternalFrontend {
   readonly port: number;
   readonly backends: readonly { readonly taskId: string; readonly ip: string; readonly port: number }[];
 }
 
 /**
- * The frontends of a site's hidden ports. A side without tasks gets those of the other side, because a proxy learns of
- * a promotion later than the balancer.
+ * The frontends of a site's internal ports. A side without tasks gets those of the other side, because a proxy learns
+ * of a promotion later than the balancer.
  */
-export function hiddenFrontends(
+export function internalFrontends(
   ports: readonly HiddenPort[],
   serving: readonly NetworkEndpoint[],
   prefer: Preference = (tasks) => tasks,
-): readonly HiddenFrontend[] {
+): readonly InternalFrontend[] {
   const sideOf = (isCanary: boolean): readonly NetworkEndpoint[] => {
     const side = serving.filter(({ routed }) => (routed?.isCanary ?? false) === isCanary);
     return side.length > 0 ? side : serving;
   };
   const targets = ports.map(({ target }) => target);
   return ports.flatMap(({ target, port, canaryPort }) => {
-    const frontend = (number: number, tasks: readonly NetworkEndpoint[]): HiddenFrontend => ({
+    const frontend = (number: number, tasks: readonly NetworkEndpoint[]): InternalFrontend => ({
       port: number,
       backends: prefer(tasks).map(({ taskId, ip, routed }) => ({
         taskId,

@@ -1,4 +1,4 @@
-// Keeps the host's programs away from the hidden ports, which lead past the rules of their sites.
+// Keeps the host's programs away from the internal ports, which lead past the rules of their sites.
 
 import type { BaseChain } from "./nft.ts";
 import { balancerAddress, proxyUser, uplinkName } from "./uplink.ts";
@@ -9,7 +9,7 @@ const checkMark = "0x53b";
 /** A longer first packet carries data, as with TCP Fast Open. */
 const synBytesMax = 64;
 
-export const hiddenGuardChains: readonly BaseChain[] = [
+export const internalPortChains: readonly BaseChain[] = [
   {
     // Local clients of published ports get the balancer's address only after this chain.
     name: "c_hidden",

@@ -1,32 +1,39 @@
-// Gives each routed port of a service its hidden ports in the balancer.
+// Gives each routed port of a service its internal ports in the balancer.
 //
 // A proxy with an old configuration still sends requests to a freed port. So the numbers are given in turn, and a freed
 // number rests for an hour.
 
 import type { HiddenPort, Service } from "../../gen/skep/v1/objects.ts";
 import { PortProtocol } from "../../gen/skep/v1/specs.ts";
-import { canaryCount, deepEqual, firstHiddenPort, hiddenPortCount, routedPortsOf } from "../../model/index.ts";
+import {
+  canaryCount,
+  deepEqual,
+  firstInternalPort,
+  internalPortCount,
+  internalPortsOf,
+  routedPortsOf,
+} from "../../model/index.ts";
 import { ingressOf, specOf, type Transaction, type View } from "../../store/index.ts";
 
-/** Time before a released hidden port is reused. */
-export const hiddenPortRestMs = 3_600_000;
+/** Time before a released internal port is reused. */
+export const internalPortQuarantineMs = 3_600_000;
 
 /** Returns why a port is missing. `isResting`: whether a number was freed lately. */
-export function giveHiddenPorts(
+export function assignInternalPorts(
   tx: Transaction,
   service: Service,
   isResting: (port: number) => boolean,
 ): string | undefined {
   const spec = specOf(tx, service);
-  const had = service.hidden?.ports ?? [];
+  const had = internalPortsOf(service) ?? [];
   if (spec.sites === undefined && had.length === 0) return undefined;
   const ingress = ingressOf(tx);
   let given = ingress?.hiddenPortsGiven ?? 0;
   let taken: Set<number> | undefined;
   const next = (): number => {
     taken ??= takenPorts(tx);
-    for (let tried = 0; ingress && tried < hiddenPortCount; tried += 1) {
-      const port = firstHiddenPort + ((given + tried) % hiddenPortCount);
+    for (let tried = 0; ingress && tried < internalPortCount; tried += 1) {
+      const port = firstInternalPort + ((given + tried) % internalPortCount);
       if (taken.has(port) || isResting(port)) continue;
       given += tried + 1;
       taken.add(port);
@@ -34,20 +41,20 @@ export function giveHiddenPorts(
     }
     return 0;
   };
-  const wanted = allocateHiddenPorts(routedPortsOf(spec), had, canaryCount.of(spec) !== undefined, next);
+  const wanted = allocateInternalPorts(routedPortsOf(spec), had, canaryCount.of(spec) !== undefined, next);
   const ports = wanted.filter(({ port }) => port > 0);
   if (ingress && given !== (ingress.hiddenPortsGiven ?? 0)) tx.put("network", { ...ingress, hiddenPortsGiven: given });
   if (!deepEqual(ports, had)) tx.put("service", { ...service, hidden: ports.length > 0 ? { ports } : undefined });
   return ingress && ports.length < wanted.length
-    ? `all ${hiddenPortCount} internal ports reserved for sites are in use`
+    ? `all ${internalPortCount} internal ports reserved for sites are in use`
     : undefined;
 }
 
 /**
- * Gives each target its hidden ports. A target that replaces another takes over its numbers, so the proxies need no
+ * Gives each target its internal ports. A target that replaces another takes over its numbers, so the proxies need no
  * change. `next` gives 0 if none is free.
  */
-function allocateHiddenPorts(
+function allocateInternalPorts(
   targets: readonly number[],
   had: readonly HiddenPort[],
   hasCanaries: boolean,
@@ -60,15 +67,15 @@ function allocateHiddenPorts(
   });
 }
 
-export function hiddenNumbersOf(service: Service | undefined): readonly number[] {
-  return service?.hidden?.ports.flatMap(({ port, canaryPort }) => (canaryPort ? [port, canaryPort] : port)) ?? [];
+export function internalPortNumbersOf(service: Service | undefined): readonly number[] {
+  return internalPortsOf(service)?.flatMap(({ port, canaryPort }) => (canaryPort ? [port, canaryPort] : port)) ?? [];
 }
 
-/** The numbers that no hidden port may get. */
+/** The numbers that no internal port may get. */
 function takenPorts(view: View): Set<number> {
   // A service may have published a number of the range before the first site, and a rollback may return to it.
   const taken = new Set<number>();
-  for (const service of view.table("service").all()) for (const port of hiddenNumbersOf(service)) taken.add(port);
+  for (const service of view.table("service").all()) for (const port of internalPortNumbersOf(service)) taken.add(port);
   for (const { spec } of view.table("revision").all()) {
     for (const { protocol, publishedPort } of spec?.endpoint?.ports ?? [])
       if (protocol === PortProtocol.TCP) taken.add(publishedPort);
