@@ -244,9 +244,7 @@ export class EmbeddedEngine implements Engine {
 
   async describeVolumes(signal: AbortSignal, name?: string): Promise<readonly EngineVolume[]> {
     await this.#process.enter(signal);
-    return this.namedVolumes
-      .describe(this.#containerTable.containers)
-      .filter((each) => name === undefined || each.name === name);
+    return this.namedVolumes.describe(this.#containerTable.containers, name);
   }
 
   async createVolume(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {

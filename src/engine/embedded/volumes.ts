@@ -39,23 +39,29 @@ export class NamedVolumes {
     return this.#volumes.get(name);
   }
 
-  describe(containers: readonly EmbeddedContainer[]): readonly EngineVolume[] {
-    return [...this.#volumes.values()].map((volume) => ({
+  /** All volumes, or only the one with that name. */
+  describe(containers: readonly EmbeddedContainer[], name?: string): readonly EngineVolume[] {
+    const users = usersByVolume(containers);
+    const volumes = name === undefined ? [...this.#volumes.values()] : [this.#volumes.get(name) ?? []].flat();
+    return volumes.map((volume) => ({
       ...volume,
-      containers: containersUsingVolume(volume.name, containers).map(containerSummary),
+      containers: [...(users.get(volume.name) ?? [])].map(containerSummary),
     }));
   }
 
   remove(name: string, containers: readonly EmbeddedContainer[]): void {
-    const ids = containersUsingVolume(name, containers).map(({ id }) => id);
+    const ids = [...(usersByVolume(containers).get(name) ?? [])].map(({ id }) => id);
     if (ids.length > 0)
       throw new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${ids.join(", ")}]`);
     this.#volumes.delete(name);
   }
 }
 
-function containersUsingVolume(name: string, containers: readonly EmbeddedContainer[]): readonly EmbeddedContainer[] {
-  return containers.filter(({ config }) => namedMounts(config).some(({ Source }) => Source === name));
+function usersByVolume(containers: readonly EmbeddedContainer[]): ReadonlyMap<string, ReadonlySet<EmbeddedContainer>> {
+  const users = new Map<string, Set<EmbeddedContainer>>();
+  for (const container of containers)
+    for (const { Source = "" } of namedMounts(container.config)) users.getOrInsert(Source, new Set()).add(container);
+  return users;
 }
 
 function namedMounts({ HostConfig }: CreateContainer): readonly EngineMount[] {
