@@ -29,9 +29,12 @@ async function start(before: object) {
     const serve = proxy.serve.bind(proxy);
     proxy.serve = async (set) => (set === proxy.served ? {} : sleep(cluster.clock, 400, never).then(() => serve(set)));
   }
-  const skep = commandLineOf(cluster, { onRequest: () => sleep(cluster.clock, 150, never) });
+  const hooks = { onRequest: async (_path: string): Promise<unknown> => undefined };
+  const onRequest = (path: string) => hooks.onRequest(path).then(() => sleep(cluster.clock, 150, never));
+  const skep = commandLineOf(cluster, { onRequest });
+  const rest = { volumes: { data: {} }, networks: { default: { ipam: { config: [{ subnet: "172.30.1.0/24" }] } } } };
   const deploy = (services: object, command = "compose -p shop up -d --remove-orphans") =>
-    skep(command, { files: { "compose.yaml": JSON.stringify({ services, volumes: { data: {} } }) }, isMerged: true });
+    skep(command, { files: { "compose.yaml": JSON.stringify({ services, ...rest }) }, isMerged: true });
   await deploy(before);
 
   /** Sends a request to each node every 50 ms. A proxy holds it at the port that it has chosen, until that has a task. */
@@ -63,7 +66,7 @@ async function start(before: object) {
     return { ...result, outcomes: [...outcomes].sort() };
   }
   const services = () => [...cluster.store.table("service").all()].map(({ name }) => name.replace("shop_", "")).sort();
-  return { cluster, skep, deploy, underLoad, services };
+  return { cluster, skep, deploy, underLoad, services, hooks };
 }
 
 const atOnce = ["served"];
@@ -115,6 +118,27 @@ test("the old service keeps its route if its successor does not run", async () =
     deploy({ api: site("a", { command: "false" }) }, "compose -p shop up --wait --wait-timeout 5 --remove-orphans"),
   );
   expect([found.exit, found.outcomes, services()]).toEqual([1, atOnce, ["api", "web"]]);
+});
+
+test.each([
+  ["beside it", {}],
+  ["in its place", withData],
+])("the old service keeps its route if a successor %s is refused for another reason", async (_, more) => {
+  const { cluster, deploy, underLoad, services, hooks } = await start({ web: site("a", more) });
+  const rival = { Name: "shop_api", TaskTemplate: { ContainerSpec: { Image: "a" } } };
+  hooks.onRequest = async (path) =>
+    path.includes("/services/create") && clientsOf(cluster).askAsDocker("POST", "/services/create", rival);
+  const found = await underLoad(["a"], () => deploy({ api: site("a", more) }));
+  expect([found.exit, found.outcomes, services()], found.out).toEqual([1, atOnce, ["api", "web"]]);
+});
+
+test("only the old service that holds a successor's fixed address goes before that one runs", async () => {
+  const fixed = { networks: { default: { ipv4_address: "172.30.1.200" } } };
+  const { deploy, underLoad, services } = await start({ web: site("a", fixed), blog: site("b") });
+  const found = await underLoad(["b"], () =>
+    deploy({ api: site("a", fixed), news: site("b", { depends_on: ["api"] }) }),
+  );
+  expect([found.exit, found.outcomes, services()], found.out).toEqual([0, atOnce, ["api", "news"]]);
 });
 
 test.each([

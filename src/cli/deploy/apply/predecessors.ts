@@ -1,8 +1,9 @@
 // Removes the orphans whose routes pass to other services, at the times that decide/successions.ts has chosen.
 
 import type { CommandContext } from "../../command.ts";
-import { DaemonError, isNotFound } from "../../errors.ts";
+import { DaemonError, ignoreCliError, isNotFound } from "../../errors.ts";
 import { operationsOf, type ProjectPlan, type ServiceOperation, type Succession } from "../decide/operations.ts";
+import { wholeSpecPrefix } from "../decide/specs.ts";
 import { removeAll } from "./removal.ts";
 import { sendService } from "./send.ts";
 
@@ -33,16 +34,15 @@ export class Predecessors {
       ({ rivals, successors }) => action === "create" && rivals.includes(name) && successors.includes(name),
     );
     await this.#remove((each) => each !== replaced && each.rivals.includes(name));
-    try {
-      if (replaced) this.#context.io.stdout.write(`Removing service ${replaced.name}\n`);
-      const id = await sendService(change, this.#context, this.#plan.warnings, replaced?.id);
-      if (replaced) await this.#confirm(replaced);
-      return id;
-    } catch (error) {
-      // The leader has accepted the plan without the orphans, so one of them may be in the way.
-      if (!isRefusal(error) || !(await this.#remove(() => true))) throw error;
-      return await sendService(change, this.#context, this.#plan.warnings);
-    }
+    if (replaced) this.#context.io.stdout.write(`Removing service ${replaced.name}\n`);
+    const send = () => sendService(change, this.#context, this.#plan.warnings, replaced?.id);
+    const id = await send().catch(async (error: unknown) => {
+      const obstacles = isRefusal(error) ? await this.#obstaclesTo(change, replaced) : [];
+      if (!(await this.#remove((each) => obstacles.includes(each)))) throw error;
+      return send();
+    });
+    if (replaced) await this.#confirm(replaced);
+    return id;
   }
 
   /** Removes those whose successors are all ready. Returns whether there were any. */
@@ -50,6 +50,30 @@ export class Predecessors {
     const isDue = ({ successors }: Predecessor): boolean => successors.every(isReady);
     if (this.#left.some(isDue)) beforeOutput();
     return this.#remove(isDue);
+  }
+
+  /**
+   * The orphans that must go before the leader accepts the change, such as one with its fixed address. An orphan serves
+   * a site, so it stays unless the leader's trials show that its removal is both needed and enough.
+   */
+  async #obstaclesTo(change: ServiceOperation, replaced: Predecessor | undefined): Promise<readonly Predecessor[]> {
+    const { client } = this.#context;
+    const Services = [{ Service: change.present?.ID, Spec: change.spec }];
+    const worksWithout = async (gone: readonly Predecessor[]): Promise<boolean> => {
+      const body = { Remove: gone.map(({ id }) => id), Services };
+      return (
+        (await client.post(`${wholeSpecPrefix}/skep/v1/stacks/plan`, { body }).catch(ignoreCliError)) !== undefined
+      );
+    };
+    let needed = this.#left;
+    if (needed.length === 0 || !(await worksWithout(needed))) return [];
+    for (const orphan of this.#left) {
+      const others = needed.filter((each) => each !== orphan);
+      if (await worksWithout(others)) needed = others;
+    }
+    // @compat 0.10: it ignores the request to replace a service.
+    const isReplacedAtOnce = !(await client.negotiate()).skepVersion?.startsWith("0.10.");
+    return needed.filter((each) => each !== replaced || !isReplacedAtOnce);
   }
 
   /** An older leader ignores the request to replace a service. @compat 0.10 */
