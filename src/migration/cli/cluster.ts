@@ -114,7 +114,7 @@ async function findOrInit(
   );
   if (stranger)
     throw new CliError(
-      `${nameOf(stranger)} is in another Skep swarm: run skep swarm leave --force there, or use skep move copy`,
+      `${nameOf(stranger)} is in another Skep swarm: use skep move copy. If that swarm is no longer needed, you can run skep swarm leave --force there instead`,
     );
   if (sponsor) return sponsor;
   const body: InitRequest = {

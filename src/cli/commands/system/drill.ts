@@ -31,7 +31,7 @@ export async function confirmDrill({ io }: CommandContext): Promise<void> {
 export function drillNotice(isDrill: boolean): string {
   return isDrill
     ? "This is a drill: scheduled jobs, webhooks, " +
-        "certificate orders and backups are disabled until you run 'skep system end-drill'.\n" +
+        "certificate orders and backups are disabled. If the original swarm is gone, 'skep system end-drill' enables them.\n" +
         "Services run with their real secrets.\n"
     : "This swarm now runs scheduled jobs, calls webhooks and orders certificates. " +
         "To test recovery without these side effects, restore with --drill.\n";
