@@ -15,7 +15,7 @@ const harmless = words(
     "secret rollback, service rollback, site maintenance, stack cancel, stack deploy, swarm ca, swarm join, " +
     "swarm join-token, swarm unlock, swarm unlock-key, swarm upgrade, system backup, volume backup, volume convert, " +
     "volume move, access revoke, docker builder prune, " +
-    "docker system df, docker image save, docker context import, docker buildx bake, docker stack config",
+    "docker network disconnect, docker system df, docker image save, docker context import, docker buildx bake, docker stack config",
 );
 
 /** They can do harm, but look at the state first. */
@@ -33,70 +33,107 @@ const guarded: Readonly<Record<string, string>> = {
   "volume prune": "lists the copies and asks",
   "volume restore": "asks, and sets the present data aside",
   "docker network rm": "refuses a network that is in use",
+  "docker node rm": "refuses a node that is not down",
   "docker swarm init": "refuses a node that is in a swarm",
   "docker swarm leave": "refuses a manager",
 };
 
-/** They act at once. Each file that suggests one is listed below the reason why that is safe there. */
-const unguarded: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "compose down": {
-    "it names the project, and named volumes stay":
-      "cli/deploy/decide/links.ts, cli/deploy/decide/networks.ts, cli/deploy/prepare/interfaces.ts",
-    "the user has asked for this removal": "cli/commands/compose/index.ts, cli/deploy/decide/removal.ts",
-  },
-  "node rm": {
-    "it is for a node that is permanently gone":
-      "cli/commands/swarm/ca-progress.ts, cli/commands/system/restore-from-target.ts, cli/doctor/rules/swarm.ts, daemon/api/warnings.ts, " +
-      "docker/volumes/removable.ts, manager/insight/previews.ts, manager/insight/problems/node-kinds.ts",
-  },
-  "service rm": {
-    "it ends one of two writers, and the volume stays":
-      "manager/control/volumes/second-writers.ts, manager/control/volumes/stopped-writers.ts, manager/insight/volumes/problems.ts",
-    "it is for a user who wants to start without the data":
-      "manager/control/volumes/unnamed.ts, model/volumes/left-behind.ts",
-    "the services are staged, and have never run": "migration/cli/finish/finish.ts",
-  },
-  "service update --force": {
-    "it runs a job only if its release is in effect":
-      "cli/explain/explain-text.ts, manager/backups/recovery/later-jobs.ts, manager/insight/problems/service-kinds.ts",
-    "it repeats a run only if its node is off": "manager/insight/jobs.ts",
-    "it replaces tasks, by the service's update settings":
-      "manager/backups/recovery/checkouts.ts, manager/insight/access.ts, manager/insight/backups/unsaved-data.ts, " +
-      "manager/insight/former-deployers.ts, manager/insight/problems/other-kinds.ts, manager/insight/volumes/problems.ts, " +
-      "manager/volumes/mover/target.ts, worker/task-steps/volumes-from.ts",
-  },
-  "stack rm": {
-    "it names the stack, and named volumes stay": "cli/deploy/decide/networks.ts",
-    "the user chooses a preview": "manager/control/previews/open.ts",
-  },
-  "swarm init --force-new-cluster": {
-    "it is for managers that are permanently lost, and none refuses this one": "api/no-leader.ts",
-  },
-  "swarm leave": {
-    "the node is a copy, or its swarm is lost or replaced, and its volumes stay":
-      "cli/commands/system/restore-from-target.ts, daemon/start.ts, manager/insight/backups/problems.ts, model/nodes/duplicate.ts",
-    "the user is moving this node to the swarm that replaces its own": "migration/cli/cluster.ts",
-  },
-  "system end-drill": {
-    "it is for a drill that must replace its original":
-      "cli/commands/system/drill.ts, manager/control/cluster/drill.ts, manager/insight/drill.ts",
-  },
-  "volume dismiss": {
-    "it deletes nothing, and the message names the protection that ends":
-      "docker/volumes/problems.ts, docker/volumes/removable.ts, manager/backups/recovery/steps.ts, manager/control/volumes/validation.ts, " +
-      "manager/insight/volumes/help.ts, manager/insight/volumes/problems.ts, manager/volumes/transfer/whole-volume.ts",
-  },
-  "volume rm": {
-    "the user has asked for a deletion":
-      "api/volumes/stack-leftovers.ts, cli/commands/compose/flags.ts, cli/deploy/decide/removal.ts, docker/volumes/removable.ts",
-    "it names one outdated copy": "cli/commands/volumes/words.ts, manager/insight/volumes/help.ts",
-    "it deletes only the record of a removed node's volume": "cli/explain/node-plan.ts",
-  },
-  "docker network disconnect": {
-    "the container can be connected again": "cli/deploy/decide/networks.ts, migration/cli/finish/plain-containers.ts",
-  },
-  "docker node rm": { "it refuses a node that is not down": "migration/cli/survey/findings.ts" },
-  "docker service rm": { "the user chooses between two conflicting services": "migration/cli/switch/pause.ts" },
+interface Situation {
+  /** The files that suggest the command. */
+  readonly in: string;
+  /** Why it does no harm there: the test that runs it in that state, as its file and a part of its title. */
+  readonly shownBy: readonly string[];
+}
+
+const cli = (title: string): string => `cli/advice.test.ts: ${title}`;
+const sim = (title: string): string => `sim/advice.test.ts: ${title}`;
+
+/** They act at once. */
+const unguarded: Readonly<Record<string, readonly Situation[]>> = {
+  "compose down": [
+    {
+      in:
+        "cli/deploy/decide/links.ts, cli/deploy/decide/networks.ts, cli/deploy/prepare/interfaces.ts, " +
+        "cli/commands/compose/index.ts, cli/deploy/decide/removal.ts",
+      shownBy: [cli("in a second project leaves the checkout's own project alone")],
+    },
+  ],
+  "node rm": [
+    {
+      in:
+        "cli/commands/swarm/ca-progress.ts, cli/commands/system/restore-from-target.ts, cli/doctor/rules/swarm.ts, daemon/api/warnings.ts, " +
+        "docker/volumes/removable.ts, manager/insight/previews.ts, manager/insight/problems/node-kinds.ts",
+      shownBy: [sim("the removal of a home"), sim("a node that has come back"), sim("the removal of a lost manager")],
+    },
+  ],
+  "service rm": [
+    {
+      in: "manager/control/volumes/second-writers.ts, manager/control/volumes/stopped-writers.ts, manager/insight/volumes/problems.ts",
+      shownBy: [cli("the removal of a second writer")],
+    },
+    { in: "model/volumes/left-behind.ts", shownBy: [cli("leaves the files of its directory")] },
+    { in: "manager/control/volumes/unnamed.ts", shownBy: [cli("leaves the files of its anonymous volume")] },
+    {
+      in: "migration/cli/finish/finish.ts",
+      shownBy: ["cli/migration/paused-nodes.test.ts: the removal of a staged service"],
+    },
+  ],
+  "service update --force": [
+    {
+      in: "cli/explain/explain-text.ts, manager/backups/recovery/later-jobs.ts, manager/insight/problems/service-kinds.ts",
+      shownBy: [cli("is to be run again")],
+    },
+    { in: "manager/insight/jobs.ts", shownBy: ["scenarios/jobs/attempts.test.ts: if the user follows the advice"] },
+    {
+      in:
+        "manager/backups/recovery/checkouts.ts, manager/insight/access.ts, manager/insight/backups/unsaved-data.ts, " +
+        "manager/insight/former-deployers.ts, manager/insight/problems/other-kinds.ts, manager/insight/volumes/problems.ts, " +
+        "manager/volumes/mover/target.ts, worker/task-steps/volumes-from.ts",
+      shownBy: [sim("a forced update replaces a task on the same data")],
+    },
+  ],
+  "stack rm": [
+    { in: "cli/deploy/decide/networks.ts", shownBy: [cli("a stack's changed network")] },
+    { in: "manager/control/previews/open.ts", shownBy: [cli("the removal of a preview")] },
+  ],
+  "swarm init --force-new-cluster": [
+    { in: "api/no-leader.ts", shownBy: ["daemon/managers.test.ts: a forced new cluster keeps all data"] },
+  ],
+  "swarm leave": [
+    { in: "model/nodes/duplicate.ts", shownBy: [sim("a duplicate keeps its volumes")] },
+    {
+      in: "cli/commands/system/restore-from-target.ts, daemon/start.ts, manager/insight/backups/problems.ts, migration/cli/cluster.ts",
+      shownBy: [sim("keeps its data when it leaves")],
+    },
+  ],
+  "system end-drill": [
+    {
+      in: "cli/commands/system/drill.ts, manager/control/cluster/drill.ts, manager/insight/drill.ts",
+      shownBy: ["daemon/restore-from-target.test.ts: the end of a drill"],
+    },
+  ],
+  "volume dismiss": [
+    {
+      in:
+        "docker/volumes/problems.ts, docker/volumes/removable.ts, manager/backups/recovery/steps.ts, manager/control/volumes/validation.ts, " +
+        "manager/insight/volumes/help.ts, manager/insight/volumes/problems.ts, manager/volumes/transfer/whole-volume.ts",
+      shownBy: [sim("a dismissal deletes no copy")],
+    },
+  ],
+  "volume rm": [
+    {
+      in: "api/volumes/stack-leftovers.ts, cli/commands/compose/flags.ts, cli/deploy/decide/removal.ts, cli/commands/volumes/words.ts",
+      shownBy: [cli("deletes only the copy that this restore has set aside")],
+    },
+    {
+      in: "docker/volumes/removable.ts, manager/insight/volumes/help.ts",
+      shownBy: [sim("the removal of a stale copy")],
+    },
+    { in: "cli/explain/node-plan.ts", shownBy: [sim("a removed node's volume")] },
+  ],
+  "docker service rm": [
+    { in: "migration/cli/switch/pause.ts", shownBy: ["cli/migration/paused-nodes.test.ts: and no command lets it"] },
+  ],
 };
 
 const commands = new Set([
@@ -149,19 +186,25 @@ test("the scan finds commands with their flags, and skips comments and examples"
   ]);
 });
 
-test("every suggested command is harmless, guards itself, or has a reason in its file", () => {
+test("every suggested command is harmless, guards itself, or is listed with its file", () => {
   const found = readSourcePaths("src").flatMap((path) =>
     path.startsWith("gen/")
       ? []
       : [...new Set(suggestedIn(readFileSync(`src/${path}`, "utf8")))].map((command) => ({ command, path })),
   );
   expect(found.length).toBeGreaterThan(300);
-  const listed = Object.entries(unguarded).flatMap(([command, reasons]) =>
-    Object.values(reasons).flatMap((paths) => words(paths).map((path) => `${command} in ${path}`)),
+  const listed = Object.entries(unguarded).flatMap(([command, situations]) =>
+    situations.flatMap((each) => words(each.in).map((path) => `${command} in ${path}`)),
   );
   const unsafe = found
     .filter(({ command }) => !isSafeAnywhere(command))
     .map(({ command, path }) => `${command} in ${path}`);
   expect(unsafe.filter((each) => !listed.includes(each))).toEqual([]);
   expect(listed.filter((each) => !unsafe.includes(each))).toEqual([]);
+});
+
+test("a test follows each command that acts at once", () => {
+  const tests = Object.values(unguarded).flatMap((situations) => situations.flatMap(({ shownBy }) => shownBy));
+  const exists = ([file, title = ""]: readonly string[]) => readFileSync(`test/${file}`, "utf8").includes(title);
+  expect(tests.filter((each) => !exists(each.split(": ")))).toEqual([]);
 });

@@ -1,11 +1,13 @@
 // Follows the commands that a message suggests, in the state in which it appears, and checks that nothing else is lost.
 // test/architecture/advice.test.ts lists the messages that suggest such commands.
 import { expect, test } from "vitest";
+import { startProject } from "./compose/support.ts";
+import { suggestedIn } from "./support/advice.ts";
 import { startShop } from "./support/project-swarm.ts";
+import { startBlog } from "./volumes/blog.ts";
+import { startServer } from "./volumes/server.ts";
 
-/** The quoted commands, without `skep`. */
-const suggested = ({ out, err }: { out: string; err: string }): readonly string[] =>
-  [...`${out}${err}`.matchAll(/'skep ([^']+)'/g)].map(([, line = ""]) => line.replaceAll('"', ""));
+const suggested = ({ out, err }: { out: string; err: string }) => suggestedIn(`${out}${err}`);
 
 const db = "db: {image: db:1, volumes: [data:/data]}";
 const volumes = "volumes: {data: {}}";
@@ -85,4 +87,59 @@ test.each([
   const body = JSON.stringify(await shop.get("/skep/v1/problems"));
   expect(body).toContain(`The job ${job} has failed`);
   expect([explained.out, body].map((text) => text.includes(`--force ${job}`))).toEqual([isAdvised, isAdvised]);
+});
+
+test("the removal of a second writer leaves the volume, and the other services", async () => {
+  const database = (key: string) => `${key}: {image: pg, volumes: ['data:/d']}`;
+  const { cluster, state, skep, ok, services } = await startProject(database("db"), "web: {image: a}");
+  await ok("up --wait");
+  const volume = () => cluster.hosts.flatMap(({ engine }) => engine.namedVolumes.get("shop_data") ?? []);
+  const [before] = volume();
+  state.lines = [database("postgres")];
+  const up = () => skep("compose up --wait", { env: { COMPOSE_IGNORE_ORPHANS: "1" } });
+  const [line = ""] = suggested(await up());
+  expect([(await skep(line)).exit, (await up()).exit, services()]).toEqual([0, 0, ["postgres", "web"]]);
+  expect(volume().map((each) => each === before)).toEqual([true]);
+});
+
+test("the removal of a service that is to start empty leaves the files of its directory", async () => {
+  const { deploy, taskWrites, skep, files } = await startServer();
+  await deploy("/1", ["db: {image: a, volumes: [./rows:/d]}"]);
+  await taskWrites("shop_db", "/d");
+  const next = () => deploy("/1", ["db: {image: a, volumes: [data:/d]}"]);
+  const [line = ""] = suggested(await next()).filter((each) => each.startsWith("service rm"));
+  expect([(await skep(line)).exit, (await next()).exit]).toEqual([0, 0]);
+  expect([...files.keys()]).toContain("/1/rows/rows");
+});
+
+test("the removal of a service that is to start empty leaves the files of its anonymous volume", async () => {
+  const { cluster, deploy, write, skep, seen } = await startBlog();
+  await deploy();
+  await cluster.advance(120_000);
+  await write("upload");
+  await deploy();
+  const { out } = await deploy({ name: "web" });
+  const [line = ""] = suggestedIn(out).filter((each) => each.startsWith("service rm"));
+  const [, name] = /mount the volume (\S+) at/.exec(out) ?? [];
+  expect([(await skep(line)).exit, (await deploy({ name: "web" })).exit, seen("blog_web")]).toEqual([0, 0, []]);
+  await deploy({ name: "old", volumes: ["old:/www"], declared: { old: { external: true, name } }, command: "deploy" });
+  expect(seen("blog_old")).toEqual(["upload"]);
+});
+
+test("the advice for a stack's changed network leaves its volumes, and other stacks", async () => {
+  const shop = await startShop([db], volumes);
+  const staging = "stack deploy staging";
+  await shop.ok("stack deploy shop", staging);
+  shop.edit([db], `${volumes}\nnetworks: {default: {internal: true}}`);
+  await shop.ok(suggested(await shop.ok(staging))[0] ?? "");
+  expect(shop.running().map(({ service }) => service)).toEqual(["shop_db"]);
+  expect(shop.volumes()).toEqual(["shop_data", "staging_data"]);
+});
+
+test("the removal of a preview deletes only its own volumes", async () => {
+  const shop = await startShop([db], volumes);
+  await shop.ok("stack deploy shop", "stack stop shop", "stack deploy --expires 1h shop-pr-1");
+  expect(shop.volumes()).toEqual(["shop-pr-1_data", "shop_data"]);
+  await shop.ok("stack rm shop-pr-1");
+  expect(shop.volumes()).toEqual(["shop_data"]);
 });

@@ -8,6 +8,7 @@ import { runCli } from "../../src/cli/index.ts";
 import { findService } from "../../src/manager/control/index.ts";
 import { MemoryRestic } from "../../src/restic/index.ts";
 import { specOf } from "../../src/store/index.ts";
+import { suggestedIn } from "../cli/support/advice.ts";
 import { fakeIo } from "../cli/support/io.ts";
 import { LocalNodes, type TestNode } from "../support/local-nodes.ts";
 
@@ -55,6 +56,15 @@ async function restore(flags = "") {
 const viewOf = ({ node }: TestNode) => node.localControl()?.view ?? expect.unreachable();
 const backUp = async () => /as (\w+)/.exec(await must(first, "backup run -q @state"))?.[1] ?? "";
 const states = () => [...(restic.storage.repositories.get(`${url}/state`)?.snapshots.values() ?? [])];
+
+test("the end of a drill takes nothing from an original that still runs", async () => {
+  await backUp();
+  const { next, out, err } = await restore(" --drill");
+  await must(next, suggestedIn(out + err).find((line) => line.includes("end-drill")) ?? "");
+  expect(viewOf(next).cluster).toMatchObject({ backups: { isSuspended: true } });
+  expect(await backUp()).not.toBe("");
+  expect(viewOf(first).cluster?.backups?.isSuspended).toBeFalsy();
+});
 
 describe("revoked access", () => {
   const accessOf = async (at: TestNode) =>

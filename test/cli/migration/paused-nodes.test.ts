@@ -70,6 +70,14 @@ test.each([
   expect((await swarms.run("back", { names: ["web"] })).exit).toBe(0);
 });
 
+test("the removal of a staged service leaves its original running in Docker", async () => {
+  const swarms = await migrated("db");
+  expect((await swarms.run("back", { names: ["db"] })).exit).toBe(0);
+  expect((await swarms.skep("service rm db")).exit).toBe(0);
+  await swarms.cluster.advance(3000);
+  expect([swarms.sides()["db"], [...swarms.harms]]).toEqual(["docker", []]);
+});
+
 test("a replaced spec starts no task, also not while another group goes back", async () => {
   const swarms = await migrated("db", "web");
   swarms.docker.update("db", database("db"));

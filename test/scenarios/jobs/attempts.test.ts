@@ -5,6 +5,7 @@ import { Client } from "../../../src/cli/client.ts";
 import { type ProblemList } from "../../../src/docker/index.ts";
 import { TaskState } from "../../../src/gen/skep/v1/objects.ts";
 import { stateOf } from "../../../src/model/index.ts";
+import { suggestedIn } from "../../cli/support/advice.ts";
 import { commandLineOf, transportOf } from "../../cli/support/cluster.ts";
 import { fakeIo } from "../../cli/support/io.ts";
 import { SimCluster, type SimServiceOptions } from "../../simulator/cluster/index.ts";
@@ -89,6 +90,18 @@ describe.each<[string, Partial<SimServiceOptions>]>([
     host.healLine();
     await pass(30_000);
     expect([await replicas(), starts()]).toEqual([expect.stringContaining("1/1 completed"), 1]);
+  });
+
+  test("and once more if the user follows the advice for a node that is off", async () => {
+    const { host, pass, starts, skep, explain } = await working(mode);
+    host.powerOff();
+    await pass(60_000);
+    const [line = ""] = suggestedIn(await explain()).filter((each) => each.includes("--force"));
+    expect((await skep(line.replace("--force", "-d $&"))).exit).toBe(0);
+    await pass(5_000);
+    host.powerOn();
+    await pass(90_000);
+    expect(starts()).toBe(2);
   });
 
   test.each([2_000, 60_000])("when its host loses power for %i ms", async (offMs) => {

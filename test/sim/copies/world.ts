@@ -134,10 +134,14 @@ export class World {
     return result;
   }
 
-  /** Joins a new node with the hostname of `original`, and with the given state of its disk. */
-  async joinAs(original: SimHost, copies: readonly DiskCopy[], stamp: number | undefined): Promise<void> {
+  /** Joins a new node with the given state of the disk of `original`, and by default with its hostname. */
+  async joinAs(
+    original: SimHost,
+    copies: readonly DiskCopy[],
+    stamp: number | undefined,
+    hostname = this.hostnameOf(original),
+  ): Promise<void> {
     const { cluster } = this;
-    const hostname = this.hostnameOf(original);
     const host = await cluster.do(cluster.join(cluster.newHostName(), { engine: { hostname } }));
     this.#hostnames.set(host, hostname);
     Object.assign(host.disk ?? {}, { isIdle: true, stamp });
