@@ -1,4 +1,4 @@
-// Turns a request into an answer: decides who handles it and in which API version, and turns failures into answers.
+// Turns a request into a response: decides who handles it and in which API version, and turns failures into responses.
 //
 // Each route says where it is served: `here` on this node, by the `leader`, or by this node's `engine`. A request
 // arrives in one of three ways:
@@ -77,7 +77,7 @@ export class Api {
   readonly #router = new Router(routes);
   readonly #events = new WeakMap<Control, SwarmEvents>();
   readonly #requestDuration: Histogram;
-  /** The headers of every answer, kept until the engine's facts change. */
+  /** The headers of every response, kept until the engine's facts change. */
   #headers: Readonly<Record<string, string>> = {};
   #headersSource: EngineFacts | undefined;
 
@@ -219,7 +219,7 @@ export class Api {
     return undefined;
   }
 
-  /** Records a request that the engine got. `status` is undefined if its answer was not seen. */
+  /** Records a request that the engine got. `status` is undefined if its response was not seen. */
   passed(asked: Asked, status: number | undefined): void {
     const destination = this.destination(asked.method, asked.path);
     if (destination) this.audit.passed(asked, destination, status);
@@ -229,7 +229,7 @@ export class Api {
     return enginePath(path, this.#shared.engineProbe.facts.apiVersion);
   }
 
-  /** The change that the engine's answer needs, if the engine answers with 200. */
+  /** The change that the engine's response needs, if the engine answers with 200. */
   engineRewrite(method: string, path: string): ((text: string) => Promise<string>) | undefined {
     const { rest } = splitVersion(path);
     if (inspectsImage(method, rest)) return async (text) => withComposeNameFirst(text);
@@ -237,7 +237,7 @@ export class Api {
     return (text) => withSwarmNames(text, this.#shared);
   }
 
-  /** The headers of every answer except "page not found". */
+  /** The headers of every response except "page not found". */
   headers(): Readonly<Record<string, string>> {
     const { engineProbe, options } = this.#shared;
     const { facts } = engineProbe;
@@ -248,7 +248,7 @@ export class Api {
     return this.#headers;
   }
 
-  /** Answers a request of the cluster's API. Never rejects: a failure becomes an answer. */
+  /** Answers a request of the cluster's API. Never rejects: a failure becomes a response. */
   async handle(request: ApiRequest): Promise<HandlerResult> {
     const { clock } = this.#modules;
     const startedAt = clock.monotonic();
@@ -264,7 +264,7 @@ export class Api {
 
   /**
    * Answers a request that another manager forwarded, if this node leads. It is never forwarded again. Never rejects: a
-   * refusal is an answer. But if this node loses the leadership meanwhile, there is no answer.
+   * refusal is a response. But if this node loses the leadership meanwhile, there is no response.
    */
   async answer(forwarded: ForwardedRequest): Promise<ApiResponse | NotLeading> {
     const request = { ...forwarded, caller: decodeCaller(forwarded.headers) };
@@ -324,7 +324,7 @@ export class Api {
       this.#modules.log.debug("request refused", { method: request.method, path: request.path, error: error.message });
       return refusal(error);
     }
-    // The client gave up: nothing is wrong, and nobody reads the answer.
+    // The client gave up: nothing is wrong, and nobody reads the response.
     if (error === request.closed().reason) {
       this.#modules.log.debug("request aborted", { method: request.method, path: request.path });
       return errorResponse(500, messageOf(error), "outcome-unknown");

@@ -1,5 +1,5 @@
-// Calls the engine when its answer is merged with the cluster's. The call uses the client's API version, since answers
-// differ between versions.
+// Calls the engine when its response is merged with the cluster's. The call uses the client's API version, since
+// answers differ between versions.
 
 import { singleChunk } from "../base/index.ts";
 import { type ApiVersion, minVersion } from "../docker/index.ts";

@@ -24,7 +24,7 @@ export interface SharedState {
   readonly aliases: NetworkAliases;
   readonly recreations: Recreations;
   readonly registryLookups: RegistryLookups;
-  /** For calls that look for a leader, and `forwarded` for those that wait for a leader's answer. */
+  /** For calls that look for a leader, and `forwarded` for those that wait for a leader's response. */
   readonly search: LeaderWatch;
   readonly forwarded: LeaderWatch;
   /** The events of one leadership, kept since this manager noticed it or first served a request in it. */

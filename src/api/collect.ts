@@ -1,4 +1,4 @@
-// Reads a whole body as text, for answers that this node uses itself.
+// Reads a whole body as text, for responses that this node uses itself.
 
 import { readAll, SwarmError, within } from "../base/index.ts";
 import type { ApiBody } from "./http.ts";

@@ -1,4 +1,4 @@
-// Shows the swarm's ids and names of networks in the engine's answers about containers. Docker Compose compares a
+// Shows the swarm's ids and names of networks in the engine's responses about containers. Docker Compose compares a
 // container's `NetworkID` with the network's id, and creates the container again if they differ.
 
 import { type Json, JsonObject, parseJson, printJson } from "../docker/index.ts";
@@ -13,7 +13,7 @@ const withContainers = /^\/(containers(\/[^/]+)?\/json|system\/df)$/;
 const engineIds = /"(?:NetworkID|NetworkMode)":"([0-9a-f]{64})"|"([0-9a-f]{64})":\{/g;
 const nameWithId = /\.[0-9a-z]{25}":\{/;
 
-/** Whether the engine's answer describes containers. `path` has no version. */
+/** Whether the engine's response describes containers. `path` has no version. */
 export function describesContainers(method: string, path: string): boolean {
   return method === "GET" && withContainers.test(path);
 }

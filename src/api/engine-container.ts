@@ -28,7 +28,7 @@ export interface EngineEndpoint {
   readonly IPAMConfig?: { readonly IPv4Address?: string } | null;
 }
 
-/** The bound for an answer. The engine answers only after a start or stop of the container has ended. */
+/** The bound for a response. The engine answers only after a start or stop of the container has ended. */
 const inspectMs = 60_000;
 
 /** Undefined: there is no such container. */

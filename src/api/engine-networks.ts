@@ -13,14 +13,14 @@ import { isOfDockerSwarm, overlayIdOf, overlayLabel, swarmIdOf, withoutIdSuffix 
 export const taskLabel = "com.docker.swarm.task.id";
 const bridgeOption = "com.docker.network.bridge.name";
 
-/** The bound for an answer: the engine has its networks in memory. */
+/** The bound for a response: the engine has its networks in memory. */
 const engineTimeoutMs = 5_000;
 /** Longer, because the engine takes a fraction of a second for each network it removes. */
 const pruneTimeoutMs = 60_000;
 /** The bound for creating a container, or for changing a network. */
 const changeTimeoutMs = 120_000;
 
-/** The engine's answer, or its refusal. */
+/** The engine's response, or its refusal. */
 type EngineResult<T> = { readonly found: T } | { readonly refusal: ApiResponse; readonly message: string };
 
 export async function engineNetworks(call: Call, query: string): Promise<EngineResult<readonly Network[]>> {
@@ -110,7 +110,7 @@ export async function fetchFromEngine<T>(
   );
 }
 
-/** The engine's answer to a change. The call continues when the client leaves, because it may have had its effect. */
+/** The engine's response to a change. The call continues when the client leaves, because it may have had its effect. */
 export function relayToEngine(call: Call, method: string, path: string, json?: string): Promise<ApiResponse> {
   return within(call.shared.modules.clock, changeTimeoutMs, async (signal) => {
     const request = { method, path, query: call.request.query, signal, ...(json !== undefined && { json }) };

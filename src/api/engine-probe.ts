@@ -1,19 +1,20 @@
-// Learns the engine's version and headers from its ping. They limit the cluster's API version, and go on every answer.
+// Learns the engine's version and headers from its ping. They limit the cluster's API version, and go on every
+// response.
 
 import { type Clock, within } from "../base/index.ts";
 import { type ApiVersion, minVersion, versionMax } from "../docker/index.ts";
 import type { EngineHttp } from "./modules.ts";
 
-/** An answer is cached for this long. Then the next request pings again in the background. */
+/** A response is cached for this long. Then the next request pings again in the background. */
 const cacheTtlMs = 5_000;
-/** After a ping without an answer, the next one may follow this soon. */
+/** After a ping without a response, the next one may follow this soon. */
 const retryMs = 500;
 /** Only the first request of a process waits for the engine, and at most this long. */
 const firstWaitMs = 1_000;
 
 export interface EngineFacts {
   readonly apiVersion: ApiVersion;
-  /** The engine's headers that go on every answer. */
+  /** The engine's headers that go on every response. */
   readonly headers: Readonly<Record<string, string>>;
   readonly builderVersion: string | undefined;
 }

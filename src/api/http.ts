@@ -1,4 +1,4 @@
-// A request and its answer, independent of their transport. Node's HTTP server, forwarding and tests use these types.
+// A request and its response, independent of their transport. Node's HTTP server, forwarding and tests use these types.
 
 import { type ErrorCode, httpStatusOf, type SwarmError } from "../base/index.ts";
 import { type ForwardAnswer, type ForwardBody, type ForwardRequest } from "../model/index.ts";
@@ -44,7 +44,7 @@ export function textBody(text: string): ApiBody {
 
 export const emptyBody: ApiBody = { kind: "bytes", bytes: new Uint8Array(0) };
 
-/** An answer without a body. */
+/** A response without a body. */
 export function done(status = 200): ApiResponse {
   return { status, headers: {}, body: emptyBody };
 }

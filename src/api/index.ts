@@ -3,7 +3,7 @@
  * encoded. All other requests are proxied to the engine unchanged (router.ts decides).
  *
  * Invariants:
- * A1  Control receives only model types. Docker's field names appear only in the tables in docker/.
+ * A1  The control API receives only model types. Docker's field names appear only in the tables in docker/.
  * A2  Every request gets a response. An invalid body gets a 4xx that names the field.
  * A3  Registry credentials and CA keys are never returned, and join tokens only where a client requests them.
  * A4  Each row is encoded once, and responses of any length are generated as they are sent.

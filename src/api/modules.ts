@@ -80,7 +80,7 @@ export interface ApiOptions {
 export interface ApiModules {
   readonly node: SwarmNode;
   readonly engine: EngineHttp;
-  /** Extra time for the engine's answers on a slow node. Absent: none. */
+  /** Extra time for the engine's responses on a slow node. Absent: none. */
   readonly engineSlackMs?: () => number;
   readonly clock: Clock;
   readonly log: Log;
@@ -192,11 +192,11 @@ export type SwarmNodeState =
 /** This node's membership of a swarm. */
 export interface SwarmNode {
   state(): SwarmNodeState;
-  /** Control, while this node leads. */
+  /** The control API, while this node leads. */
   control(): Control | undefined;
   /** Undefined unless this node leads. */
   leading(): Partial<LeaderParts> | undefined;
-  /** Addresses for plain containers, while this node is a member with a real engine. */
+  /** Addresses for standalone containers, while this node is a member with a real engine. */
   attacher(): NetworkAttacher | undefined;
   /** Keeps a Compose container of this node from being restarted, or starts it again. False: nothing has changed. */
   setHold?(containerId: string, isHeld: boolean, signal: AbortSignal): Promise<boolean>;
@@ -213,7 +213,7 @@ export interface SwarmNode {
   /** What this manager knows of the others; undefined if this node is not a manager. */
   quorum(): Quorum | undefined;
   /**
-   * Reads this manager's own store, for events, and for answers while there is no leader. The object stays the same
+   * Reads this manager's own store, for events, and for responses while there is no leader. The object stays the same
    * while the manager runs; its signal aborts at the end. Undefined until the store is loaded, and on a new manager
    * until it has caught up with a leader.
    */
@@ -374,7 +374,7 @@ export interface LeaderProxy {
    */
   readonly key?: string;
   /**
-   * Forwards a request unchanged, with its id. A refusal of the leader is an answer. Rejects with SwarmError when no
+   * Forwards a request unchanged, with its id. A refusal of the leader is a response. Rejects with SwarmError when no
    * answer came, because the leader is gone or does not lead (any more). Rejects with the signal's reason when
    * `request.closed()` aborts.
    */
@@ -382,17 +382,17 @@ export interface LeaderProxy {
 }
 
 /**
- * The answer of a manager that got a forwarded request and does not lead. The caller must look for the leader again.
+ * The response of a manager that got a forwarded request and does not lead. The caller must look for the leader again.
  */
 export interface NotLeading {
   readonly notLeading: true;
 }
 
-/** This node's engine over HTTP, for calls whose answers are merged. `host` passes the other requests on. */
+/** This node's engine over HTTP, for calls whose responses are merged. `host` passes the other requests on. */
 export interface EngineHttp {
   /** The engine's address in errors: `unix:///var/run/docker.sock`. */
   readonly address: string;
-  /** Rejects with SwarmError Unavailable when it does not answer. */
+  /** Rejects with SwarmError Unavailable when it does not respond. */
   fetch(request: EngineRequest): Promise<EngineResponse>;
 }
 

@@ -67,7 +67,7 @@ export function refusalText({ managers }: Quorum): string | undefined {
   );
 }
 
-/** For `/info`: the answer comes from this manager alone. */
+/** For `/info`: the response comes from this manager alone. */
 export function staleWarning({ managers, noLeaderForMs }: Quorum): string {
   return `WARNING: the swarm has had no leader for ${Math.floor(noLeaderForMs / 1000)} s (${countText(managers)}): the data shown may be stale and changes are refused, but running containers are not stopped`;
 }

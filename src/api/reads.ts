@@ -1,4 +1,4 @@
-// Decides how current the answer to a read must be.
+// Decides how current the response to a read must be.
 
 import { orAborted, SwarmError } from "../base/index.ts";
 import type { Call } from "./call.ts";
@@ -27,7 +27,7 @@ export class StaleLeaderError extends SwarmError {
 
 /**
  * Asks the other managers whether this one still leads. Rejects with StaleLeaderError if it does not,
- * or if they do not answer in time.
+ * or if they do not respond in time.
  */
 export async function awaitReadIndex({ request, shared }: Call, limitMs: number): Promise<void> {
   const { node, clock } = shared.modules;

@@ -110,15 +110,15 @@ interface Declared extends Declaration {
   readonly method: string;
   /** `{id}` stands for any one segment. */
   readonly path: string;
-  /** Replaces the declaration for an admin, whose answer has keys that the other roles do not get. */
+  /** Replaces the declaration for an admin, whose response has keys that the other roles do not get. */
   readonly forAdmins?: Declaration;
   /** Absent: every role may call the route, or only an admin. */
   readonly deployerRule?: DeployerRule | undefined;
 }
 
 /**
- * How the engine's answer is shown to a caller that is not an admin. Without a redaction, such a caller is refused.
- * `nothing`: the answer has no secrets, and may be a stream.
+ * How the engine's response is shown to a caller that is not an admin. Without a redaction, such a caller is refused.
+ * `nothing`: the response has no secrets, and may be a stream.
  */
 type Redaction = Rule | "nothing";
 
@@ -138,7 +138,7 @@ export interface LeaderRoute extends Declared {
   readonly handle: (call: LeaderCall) => HandlerResult | Promise<HandlerResult>;
   /** Checks the request, or adds facts that only this node knows, before the request goes to the leader. */
   readonly prepare?: (call: Call) => Call | Promise<Call>;
-  /** Changes an answer on its way to the client, whichever node gave it. */
+  /** Changes a response on its way to the client, whichever node gave it. */
   readonly finish?: (answer: ApiResponse) => ApiResponse;
 }
 
@@ -181,7 +181,7 @@ export function engineRead(path: string, object: ObjectKind, redact: Redaction):
   return { ...atEngine("GET", path, ["read", object, "view"]), redact };
 }
 
-/** For a request that has an effect and a streamed answer. */
+/** For a request that has an effect and a streamed response. */
 export function streamAtLeader(...route: Parameters<typeof atLeader>): LeaderRoute {
   return {
     ...atLeader(...route),

@@ -12,7 +12,7 @@ export const notPartOfSwarm = "This node is not part of a swarm";
 export const lockedText = `Swarm is encrypted and needs to be unlocked before it can be used. Please use "docker swarm unlock" to unlock it.`;
 export const leaveLocked =
   "Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore this message.";
-/** A manager's answer to a wrong token. Without any token the API gives the same answer. */
+/** A manager's response to a wrong token. Without any token the API gives the same answer. */
 export const joinWithoutToken = "A valid join token is necessary to join this cluster";
 export const joinTimeout = `Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "docker info" command to see the current swarm status of your node.`;
 

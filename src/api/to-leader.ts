@@ -2,7 +2,7 @@
 // leader goes away meanwhile, the next one gets the request with the same id. So a write happens once and has one
 // answer.
 //
-// A request is forwarded only one hop. The follower buffers answers of up to 1 MiB. If a longer answer breaks off, so
+// A request is forwarded only one hop. The follower buffers answers of up to 1 MiB. If a longer response breaks off, so
 // does the client's connection, so a list never looks shorter. Without `Skep-Consistency`, a deposed leader may serve a
 // state that is one election timeout old.
 //
@@ -50,7 +50,7 @@ const retryMaxMs = 320;
 /** A newly elected leader may need this long to begin. Forwarded requests wait meanwhile. */
 const leaderStartupMs = 250;
 
-/** A leader that gave no answer. */
+/** A leader that gave no response. */
 interface FailedAttempt {
   readonly reached: LeaderTarget;
   readonly error: SwarmError;
@@ -181,7 +181,7 @@ async function handleLocally(
 }
 
 /**
- * Ends when another manager leads, or when there has been no leader for a while. An answer of the old one would be
+ * Ends when another manager leads, or when there has been no leader for a while. A response of the old one would be
  * missing or unreliable.
  */
 async function forward(
@@ -212,7 +212,7 @@ function requestForLeader(request: ApiRequest, signal: AbortSignal, node: SwarmN
   return { ...request, headers, closed: () => signal };
 }
 
-/** Reads JSON from another manager that leads. Undefined if there is none, or it gives no answer in time. */
+/** Reads JSON from another manager that leads. Undefined if there is none, or it gives no response in time. */
 export async function readFromLeader<T>(
   { request, shared }: Call,
   path: string,
@@ -303,7 +303,7 @@ async function answerWithoutLeader(
   if (control?.view.cluster !== undefined) return answerFromOwnStore({ ...call, control }, route);
   if (failure === undefined) refuseNonManager(node);
   const outcome = failure?.doubt;
-  // A leader that is known and does not answer is a different problem from having none.
+  // A leader that is known and does not respond is a different problem from having none.
   if (failure !== undefined && currentLeader(node) !== undefined) {
     throw outcome === undefined ? failure.error : new SwarmError("Unavailable", outcome, { code: "outcome-unknown" });
   }

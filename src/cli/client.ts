@@ -32,7 +32,7 @@ export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly upload?: AsyncIterable<Uint8Array>;
   readonly signal?: AbortSignal;
-  /** The answer may be silent for any time, such as logs that are followed. */
+  /** The response may be silent for any time, such as logs that are followed. */
   readonly isEndless?: boolean;
   /** Sends the path without the negotiated version: the default for Skep's own paths, and for those with a version. */
   readonly isExact?: boolean;
@@ -110,7 +110,7 @@ export class Client {
     return this.call<T>("DELETE", path, options);
   }
 
-  /** Returns an answer of any length, to be read as it comes. */
+  /** Returns a response of any length, to be read as it comes. */
   async stream(path: string, options: CallOptions = {}, method = "GET"): Promise<HttpResponse> {
     const isExact = options.isExact ?? /^\/(skep\/|v\d)/.test(path);
     const version = isExact ? "" : `/v${(await this.negotiate()).apiVersion}`;
@@ -146,7 +146,7 @@ export class Client {
     // An error without a version says nothing about the version. With the oldest one, options of the user would be
     // dropped.
     if (status >= 400 && headers["api-version"] === undefined) {
-      // Skep has refused the credential. Only the answer to a GET has the reason.
+      // Skep has refused the credential. Only the response to a GET has the reason.
       if (headers["skep-error"] !== undefined) await this.get("/_ping", { isExact: true });
       throw new DaemonError(
         status,

@@ -1,4 +1,4 @@
-// Defines a verb: its help texts, flags and arguments, and the function that runs it.
+// Defines a subcommand: its help texts, flags and arguments, and the function that runs it.
 import type { Client } from "./client.ts";
 import type { CompletionSource, FlagTable, FlagValues } from "./flags/flag.ts";
 import type { Io } from "./io.ts";
@@ -11,11 +11,11 @@ export interface Arity {
 
 export interface CommandContext {
   readonly io: Io;
-  /** The daemon is known to be Skep, unless the verb works with any engine. */
+  /** The daemon is known to be Skep, unless the subcommand works with any engine. */
   readonly client: Client;
 }
 
-/** The input of a running verb. */
+/** The input of a running subcommand. */
 export interface Invocation<F extends FlagTable> extends CommandContext {
   readonly flags: FlagValues<F>;
   readonly args: readonly string[];
@@ -36,7 +36,7 @@ export interface Example {
 export interface Verb {
   readonly name: string;
   readonly aliases?: readonly string[];
-  /** The text after the verb's name in its usage line. */
+  /** The text after the subcommand's name in its usage line. */
   readonly use: string;
   readonly about: string;
   /** Follows `about` on the command's own help page. It is not wrapped. */
@@ -49,15 +49,15 @@ export interface Verb {
   readonly laterOffers?: CompletionSource;
   readonly flags: FlagTable;
   readonly stopAtArgument?: boolean;
-  /** All spellings of a verb that exists in two places, for the help. */
+  /** All spellings of a subcommand that exists in two places, for the help. */
   readonly helpAliases?: readonly string[];
   /** Works with a plain Docker Engine too. */
   readonly anyEngine?: boolean;
-  /** If the verb gets an argument, it works on that host, and the client need not reach a daemon. */
+  /** If the subcommand gets an argument, it works on that host, and the client need not reach a daemon. */
   readonly argumentIsHost?: boolean;
-  /** The verb gets the command line unchanged, without flags, help or client. */
+  /** The subcommand gets the command line unchanged, without flags, help or client. */
   readonly raw?: (argv: readonly string[], io: Io) => Promise<number>;
-  /** The flags of a `raw` verb, for tab completion. */
+  /** The flags of a `raw` subcommand, for tab completion. */
   readonly rawFlags?: (io: Io) => Promise<FlagTable>;
   run(invocation: Invocation<FlagTable>): Promise<number | undefined>;
 }
@@ -68,7 +68,10 @@ export interface Noun {
   /** Follows `about` on the command's own help page. It is not wrapped. */
   readonly details?: string;
   readonly verbs: readonly Verb[];
-  /** They come before the verb, which gets them with its own flags. `--version` stands for the verb `version`. */
+  /**
+   * They come before the subcommand, which gets them with its own flags. `--version` stands for the subcommand
+   * `version`.
+   */
   readonly flags?: FlagTable;
   /** Replaces 125. */
   readonly flagErrorCode?: number;

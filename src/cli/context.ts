@@ -20,7 +20,7 @@ interface HostFlags extends TlsFlags {
 interface Endpoint {
   readonly host: string;
   readonly tls: TlsFiles | undefined;
-  /** The managers that are asked when `host` does not answer. */
+  /** The managers that are asked when `host` does not respond. */
   readonly others?: readonly string[];
   /** It is from `skep access create`. */
   readonly isCredential?: boolean;

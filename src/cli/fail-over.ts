@@ -1,4 +1,4 @@
-// Sends a request to the next manager when one does not answer. A change is sent again only if it cannot have arrived.
+// Sends a request to the next manager when one does not respond. A change is sent again only if it cannot have arrived.
 import type { Address, HttpRequest, HttpTransport } from "./io.ts";
 
 /** A manager has this long for the first request of a command. One that is cut off refuses a little earlier. */

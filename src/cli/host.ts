@@ -1,4 +1,4 @@
-// Reads the address of a daemon, and makes the error when it does not answer.
+// Reads the address of a daemon, and makes the error when it does not respond.
 import { messageOf } from "../base/index.ts";
 import { CliError, ConnectionError } from "./errors.ts";
 import type { Address, TlsFiles } from "./io.ts";

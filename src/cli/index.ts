@@ -5,8 +5,8 @@
  * that read Compose files load `compose`. All I/O goes through the interface in io.ts, which host/ implements. A
  * command never prints a stack trace.
  *
- * Start at main.ts, the entry of the bundle. run.ts leads from argv to a verb, and commands/ has one directory per noun
- * and one file per verb.
+ * Start at main.ts, the entry of the bundle. run.ts leads from argv to a subcommand, and commands/ has one directory
+ * per noun and one file per subcommand.
  */
 
 export { runCli } from "./in-process.ts";

@@ -1,5 +1,5 @@
-// Finds and runs the verb of a command line, and returns its exit code. Errors in the command line have docker's texts
-// and codes.
+// Finds and runs the subcommand of a command line, and returns its exit code. Errors in the command line have docker's
+// texts and codes.
 
 import { nearest, plural } from "../base/index.ts";
 import type { Client } from "./client.ts";

@@ -1,5 +1,5 @@
-// Makes sure that verbs which change a cluster talk to Skep. On a plain engine they would start Docker's own swarm
-// mode.
+// Makes sure that subcommands which change a cluster talk to Skep. On a plain engine they would start Docker's own
+// swarm mode.
 import { compareVersions } from "../base/index.ts";
 import type { Client } from "./client.ts";
 import { CliError } from "./errors.ts";

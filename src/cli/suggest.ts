@@ -1,5 +1,5 @@
-// Suggests a command for one that Skep does not have: a verb without its noun, a typing error, or one of Docker's own
-// commands.
+// Suggests a command for one that Skep does not have: a subcommand without its noun, a typing error, or one of Docker's
+// own commands.
 import type { Noun } from "./command.ts";
 
 /** Commands of docker 28 for things that Skep leaves to the engine. They work on Skep's socket. */

@@ -52,8 +52,8 @@ export function checkStack({ networks, payloads, services }: Stack): void {
 }
 
 /**
- * Refuses a route that two services claim. Control lets two services of a stack have one route, because a deploy may be
- * moving it. So only the file shows a slip.
+ * Refuses a route that two services claim. The control API lets two services of a stack have one route, because a
+ * deploy may be moving it. So only the file shows a slip.
  * @throws ComposeError
  */
 export function checkRoutes(services: Stack["services"]): void {

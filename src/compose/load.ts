@@ -80,7 +80,7 @@ export interface Project {
   readonly reading: ReadContext;
   /** The override file, if it was read without being named. */
   readonly override: string | undefined;
-  /** Reads the same bytes again as the stock CLI would, and prints no warnings. */
+  /** Reads the same bytes again as the Docker CLI would, and prints no warnings. */
   readonly reload: (rereading: ReloadOptions) => Promise<Project>;
 }
 

@@ -1,5 +1,5 @@
 // The ways in which `docker stack deploy` reads a file differently. Skep imitates them only to name what a deploy
-// changes in a stack of the stock CLI.
+// changes in a stack of the Docker CLI.
 import { itemsOf, mapChildren, scalarText, type Tree } from "./tree.ts";
 
 /** Each text continues "'docker stack deploy' …", and ends with the way to keep the old value. */
@@ -26,7 +26,7 @@ export const quirkTexts = {
 export type Quirk = keyof typeof quirkTexts;
 export const allQuirks = Object.keys(quirkTexts) as readonly Quirk[];
 
-/** Without the keys that Skep applies, and that the stock CLI accepts and drops. */
+/** Without the keys that Skep applies, and that the Docker CLI accepts and drops. */
 export function withoutIgnoredKeys(service: Tree): Tree {
   return mapChildren(service, (value, key) => {
     const isDropped =

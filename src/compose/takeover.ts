@@ -1,5 +1,5 @@
-// Finds the values that a deploy changes only because the stock CLI reads the same files differently. The files are
-// read again with the stock CLI's quirks. A value counts if the swarm has it exactly as that reading gives it.
+// Finds the values that a deploy changes only because the Docker CLI reads the same files differently. The files are
+// read again with the Docker CLI's quirks. A value counts if the swarm has it exactly as that reading gives it.
 import { encodeServiceSpec, type PortConfig, type ServiceSpec, stackImageLabel } from "../docker/index.ts";
 import { toModelSpec } from "./check.ts";
 import { convertStack, type Stack } from "./convert/stack.ts";
@@ -23,7 +23,7 @@ interface Change {
   readonly name: string;
 }
 
-/** `present`: the specs that the stock CLI may have sent. They refer to networks by name. */
+/** `present`: the specs that the Docker CLI may have sent. They refer to networks by name. */
 export async function analyzeTakeover(
   project: Project,
   stack: Stack,
@@ -61,7 +61,7 @@ export async function analyzeTakeover(
   const shortensRanges = changes.every(({ name }) => name !== "ports");
   const inheritedOf = async (open: readonly Change[], skipsOverride: boolean): Promise<readonly Change[]> => {
     const read = (quirks: readonly Quirk[]) => readWith(quirks, { shortensRanges, skipsOverride });
-    // If the files need `.env`, the user of the stock CLI has exported its variables.
+    // If the files need `.env`, the user of the Docker CLI has exported its variables.
     const stock = (await read(allQuirks)) ?? (await read(allQuirks.filter((quirk) => quirk !== "dotenv")));
     return stock ? open.filter((change) => haveSameValue(swarm, stock, change)) : [];
   };

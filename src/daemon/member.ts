@@ -296,7 +296,7 @@ export class Member {
   }
 
   /**
-   * Leaves the swarm. A manager leaves the consensus first. Rejects when the others cannot agree to that, unless
+   * Leaves the swarm. A manager leaves the Raft cluster first. Rejects when the others cannot agree to that, unless
    * `force` is set. Then the node tells the leader, removes its containers, and ends.
    */
   async leave(force: boolean): Promise<void> {

@@ -77,7 +77,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
   try {
     const daemon = await Daemon.start(options, log, stopping.signal);
     const code = await daemon.run(signalled);
-    // Connections to a peer that does not answer could keep this process alive for minutes.
+    // Connections to a peer that does not respond could keep this process alive for minutes.
     process.exit(code);
   } catch (error) {
     if (stopping.signal.aborted && error === stopping.signal.reason) return exitCodes.stopped;

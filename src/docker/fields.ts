@@ -40,7 +40,7 @@ export const text = plain<string, string>(
   (from, name) => from.text(name),
   (value) => value || undefined,
 );
-/** A text that a client may send, and that no answer shows. */
+/** A text that a client may send, and that no response shows. */
 export const writeOnlyText = plain<string, string>(
   "string",
   (from, name) => from.text(name),
@@ -226,7 +226,7 @@ interface SpecialOptions extends Versions {
   readonly embeds?: boolean;
 }
 
-/** A field of an answer, computed from the whole row. Undefined leaves it out. */
+/** A field of a response, computed from the whole row. Undefined leaves it out. */
 export const computed = <Row, Json, const O extends SpecialOptions = SpecialOptions>(
   go: string,
   write: (row: Row) => Json,

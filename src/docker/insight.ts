@@ -1,4 +1,4 @@
-// The answers of `skep service explain` and `skep service plan`. Docker has no such calls.
+// The responses of `skep service explain` and `skep service plan`. Docker has no such calls.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
 import type { Verdict } from "./convergence.ts";
@@ -39,7 +39,9 @@ export interface Explanation {
   readonly NetworkWarnings?: readonly ExplainedNetworkWarning[];
   /** What features did last, and why they do not act. Absent: there are no notes. */
   readonly Notes?: readonly ExplainedNote[];
-  /** The problems of the service, of its nodes and volumes, and of the whole swarm. Absent in the rows of a board. */
+  /**
+   * The problems of the service, of its nodes and volumes, and of the whole swarm. Absent in the rows of a dashboard.
+   */
   readonly Problems?: readonly Problem[];
   /** How many other problems the swarm has. */
   readonly OtherProblems?: number;
@@ -226,7 +228,7 @@ export interface StackPlan {
   readonly Dropped?: readonly string[];
 }
 
-/** The answer: what the change would do. Nothing was changed. */
+/** The response: what the change would do. Nothing was changed. */
 export interface Plan extends PlannedData {
   readonly Action: "create" | "update" | "rollback";
   readonly Name: string;

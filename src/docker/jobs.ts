@@ -1,4 +1,4 @@
-// The answers of /skep/v1/jobs. Docker has no such calls.
+// The responses of /skep/v1/jobs. Docker has no such calls.
 
 import type { JobRun as JobRunRow } from "../gen/skep/v1/schedule.ts";
 import { isLostRun, type RunState, type ScheduledJob as ScheduledJobRow } from "../model/index.ts";

@@ -1,8 +1,8 @@
 // GET /skep/v1/journal, what happened in the swarm. Docker has no such call.
 
-/** How much of the requested period an answer covers. */
+/** How much of the requested period a response covers. */
 export interface Coverage {
-  /** One sentence for each part of the period that the answer may lack. */
+  /** One sentence for each part of the period that the response may lack. */
   readonly Incomplete: readonly string[];
   /** Present if the period begins before the swarm did. */
   readonly SwarmCreatedAt?: string;

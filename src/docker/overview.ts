@@ -1,4 +1,4 @@
-// The answers of /skep/v1/overview, and the plans for nodes. Docker has no such calls.
+// The responses of /skep/v1/overview, and the plans for nodes. Docker has no such calls.
 
 import type { Labels } from "./fields.ts";
 import type { Explanation, PlacedTasks, PlannedData, ServiceModeName } from "./insight.ts";

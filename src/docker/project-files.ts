@@ -16,11 +16,13 @@ export interface PathQuestion {
 /** Counts the nodes that satisfy the constraints. For a deployer that may not mount the path, all of them lack it. */
 export interface PathPresence {
   readonly Name: string;
-  /** The nodes that have a file there, or a directory with files. Sent files count once somebody has changed them. */
+  /**
+   * The nodes that have a file there, or a directory with files. Project files count once somebody has changed them.
+   */
   readonly Having: number;
   /** The nodes on which a task would find nothing. A drained node does not count. */
   readonly Lacking: number;
-  /** The nodes that did not answer. */
+  /** The nodes that did not respond. */
   readonly Unknown: number;
   /** Whether a node has synced project files into that path. */
   readonly Laid: boolean;

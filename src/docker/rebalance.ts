@@ -1,4 +1,4 @@
-// The answers of /skep/v1/rebalance.
+// The responses of /skep/v1/rebalance.
 
 export interface PlannedRebalance {
   /** In their order. */

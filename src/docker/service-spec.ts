@@ -37,7 +37,7 @@ const replicatedJob = table("swarm.ReplicatedJob", {
   TotalCompletions: count("totalCompletions", { shown: true }),
 });
 /**
- * Exactly one of the four modes; without any, the service has one replica. In answers the counts are never null,
+ * Exactly one of the four modes; without any, the service has one replica. In responses the counts are never null,
  * because the CLI reads them without a check.
  */
 export interface ServiceMode {

@@ -1,4 +1,4 @@
-// A service in answers: its spec, its endpoint, and the state of its last update.
+// A service in responses: its spec, its endpoint, and the state of its last update.
 
 import type {
   CanaryStatus,

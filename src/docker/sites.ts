@@ -22,9 +22,9 @@ export interface SiteRoute {
   readonly Exceptions?: readonly { readonly URL: string; readonly ServiceName?: string }[];
   /** How many further parts go elsewhere. Absent: `Exceptions` has them all. */
   readonly ExceptionsLeftOut?: number;
-  /** `degraded`: some nodes or some requests fail. `stopped`: visitors get the maintenance page. */
+  /** `degraded`: some nodes or some requests fail. `stopped`: clients get the maintenance page. */
   readonly State: "ready" | "pending" | "degraded" | "failed" | "stopped";
-  /** What keeps visitors out. Absent: nothing does. */
+  /** What keeps clients out. Absent: nothing does. */
   readonly Guards?: readonly ("password" | "addresses" | "sign-in" | "maintenance")[];
   /** The routes whose access rule holds for requests of this route. Absent: there is none. */
   readonly Protection?: readonly RouteGuard[];
@@ -78,15 +78,15 @@ export interface SiteHistory {
   /** Seconds since 1970. */
   readonly Times: readonly number[];
   readonly RequestsPerSecond: readonly (number | null)[];
-  /** The requests that got a 5xx, or no answer. */
+  /** The requests that got a 5xx, or no response. */
   readonly ErrorsPerSecond: readonly (number | null)[];
-  /** The mean time until the head of a task's answer. */
+  /** The mean time until the head of a task's response. */
   readonly ResponseMs: readonly (number | null)[];
   /** The changes of the service in the last hour, oldest first. */
   readonly Changes: readonly SiteChangeMark[];
 }
 
-/** The answer with `since`. `Changes` has those of the periods, as far as the service's revisions are kept. */
+/** The response with `since`. `Changes` has those of the periods, as far as the service's revisions are kept. */
 export type PastSiteHistory = PastRequests & Pick<SiteHistory, "Changes">;
 
 export interface SiteChangeMark {
@@ -135,9 +135,9 @@ export interface SiteLogEntry {
   readonly Host: string;
   /** Without the query. */
   readonly Path: string;
-  /** 0: the request ended without an answer. */
+  /** 0: the request ended without a response. */
   readonly Status: number;
-  /** Of the answer, with its headers. */
+  /** Of the response, with its headers. */
   readonly Bytes: number;
   readonly Milliseconds: number;
   readonly UserAgent: string;

@@ -26,7 +26,7 @@ export interface VersionComponent {
 
 export type LocalNodeState = "inactive" | "pending" | "active" | "error" | "locked";
 
-/** GET /info: the engine's answer with the swarm's part added. Clients accept any subset. */
+/** GET /info: the engine's response with the swarm's part added. Clients accept any subset. */
 export interface Info {
   readonly ID?: string;
   readonly Name?: string;

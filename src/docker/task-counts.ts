@@ -1,4 +1,4 @@
-// Counts the tasks of services. The summary of the status, the problems, `service explain` and the boards share it.
+// Counts the tasks of services. The summary of the status, the problems, `service explain` and the dashboards share it.
 
 import type { ExplainedFailure, Explanation } from "./insight.ts";
 

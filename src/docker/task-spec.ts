@@ -37,7 +37,7 @@ export const platform = table("swarm.Platform", { Architecture: text("architectu
 export type Platform = JsonOf<typeof platform>;
 
 export const networkAttachment = table("swarm.NetworkAttachmentConfig", {
-  /** A name or an id in a request; the id in answers. */
+  /** A name or an id in a request; the id in responses. */
   Target: text("target"),
   Aliases: texts("aliases"),
   DriverOpts: map("driverOptions", { since: "1.32" }),

@@ -1,4 +1,4 @@
-// The answers of /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage. Docker has no such calls.
+// The responses of /skep/v1/usage and /skep/v1/{nodes,services,tasks}/{id}/usage. Docker has no such calls.
 
 import type { Coverage } from "./journal.ts";
 
@@ -54,7 +54,7 @@ export interface UsageHistory extends Readonly<Record<keyof UsageSample, readonl
 /** One value for each period. Null marks a period that was not measured. */
 export type PastColumn = readonly (number | null)[];
 
-/** The answer of a history route with `since`: consecutive periods of equal length, oldest first. */
+/** The response of a history route with `since`: consecutive periods of equal length, oldest first. */
 export interface PastPeriods {
   /** The start of each period, in seconds since 1970. */
   readonly Times: readonly number[];

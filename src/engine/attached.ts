@@ -1,4 +1,4 @@
-// A plain container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
+// A standalone container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
 
 import type { PublishedPorts } from "./published.ts";
 

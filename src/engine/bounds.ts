@@ -6,7 +6,7 @@ export const bounds = {
    * counts as silent.
    */
   answerMs: 5_000,
-  /** During a longer call the engine is pinged this often. A ping without an answer ends the call. */
+  /** During a longer call the engine is pinged this often. A ping without a response ends the call. */
   livenessPeriodMs: 5_000,
   /**
    * Create, start, kill and remove. A busy host needs seconds; a hanging storage driver never ends.

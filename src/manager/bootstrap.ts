@@ -20,7 +20,7 @@ export interface NewSwarm {
   readonly level?: number | undefined;
 }
 
-/** `manager`: this manager's place in the consensus. */
+/** `manager`: this manager's place in the Raft cluster. */
 export async function bootstrapSwarm(
   swarm: NewSwarm,
   manager: ManagerMember,

@@ -218,7 +218,7 @@ export class Manager {
     return this.#directory.addressOf(leader) ?? "";
   }
 
-  /** The members of the consensus, by raft id, as of the last entry applied here. */
+  /** The members of the Raft cluster, by raft id, as of the last entry applied here. */
   get membership(): Membership {
     return this.#raft.membership;
   }

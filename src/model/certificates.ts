@@ -29,8 +29,8 @@ export function dnsCertificateName(dns: AcmeDns | undefined, name: string): stri
 
 /**
  * - `dns`: the name does not point at the swarm.
- * - `port`: port 80 does not answer.
- * - `refused`, `rate-limit`, `unreachable`: the authority refuses, asks to wait, or gives no usable answer.
+ * - `port`: port 80 does not respond.
+ * - `refused`, `rate-limit`, `unreachable`: the CA refuses, asks to wait, or gives no usable answer.
  * - `secret`: the secret of an own certificate cannot be used.
  */
 export const certificateFaults = ["dns", "port", "refused", "rate-limit", "unreachable", "secret"] as const;

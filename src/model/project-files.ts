@@ -20,7 +20,7 @@ export const sentRootName = "files";
 const sentArchitecture = "files";
 const indexedArchitecture = "indexed-files";
 
-/** Tells sent files from an image that an engine can run, and a single file from a directory. */
+/** Tells project files from an image that an engine can run, and a single file from a directory. */
 export function sentPlatform(isDirectory: boolean, isIndexed = false): Platform {
   return { architecture: isIndexed ? indexedArchitecture : sentArchitecture, os: isDirectory ? "folder" : "file" };
 }
@@ -37,12 +37,12 @@ export function holdsOneFile(image: Pick<Image, "platforms">): boolean {
   return holdsSentFiles(image) && image.platforms[0]?.os === sentPlatform(false).os;
 }
 
-/** Whether the node mounts its own read-only copy of sent files. Its engine never sees the image. */
+/** Whether the node mounts its own read-only copy of project files. Its engine never sees the image. */
 export function mountsSentFiles({ type, source }: Pick<Mount, "type" | "source">): boolean {
   return type === MountType.IMAGE && namesSentFiles(source);
 }
 
-/** A deploy names sent files without a tag, and a build with one. */
+/** A deploy names project files without a tag, and a build with one. */
 export function namesSentFiles(source: string): boolean {
   return isStoredImage(source) && !/:[\w.-]+@/.test(source);
 }

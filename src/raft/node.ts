@@ -7,7 +7,8 @@
 // - An input changes only the core, and schedules a *turn*. The turn does the resulting work, so inputs are batched.
 // - An error of the disk, the core or the state machine ends the member for good, and the `onFatal` listeners learn of
 //   it.
-// - A leader whose process has stalled must not answer reads from its state until a majority confirms it. Writes go on.
+// - A leader whose process has stalled must not answer reads from its state until a majority confirms it. Writes go
+//   on.
 //
 // For example, the leader's virtual machine is paused for a minute, and the others elect a successor:
 //

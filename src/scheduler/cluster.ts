@@ -68,7 +68,7 @@ export class ClusterState {
   reasonsAreStale = false;
   /** Tasks whose placement is being written and not committed yet. */
   readonly inFlight = new Set<string>();
-  /** Only `sync` puts them on the nodes, so a plan sees the room that tasks really take. */
+  /** Only `sync` puts them on the nodes, so a plan sees the capacity that tasks really take. */
   reservations: Reservations;
   readonly #view: View;
   #rules: RuleIndex;

@@ -27,7 +27,7 @@ export interface Transaction extends View {
   readonly tasksWritten?: readonly Task[] | undefined;
   /** What this transaction has changed so far. It is absent in the same tests. */
   readonly pending?: readonly Change[] | undefined;
-  /** The user whose request this transaction carries out. Control sets it. */
+  /** The user whose request this transaction carries out. The control API sets it. */
   author?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-// Finds what keeps a service from its fixed addresses. Control, the allocator and `explain` share this answer.
+// Finds what keeps a service from its fixed addresses. The control API, the allocator and `explain` share this answer.
 
 import type { Address, Network } from "../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";

@@ -23,7 +23,9 @@ export function imageIdOf(spec: ServiceSpec | undefined): string | undefined {
   return storedImageId(spec?.task?.container?.image ?? "");
 }
 
-/** The ids of all stored images that a spec needs: the image that it runs, those that it mounts, and its sent files. */
+/**
+ * The ids of all stored images that a spec needs: the image that it runs, those that it mounts, and its project files.
+ */
 export function imageIdsOf(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
   return imageIdsBySpec.getOrInsertComputed(spec, () => {

@@ -1,7 +1,7 @@
 // The last revision of a service that has worked. A rollback goes there, and the slots of a failed update fall back on it.
 //
 // The orchestrator stores the number when an update has succeeded. A service's first revision has no update, so its
-// tasks tell, and control stores the answer with the next spec.
+// tasks tell, and the control API stores the answer with the next spec.
 
 import { type Service, type Task, TaskState, UpdateState } from "../gen/skep/v1/objects.ts";
 import { createdAtMs, endedInOutage, isJob, isReady, replacesAllTasks, stateOf, statusAtMs } from "../model/index.ts";

@@ -1,4 +1,4 @@
-// A candidate that finds no node may need the room of the task that it replaces. So the node of that task pulls the
+// A candidate that finds no node may need the capacity of the task that it replaces. So the node of that task pulls the
 // candidate's image before the task stops. The dispatcher asks for the pull, and the orchestrator reads its result.
 
 import { type Task, TaskState, UpdateState, WaitStage } from "../gen/skep/v1/objects.ts";
@@ -37,7 +37,7 @@ export function pullingNodeFor(view: View, candidate: Task): string | undefined 
   return old && pullStateOf(view, old, candidate).kind === "pulling" ? old.nodeId : undefined;
 }
 
-/** A candidate that the user wants to start first never gets the room of the old task. */
+/** A candidate that the user wants to start first never gets the capacity of the old task. */
 function mayTakeRoom(view: View, candidate: Task): boolean {
   const state = view.table("service").get(candidate.serviceId)?.updateStatus?.state;
   const { isDefaultOrder } = effectiveUpdateConfig(taskSpecOf(view, candidate), state === UpdateState.ROLLBACK_STARTED);

@@ -9,7 +9,7 @@ import type { LedgerFiles } from "./images/ledger.ts";
 const samplePeriodMs = 2_000;
 const dataSamplePeriodMs = 10_000;
 /**
- * A disk with less room is full. It counts as usable again with twice as much.
+ * A disk with less space is full. It counts as usable again with twice as much.
  * @limit Nodes: free bytes below which a disk is full, or 2% of a small disk
  */
 const freeBytesMin = 32 * 1024 * 1024;

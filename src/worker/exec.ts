@@ -1,4 +1,4 @@
-// Runs one command of `service exec` on this node: passes the leader's orders to the engine, and the output back.
+// Runs one command of `service exec` on this node: passes the leader's requests to the engine, and the output back.
 //
 // If the stream to the leader ends before a command with `endsWithClient` does:
 //

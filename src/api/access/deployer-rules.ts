@@ -1,5 +1,5 @@
-// The rules for deployers. A route with the permission deploy, logs or exec names one. Control checks each write again.
-// A rule also covers requests that write nothing, and answers that would tell about an object of others.
+// The rules for deployers. A route with the permission deploy, logs or exec names one. The control API checks each
+// write again. A rule also covers requests that write nothing, and answers that would tell about an object of others.
 
 import { isKind } from "../../base/index.ts";
 import { decodeService, type Reader } from "../../docker/index.ts";
@@ -38,7 +38,7 @@ export interface DeployerRule {
   readonly specs?: (call: LeaderCall) => MountingSpecs;
 }
 
-/** Control checks the new row. */
+/** The control API checks the new row. */
 export const checkedInWrite: DeployerRule = {};
 /** The handler leaves out the objects of others. */
 export const filteredByHandler: DeployerRule = {};
@@ -142,7 +142,7 @@ export const removesNetwork: DeployerRule = {
 
 /** The rule for changing a secret or config. */
 export function changesPayload(kind: PayloadKind): DeployerRule {
-  // Without this rule, the answer to an update or a rotation would tell whether a guess is the content.
+  // Without this rule, the response to an update or a rotation would tell whether a guess is the content.
   return {
     check(deployer, { id }) {
       const row = ifFound(() => findCurrent(deployer.view, kind, id));

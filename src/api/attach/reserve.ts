@@ -1,4 +1,4 @@
-// Finds the overlay network that a client names for a plain container, and reserves an address in it.
+// Finds the overlay network that a client names for a standalone container, and reserves an address in it.
 
 import { SwarmError } from "../../base/index.ts";
 import type { JsonObject } from "../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Lets plain containers join attachable networks. The engine gets the client's request with an address from the leader.
+// Lets standalone containers join attachable networks. The engine gets the client's request with an address from the
+// leader.
 
 import { SwarmError, within } from "../../base/index.ts";
 import {
@@ -76,7 +77,7 @@ async function restart(call: Call): Promise<HandlerResult> {
   return passToEngine;
 }
 
-/** If the preparation fails, the engine's answer says what is wrong. */
+/** If the preparation fails, the engine's response says what is wrong. */
 function prepareStart({ shared, id }: Call): Promise<boolean | undefined> {
   const { clock, node } = shared.modules;
   return within(clock, prepareMs, async (signal) => node.attacher?.()?.prepareStart(id, signal)).catch(() => false);
@@ -172,7 +173,7 @@ async function disconnect(call: Call): Promise<HandlerResult> {
   return send(call, `/networks/${encodeURIComponent(bridge.Name)}/disconnect`, body, container);
 }
 
-/** Answers once this node knows the container's new networks. Without `container`, the engine's answer names it. */
+/** Answers once this node knows the container's new networks. Without `container`, the engine's response names it. */
 async function send(call: Call, path: string, body: JsonObject, container?: string): Promise<ApiResponse> {
   const { modules, aliases } = call.shared;
   const answer = await relayToEngine(call, "POST", path, printJson(body));

@@ -17,7 +17,7 @@ const auditWaitingMax = 1_000;
 const batchRecordsMax = 100;
 const retryMs = 500;
 const sendTimeoutMs = 5_000;
-/** An answer waits this long for its record. */
+/** A response waits this long for its record. */
 const confirmMs = 1_000;
 
 /** Only managers exchange this request. It is no route, so a client cannot send it. */

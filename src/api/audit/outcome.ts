@@ -1,4 +1,4 @@
-// Turns the status and the error code of an answer into fixed words.
+// Turns the status and the error code of a response into fixed words.
 
 import type { ErrorCode } from "../../base/index.ts";
 import { grantKinds } from "../../model/index.ts";

@@ -56,7 +56,7 @@ export class Recorder {
     void this.#add({ ...recordOf(happening, this.#shared), auth: name ? "credential" : "none" });
   }
 
-  /** Records an error answer, if it is a refusal or if the request was a change. */
+  /** Records an error response, if it is a refusal or if the request was a change. */
   failed(asked: Asked, destination: Destination, { status, headers }: ApiResponse): void {
     const outcome = outcomeOf(status, headers["Skep-Error"]);
     const { action } = destination.route;
@@ -83,7 +83,7 @@ export class Recorder {
     return answer;
   }
 
-  /** `status` is undefined if the engine's answer is not seen. */
+  /** `status` is undefined if the engine's response is not seen. */
   passed(asked: Asked, destination: Destination, status: number | undefined): void {
     const { rest } = splitVersion(asked.path);
     const isRead = asked.method === "GET" || asked.method === "HEAD" || asked.method === "OPTIONS";

@@ -13,7 +13,7 @@ import { recordOf, type Subject, userOf } from "./record.ts";
 const recordsPerRequestMax = 200;
 const namesMax = 10;
 
-/** Runs a request and records it. Without a transaction, as in an exec, the answer waits for the stored record. */
+/** Runs a request and records it. Without a transaction, as in an exec, the response waits for the stored record. */
 export async function withRecord(
   route: Declaration,
   { control, request, rights, id, query, shared }: LeaderCall,

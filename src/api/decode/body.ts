@@ -25,7 +25,7 @@ function refuseOtherTypes(header: string | undefined, length: number): void {
   }
 }
 
-/** A client's text for use in an answer: shortened, and without control characters. */
+/** A client's text for use in a response: shortened, and without control characters. */
 export function printable(text: string): string {
   return text.slice(0, 200).replace(/\p{Cc}/gu, "?");
 }

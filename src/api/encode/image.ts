@@ -30,7 +30,7 @@ export function encodeImages(images: readonly Image[], { view, managerStatuses }
   }));
 }
 
-/** The answer with which Docker's CLI pins a name to its digest. */
+/** The response with which Docker's CLI pins a name to its digest. */
 export function encodeDistribution({ id, manifests, platforms }: Image): DistributionInspect {
   return {
     Descriptor: {

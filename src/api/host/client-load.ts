@@ -6,7 +6,7 @@ import type { Duplex } from "node:stream";
 import { acceptedClients, bodyBytes, onClosed } from "./request.ts";
 
 /**
- * Clients wait for each answer before they send the next request. One more request ends the connection.
+ * Clients wait for each response before they send the next request. One more request ends the connection.
  * @limit Access: in-flight requests on one connection with a credential
  */
 const pipelinedMax = 4;

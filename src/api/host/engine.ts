@@ -31,7 +31,7 @@ export function engineUnavailableError(address: string, error: unknown): SwarmEr
   );
 }
 
-/** For calls whose answers are merged with the cluster's. */
+/** For calls whose responses are merged with the cluster's. */
 export function engineHttp(address: EngineAddress): EngineHttp {
   const name = engineDisplayName(address);
   const connection = connectionTo(address);

@@ -15,7 +15,7 @@ export async function answerFromHandler(
 ): Promise<void> {
   const disconnected = new AbortController();
   response.once("close", () => disconnected.abort(new Error("the client disconnected")));
-  // The engine does not need the body, but it must be read before the answer can be sent.
+  // The engine does not need the body, but it must be read before the response can be sent.
   message.resume();
   const answer = await engineHttp(engine)
     .fetch({ method: message.method ?? "GET", path, query, signal: disconnected.signal })

@@ -1,4 +1,4 @@
-// Passes a request to the engine and its answer back. Any size and any stream works, with back-pressure on
+// Passes a request to the engine and its response back. Any size and any stream works, with back-pressure on
 // both sides.
 //
 // Each direction closes separately, because stdin may end while output continues.
@@ -29,11 +29,11 @@ export interface ProxyRequest {
   readonly url: string;
   /** Replaces the message's body if that has been read already. */
   readonly body?: Uint8Array;
-  /** Changes the text of an answer with status 200. Such an answer is read completely first. */
+  /** Changes the text of a response with status 200. Such a response is read completely first. */
   readonly rewrite?: ((text: string) => Promise<string>) | undefined;
 }
 
-/** Resolves when the answer was sent, or either side is gone. */
+/** Resolves when the response was sent, or either side is gone. */
 export function passThrough(
   message: IncomingMessage,
   response: ServerResponse,
@@ -59,7 +59,7 @@ export function passThrough(
       response.flushHeaders();
       pipeline(incoming, response, () => resolve());
     });
-    // The engine may answer before it has read everything. But some clients read the answer only after sending
+    // The engine may answer before it has read everything. But some clients read the response only after sending
     // everything. So the rest is read and dropped.
     outgoing.on("close", () => message.unpipe(outgoing).resume());
     outgoing.on("error", fail);

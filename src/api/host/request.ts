@@ -94,7 +94,7 @@ export function identifyCaller(socket: Socket): Caller {
 /** All reads share one id: they change nothing, so they need not be told apart. */
 const readRequestId = "read";
 
-/** Aborts if the client leaves before the whole answer was sent. */
+/** Aborts if the client leaves before the whole response was sent. */
 function closeSignal(message: IncomingMessage, response: ServerResponse): AbortSignal {
   const controller = new AbortController();
   onClosed(message, response, () => {
@@ -135,10 +135,10 @@ export function receiveBody(message: IncomingMessage, limitMs: number): Promise<
   return readBody(message, limitMs);
 }
 
-/** The body as a stream, of any size. The rest that is not read is dropped once the answer was sent. */
+/** The body as a stream, of any size. The rest that is not read is dropped once the response was sent. */
 export async function* uploadStream(message: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
   try {
-    // The plain iterator would also close the connection, and so lose the answer.
+    // The plain iterator would also close the connection, and so lose the response.
     for await (const chunk of message.iterator({ destroyOnReturn: false })) yield chunk as Buffer;
   } catch (error) {
     throw brokenUpload(error);

@@ -1,4 +1,4 @@
-// Sends an answer through Node's server: short ones in one piece, long ones in slices, and streams as they come.
+// Sends a response through Node's server: short ones in one piece, long ones in slices, and streams as they come.
 
 import type { ServerResponse } from "node:http";
 import { setImmediate } from "node:timers/promises";
@@ -32,7 +32,7 @@ export async function respond(
 /** Names and values alternate, because Node takes them fastest that way. */
 type Headers = readonly string[];
 
-/** The last header object, as a list. Most answers share one. */
+/** The last header object, as a list. Most responses share one. */
 let cachedHeaders: { readonly headers: object; readonly list: Headers } = { headers: {}, list: [] };
 
 function mergeHeaders(headers: Readonly<Record<string, string>>, own: Readonly<Record<string, string>>): Headers {
@@ -42,7 +42,7 @@ function mergeHeaders(headers: Readonly<Record<string, string>>, own: Readonly<R
   return list;
 }
 
-/** Up to this size an answer is sent as one string with its head. That makes one write instead of two. */
+/** Up to this size a response is sent as one string with its head. That makes one write instead of two. */
 const stringBytesMax = 16 * 1024;
 
 function sendWhole(response: ServerResponse, status: number, headers: Headers, bytes: Uint8Array): void {
@@ -69,7 +69,7 @@ async function sendSlices(
   response.end();
 }
 
-/** Whether the body is a short list of pieces. Most bodies are a single object. */
+/** Whether the body is a short list of chunks. Most bodies are a single object. */
 function isShort(pieces: Iterable<Uint8Array>): pieces is readonly Uint8Array[] {
   if (!Array.isArray(pieces)) return false;
   let bytesTotal = 0;
@@ -97,7 +97,7 @@ async function sendStream(
 ): Promise<void> {
   response.writeHead(status, [...headers]);
   response.flushHeaders();
-  // A body that fails is not ended properly, so that half an answer does not look complete.
+  // A body that fails is not ended properly, so that half a response does not look complete.
   for await (const chunk of stream) if (!(await write(response, chunk))) return;
   response.end();
 }

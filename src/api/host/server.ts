@@ -214,7 +214,7 @@ class RequestDispatcher {
   #onRequest(message: IncomingMessage, response: ServerResponse): void {
     this.#serve(message, response).catch((error: unknown) => {
       const fields = { url: message.url?.slice(0, 200), error: messageOf(error) };
-      // A client that left is not an error. Nor is a leader that went away during a long answer.
+      // A client that left is not an error. Nor is a leader that went away during a long response.
       if (response.destroyed) this.#log.debug("client disconnected before the response ended", fields);
       else if (error instanceof SwarmError) this.#log.info("response interrupted", fields);
       // @log Bug: a response was truncated.
@@ -262,7 +262,7 @@ class RequestDispatcher {
     if (kind !== "endless") message.setTimeout(this.#timeouts.bodyMs, () => message.destroy());
     const upload = kind === "endless" ? gatheredUpload(message) : uploadStream(message);
     const answer = await this.#api.handle({ ...request, upload });
-    // Some clients read the answer only after sending everything.
+    // Some clients read the response only after sending everything.
     message.resume();
     if (!("passToEngine" in answer)) await respond(response, answer, this.#api.headers());
   }
@@ -323,7 +323,7 @@ class RequestDispatcher {
     const target = parseTarget(message);
     const destination = this.#api.destination(message.method ?? "GET", target.path);
     const connection = connectionTo(this.#engine);
-    // curl offers HTTP/2 with every request. The answer ignores the offer.
+    // curl offers HTTP/2 with every request. The response ignores the offer.
     if (destination?.route.where !== "engine") return this.#onRequest(message, lastResponse(message, socket));
     if (target.path.includes(`/exec/${remoteExecPrefix}`))
       return void this.#serveExec(message, socket, head).catch(() => socket.destroy());

@@ -34,7 +34,7 @@ export function taskServer(task: SocketTask, modules: TaskServerModules): Server
     requestTimeout: 0,
   };
   const server = createServer(options, (message, response) => {
-    // An answer that breaks off must not look complete.
+    // A response that breaks off must not look complete.
     serve(task, message, response, modules).catch(() => message.socket.destroy());
   });
   server.maxConnections = connectionsMax;

@@ -66,7 +66,7 @@ function requestHead(message: IncomingMessage, url: string, bodyBytes: number): 
   return `${text}Content-Length: ${bodyBytes}\r\n\r\n`;
 }
 
-/** A 503 as raw HTTP. The connection is raw by now, so the answer is written without Node's server. */
+/** A 503 as raw HTTP. The connection is raw by now, so the response is written without Node's server. */
 export function rawErrorResponse(text: string, status = "503 Service Unavailable"): string {
   const { body } = errorResponse(503, text);
   const json = body.kind === "bytes" ? Buffer.from(body.bytes).toString() : "";

@@ -1,5 +1,5 @@
 // Answers the few reads of the engine that need no admin. The client's request never reaches the engine. This node
-// asks with a path of its own making, without the client's headers or body, and hides parts of the answer.
+// asks with a path of its own making, without the client's headers or body, and hides parts of the response.
 
 import { errorMessageIn } from "../../base/index.ts";
 import { parseJson, printJson } from "../../docker/index.ts";

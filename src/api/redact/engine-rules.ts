@@ -1,4 +1,4 @@
-// The parts of the engine's answers that a caller other than an admin may read.
+// The parts of the engine's responses that a caller other than an admin may read.
 
 import {
   composeHashLabel,

@@ -38,8 +38,8 @@ const publicServices = new WeakMap<Service, Service>();
 const publicTasks = new WeakMap<Task, Task>();
 
 /**
- * The state with only the errors that the caller may read, for answers that are computed from many rows. The specs
- * stay complete, because such answers compare them. They never quote them.
+ * The state with only the errors that the caller may read, for responses that are computed from many rows. The specs
+ * stay complete, because such responses compare them. They never quote them.
  */
 export function viewWithPublicErrors({ rights, control: { view } }: LeaderCall): View {
   if (managesStack(rights, undefined)) return view;

@@ -41,7 +41,7 @@ export function relayedRequest({ nodeId, taskId, request }: RelayedRequest, modu
       ? { kind: "task", taskId, name: `${service.name}.${task.slot || nodeId}.${taskId}`, via: nodeId }
       : { kind: "task", taskId: noTask, name: `unknown to node ${nodeId}`, via: nodeId };
   const signal = untilRightsChange(caller, request.closed(), modules);
-  // A node must not get the stored answer of another caller's write.
+  // A node must not get the stored response of another caller's write.
   const id = `${taskId}/${request.id.slice(0, 64)}`;
   return { ...request, id, caller, headers: routeHeaders(request), closed: () => signal };
 }

@@ -107,7 +107,7 @@ function isOfSwarm({ Scope }: Network): boolean {
   return Scope === "swarm";
 }
 
-/** Undefined: the answer is an error, and its body was not read. */
+/** Undefined: the response is an error, and its body was not read. */
 async function jsonOf<T>({ status, body }: ApiResponse): Promise<T | undefined> {
   return status === 200 ? (JSON.parse(await collect(body)) as T) : undefined;
 }

@@ -4,7 +4,7 @@ import type { LeaderCall } from "../call.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { atLeader, type Route } from "../route.ts";
 
-/** Only for admins, because all stacks share the authority's limits. */
+/** Only for admins, because all stacks share the CA's limits. */
 export const certificateRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/sites/{id}/retry", ["retry", "site", "admin"], retry),
 ];

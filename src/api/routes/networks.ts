@@ -46,7 +46,7 @@ export const networkRoutes: readonly Route[] = [
 async function list(call: Call): Promise<HandlerResult> {
   const filters = Filters.parse(call.query.get("filters"), networkFilterKeys);
   const engines = await engineNetworks(call, call.request.query).catch((error: unknown) => {
-    // On a manager the swarm's networks are shown even if the engine does not answer.
+    // On a manager the swarm's networks are shown even if the engine does not respond.
     if (isManager(call)) return { found: [] };
     throw error;
   });

@@ -62,7 +62,7 @@ async function update(kind: PayloadKind, { control, id, query, request }: Leader
 
 async function remove(kind: PayloadKind, { control, id, request }: LeaderCall): Promise<ApiResponse> {
   const keepers = await control.payloads.remove(request.id, kind, id);
-  // Docker's answer has no body.
+  // Docker's response has no body.
   return keepers.length === 0 ? done(204) : { ...done(204), headers: { "Skep-Kept-For": listSome(keepers, 3) } };
 }
 

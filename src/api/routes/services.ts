@@ -158,7 +158,7 @@ function collectWarnings(
   return warnings.length === 0 ? null : [...new Set(warnings)];
 }
 
-/** Describes the schedule. It is sent as a warning, because Docker's CLI prints no other text of an answer. */
+/** Describes the schedule. It is sent as a warning, because Docker's CLI prints no other text of a response. */
 function scheduleNotice(service: Service | undefined): string | undefined {
   return service && isScheduled(service) ? scheduleText(service) : undefined;
 }

@@ -1,4 +1,4 @@
-// /_ping, /version, /info, /events and Skep's own status. The engine's answer comes with the cluster's part added.
+// /_ping, /version, /info, /events and Skep's own status. The engine's response comes with the cluster's part added.
 
 import { encodeClusterInfo, isBelow, type Peer, type SwarmInfo, toJson, versionMin } from "../../docker/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";

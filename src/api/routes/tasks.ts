@@ -81,7 +81,7 @@ function matches(view: View, task: Task, filters: Filters): boolean {
     filters.some("runtime", (value) => value === "" || value === "container") &&
     filters.some("name", (value) => fullTaskName(view, task).startsWith(value)) &&
     filters.labels("label", annotationsOf(view, task)?.labels) &&
-    // The stock CLI counts these tasks, and would call a service with as many canaries as replicas converged.
+    // The Docker CLI counts these tasks, and would call a service with as many canaries as replicas converged.
     (filters.get("_up-to-date") === undefined || (isUpToDate(view, task) && roleOf(task) !== "canary"))
   );
 }

@@ -36,7 +36,7 @@ export function requireNodeVolumes({ shared }: LeaderCall): NodeVolumes {
 }
 
 export interface SurveyRequest {
-  /** Absent: all named volumes, and the bind directories that have a home. */
+  /** Absent: all named volumes, and the bind-mounted directories that have a home. */
   readonly names?: readonly string[];
   readonly measure: boolean;
 }
@@ -98,8 +98,8 @@ export function rowOf({ control: { view } }: LeaderCall, { Name: id }: SwarmVolu
 }
 
 /**
- * Removes copies of the `surveyed` volumes from their nodes. A bind directory stays on its node, and leaves only its
- * row.
+ * Removes copies of the `surveyed` volumes from their nodes. A bind-mounted directory stays on its node, and leaves
+ * only its row.
  */
 export async function removeCopies(
   call: LeaderCall,

@@ -1,4 +1,4 @@
-// Evaluates the backups that a board shows.
+// Evaluates the backups that a dashboard shows.
 
 import type { BackupList, BackupStatus } from "../../docker/index.ts";
 import { testsRestores } from "../../model/index.ts";

@@ -3,7 +3,7 @@
 import type { JournalEntry, OverviewChange, OverviewRows, SiteRoute, Usage, WithSeverity } from "../../docker/index.ts";
 import { withoutEchoes } from "./echoes.ts";
 
-/** A board never changes. The next board shares the maps and rows that stayed the same. */
+/** A dashboard never changes. The next dashboard shares the maps and rows that stayed the same. */
 export interface Board extends Tables {
   /** The leader's time at its last answer. 0: there was no answer yet. */
   readonly atMs: number;
@@ -43,7 +43,7 @@ export interface BoardEvent {
   readonly entry?: JournalEntry;
 }
 
-/** The difference between two boards, as plain JSON. `events` has only the new events. */
+/** The difference between two dashboards, as plain JSON. `events` has only the new events. */
 export interface BoardUpdate extends Partial<Omit<Board, keyof Tables>> {
   readonly changes?: readonly OverviewChange[];
   /** The newest entries of the journal. They replace the earlier ones, and the provisional events up to `untilMs`. */
@@ -90,7 +90,7 @@ function withJournal(
     .slice(0, eventsMax);
 }
 
-/** The update that turns an empty board into this board. */
+/** The update that turns an empty dashboard into this dashboard. */
 export function toSnapshotUpdate(board: Board): Required<Omit<BoardUpdate, "journal">> {
   const { atMs, events, usage, sites, stale } = board;
   const changes = tableNames.flatMap((Table) =>
@@ -99,7 +99,7 @@ export function toSnapshotUpdate(board: Board): Required<Omit<BoardUpdate, "jour
   return { atMs, events, usage, sites, stale, changes };
 }
 
-/** Adds a removal for each row of the board that `all` lacks. */
+/** Adds a removal for each row of the dashboard that `all` lacks. */
 export function withRemovals(board: Board, all: readonly OverviewChange[]): readonly OverviewChange[] {
   const kept = new Set(all.map(({ ID }) => ID));
   const removals = tableNames.flatMap((Table) =>

@@ -1,4 +1,5 @@
-// The changes that a board offers. Each change is planned first, and the planned request is sent after a confirmation.
+// The changes that a dashboard offers. Each change is planned first, and the planned request is sent after a
+// confirmation.
 
 import { isDeepStrictEqual } from "node:util";
 import { type DrainPlan, isJob, type Node, type Plan, type Service } from "../../docker/index.ts";
@@ -93,7 +94,7 @@ async function prepareRun({ id }: Change, modules: CommandContext): Promise<Prep
   };
 }
 
-/** Posts unless the spec has changed. These routes take no version, so the board compares the spec itself. */
+/** Posts unless the spec has changed. These routes take no version, so the dashboard compares the spec itself. */
 async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Client): Promise<readonly string[]> {
   if (!isDeepStrictEqual((await client.get<Service>(`/services/${ID}`)).Spec, Spec)) throw changedError("the service");
   await client.post(path);
@@ -102,7 +103,7 @@ async function postIfUnchanged({ ID, Spec }: Service, path: string, client: Clie
 
 async function prepareService(change: Change, { client, io }: CommandContext): Promise<PreparedChange> {
   const { kind, id, value = "" } = change;
-  // Warnings belong to the plan, because the board may own the terminal.
+  // Warnings belong to the plan, because the dashboard may own the terminal.
   let warnings = "";
   const stderr = { ...io.stderr, write: (text: string | Uint8Array) => void (warnings += String(text)) };
   const request = await updateRequest(updateFlagsFor(change), id, { client, io: { ...io, stderr } });

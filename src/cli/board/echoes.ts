@@ -1,12 +1,12 @@
 // Leaves out the events that only repeat another one. This file also runs in the browser.
 //
-// One change can reach a board in three ways: as an entry of the journal, as the entry of the problem that it causes,
-// and as a change of a row. For example, `Node w3 is down: heartbeat failure.` stays, and the entry of the problem
-// `node-not-ready` goes. An echo without its original stays too.
+// One change can reach a dashboard in three ways: as an entry of the journal, as the entry of the problem that it
+// causes, and as a change of a row. For example, `Node w3 is down: heartbeat failure.` stays, and the entry of the
+// problem `node-not-ready` goes. An echo without its original stays too.
 
 import type { JournalEntry } from "../../docker/index.ts";
 
-/** The parts of a board's event that count here. */
+/** The parts of a dashboard's event that count here. */
 interface Told {
   readonly atMs: number;
   readonly id: string;

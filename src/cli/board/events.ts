@@ -1,4 +1,4 @@
-// Describes the changes between two boards. On the first board, the times in the rows give the earlier events.
+// Describes the changes between two dashboards. On the first dashboard, the times in the rows give the earlier events.
 // An event that the journal will have too is provisional.
 
 import type { NodeOverview, OverviewChange, ServiceOverview, TaskOverview } from "../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Keeps a board current. It follows the leader's overview, connects again after a break, and marks the board as stale.
+// Keeps a dashboard current. It follows the leader's overview, connects again after a break, and marks the dashboard as
+// stale.
 
 import { messageOf } from "../../base/index.ts";
 import type { OverviewBatchEnd, OverviewChange, OverviewLine, SiteRoute, Usage } from "../../docker/index.ts";
@@ -13,7 +14,7 @@ import { splitLines } from "./lines.ts";
 
 /**
  * Time without updates from the leader before a dashboard is marked stale.
- * The leader sends a batch every second. After this silence the board is stale, and the feed connects again.
+ * The leader sends a batch every second. After this silence the dashboard is stale, and the feed connects again.
  */
 const staleAfterMs = 3_000;
 /** The longest wait for an answer. A manager may first wait some seconds for a leader. */
@@ -24,7 +25,7 @@ const noLeaderRetryMs = 1_000;
 /** A revoked credential stays revoked, and the daemon counts each refusal against the client's address. */
 const refusedRetryMs = 30_000;
 const usageEveryMs = 5_000;
-/** The journal is read sooner if the board has provisional events. */
+/** The journal is read sooner if the dashboard has provisional events. */
 const journalEveryMs = 15_000;
 /** @limit Logs and dashboards: entries of the journal among the events of a dashboard */
 const journalEntriesMax = 300;
@@ -43,7 +44,9 @@ export class BoardFeed {
   #board = emptyBoard;
   #journal = { text: "", nextMs: Number.NEGATIVE_INFINITY, isAnswered: false };
 
-  /** Resolves when the board has its rows, and rejects if the first try fails. The feed runs until `signal` aborts. */
+  /**
+   * Resolves when the dashboard has its rows, and rejects if the first try fails. The feed runs until `signal` aborts.
+   */
   static open(modules: FeedModules, signal: AbortSignal): Promise<BoardFeed> {
     const feed = new BoardFeed(modules, signal);
     return new Promise((resolve, reject) => {
@@ -86,7 +89,7 @@ export class BoardFeed {
     }
   }
 
-  /** Reads one answer to its end. Returns why the board is stale from then on, or undefined without a leader. */
+  /** Reads one answer to its end. Returns why the dashboard is stale from then on, or undefined without a leader. */
   async #read(): Promise<string | undefined> {
     const { client, io } = this.#modules;
     const connection = new AbortController();
@@ -126,7 +129,7 @@ export class BoardFeed {
     }
   }
 
-  /** Keeps asking for the usage and the sites. The board shows neither while the leader gives none. */
+  /** Keeps asking for the usage and the sites. The dashboard shows neither while the leader gives none. */
   async #pollUsage(): Promise<never> {
     const { client, io } = this.#modules;
     const signal = this.#signal;

@@ -1,4 +1,4 @@
-// Colours the rows of a board, and says why a row is not as asked. The leader evaluates each row.
+// Colours the rows of a dashboard, and says why a row is not as asked. The leader evaluates each row.
 
 import type { NodeOverview, ProblemObject, ServiceOverview, TaskOverview, VolumeOverview } from "../../docker/index.ts";
 import { plain } from "../colour.ts";

@@ -1,4 +1,4 @@
-// Shows the entries of the journal as the events of a board. This file also runs in the browser.
+// Shows the entries of the journal as the events of a dashboard. This file also runs in the browser.
 
 import type { JournalEntry } from "../../docker/index.ts";
 import type { Board, BoardEvent } from "./board.ts";

@@ -1,4 +1,4 @@
-// Follows the merged log of a service for a board.
+// Follows the merged log of a service for a dashboard.
 
 import { type Client, segment } from "../client.ts";
 import { logFrames } from "../commands/service/log-frames.ts";

@@ -1,4 +1,4 @@
-// The cards of a board: the leader's problems, and then the objects that only change.
+// The cards of a dashboard: the leader's problems, and then the objects that only change.
 
 import { plural } from "../../base/index.ts";
 import type { Problem as Listed } from "../../docker/index.ts";

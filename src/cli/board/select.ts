@@ -1,4 +1,5 @@
-// Names, groups and orders the rows of a board. No order depends on a state, so rows stay in place while they change.
+// Names, groups and orders the rows of a dashboard. No order depends on a state, so rows stay in place while they
+// change.
 
 import type { NetworkOverview, ServiceOverview, TaskOverview } from "../../docker/index.ts";
 import { compareNatural, shortId } from "../words.ts";

@@ -1,4 +1,4 @@
-// Evaluates the sites of a board, and writes their figures.
+// Evaluates the sites of a dashboard, and writes their figures.
 
 import type { SiteCertificate, SiteChangeMark, SiteRoute } from "../../docker/index.ts";
 import { compareNatural, humanDuration, parseTimeMs } from "../words.ts";

@@ -1,4 +1,4 @@
-// Evaluates the volumes of a board, and describes their changes.
+// Evaluates the volumes of a dashboard, and describes their changes.
 
 import type { VolumeOverview } from "../../docker/index.ts";
 import { humanDuration, parseTimeMs } from "../words.ts";

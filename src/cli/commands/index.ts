@@ -1,4 +1,4 @@
-// All command groups (nouns) and top-level commands (verbs).
+// All command groups (nouns) and top-level commands (subcommands).
 
 import { migration } from "../../migration/cli/index.ts";
 import type { Noun, Verb } from "../command.ts";

@@ -1,5 +1,5 @@
-// The common part of all `inspect` verbs: fetches each object and prints them as JSON or through a template. Errors
-// come last.
+// The common part of all `inspect` subcommands: fetches each object and prints them as JSON or through a template.
+// Errors come last.
 import { goJson, type TemplateObject } from "../../gotemplate/index.ts";
 import { CliError } from "../errors.ts";
 import { formatError, parseFormat } from "../format.ts";

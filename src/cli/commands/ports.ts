@@ -53,7 +53,7 @@ function rangeText({ address, protocol, published, target, length }: Range): str
   return `${address}:${span(published)}->${span(target)}/${protocol}`;
 }
 
-/** The ways to a service on the boards: its sites, and then its ports. */
+/** The ways to a service on the dashboards: its sites, and then its ports. */
 export function entrances({ URLs = [], Ports }: Pick<ServiceOverview, "URLs" | "Ports">): readonly string[] {
   return [...URLs, ...portRanges(Ports)];
 }

@@ -1,4 +1,4 @@
-// `--format` for verbs that print a single object: `json`, or a template over its fields.
+// `--format` for subcommands that print a single object: `json`, or a template over its fields.
 import { dockerFunctions, goJson, parseTemplate } from "../../gotemplate/index.ts";
 import { formatError } from "../format.ts";
 

@@ -1,4 +1,4 @@
-// Defines a flag, and the table of flags that a verb declares. The table also gives the types of the values.
+// Defines a flag, and the table of flags that a subcommand declares. The table also gives the types of the values.
 
 export interface FlagType<T> {
   /** Shown in the help after the flag's name: `uint`, `list`; empty for a switch. */
@@ -42,7 +42,7 @@ export interface Flag<T> {
 
 export type FlagTable = Readonly<Record<string, Flag<unknown>>>;
 
-/** Contains only flags from the command line; defaults belong to the verb. */
+/** Contains only flags from the command line; defaults belong to the subcommand. */
 export type FlagValues<F extends FlagTable> = {
   readonly [K in keyof F]?: F[K] extends Flag<infer T> ? T : never;
 };

@@ -1,4 +1,4 @@
-// Flags that several verbs have, with docker's usage texts.
+// Flags that several subcommands have, with docker's usage texts.
 import { oneOf, toggle } from "./basic.ts";
 
 const templates =

@@ -34,7 +34,7 @@ interface PushRequest {
 interface PushedImage {
   readonly name: string;
   readonly tag: string;
-  /** For sent files, which no engine has to export: their name in the output. */
+  /** For project files, which no engine has to export: their name in the output. */
   readonly title?: string;
   readonly platforms: readonly ImageSource[];
 }

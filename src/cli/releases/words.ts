@@ -1,4 +1,4 @@
-// The words about releases that the command line and the boards share. Pure.
+// The words about releases that the command line and the dashboards share. Pure.
 
 import { listSome } from "../../base/index.ts";
 import type { StackHistory, StackRelease, StackState } from "../../docker/index.ts";

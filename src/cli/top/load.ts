@@ -1,4 +1,4 @@
-// Reads the data that the open page needs besides the board, until the page is left.
+// Reads the data that the open page needs besides the dashboard, until the page is left.
 
 import { messageOf, truncate } from "../../base/index.ts";
 import type { BackupList, SiteHistory, UsageHistory } from "../../docker/index.ts";

@@ -1,4 +1,4 @@
-// The interactive board: it reads keys, carries out their effects, and draws after each change.
+// The interactive dashboard: it reads keys, carries out their effects, and draws after each change.
 
 import { PassThrough } from "node:stream";
 import { messageOf, Wake } from "../../base/index.ts";

@@ -1,4 +1,4 @@
-// Runs a shell in a task through `service exec`, on the board's terminal.
+// Runs a shell in a task through `service exec`, on the dashboard's terminal.
 
 import { addAbortSignal, type Readable } from "node:stream";
 import type { CommandContext } from "../command.ts";

@@ -41,7 +41,7 @@ export type Subject =
   | { readonly kind: "plan"; readonly change: Change; readonly name: string }
   | { readonly kind: "message"; readonly name: string; readonly lines: readonly string[] };
 
-/** The data that a page reads from the daemon, besides the board. */
+/** The data that a page reads from the daemon, besides the dashboard. */
 export interface Loaded {
   readonly history?: UsageHistory | undefined;
   readonly requests?: SiteHistory | undefined;

@@ -1,4 +1,4 @@
-// Chooses the parts of a board that a page gets. Each byte costs time in the thread that draws the page.
+// Chooses the parts of a dashboard that a page gets. Each byte costs time in the thread that draws the page.
 
 import { isDeepStrictEqual } from "node:util";
 import type { Usage } from "../../docker/index.ts";

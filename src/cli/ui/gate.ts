@@ -1,6 +1,6 @@
-// Decides which requests the board answers. A browser trades a one-time token for a cookie.
+// Decides which requests the dashboard answers. A browser trades a one-time token for a cookie.
 //
-// Browsers send a cookie to every port of a host. The board therefore lives below a random path, and the cookie is
+// Browsers send a cookie to every port of a host. The dashboard therefore lives below a random path, and the cookie is
 // bound to that path. Another server on loopback does not get the cookie, and the path alone opens nothing.
 
 import { randomBytes, timingSafeEqual } from "node:crypto";
@@ -8,9 +8,9 @@ import type { IncomingMessage } from "node:http";
 
 export type GateDecision =
   | { readonly kind: "refused"; readonly reason: string }
-  /** The token was right, and is now used. The headers redirect to the board. */
+  /** The token was right, and is now used. The headers redirect to the dashboard. */
   | { readonly kind: "login"; readonly headers: { readonly Location: string; readonly "Set-Cookie": string } }
-  /** `path` is relative to the board. */
+  /** `path` is relative to the dashboard. */
   | { readonly kind: "allowed"; readonly path: string };
 
 type Request = Pick<IncomingMessage, "method" | "url" | "headers">;
@@ -34,7 +34,7 @@ export class AccessGuard {
     const { method, url = "", headers } = request;
     const reason = this.#crossOriginReason(request);
     if (reason !== undefined) return { kind: "refused", reason };
-    // A browser may load an address ahead of time and throw the answer away. That must not use the token.
+    // A browser may load an address ahead of time and throw the response away. That must not use the token.
     if (method === "GET" && headers["sec-purpose"] === undefined && isSame(url, `/?token=${this.#token}`)) {
       this.#token = newSecret();
       const cookie = `${this.#cookie}; Path=${this.#base}; HttpOnly; SameSite=Strict`;

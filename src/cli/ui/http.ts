@@ -1,4 +1,4 @@
-// Reads requests and writes answers for the board's server.
+// Reads requests and writes answers for the dashboard's server.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";

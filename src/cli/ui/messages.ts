@@ -1,4 +1,4 @@
-// The JSON that the board's server sends to its pages.
+// The JSON that the dashboard's server sends to its pages.
 
 import type {
   Identity,
@@ -19,7 +19,7 @@ export interface Access {
   readonly identity: Identity | undefined;
 }
 
-/** Only the first message of a stream has `start`. Its update applies to an empty board. */
+/** Only the first message of a stream has `start`. Its update applies to an empty dashboard. */
 export interface BoardMessage {
   readonly start?: Access;
   /** Has no usage of single tasks. A table of tasks asks for its part. */

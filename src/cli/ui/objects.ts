@@ -1,4 +1,4 @@
-// Reads secrets, configs and the audit trail for the pages. The board's feed does not have them.
+// Reads secrets, configs and the audit trail for the pages. The dashboard's feed does not have them.
 
 import { isUtf8 } from "node:buffer";
 import { append } from "../../base/index.ts";

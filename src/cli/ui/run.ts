@@ -1,4 +1,5 @@
-// Serves the board on loopback until Ctrl-C. gate.ts checks each request, routes.ts answers, and web/ has the pages.
+// Serves the dashboard on loopback until Ctrl-C. gate.ts checks each request, routes.ts answers, and web/ has the
+// pages.
 
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";

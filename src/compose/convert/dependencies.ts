@@ -41,7 +41,7 @@ export function startOrder(scope: Scope): ReadonlyMap<string, readonly Dependenc
         visit(other, chain);
         return [dependency];
       }
-      // The stock CLI never reads a plain list. So stacks with such faults are in use.
+      // The Docker CLI never reads a plain list. So stacks with such faults are in use.
       if (dependency.isRequired && dependency.condition !== "service_started") entry.refuse(fault);
       const instead = `${key} starts without waiting: ${fault}`;
       // `links` and `volumes_from` imply a dependency, and still have their own effect.

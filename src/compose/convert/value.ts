@@ -159,7 +159,7 @@ export function definedFieldsIfAny<const T extends object>(fields: T): Defined<T
   return Object.values(fields).some((value) => value !== undefined) ? definedFields(fields) : undefined;
 }
 
-/** Lists have the order of the stock CLI. Another order would replace the tasks of a stack that it deployed. */
+/** Lists have the order of the Docker CLI. Another order would replace the tasks of a stack that it deployed. */
 export function sortedBy<T>(items: readonly T[], keyOf: (item: T) => string | number): T[] {
   return items.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : keyOf(a) > keyOf(b) ? 1 : 0));
 }

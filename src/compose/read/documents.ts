@@ -79,7 +79,7 @@ export async function mergeDocuments(documents: readonly Tree[], reading: ReadCo
     trees.push(await new Extender(reading).extendAll(tree));
   }
   if (trees.length > 1 && reading.quirks?.has("merge")) {
-    // The stock CLI reads each file's `env_file` before it merges.
+    // The Docker CLI reads each file's `env_file` before it merges.
     const complete = await Promise.all(trees.map((tree) => withEnvironment(withoutTags(tree), reading)));
     return withAbsoluteDevices(complete.reduce(stockMerge), reading);
   }

@@ -28,7 +28,7 @@ export function interpolate(text: string, place: Place, variables: Variables, de
       expression = text.slice(start.lastIndex, end);
       start.lastIndex = end + 1;
     }
-    // The stock CLI expands nothing within a default. So real files have password hashes as defaults, such as
+    // The Docker CLI expands nothing within a default. So real files have password hashes as defaults, such as
     // `$2y$05$abc`.
     const isText = depth > 0 && /^\w/.test(match[1] ?? "") && variables.lookup(expression) === undefined;
     if (isText)

@@ -28,7 +28,7 @@ import { type Claim, claimProblem, readClaim } from "./verify.ts";
 const credentialConnectionsMax = 4_000;
 /** @limit Access: connections of one credential at one manager */
 const connectionsPerCredentialMax = 500;
-/** The refused connections that wait for their answer. Further ones end without it. */
+/** The refused connections that wait for their response. Further ones end without it. */
 const refusedMax = 100;
 /** The time between two checks of the open connections. */
 const checkMs = 250;

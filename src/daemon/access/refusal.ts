@@ -34,11 +34,11 @@ export const refusals = {
 
 export type RefusalReason = keyof typeof refusals;
 
-/** A refused client has this long to send its request and to read the answer. */
+/** A refused client has this long to send its request and to read the response. */
 const refusedConnectionMs = 2_000;
 const code: ErrorCode = "credential-refused";
 
-/** Waits for the request's first bytes, because clients drop an answer that comes before their request. */
+/** Waits for the request's first bytes, because clients drop a response that comes before their request. */
 export function answerRefusal(socket: Socket, reason: RefusalReason, clock: Clock): void {
   const timer = clock.after(refusedConnectionMs, () => socket.destroy());
   socket.once("close", () => timer.cancel());

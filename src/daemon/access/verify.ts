@@ -7,14 +7,14 @@ import { keyHashOf } from "../../manager/ca/host/index.ts";
 import type { View } from "../../store/index.ts";
 import type { RefusalReason } from "./refusal.ts";
 
-/** What a certificate of the access authority says. The handshake has shown that the client has its key. */
+/** What a certificate of the access CA says. The handshake has shown that the client has its key. */
 export interface Claim {
   readonly id: string;
   readonly name: string;
   readonly keyHash: string;
 }
 
-/** Undefined: there is no certificate, or the authority did not sign it for a client. Only the row decides on expiry. */
+/** Undefined: there is no certificate, or the CA did not sign it for a client. Only the row decides on expiry. */
 export function readClaim({ raw, subject }: Partial<PeerCertificate>, view: View): Claim | undefined {
   const authority = view.cluster?.accessCa;
   const id = subject?.OU;

@@ -8,7 +8,7 @@ import { hostOf } from "../connection/address.ts";
 /** The most tasks or containers that one warning names. */
 const listedNamesMax = 10;
 
-/** `summary` is undefined when the engine does not answer. */
+/** `summary` is undefined when the engine does not respond. */
 export function noSessionText(summary: TaskSummary | undefined): string {
   return `This node has no session with a manager. ${taskStatusText(summary)}`;
 }

@@ -109,9 +109,9 @@ export class Connector {
   }
 
   /**
-   * Opens a session with the most likely leader that answers. A manager that does not answer, or does not lead, goes to
-   * the end of the list. A slow one gets `delayFactor` times the usual time. Rejects with SessionRefused when managers
-   * answered and knew no leader.
+   * Opens a session with the most likely leader that answers. A manager that does not respond, or does not lead, goes
+   * to the end of the list. A slow one gets `delayFactor` times the usual time. Rejects with SessionRefused when
+   * managers answered and knew no leader.
    */
   async connect(signal: AbortSignal, delayFactor: number): Promise<Connection> {
     const { clock, credentials, local } = this.#modules;
@@ -186,7 +186,7 @@ export class Connector {
     return { addrs: [...new Set([this.#last, ...this.#candidates()])], holdMs: random.next() * this.#spreadMs };
   }
 
-  /** The leader according to the manager at `addr`; "" if it knows none, or does not answer. */
+  /** The leader according to the manager at `addr`; "" if it knows none, or does not respond. */
   async #leaderAt(addr: string, signal: AbortSignal): Promise<string> {
     const { clock, credentials, open = openSession } = this.#modules;
     try {

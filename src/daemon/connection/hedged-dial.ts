@@ -29,7 +29,7 @@ interface Closable {
 
 export interface HedgedDialOptions<Opened extends Closable> {
   readonly clock: Clock;
-  /** After this time without an answer the next address is dialled, too. */
+  /** After this time without a response the next address is dialled, too. */
   readonly hedgeDelayMs: number;
   /** The swarm's reconnect spread. It is added to the longest wait before another address is asked. */
   readonly spreadMs?: number;

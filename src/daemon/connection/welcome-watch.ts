@@ -1,6 +1,6 @@
 // A leader may freeze after it accepted a connection and before its welcome. The agent would wait for it longer than
-// the next leader waits for the agent. A slow leader looks the same, so only another manager's answer ends the
-// wait.
+// the next leader waits for the agent. A slow leader looks the same, so only another manager's response ends
+// the wait.
 
 import { type Clock, sleep } from "../../base/index.ts";
 import { RefusalKind } from "../../gen/skep/v1/dispatcher.ts";

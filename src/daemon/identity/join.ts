@@ -24,7 +24,7 @@ export interface JoinOptions {
   readonly token: string;
   readonly availability: NodeAvailability;
   readonly hostname: string;
-  /** Once this is true, only a manager's answer or the signal ends the attempt. */
+  /** Once this is true, only a manager's response or the signal ends the attempt. */
   readonly isInBackground?: () => boolean;
   readonly signal: AbortSignal;
 }
@@ -112,7 +112,7 @@ function parseAddresses(remoteAddrs: readonly string[]): readonly string[] {
   return remoteAddrs.map(remoteAddress);
 }
 
-/** Of several failures the user reads the most useful one: an answer says more than silence. */
+/** Of several failures the user reads the most useful one: a response says more than silence. */
 function pickMoreUsefulError(known: unknown, error: unknown): unknown {
   return known === undefined || !isPermanentError(known) ? error : known;
 }

@@ -1,4 +1,4 @@
-// Reads sent files from the managers.
+// Reads project files from the managers.
 
 import { createHash } from "node:crypto";
 import { json } from "node:stream/consumers";

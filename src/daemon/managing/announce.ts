@@ -1,4 +1,4 @@
-// Asks the leader to let this manager join the consensus. A manager asks when it is new, and when its address has
+// Asks the leader to let this manager join the Raft cluster. A manager asks when it is new, and when its address has
 // changed. It also asks after a while without a leader: it may have been removed while it was away, and then nobody
 // sends it anything.
 
@@ -8,14 +8,14 @@ import type { JoinMembersResponse } from "../../gen/skep/v1/members.ts";
 /** Time between two checks whether a request is needed, without a leader and with a leader. */
 const pollIntervalMs = 250;
 const idlePollIntervalMs = 2_000;
-/** After an answer, the manager's own log has this long to show the change before the next request. */
+/** After a response, the manager's own log has this long to show the change before the next request. */
 const settleMs = 1_000;
 const retryFirstMs = 100;
 const retryMaxMs = 5_000;
 /** A member without a leader for this long may have been removed; elections take less. */
 const leaderlessMaxMs = 3_000;
 
-/** This manager's place in the consensus, as it knows it. */
+/** This manager's place in the Raft cluster, as it knows it. */
 export interface MembershipStatus {
   /** Whether its own log names it as a voter or a learner. */
   readonly isMember: boolean;

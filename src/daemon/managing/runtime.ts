@@ -57,7 +57,7 @@ export interface ManagerRuntimeOptions {
   readonly bootstrap: Bootstrap;
   /** Called when the manager cannot continue. */
   readonly onFatal: (error: Error) => void;
-  /** Called when the others removed it from the consensus for good. */
+  /** Called when the others removed it from the Raft cluster for good. */
   readonly onReplaced: (by: string | undefined) => void;
 }
 
@@ -146,8 +146,8 @@ export class ManagerRuntime {
   }
 
   /**
-   * Leaves the consensus for good, and hands over leadership first. Asks until a leader has agreed, or rejects with the
-   * last failure.
+   * Leaves the Raft cluster for good, and hands over leadership first. Asks until a leader has agreed, or rejects with
+   * the last failure.
    */
   async leave(signal: AbortSignal): Promise<void> {
     const { identity, clock } = this.#modules;
@@ -360,7 +360,7 @@ export class ManagerRuntime {
     };
   }
 
-  /** Asks managers that may know the leader, one after the other, until one answers. A refusal is an answer. */
+  /** Asks managers that may know the leader, one after the other, until one answers. A refusal is a response. */
   async #callManagersInOrder<T>(
     call: (addr: string, signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,

@@ -45,7 +45,7 @@ export class MembershipRecord {
   }
 }
 
-/** For a node that is no longer a manager. If it becomes one again, it is another member of the consensus. */
+/** For a node that is no longer a manager. If it becomes one again, it is another member of the Raft cluster. */
 export function withoutManager(membership: SwarmMembership): SwarmMembership {
   const { raftId: _raftId, isJoining: _isJoining, isForcing: _isForcing, peers: _peers, ...worker } = membership;
   return worker;

@@ -9,7 +9,7 @@ import { sealerFor } from "../keys/index.ts";
 import { sha256 } from "./digest.ts";
 
 /**
- * How long the leader may take to say what was acknowledged last. Without an answer, the backup has this manager's
+ * How long the leader may take to say what was acknowledged last. Without a response, the backup has this manager's
  * current state.
  */
 const readMs = 3_000;

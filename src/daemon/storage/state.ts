@@ -12,13 +12,15 @@ export interface SwarmMembership {
   readonly format: 1;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** A manager's id in the consensus. It is new each time the node becomes a manager. */
+  /** A manager's id in the Raft cluster. It is new each time the node becomes a manager. */
   readonly raftId?: number;
   /** Whether its log is still empty: the leader of the swarm that it joins will fill it. */
   readonly isJoining?: boolean;
   /** Whether it must continue as the only manager, and has not led since. */
   readonly isForcing?: boolean;
-  /** The other members of the consensus, from the answer to its join. They count until its log names the members. */
+  /**
+   * The other members of the Raft cluster, from the response to its join. They count until its log names the members.
+   */
   readonly peers?: readonly KnownManager[];
   /** The host:port on which the node listens. */
   readonly listenAddr: string;

@@ -13,7 +13,7 @@ export interface BackupList {
   /** Present if the backups include checkouts. */
   readonly Checkouts?: boolean;
   readonly Backups: readonly BackupStatus[];
-  /** The data that no backup holds. Absent in an answer about named volumes. */
+  /** The data that no backup holds. Absent in a response about named volumes. */
   readonly Unsaved?: readonly UnsavedData[];
   /** The host paths and project files that no backup holds. No task writes them, so none is a problem. */
   readonly UnsavedPaths?: readonly UnsavedPath[];

@@ -1,4 +1,4 @@
-// The answers of /skep/v1/volumes/{name}/backup and …/restore. They are frames with the header of Docker's streams.
+// The responses of /skep/v1/volumes/{name}/backup and …/restore. They are frames with the header of Docker's streams.
 
 /** `bytes`: a piece of the archive. `failure`: a text. The others have JSON. `failure` or `result` is the last frame. */
 export const archiveFrames = { bytes: 1, progress: 2, failure: 3, result: 4 } as const;

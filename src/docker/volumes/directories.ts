@@ -1,4 +1,4 @@
-// Bind directories: what they hold, and their conversion to volumes. Docker has no such objects.
+// Bind-mounted directories: what they hold, and their conversion to volumes. Docker has no such objects.
 
 import { type DataFinding, findingText } from "../../model/index.ts";
 
@@ -36,7 +36,7 @@ export interface FolderContent {
   readonly Name: string;
   /**
    * The fullest copy on any node. `blank`: it is empty, or has only files such as `.gitkeep`. `unknown`: a node that may
-   * have it did not answer. A volume that exists counts as `files`.
+   * have it did not respond. A volume that exists counts as `files`.
    */
   readonly Content: "files" | "unknown" | "blank" | "missing";
   /** The path without links. */

@@ -149,7 +149,7 @@ function isOlderCopy({ Role }: SwarmVolumeCopy): boolean {
   return Role === "set aside" || Role === "stale";
 }
 
-/** Only the row knows a copy on a removed node, so its removal needs no answer. */
+/** Only the row knows a copy on a removed node, so its removal needs no response. */
 export function isReachable({ Presence, Node }: SwarmVolumeCopy): boolean {
   return Presence !== "unknown" || Node.State === "removed";
 }

@@ -3,7 +3,7 @@
 /** The response of GET /skep/v1/volumes. */
 export interface SwarmVolumeList {
   readonly Volumes: readonly SwarmVolume[];
-  /** Names each node that did not answer. */
+  /** Names each node that did not respond. */
   readonly Warnings: readonly string[];
 }
 
@@ -84,7 +84,7 @@ export interface SwarmVolumeCopy {
   readonly Name: string;
   readonly Node: VolumeNode;
   readonly Role: CopyRole;
-  /** `unknown`: the node did not answer. `missing`: the node answered, and has no such copy. */
+  /** `unknown`: the node did not respond. `missing`: the node answered, and has no such copy. */
   readonly Presence: "present" | "missing" | "unknown";
   readonly Driver: string;
   readonly Options: Readonly<Record<string, string>>;
@@ -103,7 +103,7 @@ export interface SwarmVolumeCopy {
   };
 }
 
-/** The answer to a removal or a prune. */
+/** The response to a removal or a prune. */
 export interface VolumeRemoval {
   /** In a dry run: the copies that would be removed. */
   readonly Removed: readonly SwarmVolumeCopy[];

@@ -1,4 +1,4 @@
-// Reads the engine's JSON of plain containers that are attached to overlay networks, and of tasks with host ports.
+// Reads the engine's JSON of standalone containers that are attached to overlay networks, and of tasks with host ports.
 
 import { type AttachedContainer, type AttachedEndpoint, attachmentOption } from "../attached.ts";
 import { mayPublish, parsePublishedPorts } from "./bindings.ts";

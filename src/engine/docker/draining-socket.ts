@@ -1,5 +1,5 @@
 // A connection to the engine that reads to the end. The engine may answer and close before it has read the whole
-// request. Node would then report the broken write, and drop the answer that is there already.
+// request. Node would then report the broken write, and drop the response that is there already.
 
 import { Socket } from "node:net";
 

@@ -28,7 +28,7 @@ export class RemovalInProgress extends SwarmError {}
 /** The engine does not support the API version of the call, and did nothing. */
 export class UnsupportedVersion extends SwarmError {}
 
-/** An answer of 400 and above, with the engine's own text. Only that text tells two of its errors apart. */
+/** A response of 400 and above, with the engine's own text. Only that text tells two of its errors apart. */
 export function statusError(status: number, body: string, what: string): SwarmError {
   const kind = kindOfStatus[status] ?? "Unknown";
   const message = errorMessageFromBody(status, body, what);
@@ -55,7 +55,7 @@ export function unreachable(address: SocketAddress, error: unknown): SwarmError 
   return new SwarmError("Unavailable", message, { cause: error });
 }
 
-/** The error for an engine that accepted the connection and does not answer. */
+/** The error for an engine that accepted the connection and does not respond. */
 export function noResponseError(address: SocketAddress, what: string, waitedMs: number): SwarmError {
   const where = engineAddressText(address);
   return new SwarmError("Unavailable", `the Docker daemon at ${where} did not respond in ${waitedMs} ms (${what})`);

@@ -63,7 +63,7 @@ export class EngineHttp {
     this.#watch = modules.watch;
   }
 
-  /** Sends a request and reads the whole answer; fails on 400 and above. */
+  /** Sends a request and reads the whole response; fails on 400 and above. */
   async send(method: string, path: string, call: Call): Promise<EngineResponse> {
     const exchange = this.#begin(method, path, call);
     try {

@@ -1,4 +1,4 @@
-// Turns the answer of `GET /info` into the engine's description.
+// Turns the response of `GET /info` into the engine's description.
 
 import { imageStoreSocketOf } from "../../base/index.ts";
 import type { EngineInfo } from "../engine.ts";

@@ -10,7 +10,7 @@ export class Liveness {
   readonly #watched = new Set<AbortController>();
   #timer: Timer | undefined;
 
-  /** `ping` rejects with Unavailable when the engine does not answer within its own bound. */
+  /** `ping` rejects with Unavailable when the engine does not respond within its own bound. */
   constructor(modules: { readonly clock: Clock; readonly ping: () => Promise<void> }) {
     this.#clock = modules.clock;
     this.#ping = modules.ping;

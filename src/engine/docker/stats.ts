@@ -1,4 +1,4 @@
-// Reads the answer of /containers/{id}/stats.
+// Reads the response of /containers/{id}/stats.
 
 import type { ContainerStats } from "../engine.ts";
 import { count, object, text } from "./json.ts";

@@ -60,7 +60,7 @@ const routes: readonly (readonly [method: string, path: RegExp, handler: Handler
   }),
 ];
 
-/** Never throws: a failure is an answer, too. */
+/** Never throws: a failure is a response, too. */
 export async function handleEmbedded(engine: EmbeddedEngine, request: EmbeddedRequest): Promise<EmbeddedResponse> {
   try {
     const path = request.path.replace(/^\/v1\.\d+(?=\/)/, "");

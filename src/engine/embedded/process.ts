@@ -1,4 +1,4 @@
-// Whether the embedded engine is up, frozen (connections stay open without an answer) or crashed (no process). Every
+// Whether the embedded engine is up, frozen (connections stay open without a response) or crashed (no process). Every
 // wait of a call belongs to one run of the engine. So a crash ends the wait, as a broken connection would.
 
 import { type Clock, SwarmError } from "../../base/index.ts";
@@ -8,7 +8,7 @@ export type WaitStarter<T> = (resolve: (value: T) => void) => () => void;
 
 /** The time from a start of the engine to its crash, from the view of one call. */
 export interface EngineRun {
-  /** Waits while the engine is frozen. Unavailable if that takes longer than an answer may, or the engine crashed. */
+  /** Waits while the engine is frozen. Unavailable if that takes longer than a response may, or the engine crashed. */
   untilResponsive(signal: AbortSignal): Promise<void>;
   /** Rejects with the signal's reason, or Unavailable at a crash. */
   wait<T>(begin: WaitStarter<T>, signal: AbortSignal): Promise<T>;

@@ -1,5 +1,5 @@
 // Answers for things that an embedded engine does not have: volumes, plugins, and networks other than the three default
-// ones. Docker's clients ask for them, and an empty answer is correct.
+// ones. Docker's clients ask for them, and an empty response is correct.
 
 import { SwarmError } from "../../base/index.ts";
 import { type Network, networkFilter, parseFilters } from "./filters.ts";
@@ -10,7 +10,7 @@ const networks: readonly Network[] = ["bridge", "host", "none"].map((name) => ({
   id: Buffer.from(name).toString("hex").padEnd(64, "0"),
 }));
 
-/** By path: the answers for the list and for a single object. */
+/** By path: the responses for the list and for a single object. */
 export const stubRoutes: readonly (readonly [
   path: RegExp,
   answer: (name: string, filters: string | null) => object,

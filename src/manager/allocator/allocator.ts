@@ -220,7 +220,7 @@ export class Allocator extends LeaderLoop {
   }
 
   #noteNetwork(id: string, row: Network | undefined, previous: Network | undefined): void {
-    // Stopped plain containers lose their addresses with the network.
+    // Stopped standalone containers lose their addresses with the network.
     if (row?.removedAt)
       for (const each of this.modules.store.table("address").by("network", id)) this.#enqueueOwner(each);
     if (row === undefined) this.#pools.forget(id);

@@ -1,4 +1,4 @@
-// Gives a plain container its address in an attachable network, or stores why it gets none.
+// Gives a standalone container its address in an attachable network, or stores why it gets none.
 
 import { SwarmError } from "../../base/index.ts";
 import type { Attachment, AttachmentSpec, Network, Node } from "../../gen/skep/v1/objects.ts";
@@ -38,7 +38,7 @@ export function reconcileAttachment(context: ReconcileContext, id: string): read
   return network && (error || !network.allocation) ? [network.id] : [];
 }
 
-/** The networks in which plain containers of the node have addresses. */
+/** The networks in which standalone containers of the node have addresses. */
 export function attachedNetworkIds(view: View, nodeId: string): readonly string[] {
   return [...view.table("attachment").by("node", nodeId)].flatMap(({ id }) => attachedNetwork(view, id)?.id ?? []);
 }

@@ -36,7 +36,8 @@ export function allocatePorts(
   let lack: string | undefined;
   for (const port of numbered) {
     const publishedPort = port.publishedPort || nextFree(port);
-    // Control refuses such a port, but an automatic rollback can return to a port that another service took since.
+    // The control API refuses such a port, but an automatic rollback can return to a port that another service took
+    // since.
     const holder = own.has(portKey(port)) ? undefined : holders.get(portKey(port));
     if (publishedPort === undefined) lack ??= `no port from ${dynamicPorts.first} to ${dynamicPorts.last} is free`;
     else if (holder !== undefined) lack ??= `port ${publishedPort} is in use by service ${holder}`;

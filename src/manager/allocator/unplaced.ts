@@ -53,7 +53,9 @@ export class PendingHolders {
     this.#groups.getOrInsertComputed(group.key, () => ({ ...group, taskIds: [] })).taskIds.push(task.id);
   }
 
-  /** The task that gives way to a task of this group. Without a group: to a node, a service or a plain container. */
+  /**
+   * The task that gives way to a task of this group. Without a group: to a node, a service or a standalone container.
+   */
   donorFor(taker?: Group, exceptId?: string): Task | undefined {
     const mayBePlaced = taker === undefined || !this.#groups.get(taker.key)?.taskIds.some((id) => this.#holds(id));
     for (const isReplacement of [false, true]) {

@@ -9,7 +9,7 @@ import { networkIdsOf, revisionOf, specOf, type View } from "../../store/index.t
 const addedPerStepMax = 1_000;
 
 /**
- * At most `wanted`. Those tasks stay counted in `nodes`. A service that updates start-first keeps room for one more
+ * At most `wanted`. Those tasks stay counted in `nodes`. A service that updates start-first keeps capacity for one more
  * task, or its next update could not begin. While canaries wait, new tasks get the old spec.
  */
 export function roomFor(

@@ -4,7 +4,7 @@ import { SwarmError } from "../../base/index.ts";
 import type { Cluster, JoinTokens, Node } from "../../gen/skep/v1/objects.ts";
 import { NodeRole } from "../../gen/skep/v1/specs.ts";
 
-/** Docker's answer to a wrong token. */
+/** Docker's response to a wrong token. */
 export const invalidTokenMessage = "A valid join token is necessary to join this cluster";
 
 /** The caller's proof: a valid certificate, the key of an expired one, or a token, which may be any text. */

@@ -15,7 +15,7 @@ export type SigningRoot = KeyPair;
 
 export interface ExternalCall {
   readonly external: ExternalCa;
-  /** The root that must have signed the answer. */
+  /** The root that must have signed the response. */
   readonly root: string;
   /** The roots that may have signed the server's own certificate. */
   readonly roots: string;

@@ -1,4 +1,4 @@
-// The answer that a node gets with its new certificate.
+// The response that a node gets with its new certificate.
 
 import { wallTime } from "../../base/index.ts";
 import type { IssueResponse } from "../../gen/skep/v1/ca.ts";

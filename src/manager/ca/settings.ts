@@ -41,7 +41,7 @@ export async function settingsFor(view: View, asked: CaConfig, modules: VerifyMo
   }
   for (const which of ["current", "next"] as const) {
     const authority = authorityIn(after, which);
-    // An authority that stays the same is not tried. So other settings can change while an external CA is down.
+    // A CA that stays the same is not tried. So other settings can change while an external CA is down.
     if (authority === undefined || deepEqual(authority, authorityIn(before, which))) continue;
     await verifyAuthority({ ...authority, roots: trustedRoots(rootCa) }, which, modules);
   }
@@ -75,7 +75,7 @@ async function wantedRoot(asked: CaConfig, stored: CaConfig, modules: VerifyModu
   return modules.pki.createRoot(rootValidity(modules.clock.now()));
 }
 
-/** The external authorities to keep. */
+/** The external CAs to keep. */
 function externalCasStillNeeded(before: CaSettings, { rootCa, config }: CaSettings): readonly ExternalCa[] {
   // Clients replace the whole list when they name the next root. But the current root signs until the switch.
   const isLost = rootCa.key === "" && externalsOf(rootCa.certificate, config.externalCas).length === 0;

@@ -53,7 +53,7 @@ export class Signer {
   }
 }
 
-/** The authority that signs for the cluster now. */
+/** The CA that signs for the cluster now. */
 export function authorityOf(rootCa: RootCa, cluster: Cluster | undefined): Authority {
   const { certificate, key } = rootCa;
   const externals = externalsOf(certificate, cluster?.spec?.ca?.externalCas ?? []);

@@ -19,7 +19,7 @@ export function joinToken(digest: string, secret: Uint8Array): string {
   return `SWMTKN-1-${digest}-${base36(secret, secretLength)}`;
 }
 
-/** Reads a token. Any other form gets Docker's answer, which does not repeat the token. */
+/** Reads a token. Any other form gets Docker's response, which does not repeat the token. */
 export function parseJoinToken(token: string): ParsedToken {
   const match = /^SWMTKN-1-([0-9a-z]{50})-([0-9a-z]{25})$/.exec(token);
   const [, digest, secret] = match ?? [];

@@ -42,7 +42,7 @@ export function unlockKeyText(key: Uint8Array): string {
   return prefix + Buffer.from(key).toString("base64").replace(/=+$/, "");
 }
 
-/** Reads a key that a user typed. Any other form gets Docker's answer, which does not repeat the text. */
+/** Reads a key that a user typed. Any other form gets Docker's response, which does not repeat the text. */
 export function parseUnlockKey(text: string): Uint8Array {
   if (!/^SWMKEY-1-[A-Za-z0-9+/]{43}$/.test(text)) throw new SwarmError("InvalidArgument", "invalid key string");
   return new Uint8Array(Buffer.from(text.slice(prefix.length), "base64"));

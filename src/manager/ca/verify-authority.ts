@@ -1,4 +1,4 @@
-// Tries an authority before the swarm depends on it (CA7): it signs a certificate, and TLS must accept that certificate.
+// Tries a CA before the swarm depends on it (CA7): it signs a certificate, and TLS must accept that certificate.
 
 import { type Clock, messageOf, rpcError } from "../../base/index.ts";
 import { NodeRole } from "../../gen/skep/v1/specs.ts";

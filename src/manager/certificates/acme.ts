@@ -11,13 +11,13 @@ export interface Acme {
   readonly defaultDirectory: string;
   /** A P-256 key as PEM, and the thumbprint of its public half. */
   newKey(): { readonly key: string; readonly thumbprint: string };
-  /** The A and AAAA records. Undefined: DNS gives no clear answer. */
+  /** The A and AAAA records. Undefined: DNS gives no clear response. */
   resolve(name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
   /** The same from the zone's own servers, so that no cache is asked. */
   resolveAtSource(name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
   /** Asks port 80 of the address for a challenge of the name. Undefined: nothing answers. */
   askChallenge(address: string, name: string, token: string, signal: AbortSignal): Promise<ChallengeAnswer | undefined>;
-  /** The TXT records of a name at one name server. Undefined: it gives no clear answer. */
+  /** The TXT records of a name at one name server. Undefined: it gives no clear response. */
   txtAt(server: string, name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
   dnsProvider(login: DnsLogin, signal: AbortSignal): Promise<DnsProvider>;
   authority(login: Login, signal: AbortSignal): Promise<Authority>;
@@ -37,13 +37,13 @@ export interface ChallengeAnswer {
 
 /** Each call is a few requests with a time limit. It rejects with an AuthorityError, or with an error of the network. */
 export interface Authority {
-  /** The authority's clock. Undefined: it does not tell its time. */
+  /** The CA's clock. Undefined: it does not tell its time. */
   time(): Promise<number | undefined>;
   /** Registers the account if necessary. Returns the URL of the new order. */
   order(name: string, replacedChain?: string): Promise<string>;
   /** Does what the order needs next: it accepts the challenge, asks for the signature, or fetches the chain. */
   advance(order: OpenOrder): Promise<OrderProgress>;
-  /** Undefined: the authority suggests no window. */
+  /** Undefined: the CA suggests no window. */
   renewalWindow(chain: string): Promise<RenewalWindow | undefined>;
 }
 
@@ -60,7 +60,7 @@ export interface OpenOrder {
 export interface DnsChallenge {
   /** Of the account's key. */
   readonly thumbprint: string;
-  /** Adds the TXT record, and returns whether the authority may look for it. */
+  /** Adds the TXT record, and returns whether the CA may look for it. */
   publish(value: string): Promise<boolean>;
 }
 
@@ -74,7 +74,7 @@ export interface RenewalWindow {
 export type OrderProgress =
   | { readonly status: "waiting"; readonly isAnswered?: boolean; readonly retryAfterMs?: number | undefined }
   | { readonly status: "issued"; readonly bundle: NamedBundle }
-  /** The order has expired, or the authority does not know it. */
+  /** The order has expired, or the CA does not know it. */
   | { readonly status: "gone" };
 
 export interface AuthorityProblem {

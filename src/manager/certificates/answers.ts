@@ -1,4 +1,4 @@
-// Reads the answers of an authority, and decides which errors pass by themselves. Pure.
+// Reads the responses of a CA, and decides which errors pass by themselves. Pure.
 
 import { exponentialMs, isRecord, tryParseJson } from "../../base/index.ts";
 import type { AuthorityProblem, RenewalWindow } from "./acme.ts";
@@ -50,7 +50,7 @@ const backoff = { firstMs: 500, maxMs: 4_000 };
 export interface Attempts {
   readonly tries: number;
   readonly waitedMs: number;
-  /** The request names something that the authority has made, and that its replicas may not have yet. */
+  /** The request names something that the CA has made, and that its replicas may not have yet. */
   readonly mayLag: boolean;
 }
 

@@ -1,4 +1,4 @@
-// The leader's own check that a name leads to the swarm. It reports only what an authority would see too.
+// The leader's own check that a name leads to the swarm. It reports only what a CA would see too.
 
 import { listSome } from "../../base/index.ts";
 import { letsEncryptDirectory } from "../../model/index.ts";
@@ -33,14 +33,14 @@ export async function checkName(acme: Acme, facts: CheckFacts, signal: AbortSign
       : faultIn(await sight(acme, addresses, facts, signal), facts);
   const fault = await faultAt(cached);
   if (fault === undefined) return undefined;
-  // The host's resolver may remember a wrong or missing record for hours. An authority asks the zone's own servers.
+  // The host's resolver may remember a wrong or missing record for hours. A CA asks the zone's own servers.
   const fresh = await acme.resolveAtSource(facts.name, signal);
   return fresh?.length && String(fresh) !== String(cached) ? faultAt(fresh) : fault;
 }
 
 /**
  * Evaluates what the leader has seen. A missing response proves nothing, because many routers lack hairpin NAT.
- * Neither is a redirect, which the authority follows.
+ * Neither is a redirect, which the CA follows.
  */
 function faultIn(sightings: readonly Sighting[], { name, nodeAddresses }: CheckFacts): Fault | undefined {
   const foreign = addressesWith(sightings, "other");
@@ -53,14 +53,14 @@ function faultIn(sightings: readonly Sighting[], { name, nodeAddresses }: CheckF
   return isClosed ? seen("port", `port 80 does not respond at ${listSome(closed, 3)}`) : undefined;
 }
 
-/** Adds the likely cause to a challenge that has failed at the authority. */
+/** Adds the likely cause to a challenge that has failed at the CA. */
 export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, signal: AbortSignal): Promise<Fault> {
   const sightings = await sight(acme, (await acme.resolve(facts.name, signal)) ?? [], facts, signal);
   const redirecting = addressesWith(sightings, "redirect").filter((address) => !isIpv6(address));
   if (redirecting.length > 0) return { ...fault, fault: "dns", advice: redirectAdvice(facts.name, redirecting) };
   const dead = deadRecords(sightings, fault, facts);
   if (dead.length > 0) return { ...fault, fault: "dns", advice: deadRecordAdvice(facts, dead) };
-  // An authority prefers IPv6, which the leader may lack. Let's Encrypt names the address that it has tried.
+  // A CA prefers IPv6, which the leader may lack. Let's Encrypt names the address that it has tried.
   const isIpv4Tried = sightings.some(({ address }) => !isIpv6(address) && fault.message.includes(address));
   const stale = sightings.flatMap(({ address, server }) => (isIpv6(address) && server !== "swarm" ? address : []));
   return stale.length === 0 || isIpv4Tried
@@ -70,7 +70,7 @@ export async function withCause(acme: Acme, fault: Fault, facts: CheckFacts, sig
 
 /**
  * The A records without a response, beside one that reaches the swarm. The leader's own attempt proves nothing without
- * hairpin NAT, so the node must be Down, or the authority must have named the address.
+ * hairpin NAT, so the node must be Down, or the CA must have named the address.
  */
 function deadRecords(sightings: readonly Sighting[], { message }: Fault, { downNodes }: CheckFacts): readonly string[] {
   if (addressesWith(sightings, "swarm").every(isIpv6)) return [];

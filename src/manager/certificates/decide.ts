@@ -11,7 +11,7 @@ export interface NameFacts {
   readonly directory: string;
   /** The generation of the account's settings. */
   readonly generation: number;
-  /** By the authority's clock, if the leader knows it. */
+  /** By the CA's clock, if the leader knows it. */
   readonly nowMs: number;
   readonly failureAgeMs: number;
 }
@@ -48,13 +48,13 @@ export function nextStep(facts: NameFacts): Step {
  */
 export const certificateLifeMinMs = 30_000;
 
-/** After two thirds of the time that is left. Authorities date certificates back, so their start does not count. */
+/** After two thirds of the time that is left. CAs date certificates back, so their start does not count. */
 export function renewalTimeMs(notAfterMs: number, receivedMs: number): number {
   return receivedMs + ((notAfterMs - receivedMs) * 2) / 3;
 }
 
 /**
- * The time of the renewal under the authority's window. `draw` is from 0 to 1. It chooses from the first half of what
+ * The time of the renewal under the CA's window. `draw` is from 0 to 1. It chooses from the first half of what
  * is left, so the order ends within the window too. No window can delay a renewal into the last fifth of the life.
  */
 export function timeInWindowMs(issued: IssuedCertificate, window: RenewalWindow, nowMs: number, draw: number): number {

@@ -18,7 +18,7 @@ const appearSoonMs = 270_000;
 /** After this time, a waiting deploy says which name servers lack the record. */
 const tellAfterMs = 30_000;
 /**
- * The name servers are anycast, so the leader sees only their nearest location. The authority asks from several.
+ * The name servers are anycast, so the leader sees only their nearest location. The CA asks from several.
  * @limit Sites: wait for a visible DNS-01 record to reach all locations, with `--acme-dns-wait on`; it doubles with each failed order
  */
 const spreadFirstMs = 30_000;
@@ -69,7 +69,7 @@ export class DnsRecords {
     );
   }
 
-  /** Adds the record unless it exists, and returns whether the authority may look for it. */
+  /** Adds the record unless it exists, and returns whether the CA may look for it. */
   async publish(
     { id: name, skipsCheck, failure }: SiteCertificate,
     value: string,
@@ -147,7 +147,7 @@ export function faultOfDns({ message, advice, retryAfterMs }: DnsError): Fault {
   return { fault: "unreachable", message: plain, advice, retryAfterMs, isCheck: true, keepsOrder: true };
 }
 
-/** Rewords a challenge that failed at the authority. The usual texts are about A records and port 80. */
+/** Rewords a challenge that failed at the CA. The usual texts are about A records and port 80. */
 export function asRecordFault(name: string, { message }: Fault): Fault {
   return {
     fault: "refused",

@@ -72,7 +72,7 @@ function faultOfProblem({ type, detail, status, retryAfterMs }: AuthorityProblem
 const bindingAdvice =
   "Store the certificate authority's KEY-ID:HMAC-KEY in a secret, and set --acme-eab-secret and --acme-email with 'skep swarm update'.";
 
-/** Cleans and shortens a text. An authority's text may quote a foreign page, and ends up in terminals. */
+/** Cleans and shortens a text. A CA's text may quote a foreign page, and ends up in terminals. */
 function plain(text: string): string {
   return truncate(text.replace(/[\p{C}\s]+/gu, " ").trim(), detailLengthMax).replace(/\.$/, "");
 }

@@ -1,5 +1,5 @@
 // The loop that gets a certificate for each name. It runs the steps of several names at once, and no step waits for
-// the authority's work.
+// the CA's work.
 
 import { Ages, messageOf, millis, type Random } from "../../base/index.ts";
 import type { AcmeAccount, SiteCertificate } from "../../gen/skep/v1/certificates.ts";
@@ -138,7 +138,7 @@ export class CertificateIssuer extends LeaderLoop<IssuerModules> {
     return waitMs;
   }
 
-  /** Asks the authority for the time. */
+  /** Asks the CA for the time. */
   #askTime(context: StepContext): void {
     const { settings } = context;
     // A leader whose clock is behind learns here that certificates are due. A failure shows at the next renewal.

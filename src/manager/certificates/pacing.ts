@@ -21,7 +21,7 @@ const orderTimeoutMs = 10 * 60_000;
 const confirmationPollMs = 250;
 const orderPoll = { firstMs: 250, maxMs: 10_000 };
 const unansweredPoll = { firstMs: 250, maxMs: 1_000 };
-/** An authority may ask for a longer wait than an order has. */
+/** A CA may ask for a longer wait than an order has. */
 const askedPollMaxMs = 60_000;
 /** The lost write may have been the order, so the name pauses before it orders again. */
 const afterLostWriteMs = 30_000;
@@ -73,7 +73,7 @@ export class Pacing {
     return serving > 0 && (waiting === 0 || nowMs - polledSinceMs >= renewalConfirmationWaitMs);
   }
 
-  /** Notes the outcome of a step. An order that never ends, or that the authority loses at once, becomes a failure. */
+  /** Notes the outcome of a step. An order that never ends, or that the CA loses at once, becomes a failure. */
   evaluate(name: string, outcome: Outcome): Outcome {
     const nowMs = this.#clock.monotonic();
     const pace = this.#paceOf(name);

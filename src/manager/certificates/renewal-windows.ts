@@ -1,4 +1,4 @@
-// Asks the authority when it wants each certificate renewed (RFC 9773), and moves the renewal into that window.
+// Asks the CA when it wants each certificate renewed (RFC 9773), and moves the renewal into that window.
 
 import { messageOf, millis, wallTime } from "../../base/index.ts";
 import type { IssuedCertificate } from "../../gen/skep/v1/certificates.ts";
@@ -51,7 +51,7 @@ export class RenewalWindows {
     const renewAtMs = timeInWindowMs(issued, window, time.now(), random.next());
     if (renewAtMs !== millis(issued.renewAt)) await this.#move(name, issued, renewAtMs);
     const askedMs = Math.min(Math.max(window.retryAfterMs ?? askMaxMs, askMinMs), askMaxMs);
-    // An authority that calls each new certificate due must not cause a storm of orders.
+    // A CA that calls each new certificate due must not cause a storm of orders.
     return renewAtMs - time.now() < askedMs ? askMaxMs : askedMs;
   }
 

@@ -53,7 +53,7 @@ export function rowAfter(row: SiteCertificate, outcome: Outcome, facts: FailureF
       return { ...row, issued: outcome.issued, order: undefined, failure: undefined };
     case "failed": {
       const { fault } = outcome;
-      // An authority that agrees with the leader's check ends a user's exception.
+      // A CA that agrees with the leader's check ends a user's exception.
       const skipsCheck = row.skipsCheck && (row.issued !== undefined || !["dns", "port"].includes(fault.fault));
       const order = fault.keepsOrder ? row.order : undefined;
       return { ...row, order, skipsCheck, failure: failureAfter(row, fault, facts) };

@@ -43,7 +43,7 @@ export type Outcome =
       readonly delay?: Delay | undefined;
     };
 
-/** `isDue` is asked again after the authority has told its time. */
+/** `isDue` is asked again after the CA has told its time. */
 export async function placeOrder(row: SiteCertificate, context: StepContext, isDue: () => boolean): Promise<Outcome> {
   const { acme, time, settings } = context;
   const { directory } = settings;

@@ -22,7 +22,7 @@ export function refusalFor(nodeId: string, open: AgentOpen, view: View): Refusal
 /** The agent stops no container for this refusal, and keeps trying. */
 export const tooOld = refusal(RefusalKind.PROTOCOL, tooOldText);
 
-/** The refusal of an agent that is too old. An agent whose engine does not answer has no description yet. */
+/** The refusal of an agent that is too old. An agent whose engine does not respond has no description yet. */
 export function releaseRefusal(description: NodeDescription | undefined): Refusal | undefined {
   return description?.level && description.level < oldestRunningLevel ? tooOld : undefined;
 }

@@ -220,7 +220,7 @@ export class Session implements Sender {
     this.#wakeup.notify();
   }
 
-  /** Marks the attachments for comparison. The refusals for the node's plain containers may have changed. */
+  /** Marks the attachments for comparison. The refusals for the node's standalone containers may have changed. */
   touchAttachments(): void {
     this.#isAttachmentsTouched = true;
     this.#wakeup.notify();

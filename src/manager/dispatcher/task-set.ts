@@ -25,7 +25,7 @@ export class TaskSet {
   readonly #nodeId: string;
   /** Whether the agent knows the task's networks and addresses. */
   readonly #isReady: (task: Task) => boolean;
-  /** Whether the order to stop must wait. The task is touched again when the wait is over. */
+  /** Whether the stop request must wait. The task is touched again when the wait is over. */
   readonly #isStopDelayed: (task: Task) => boolean;
   readonly #withLogin: (assignment: TaskAssignment) => TaskAssignment;
   /**

@@ -159,7 +159,7 @@ export class Relay implements ExecHandle {
 
   /**
    * Ends the exec with an error. The default kind tells the client that the node or the leader was out of reach. An
-   * attached node has the order to start, so only its own report can rule out that the command runs.
+   * attached node has the start request, so only its own report can rule out that the command runs.
    */
   fail(reason: string, kind: ErrorKind = "Unavailable", isOutcomeUnknown = true): void {
     if (this.#phase === "over") return;

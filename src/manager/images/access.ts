@@ -29,7 +29,7 @@ export function mayReadImage(view: View, nodeId: string, imageId: string): boole
   );
 }
 
-/** For sent files: the other images of the same project path. */
+/** For project files: the other images of the same project path. */
 export function otherVersionsOf(view: View, imageId: string): string[] {
   const versions = [...view.table("image").by("repository", imageId.split("@", 1)[0] ?? "")].filter(holdsSentFiles);
   if (!versions.some(({ id }) => id === imageId)) return [];

@@ -1,4 +1,4 @@
-// Takes uploads on the leader. A blob comes in pieces, each a plain request, so any manager and any task's socket can
+// Takes uploads on the leader. A blob comes in chunks, each a plain request, so any manager and any task's socket can
 // pass them on. An upload ends with its leader, and the client then asks again what is missing.
 
 import {

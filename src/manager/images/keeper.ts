@@ -56,7 +56,7 @@ export class ImageKeeper extends LeaderLoop<KeeperModules> {
     return this.#askAtMs - clock.monotonic();
   }
 
-  /** Never rejects. A manager that does not answer keeps what it said last. */
+  /** Never rejects. A manager that does not respond keeps what it said last. */
   async #ask(manager: ManagerAddress, signal: AbortSignal): Promise<void> {
     const { clock, store, log } = this.modules;
     const { nodeId } = manager;

@@ -139,7 +139,7 @@ export class ImageReplica {
     }
   }
 
-  /** Ends the leases of a push that has reached its row, and forgets a fault that its user has mended. */
+  /** Ends the leases of a push that has reached its row, and forgets a fault that its user has fixed. */
   #noteRow({ id, blobs, faults }: Image): void {
     if (Object.keys(faults).length === 0) this.#faults.delete(id);
     for (const { digest } of blobs) {

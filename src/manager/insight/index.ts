@@ -6,7 +6,7 @@
  * Invariants:
  * I1  Nothing is committed: explanations read a view, and plans write to a draft that is discarded.
  * I2  No logic is duplicated. The scheduler decides whether a task fits a node, the model which tasks are replaced, the
- *     orchestrator which are created and removed, and control what is rejected.
+ *     orchestrator which are created and removed, and the control API what is rejected.
  * I3  Every list is bounded, and reports how many entries it omits.
  *
  * Start at explain/explain.ts and plan/plan.ts.

@@ -22,7 +22,7 @@ export interface Consensus {
   handOver(to?: number): Promise<boolean>;
 }
 
-/** All members of the consensus, voters first. */
+/** All members of the Raft cluster, voters first. */
 export function membersOf({ voters, learners }: Membership): readonly number[] {
   return [...voters, ...learners];
 }

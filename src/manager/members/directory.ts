@@ -1,10 +1,10 @@
-// Finds the node and the address of each member of the consensus. It reads the node rows, and falls back to the
+// Finds the node and the address of each member of the Raft cluster. It reads the node rows, and falls back to the
 // managers given at the start.
 
 import type { Node } from "../../gen/skep/v1/objects.ts";
 import { anyManager, type Store } from "../../store/index.ts";
 
-/** A member of the consensus. */
+/** A member of the Raft cluster. */
 export interface KnownManager {
   readonly raftId: number;
   readonly nodeId: string;

@@ -1,4 +1,4 @@
-// The managers as control, the dispatcher and the API see them: their node rows, and whether they answer.
+// The managers as the control API, the dispatcher and the API see them: their node rows, and whether they answer.
 
 import type { ManagerStatus, ManagerStatuses } from "../control/index.ts";
 import type { Consensus } from "./consensus.ts";

@@ -1,4 +1,4 @@
-// Answers managers that ask the leader to let them join or leave the consensus. It only changes the rows;
+// Answers managers that ask the leader to let them join or leave the Raft cluster. It only changes the rows;
 // role-manager.ts then changes the members.
 
 import { SwarmError, sleep, splitHostPort } from "../../base/index.ts";
@@ -23,7 +23,7 @@ import type { Directory } from "./directory.ts";
 import { retireRaftIds } from "./role-manager.ts";
 
 /**
- * The maximum number of members of the consensus: each further one makes every write slower.
+ * The maximum number of members of the Raft cluster: each further one makes every write slower.
  * @limit Nodes: managers
  */
 const membersMax = 31;

@@ -1,4 +1,4 @@
-// The settings of the consensus in the cluster's spec.
+// The Raft settings in the cluster's spec.
 
 import type { SnapshotPolicy } from "../../raft/index.ts";
 import type { View } from "../../store/index.ts";

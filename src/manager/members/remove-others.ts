@@ -1,5 +1,5 @@
-// After `--force-new-cluster`: removes the other managers from the consensus, and their raft ids can never join again.
-// They keep the role of manager, so one that comes back asks to join as a new member.
+// After `--force-new-cluster`: removes the other managers from the Raft cluster, and their raft ids can never join
+// again. They keep the role of manager, so one that comes back asks to join as a new member.
 
 import { anyManager, type Writer } from "../../store/index.ts";
 import type { KnownManager } from "./directory.ts";

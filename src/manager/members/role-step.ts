@@ -1,4 +1,4 @@
-// Decides the next step towards the managers that users want, from the node rows and the members of the consensus.
+// Decides the next step towards the managers that users want, from the node rows and the members of the Raft cluster.
 // Pure.
 //
 // MB1 A raft id is retired (`removedRaftIds`) before its member is removed. So it never becomes a member again: the
@@ -39,7 +39,7 @@ export interface MemberProgress {
 export type RoleStep =
   /** The leader's own row lacks its address, as in data of a single manager, or has an old one. */
   | { readonly kind: "announce" }
-  /** worker → manager: from now on the node may fetch a manager's certificate and ask to join the consensus. */
+  /** worker → manager: from now on the node may fetch a manager's certificate and ask to join the Raft cluster. */
   | { readonly kind: "grant"; readonly nodeId: string }
   /** manager → worker, once the node is no longer a member. */
   | { readonly kind: "withdraw"; readonly nodeId: string }

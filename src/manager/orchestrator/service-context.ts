@@ -103,7 +103,10 @@ export interface ServiceContext {
   /** Whether no task of the service runs, also none that is stopping. */
   isDown(): boolean;
   readiness(task: Task, isSiteDown?: boolean): Readiness;
-  /** Whether the candidate fits on the old task's node only without that task, and no task is about to free its room. */
+  /**
+   * Whether the candidate fits on the old task's node only without that task, and no task is about to free its
+   * capacity.
+   */
   needsRoomOf(candidate: Task, old: Task): boolean;
   /**
    * Whether a visitor of the old task is known to have no path to the candidate. The candidate's node has checked its
@@ -297,7 +300,7 @@ export function mayStay(context: ServiceContext, task: Task): boolean {
 /** Whether the task keeps running on its drained node, because no other node may have its directory. */
 export function needsDirectory(context: ServiceContext, task: Task): boolean {
   if (context.group && isServing(task) && !mayStay(context, task) && context.group.holdsDirectory(task)) return true;
-  // The node fills the path of sent files after the task's placement.
+  // The node fills the path of project files after the task's placement.
   const hasDirectory = task.filledFolders.length > 0 || context.spec.task?.container?.mounts.some(({ files }) => files);
   if (!hasDirectory || roleOf(task) !== "replica" || stateOf(task) !== TaskState.RUNNING) return false;
   return !mayStay(context, task) && replicasOf(context.spec) !== undefined && context.hasSingleWriter(task.slot);

@@ -26,7 +26,7 @@ export class StopWaits {
     this.ages = new Ages(clock);
   }
 
-  /** The rest of a wait of `maxMs`. The first call begins the wait, and so does the first after the order to stop. */
+  /** The rest of a wait of `maxMs`. The first call begins the wait, and so does the first after the stop request. */
   leftMs(task: Task, maxMs: number): number {
     const now = this.#clock.monotonic();
     const known = this.#waits.get(task.nodeId)?.get(task.id);

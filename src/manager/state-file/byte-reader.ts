@@ -1,4 +1,4 @@
-// Reads bytes that arrive in pieces of any size, in pieces of the size the caller asks for.
+// Reads bytes that arrive in chunks of any size, in chunks of the size the caller asks for.
 
 export class ByteReader {
   readonly #source: AsyncIterator<Uint8Array>;

@@ -26,7 +26,7 @@ export type TrafficAssessment =
   | { readonly kind: "served" | "even" | "starved" }
   /** The next readings will tell. */
   | { readonly kind: "counting" }
-  /** `unproven`: the answers of a site's canaries do not show yet that they are sound. */
+  /** `unproven`: the responses of a site's canaries do not show yet that they are sound. */
   | { readonly kind: "unknown" | "unproven"; readonly why: string };
 
 export interface Evidence {
@@ -68,7 +68,9 @@ function exceedsPolls(got: number, peak: number, old: readonly Tally[]): boolean
   return got >= 2 * polls + leadMin || peak > 2 * pollRate + pollRateMax || peak >= servingRate;
 }
 
-/** Decides by bytes. They include a database's answers, so they only tell whether a canary is as busy as old tasks. */
+/**
+ * Decides by bytes. They include a database's responses, so they only tell whether a canary is as busy as old tasks.
+ */
 function evaluateBytes(
   canaries: readonly Tally[],
   old: readonly Tally[],

@@ -74,7 +74,7 @@ export class TrafficWatcher extends LeaderLoop<TrafficWatcherModules> {
     const { store } = this.modules;
     const service = store.table("service").get(id);
     if (!service?.updateStatus?.canary) this.#ages.forget(id);
-    // The answers of a site say more than its packets, so the answer watcher has its canaries.
+    // The responses of a site say more than its packets, so answer-watcher.ts has its canaries.
     if (!isWatched(store, service) || specOf(store, service).sites) this.#watches.delete(id);
     else if (!this.#watches.has(id)) {
       this.#watches.set(id, { nextMs: 0 });

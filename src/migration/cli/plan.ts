@@ -83,7 +83,7 @@ export interface Group {
   readonly networkIds: readonly string[];
   /** A network has a fixed subnet. All services must stop in Docker before Skep prepares any container. */
   readonly stopsFirst: boolean;
-  /** Plain containers on its attachable networks. */
+  /** Standalone containers on its attachable networks. */
   readonly containers: readonly PlainContainer[];
 }
 

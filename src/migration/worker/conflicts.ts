@@ -1,6 +1,7 @@
 // Finds the containers of Docker's swarm that would write the data of a service that Skep runs. Pure.
 //
-// A bind directory counts only within one service, because unrelated services mount directories such as /etc/localtime.
+// A bind-mounted directory counts only within one service, because unrelated services mount directories such as
+// /etc/localtime.
 
 import { listSome } from "../../base/index.ts";
 import type { ContainerSummary } from "../../engine/index.ts";

@@ -26,7 +26,7 @@ export interface SnapshotRestoreRequest {
   readonly isHomeOff?: boolean;
   /** The user accepts that files under the volume's name are set aside. */
   readonly mayReplace?: boolean;
-  /** Those files are deleted before the download, which then has their room. */
+  /** Those files are deleted before the download, which then has their space. */
   readonly overwrites?: boolean;
   /** The restore fails unless the nodes say that the data is lost. */
   readonly isOnlyIfLost?: boolean;

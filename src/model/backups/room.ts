@@ -12,7 +12,7 @@ export function roomForTasks(free: TreeSize): TreeSize {
   return { bytes: Math.min(taskRoomBytes, free.bytes / 2), files: Math.min(taskRoomFiles, free.files / 2) };
 }
 
-/** Whether a scratch copy would stay well clear of the tasks' room. Work that nobody asked for makes no other copy. */
+/** Whether a scratch copy would stay well clear of the tasks' space. Work that nobody asked for makes no other copy. */
 export function hasSpareRoom(size: TreeSize, free: TreeSize): boolean {
   const fits = (needed: number, left: number, kept: number): boolean =>
     needed <= Math.max(left / 10, left - 1.5 * kept);
@@ -23,7 +23,7 @@ export function hasSpareRoom(size: TreeSize, free: TreeSize): boolean {
 }
 
 /**
- * What must stay free during a restore of `bytes`, which is 0 if unknown. A second copy leaves the tasks their room.
+ * What must stay free during a restore of `bytes`, which is 0 if unknown. A second copy leaves the tasks their space.
  * The only copy must fit where it was, so it gives way only when the tasks use up what it would leave.
  */
 export function roomDuringRestore(bytes: number, free: TreeSize, isSecondCopy: boolean): TreeSize {
@@ -33,7 +33,7 @@ export function roomDuringRestore(bytes: number, free: TreeSize, isSecondCopy: b
   return { bytes: Math.floor(kept.bytes), files: Math.floor(kept.files) };
 }
 
-/** Whether the tasks would have less than their room after a restore of `bytes`. */
+/** Whether the tasks would have less than their space after a restore of `bytes`. */
 export function crowdsTasks(bytes: number, freeBytes: number): boolean {
   return freeBytes - bytes < roomForTasks({ bytes: freeBytes, files: 0 }).bytes;
 }

@@ -1,4 +1,4 @@
-// A request of the cluster's API and its answer, as the API and the connection to the leader both know them.
+// A request of the cluster's API and its response, as the API and the connection to the leader both know them.
 
 export interface ForwardRequest {
   /** The request's id. All tries of one write share it, so that it happens once. For a read it does not matter. */
@@ -12,8 +12,8 @@ export interface ForwardRequest {
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: Uint8Array;
   /**
-   * Set if the request has an effect and a streamed answer. It keeps the request off the shared line, which drops a
-   * streamed answer and has the request repeated.
+   * Set if the request has an effect and a streamed response. It keeps the request off the shared line, which drops a
+   * streamed response and has the request repeated.
    */
   readonly needsOwnStream?: true;
 }

@@ -35,7 +35,7 @@ export const isOwnerLabel = (name: string): boolean => /^skep\.(autoscale|canary
 export const sidecarLabel = defineLabel<Sidecar>({
   name: "skep.sidecar",
   on: "container",
-  // Control checks the service that the label names.
+  // The control API checks the service that the label names.
   grant: "none",
   values: `SERVICE or SERVICE:OPTIONS, with comma-separated options from ${sidecarOptions.join(", ")}`,
   placeholder: "string",
@@ -74,7 +74,7 @@ const sourcesMax = 32;
 export const volumesFrom = defineLabel({
   name: "skep.volumes-from",
   on: "container",
-  // Control checks the services that the label names.
+  // The control API checks the services that the label names.
   grant: "none",
   values: `up to ${sourcesMax} comma-separated service names, each as SERVICE or SERVICE:ro`,
   placeholder: "string",

@@ -40,7 +40,7 @@ export const affinity = defineLabel({
 
 export const antiAffinity = defineLabel({
   name: "skep.anti-affinity",
-  // Control checks the services that the label names.
+  // The control API checks the services that the label names.
   grant: "none",
   ...terms,
   ...placed,

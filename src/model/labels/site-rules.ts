@@ -9,7 +9,7 @@ import { defineLabel, type SkepLabel } from "./label.ts";
 import { httpRoutes } from "./sites.ts";
 import { faultOf, listOf, oneOfWords } from "./values.ts";
 
-/** Control validates the secret or config that a name leads to. */
+/** The control API validates the secret or config that a name leads to. */
 const rule = { grant: "none", needs: httpRoutes, placeholder: "string" } as const;
 const toggle = { ...rule, ...oneOfWords(["true", "false"]), default: "`false`" };
 const payloadName = (text: string) => (/^[a-zA-Z0-9][\w.-]{0,254}$/.test(text) ? text : undefined);

@@ -43,7 +43,7 @@ export const httpRedirects: SkepLabel<readonly string[]> = defineLabel({
 
 export const httpCertificate: SkepLabel<string> = defineLabel({
   name: "skep.http.certificate",
-  // Control validates the secret that the name leads to.
+  // The control API validates the secret that the name leads to.
   grant: "none",
   values: "the name of a secret",
   placeholder: "string",

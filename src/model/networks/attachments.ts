@@ -1,4 +1,4 @@
-// Rules for plain containers in overlay networks, which nodes and managers share.
+// Rules for standalone containers in overlay networks, which nodes and managers share.
 
 import { SwarmError } from "../../base/index.ts";
 
@@ -48,7 +48,7 @@ export interface AddressRequest {
   readonly ip6: string;
 }
 
-/** The label of a plain container that says who chose its further name servers: "user" or "host". */
+/** The label of a standalone container that says who chose its further name servers: "user" or "host". */
 export const dnsSourceLabel = "skep.dns-source";
 
 export interface Reservation {

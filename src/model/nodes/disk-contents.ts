@@ -14,7 +14,7 @@ export interface DiskContents {
   readonly measured?: readonly MeasuredDisk[] | undefined;
 }
 
-/** Its users include the volumes and bind directories. */
+/** Its users include the volumes and bind-mounted directories. */
 export interface MeasuredDisk extends Omit<DiskContent, "paths" | "hasVolumes"> {
   /** What `volume prune` would free on this disk. */
   readonly prunableBytes: number;

@@ -21,8 +21,8 @@ export function parseConstraints(expressions: readonly string[]): readonly Const
 }
 
 /**
- * The constraints of a spec. Control refuses expressions that do not parse. If a stored one does not, all are ignored,
- * as in Docker.
+ * The constraints of a spec. The control API refuses expressions that do not parse. If a stored one does not, all are
+ * ignored, as in Docker.
  */
 export function placementConstraints({ task }: ServiceSpec): readonly Constraint[] {
   try {

@@ -1,5 +1,5 @@
 // The notes of a service: what a feature did last, and why it does not act now. A feature writes its note in the
-// transaction of its action. Explain, events, metrics, the log and the boards only read the notes.
+// transaction of its action. Explain, events, metrics, the log and the dashboards only read the notes.
 
 import { truncate, wallTime } from "../../base/index.ts";
 import type { Service, ServiceNote } from "../../gen/skep/v1/objects.ts";

@@ -53,7 +53,7 @@ export interface EffectiveUpdate {
   readonly maxFailureRatio: number;
   readonly failureAction: UpdateFailureAction;
   readonly order: UpdateOrder;
-  /** Skep chose the order. A start-first slot then turns stop-first if no node has room for both tasks. */
+  /** Skep chose the order. A start-first slot then turns stop-first if no node has capacity for both tasks. */
   readonly isDefaultOrder: boolean;
   readonly isDefaultAction: boolean;
 }

@@ -81,7 +81,7 @@ function separateDataWarning(spec: ServiceSpec, { before, hasHome }: SpecHistory
     return grows || !(before && keepsReplicasTogether(before))
       ? `The replicas of ${name} all write to the ${dataName(first.id)} on its home node, because of ${dataLabel}=pin. That corrupts a database, which needs {{.Task.Slot}} in that name. For uploads, set ${label}.`
       : undefined;
-  // Control keeps a Compose project's replicas with their data.
+  // The control API keeps a Compose project's replicas with their data.
   if (keepsContainers(spec) || dataPolicy.of(spec) === "prefer") return undefined;
   const wasAlone = before !== undefined && replicasOf(before) === 1;
   const data = localDataOf(withReplicas(spec, 1), "", 1).find(

@@ -7,7 +7,7 @@ import { allClients, httpAllow, httpAuth, httpPassword, noPassword, noSignIn } f
 import { pathCovers, type Route, routeKey, routeOfKey, wildcardOver } from "./routes.ts";
 import { type SiteClaim, siteClaimsOf } from "./sites.ts";
 
-/** The labels that keep visitors out. `open` is the value that opens a route on purpose. */
+/** The labels that keep clients out. `open` is the value that opens a route on purpose. */
 export const siteGuards = [
   {
     key: "allow",

@@ -31,7 +31,7 @@ const framingHeaders =
 
 const quoted = (text: string): string => JSON.stringify(truncate(text, 64));
 
-/** Whether the rules keep some visitors out. */
+/** Whether the rules keep some clients out. */
 export function isGuarded(rules: ProxyRules | undefined): boolean {
   return (
     rules !== undefined && (rules.passwords !== undefined || rules.allowed.length > 0 || rules.signIn !== undefined)

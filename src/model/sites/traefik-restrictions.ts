@@ -1,4 +1,4 @@
-// Finds what kept visitors away from a service behind Traefik. Skep's proxy obeys none of it. Pure.
+// Finds what kept clients away from a service behind Traefik. Skep's proxy obeys none of it. Pure.
 //
 // - Labels count on the service and on its containers, in any case, and in the forms of Traefik 1 to 3.
 // - Only a middleware that is known to be harmless is left out. One from a file or a plugin may restrict access.
@@ -41,7 +41,7 @@ interface Router {
   readonly labels: Labels;
 }
 
-/** The types of middlewares that keep visitors out. `passtlsclientcert` goes with client certificates. */
+/** The types of middlewares that keep clients out. `passtlsclientcert` goes with client certificates. */
 const restricting = new Map<string, Restriction["guard"]>([
   ["basicauth", "password"],
   ["digestauth", "password"],
@@ -57,7 +57,7 @@ const harmless = new Set(
   stripprefixregex`.split(/\s+/),
 );
 
-/** The options of Traefik 1 that keep visitors out, on a frontend or an entry point. */
+/** The options of Traefik 1 that keep clients out, on a frontend or an entry point. */
 const firstVersionOptions: readonly (readonly [RegExp, Restriction["guard"]])[] = [
   [/^auth\.(basic|digest)(\.users(file)?)?$/, "password"],
   [/^whitelist\.?sourcerange$/, "allow"],

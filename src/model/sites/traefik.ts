@@ -94,7 +94,7 @@ function translationHint({ annotations }: ServiceSpec, labels: ReadonlyMap<strin
     .join(" ");
 }
 
-/** The middlewares that keep visitors out, each with the guards that can take its place. */
+/** The middlewares that keep clients out, each with the guards that can take its place. */
 const protecting = [
   { kinds: ["basicauth", "digestauth"], guards: ["password"] },
   { kinds: ["ipallowlist", "ipwhitelist"], guards: ["allow"] },

@@ -1,4 +1,4 @@
-// Checks the settings of the authority that issues the certificates of sites.
+// Checks the settings of the CA that issues the certificates of sites.
 
 import { readIssuer, rpcError, truncate } from "../../base/index.ts";
 import type { AcmeConfig, AcmeDns } from "../../gen/skep/v1/specs.ts";

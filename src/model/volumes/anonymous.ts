@@ -24,8 +24,8 @@ export interface NestedVolume {
 }
 
 /**
- * The named mount that would get the files at this path. A mount without a source inside a bind directory is a common
- * way to hide a part of that directory, so it has none.
+ * The named mount that would get the files at this path. A mount without a source inside a bind-mounted directory is a
+ * common way to hide a part of that directory, so it has none.
  */
 export function namedMountAbove(spec: ServiceSpec, path: string): Mount | undefined {
   const mounts = spec.task?.container?.mounts ?? [];

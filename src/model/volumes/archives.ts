@@ -34,7 +34,7 @@ export interface ArchiveRequest {
   readonly isHomeOff?: boolean;
 }
 
-/** A bind directory that becomes a named volume on its node. */
+/** A bind-mounted directory that becomes a named volume on its node. */
 export interface Conversion {
   readonly directory: string;
   readonly volume: string;

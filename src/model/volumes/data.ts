@@ -85,7 +85,7 @@ function asPolicy(text: string | undefined): DataPolicy | undefined {
 }
 
 export interface LocalData {
-  /** The id of its row in the table `volume`: the volume's name, or the bind directory's path. */
+  /** The id of its row in the table `volume`: the volume's name, or the bind-mounted directory's path. */
   readonly id: string;
   /** True: no other slot of the service names it. */
   readonly isOwn: boolean;
@@ -97,8 +97,8 @@ export interface LocalData {
 }
 
 /**
- * The named local volumes and the bind directories of one slot, without those whose name differs by node or by task.
- * `isTogether`: all replicas run on one node.
+ * The named local volumes and the bind-mounted directories of one slot, without those whose name differs by node or by
+ * task. `isTogether`: all replicas run on one node.
  */
 export function localDataOf(
   spec: ServiceSpec,

@@ -1,4 +1,4 @@
-// The paths of bind directories, and the names that stand for them where a path cannot.
+// The paths of bind-mounted directories, and the names that stand for them where a path cannot.
 
 import { type VolumeCopy } from "../../gen/skep/v1/copies.ts";
 import { networkRowHash } from "../networks/rows.ts";
@@ -72,7 +72,7 @@ export const singleFileRemedy = "keep the file in a directory of its own, and mo
 /** The files that only keep a directory in a Git repository. */
 export const directoryPlaceholders: ReadonlySet<string> = new Set([".gitkeep", ".keep", ".gitignore"]);
 
-/** Whether a node's bind directory holds no data. */
+/** Whether a node's bind-mounted directory holds no data. */
 export function isBlankDirectory({ isEmpty, hasOnlyPlaceholders = false }: VolumeCopy): boolean {
   return isEmpty || hasOnlyPlaceholders;
 }

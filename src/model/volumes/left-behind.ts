@@ -87,7 +87,7 @@ export function validateLeftData(
   removed: readonly HeldData[],
   facts: DataFacts,
 ): readonly DataFinding[] {
-  // A directory with sent files stays mounted under `:ro` if a task has written there.
+  // A directory with project files stays mounted under `:ro` if a task has written there.
   const held = change.before.flatMap((spec) =>
     [...writtenDataOf(spec), ...dataUsesOf(spec).filter(({ kind, mount }) => kind !== "data" && mount.files)]
       .filter(({ scope }) => scope !== "task")

@@ -23,7 +23,7 @@ export interface DataUse {
   readonly writers: "slot" | "replicas" | "many";
 }
 
-/** Describes each named volume and each bind directory of one slot. The slot of a global service is 0. */
+/** Describes each named volume and each bind-mounted directory of one slot. The slot of a global service is 0. */
 export function dataUsesOf(spec: ServiceSpec, serviceId = "SERVICE", slot = 1): readonly DataUse[] {
   const mounts = allMountsOf(spec);
   if (mounts.length === 0) return [];

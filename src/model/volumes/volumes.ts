@@ -16,7 +16,7 @@ export interface NodeVolumes {
 }
 
 export interface CopiesQuery {
-  /** Names of volumes, and absolute paths of bind directories. Absent: all named volumes. */
+  /** Names of volumes, and absolute paths of bind-mounted directories. Absent: all named volumes. */
   readonly names?: readonly string[] | undefined;
   /** Absent: all nodes. */
   readonly nodeIds?: readonly string[] | undefined;
@@ -26,7 +26,7 @@ export interface CopiesQuery {
   readonly marks?: readonly string[];
   /** Also asks whether each node can copy volumes, and for its free space. */
   readonly asksRoom?: boolean;
-  /** Also lists the files in each bind directory. */
+  /** Also lists the files in each bind-mounted directory. */
   readonly listsFiles?: boolean;
   /** Also has the tasks search their anonymous volumes among `names` for a first write. */
   readonly searchesWrites?: boolean;

@@ -1,4 +1,4 @@
-// The members of the consensus, as a value. Each applied ConfChange changes one voter at a time (thesis §4.1).
+// The members of the Raft cluster, as a value. Each applied ConfChange changes one voter at a time (thesis §4.1).
 //
 // RC1 A change takes effect when it is applied. A leader proposes one only after it has applied an entry of its own
 //    term (Ongaro's correction of 2015) and every earlier change. So a member with a change in its log knows that all

@@ -24,7 +24,7 @@ export interface ScratchPlace {
 
 export interface ScratchDirectory {
   readonly path: string;
-  /** Aborted when the room runs short. */
+  /** Aborted when the space runs short. */
   readonly crowded: AbortSignal;
   close(): Promise<void>;
 }
@@ -52,7 +52,9 @@ export class Scratch {
     }
   }
 
-  /** Takes the first place with twice its reserve. `writtenBytes` may go to the same disk. Undefined: none has room. */
+  /**
+   * Takes the first place with twice its reserve. `writtenBytes` may go to the same disk. Undefined: none has space.
+   */
   async open(repository: string, writtenBytes = 0): Promise<ScratchDirectory | undefined> {
     this.#swept ??= Promise.allSettled(this.#places.map(sweep));
     await this.#swept;

@@ -12,7 +12,7 @@ import {
 import { hostAndPort } from "./address.ts";
 import { type Credentials, reachableAt } from "./credentials.ts";
 
-/** The largest message from a manager. An assignment message has 64 kB, and a forwarded answer is larger. */
+/** The largest message from a manager. An assignment message has 64 kB, and a forwarded response is larger. */
 const messageBytesMax = 4 * 1024 * 1024;
 const keepaliveMs = 10_000;
 const keepaliveTimeoutMs = 10_000;

@@ -133,7 +133,7 @@ export class FramedConnection {
 
   /**
    * Counts a drained socket as a sign of life. Waiting messages were sent, so the other side still reads. With
-   * megabytes on a slow connection, its answer to a ping may come late.
+   * megabytes on a slow connection, its response to a ping may come late.
    */
   #onDrain(): void {
     this.#lastReceivedMs = this.#clock.monotonic();
@@ -268,7 +268,7 @@ export class FramedConnection {
     });
   }
 
-  /** After a stall of this process, the answer may have come and still be unread. */
+  /** After a stall of this process, the response may have come and still be unread. */
   #checkPong(pingSentMs: number): void {
     setImmediate(() => {
       if (this.#phase !== "open") return;

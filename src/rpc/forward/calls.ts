@@ -7,7 +7,7 @@ import type { Relayed } from "./relay.ts";
 /** Answers one request. It is never forwarded again: `notLeading` tells the caller to ask another manager. */
 export type ForwardHandler = (
   request: ForwardRequest,
-  /** Aborts when the caller stops waiting for the answer. */
+  /** Aborts when the caller stops waiting for the response. */
   signal: AbortSignal,
 ) => Promise<ForwardAnswer | NotLeadingAnswer>;
 

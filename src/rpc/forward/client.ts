@@ -21,7 +21,7 @@ export interface LeaderLinkModules {
   readonly log: Log;
 }
 
-/** The unread bytes of one streamed answer. HTTP/2's 64 KiB would allow 0.6 MB/s at a round trip of 100 ms. */
+/** The unread bytes of one streamed response. HTTP/2's 64 KiB would allow 0.6 MB/s at a round trip of 100 ms. */
 const windowBytes = 2 * 1024 * 1024;
 
 type Stream = ClientDuplexStream<ForwardedRequest, ForwardedAnswer>;
@@ -40,9 +40,9 @@ export class LeaderLink {
   }
 
   /**
-   * Resolves with the leader's answer, which may be a refusal. A short answer is complete by then: if the leader dies
-   * while it sends, the call fails instead of giving half an answer. Rejects with the reason of `signal`, with
-   * NotTheLeader, or with a SwarmError that says why no answer came. A later abort ends a streamed body.
+   * Resolves with the leader's response, which may be a refusal. A short response is complete by then: if the leader
+   * dies while it sends, the call fails instead of giving half a response. Rejects with the reason of `signal`, with
+   * NotTheLeader, or with a SwarmError that says why no response came. A later abort ends a streamed body.
    */
   async forward(addr: string, request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer> {
     signal.throwIfAborted();
@@ -227,7 +227,7 @@ async function* streamRemainder(
   }
 }
 
-/** Turns an error of the call into Unavailable, because it means no answer. A refusal of the leader is an answer. */
+/** Turns an error of the call into Unavailable, because it means no response. A refusal of the leader is a response. */
 function asUnavailable(error: SwarmError): SwarmError {
   const isExplicit =
     error instanceof NotTheLeader || error.kind === "PermissionDenied" || error.kind === "ResourceExhausted";

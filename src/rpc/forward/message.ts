@@ -1,8 +1,8 @@
-// A request to the leader and its answer, independent of gRPC: the types for both ends, and their bounds.
+// A request to the leader and its response, independent of gRPC: the types for both ends, and their bounds.
 
 export type { ForwardAnswer, ForwardBody, ForwardRequest } from "../../model/index.ts";
 
-/** The answer of a manager that does not lead. */
+/** The response of a manager that does not lead. */
 export interface NotLeadingAnswer {
   readonly notLeading: true;
 }
@@ -11,5 +11,5 @@ export interface NotLeadingAnswer {
 export const chunkBytesMax = 256 * 1024;
 /** The longest body of a request, the same as in the API. */
 export const forwardedBytesMax = 4 * 1024 * 1024;
-/** An answer up to this size is received completely before it is passed on. A longer one is passed on as it comes. */
+/** A response up to this size is received completely before it is passed on. A longer one is passed on as it comes. */
 export const bufferedAnswerBytesMax = 1024 * 1024;

@@ -42,7 +42,7 @@ class MultiplexedRequestHandler {
   readonly #closing: AbortSignal;
   readonly #pending = new Map<number, AbortController>();
   #ready: NumberedAnswer[] = [];
-  /** Bytes of the bodies in these answers. */
+  /** Bytes of the bodies in these responses. */
   #readyBytes = 0;
   readonly #onClosing = (): void => this.#fail(this.#closing.reason);
   #isFlushScheduled = false;
@@ -92,7 +92,7 @@ class MultiplexedRequestHandler {
     if (what.$case === "cancelled") {
       return this.#cancel(number);
     }
-    // A manager that sends requests and does not read the answers is over its limit, too.
+    // A manager that sends requests and does not read the responses is over its limit, too.
     if (this.#pending.size + this.#ready.length >= pendingRequestsMax) {
       return this.#fail(
         new SwarmError("ResourceExhausted", `more than ${pendingRequestsMax} requests at once on one connection`),
@@ -131,7 +131,7 @@ class MultiplexedRequestHandler {
     // If this request was cancelled, its number may belong to another one by now.
     const isStillPending = this.#pending.get(number) === call && this.#pending.delete(number);
     if (this.#readyBytes + answerBytes(answer) > unreadBytesMax) answer = { $case: "needsOwnStream", value: true };
-    // Ends the resources behind an answer that is not sent.
+    // Ends the resources behind a response that is not sent.
     if (answer.$case === "needsOwnStream") call.abort(cancelledError);
     if (isStillPending) this.#queueAnswer(number, answer);
   }
@@ -168,7 +168,7 @@ class MultiplexedRequestHandler {
     }
   }
 
-  /** The answers for one message. */
+  /** The responses for one message. */
   #nextBatch(): NumberedAnswer[] {
     let bytesTotal = 0;
     let count = 0;
@@ -188,7 +188,7 @@ class MultiplexedRequestHandler {
     this.#connection.end(toCallStatus(error, this.#log));
   }
 
-  /** open → over: nobody waits for answers any more. */
+  /** open → over: nobody waits for responses any more. */
   #stop(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -22,7 +22,7 @@ import {
   wholeRequest,
 } from "./pieces.ts";
 
-/** The protocol: numbered requests in one direction, and their answers in the other. */
+/** The protocol: numbered requests in one direction, and their responses in the other. */
 export const requestsProtocol = "skep-requests/1";
 /** The time from dialling to being accepted. */
 const openMs = 2_000;
@@ -95,8 +95,8 @@ export class RequestMultiplexer {
   }
 
   /**
-   * Resolves with the leader's answer; undefined if that needs a stream of its own. Rejects with the reason of
-   * `signal`, with NotTheLeader, or with the reason why no answer came.
+   * Resolves with the leader's response; undefined if that needs a stream of its own. Rejects with the reason of
+   * `signal`, with NotTheLeader, or with the reason why no response came.
    */
   ask(request: ForwardRequest, signal: AbortSignal): Promise<ForwardAnswer | undefined> {
     this.#lastNumber += 1;
@@ -196,7 +196,7 @@ export class RequestMultiplexer {
     }
   }
 
-  /** open → over: all callers learn that no answer came. */
+  /** open → over: all callers learn that no response came. */
   #end(error: SwarmError): void {
     this.#abortController ??= error;
     this.#openTimer.cancel();

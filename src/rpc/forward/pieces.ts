@@ -8,15 +8,15 @@ const noBytes = new Uint8Array(0);
 
 /**
  * Short requests and answers share one connection, and longer ones have a stream of their own. For a request the size
- * is `requestBytes`, for an answer that of its body.
+ * is `requestBytes`, for a response that of its body.
  */
 export const shortRequestBytesMax = 64 * 1024;
 export const shortAnswerBytesMax = 256 * 1024;
-/** The maximum number of bytes of requests, or of answers' bodies, in one message of the connection. */
+/** The maximum number of bytes of requests, or of responses' bodies, in one message of the connection. */
 export const batchBytesMax = 1024 * 1024;
 /** The maximum number of requests of one manager that wait on the connection. */
 export const pendingRequestsMax = 1_000;
-/** The maximum number of bytes of answers' bodies that wait there to be read. */
+/** The maximum number of bytes of responses' bodies that wait there to be read. */
 export const unreadBytesMax = 16 * 1024 * 1024;
 
 /** A short request, in one piece. */
@@ -103,7 +103,7 @@ export function headerList(headers: Readonly<Record<string, string | undefined>>
   return list;
 }
 
-/** The chunks of an answer's body. `turn` gives other work its turn between two chunks of a long one. */
+/** The chunks of a response's body. `turn` gives other work its turn between two chunks of a long one. */
 export async function* answerChunks(
   body: ForwardBody,
   turn: () => Promise<void>,

@@ -1,4 +1,4 @@
-// The receiving side of the consensus: framed connections for messages and for snapshots.
+// The receiving side of Raft: framed connections for messages and for snapshots.
 
 import {
   type Clock,

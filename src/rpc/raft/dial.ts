@@ -95,7 +95,7 @@ export class RaftDial {
     return this.#sentBeforeOpen;
   }
 
-  /** Whether it ended because the other side did not answer at all. */
+  /** Whether it ended because the other side did not respond at all. */
   get timedOut(): boolean {
     return this.#timedOut;
   }

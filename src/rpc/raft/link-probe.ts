@@ -22,7 +22,7 @@ export function probePeer({ addr, credentials }: ManagerTarget, clock: Clock, li
       socket.destroy();
       resolve(outcome);
     };
-    // After a stall, timers run before sockets are read. So both timers let an answer that has arrived go first.
+    // After a stall, timers run before sockets are read. So both timers let a response that has arrived go first.
     const timeout = clock.after(limitMs, () => setImmediate(() => socket.connecting && settle("unknown")));
     socket.once("connect", () => {
       clock.after(aliveMs, () => setImmediate(() => settle("alive")));

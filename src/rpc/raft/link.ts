@@ -27,7 +27,9 @@ const backoffMaxMs = 500;
 const stableMs = 1_000;
 /** A usual probe ends before a manager on another continent can answer. So some probes wait longer. */
 const patientProbe = { every: 4, ms: 1_000 };
-/** The answers of a manager of this swarm to a member that was removed or replaced, or whose certificate has expired. */
+/**
+ * The responses of a manager of this swarm to a member that was removed or replaced, or whose certificate has expired.
+ */
 const refusalKinds: readonly SwarmError["kind"][] = ["AlreadyExists", "PermissionDenied", "FailedPrecondition"];
 
 export interface RaftLinkModules {
@@ -59,7 +61,7 @@ export class RaftLink {
   /** Whether the link was open, or may have been, since its last break was reported. */
   #shouldReportBreak = true;
   #isClosed = false;
-  /** Whether the last dial got no answer at all. */
+  /** Whether the last dial got no response at all. */
   #lastDialTimedOut = false;
   /** Whether a try is under way to find out if the peer is still silent. */
   #isProbing = false;

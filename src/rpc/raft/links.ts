@@ -1,4 +1,4 @@
-// This member's links to the other members of the consensus. They implement the network that src/raft needs.
+// This member's links to the other members of the Raft cluster. They implement the network that src/raft needs.
 
 import { type Counter, type Environment, ThrottledLog, type Timer } from "../../base/index.ts";
 import type { Message } from "../../gen/skep/raft/v1/messages.ts";

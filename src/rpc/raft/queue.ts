@@ -3,7 +3,7 @@
 
 import type { Message } from "../../gen/skep/raft/v1/messages.ts";
 
-/** Twice as much as Raft itself sends to one member without an answer. */
+/** Twice as much as Raft itself sends to one member without a response. */
 const queueBytesMax = 8 * 1024 * 1024;
 const queueMessagesMax = 4_096;
 /** The bytes a batch may add to its first message. So a message does not wait for a megabyte before it. */

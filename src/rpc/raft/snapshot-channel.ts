@@ -8,7 +8,7 @@ import { messagesOn } from "../connection/framed-messages.ts";
 import { unconfirmedPiecesMax } from "./snapshot-pieces.ts";
 
 export const snapshotProtocol = "skep-snapshot/1";
-/** The unconfirmed pieces, the offer and the end, or their answers. */
+/** The unconfirmed pieces, the offer and the end, or their responses. */
 export const snapshotMessagesMax = unconfirmedPiecesMax + 2;
 const pingMs = 10_000;
 const pongMs = 10_000;

@@ -262,7 +262,7 @@ export class TlsListener {
     const options = {
       ...secureContext(identity),
       requestCert: true,
-      // A client with a bad certificate gets an answer that says what is wrong.
+      // A client with a bad certificate gets a response that says what is wrong.
       rejectUnauthorized: false,
       ALPNProtocols: [http1],
       handshakeTimeout: this.#options.handshakeMs ?? handshakeMs,

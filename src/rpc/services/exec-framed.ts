@@ -54,7 +54,7 @@ export function framedExecBinding(
   return { protocol, access: members, connectionsPerNodeMax, serve };
 }
 
-/** Sends the reports and yields the leader's orders. Throws when the connection breaks, or when `reports` throws. */
+/** Sends the reports and yields the leader's requests. Throws when the connection breaks, or when `reports` throws. */
 export async function* dialExec(
   target: ManagerTarget,
   reports: AsyncIterable<ExecReport>,

@@ -20,7 +20,7 @@ export function imagesBinding(answer: (nodeId: string, request: ImageRequest) =>
   });
 }
 
-/** Streams a manager's answer. The connection ends if the reader stops early. */
+/** Streams a manager's response. The connection ends if the reader stops early. */
 export async function* askForImage(
   target: ManagerTarget,
   request: ImageRequest,

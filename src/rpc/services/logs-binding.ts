@@ -10,13 +10,13 @@ import { contextOf } from "../server/authorization.ts";
 import { type Binding, defineBinding } from "../server/binding.ts";
 import { type ManagerCalls, requireLeader } from "./manager-calls.ts";
 
-/** The maximum number of batches that a node may send without an answer: one is read while the other is sent. */
+/** The maximum number of batches that a node may send without a response: one is read while the other is sent. */
 export const batchesInFlightMax = 2;
 /** A stream on a long link needs more. The leader allows them by answering in advance. */
 export const wideBatchesMax = 32;
 /** Log streams from nodes with a 1 MiB window; further streams get 64 KiB. */
 export const wideStreamsMax = 32;
-/** The maximum number of answers that may wait for a node that does not read them. It gets one per batch. */
+/** The maximum number of responses that may wait for a node that does not read them. It gets one per batch. */
 const answersMax = 100;
 
 export function logsBinding(manager: ManagerCalls, log: Log): Binding {

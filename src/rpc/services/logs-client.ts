@@ -1,5 +1,5 @@
 // The client of the Logs service. Each subscription has a stream on its own connection, because a slow stream would
-// hold up others on the same connection. The leader's answers bound the batches that are under way.
+// hold up others on the same connection. The leader's responses bound the batches that are under way.
 
 import { type ClientDuplexStream, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { childController, orAborted, SwarmError, untilAborted, Wake } from "../../base/index.ts";

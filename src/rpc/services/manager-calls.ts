@@ -17,13 +17,13 @@ export interface CaCalls {
 export interface DispatcherCalls {
   /**
    * One session. `incoming` ends when the agent has nothing more to send, and throws when the agent is gone. `signal`
-   * is aborted then, and when this manager stops. Ending the answer ends the session.
+   * is aborted then, and when this manager stops. Ending the response ends the session.
    */
   session(peer: SessionPeer, incoming: AsyncIterable<AgentMessage>, signal: AbortSignal): AsyncIterable<ManagerMessage>;
 }
 
 export interface MembersCalls {
-  /** The manager `nodeId` asks to become a member of the consensus under a raft id, or announces another address. */
+  /** The manager `nodeId` asks to become a member of the Raft cluster under a raft id, or announces another address. */
   join(nodeId: string, request: JoinMembersRequest): Promise<JoinMembersResponse>;
   /** The manager leaves; resolves once it no longer counts as a member. */
   leave(nodeId: string): Promise<void>;

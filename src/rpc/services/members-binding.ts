@@ -1,4 +1,4 @@
-// The Members service: managers ask the leader to let them join or leave the consensus.
+// The Members service: managers ask the leader to let them join or leave the Raft cluster.
 
 import { invariant, type Log } from "../../base/index.ts";
 import type {

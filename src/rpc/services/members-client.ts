@@ -10,7 +10,7 @@ import { callLeader, callOnce, type UnaryOptions } from "../connection/unary.ts"
 const membersMs = 10_000;
 
 /**
- * Asks to join the consensus, or announces another address for the same raft id. AlreadyExists: the raft id was a
+ * Asks to join the Raft cluster, or announces another address for the same raft id. AlreadyExists: the raft id was a
  * member before or belongs to another node, so draw a new one and begin with an empty log. FailedPrecondition: this
  * node is not meant to be a manager.
  */
@@ -25,7 +25,7 @@ export function joinMembers(
   );
 }
 
-/** Leaves the consensus for good. Resolves once this node no longer counts as a member. */
+/** Leaves the Raft cluster for good. Resolves once this node no longer counts as a member. */
 export async function leaveMembers(addr: string, as: Credentials, signal: AbortSignal): Promise<void> {
   await callMembers(addr, as, signal, (client, options) =>
     callOnce<LeaveMembersResponse>(client, (...call) => client.leave({}, ...call), options),

@@ -52,7 +52,7 @@ export class Balance {
     }
   }
 
-  /** A step that mends a rule or the spread of one service. */
+  /** A step that fixes a rule or the spread of one service. */
   *nextOfService(subject: Subject): Search {
     const { needs, serviceId } = subject.group;
     const holders = [...(this.#nodes.holders(serviceId) ?? [])];

@@ -31,7 +31,7 @@ export interface DataLocation {
   readonly isShared: boolean;
   /** The nodes that have a copy, the best first. */
   readonly copyNodeIds: readonly string[];
-  /** The nodes that did not answer. */
+  /** The nodes that did not respond. */
   readonly silent: readonly string[];
   /** False: the silent nodes are asked again, and tasks wait. */
   readonly isFinal: boolean;

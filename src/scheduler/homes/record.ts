@@ -67,7 +67,7 @@ export function recordHomes(
   });
 }
 
-/** The directories that have content on the task's node. If that node did not answer, the slot's last task tells. */
+/** The directories that have content on the task's node. If that node did not respond, the slot's last task tells. */
 export function filledDirectoriesOn(
   view: View,
   task: Task,
@@ -197,7 +197,7 @@ export function recordStart(tx: Transaction, taskId: string): void {
   if (isWanted(task)) for (const row of rowsSplitBy(tx, task)) tx.put("volume", row);
 }
 
-/** The home returned and kept the slot's task, and its replacement started before it got the order to stop. */
+/** The home returned and kept the slot's task, and its replacement started before it got the stop request. */
 function isSuperseded({ view, task }: Start, { home }: Volume): boolean {
   const slot = view.table("task").by("slot", slotKey(task.serviceId, task.slot, ""));
   return !isWanted(task) && [...slot].some((other) => other.nodeId === home && isWanted(other) && isOnNode(other));

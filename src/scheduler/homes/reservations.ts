@@ -1,5 +1,5 @@
-// Keeps the room of a slot that belongs on a home while it has no task there. Such a slot cannot go elsewhere, so a task
-// that waits for room must not take its place during a restart, an update, a restore or a move.
+// Keeps the capacity of a slot that belongs on a home while it has no task there. Such a slot cannot go elsewhere, so a
+// task that waits for capacity must not take its place during a restart, an update, a restore or a move.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import {
@@ -86,7 +86,7 @@ export class Reservations {
     this.#changed.clear();
   }
 
-  /** Lets `decide` use the room of the task's own slot. */
+  /** Lets `decide` use the capacity of the task's own slot. */
   without<T>(task: SlotOfService, decide: () => T): T {
     const { nodes } = this.#modules;
     const own = this.#slots.get(keyOf(task))?.occupants.filter(([info]) => nodes.get(info.id) === info) ?? [];

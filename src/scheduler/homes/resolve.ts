@@ -211,7 +211,8 @@ function nodeThatUsed(view: View, task: Task, id: string): Node | undefined {
 
 /** Finds the home after a restore of the swarm. */
 function resolveAfterRestore(view: View, row: Volume, evidence: Evidence): HomeResolution {
-  // The data may have moved since the backup. A home that does not answer stays the home, unless its host has rejoined.
+  // The data may have moved since the backup. A home that does not respond stays the home, unless its host has
+  // rejoined.
   const { nodeCopies, silent, waitedMs } = evidence;
   if (waitedMs < restoreLookupTimeoutMs && silent.some((node) => mayReturn(node, evidence)))
     return resolution(evidence, false);

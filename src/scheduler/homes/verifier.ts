@@ -81,7 +81,7 @@ interface Question {
 interface Confirmation {
   readonly row: Volume;
   readonly atMs: number;
-  /** False: the home did not answer in time. */
+  /** False: the home did not respond in time. */
   readonly isAnswered: boolean;
 }
 
@@ -231,7 +231,7 @@ export class Verifier {
     const { store } = this.#modules;
     for (const row of boundVolumesOf(store, task)) {
       if (hasStarted && syncsOneFile(store, taskSpecOf(store, task), row.id)) this.#due.add(row.id);
-      // The engine makes a volume with the container, but a bind directory only at its start.
+      // The engine makes a volume with the container, but a bind-mounted directory only at its start.
       const isUsed = isBindDirectory(row.id) ? hasStarted : hasNewContainer;
       const isVerified = row.copy !== undefined && !mayStartEmpty(row);
       const isNews = isUsed ? !isVerified : isRejected;

@@ -1,4 +1,4 @@
-// The external account binding (RFC 8555 §7.3.4), which some authorities demand of a new account.
+// The external account binding (RFC 8555 §7.3.4), which some CAs demand of a new account.
 
 import { decodeValue, rpcError } from "../../base/index.ts";
 import type { ClusterSpec } from "../../gen/skep/v1/specs.ts";

@@ -11,7 +11,7 @@ export interface CertificateBundle {
   readonly key: string;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** The leaf says where its issuer can be fetched, as those of public authorities do, and the file lacks that issuer. */
+  /** The leaf says where its issuer can be fetched, as those of public CAs do, and the file lacks that issuer. */
   readonly lacksIssuer?: boolean;
 }
 

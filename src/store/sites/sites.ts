@@ -71,8 +71,8 @@ function siteOf(name: string, asked: readonly ServiceClaim[]): Site {
 }
 
 /**
- * Orders the claims to a route. Two services of a stack have the same route while a deploy moves it. Control does not
- * check an automatic rollback, so such a service yields.
+ * Orders the claims to a route. Two services of a stack have the same route while a deploy moves it. The control API
+ * does not check an automatic rollback, so such a service yields.
  */
 function byPrecedence({ service: a }: ServiceClaim, { service: b }: ServiceClaim): number {
   const isUnchecked = ({ rolledBack }: Service): number => Number(rolledBack?.isAutomatic ?? false);

@@ -38,7 +38,7 @@ function volumeFault(
   if (!isPlainVolume(driver, options)) return "with a driver or driver options";
   const stack = stackIn(labels);
   if (stack !== undefined) return stacks.length === 0 || stacks.includes(stack) ? undefined : `of the stack ${stack}`;
-  // A plain container beside the tasks, such as a backup, takes no volume away from them.
+  // A standalone container beside the tasks, such as a backup, takes no volume away from them.
   if (isKnown || containers.some((each) => taskLabel in each.labels)) return undefined;
   return containers[0] && `of the container ${containers[0].name}`;
 }

@@ -184,7 +184,7 @@ export class Agent {
     if (this.#isAccepted) this.#session?.send({ $case: "askVisitors", value: question });
   }
 
-  /** The plain containers in overlay networks changed. */
+  /** The standalone containers in overlay networks changed. */
   reportAttachments(): void {
     const { report } = this.#modules.attachments;
     if (report && this.#isAccepted) this.#session?.send({ $case: "attachments", value: report });

@@ -6,7 +6,7 @@ import type { EngineModules } from "../engine-modules.ts";
 
 export const checkName = /^skep-(image|log|user|volume)-check\./;
 const sweepMs = 10 * 60_000;
-/** The time between two tries while the engine does not answer after the daemon's start. */
+/** The time between two tries while the engine does not respond after the daemon's start. */
 const retryMs = 5_000;
 
 /**

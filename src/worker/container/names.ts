@@ -33,7 +33,7 @@ export function ownLabels(node: Pick<NodeFacts, "nodeId" | "clusterId">): Readon
   return { [nodeLabel]: node.nodeId, [clusterLabel]: node.clusterId };
 }
 
-/** False for a plain container that has the labels from its image, which was committed from a task's container. */
+/** False for a standalone container that has the labels from its image, which was committed from a task's container. */
 export function hasTaskName(container: Named): boolean {
   return container.name === container.labels[nameLabel] || taskInName(container) !== undefined;
 }

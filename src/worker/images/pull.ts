@@ -30,7 +30,7 @@ import type { ImageCollector } from "./collector.ts";
 const registryTimeoutMs = 2_000;
 /** A pull that ended less than this ago also counts for the other tasks of the same update. */
 const reuseMs = 10_000;
-/** For this long after a registry did not answer, tasks whose image is here do not wait for it. */
+/** For this long after a registry did not respond, tasks whose image is here do not wait for it. */
 const registryCooldownMs = 60_000;
 /** The maximum number of ended pulls that are remembered. */
 const finishedPullsMax = 1_000;

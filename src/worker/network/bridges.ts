@@ -62,7 +62,7 @@ function withUsualGatewayModes(config: CreateNetwork): CreateNetwork {
 /**
  * Rejects if a bridge has its gateway on the host, so that a daemon changes nothing beneath that bridge's containers. It
  * would take their DNS away, and the user's firewall rules for their addresses would stop matching. If the engine does
- * not answer, `Bridges` finds such a bridge later, leaves it alone, and warns.
+ * not respond, `Bridges` finds such a bridge later, leaves it alone, and warns.
  */
 export async function refuseHostGateways(engine: Pick<Engine, "networks">, signal: AbortSignal): Promise<void> {
   const fault = hostGatewaysFault(await engine.networks({}, signal).catch(() => []));

@@ -2,7 +2,7 @@
  * The overlay networks of one node. The leader sends each network as rows: endpoints and services. Pure functions turn
  * the rows into the tables that the kernel should have, and the reconciler applies the difference.
  *
- *   rows (network-set.ts) → wanted tables (tables.ts) → changes (difference.ts) → commands (commands.ts) → host/
+ *   rows (network-set.ts) → desired tables (tables.ts) → changes (difference.ts) → commands (commands.ts) → host/
  *                           the kernel's tables (listings.ts) ↗
  *
  * Invariants:

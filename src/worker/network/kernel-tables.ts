@@ -1,4 +1,4 @@
-// Makes the kernel's tables match the wanted tables. It remembers the kernel's entries, so a change does not
+// Makes the kernel's tables match the desired tables. It remembers the kernel's entries, so a change does not
 // have to read them.
 
 import { type Counter, type Environment, type Gauge, messageOf, type Timer } from "../../base/index.ts";
@@ -125,7 +125,7 @@ export class KernelTables {
     this.#applied = undefined;
   }
 
-  /** Whether the kernel had the wanted tables after the last round. */
+  /** Whether the kernel had the desired tables after the last round. */
   matches(wanted: (have: Tables) => Tables): boolean {
     const known = this.#applied;
     return known ? changesBetween(known, wanted(known)).length === 0 : false;

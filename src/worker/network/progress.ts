@@ -1,4 +1,4 @@
-// Tracks how far the reconciler has come. Each change of the wanted state starts a new generation.
+// Tracks how far the reconciler has come. Each change of the desired state starts a new generation.
 
 import { type Clock, SwarmError } from "../../base/index.ts";
 

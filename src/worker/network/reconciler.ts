@@ -94,7 +94,7 @@ export class Reconciler {
     this.#failureLog = new ProblemLog(texts, modules.log);
   }
 
-  /** The wanted state changed. An urgent round does not wait for more changes. */
+  /** The desired state changed. An urgent round does not wait for more changes. */
   schedule(isUrgent = false): void {
     this.#deferTimer?.cancel();
     this.#deferTimer = undefined;

@@ -1,5 +1,5 @@
-// Disconnects plain containers from the swarm's networks when the node leaves. The engine removes no network that a
-// running container uses.
+// Disconnects standalone containers from the swarm's networks when the node leaves. The engine removes no network that
+// a running container uses.
 
 import { type Log, messageOf } from "../../base/index.ts";
 import type { Engine } from "../../engine/index.ts";

@@ -6,7 +6,7 @@ import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { unhealthyError } from "../../model/index.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** Without an order in this time, the node stops the container itself. */
+/** Without a stop request in this time, the node stops the container itself. */
 const orderWaitMs = 5_000;
 
 export const canaryStep: MakeTaskStep = (task, { clock }) => {
@@ -15,7 +15,7 @@ export const canaryStep: MakeTaskStep = (task, { clock }) => {
     async beforeStop(cause) {
       if (cause !== "unhealthy" || !task.assignment.isCanary || task.status.state !== TaskState.RUNNING) return;
       task.announce({ err: unhealthyError });
-      // The order to stop aborts this wait.
+      // The stop request aborts this wait.
       await sleep(clock, orderWaitMs, task.waits);
     },
   };

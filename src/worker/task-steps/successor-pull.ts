@@ -1,4 +1,5 @@
-// Pulls the image of a replacement that needs this task's room, and reports the result. The task stops only after that.
+// Pulls the image of a replacement that needs this task's capacity, and reports the result. The task stops only after
+// that.
 
 import { isKind, messageOf, SwarmError, sleep, truncate } from "../../base/index.ts";
 import type { PullProgress } from "../../engine/index.ts";

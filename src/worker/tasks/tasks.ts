@@ -401,7 +401,7 @@ export class Tasks {
     this.journal.write({ kind: "assignment", assignment });
     if (run) {
       run.task.update(assignment);
-      // The order to stop brings no secrets. A start that waits for them after a reboot would fail.
+      // The stop request brings no secrets. A start that waits for them after a reboot would fail.
       if (run.task.isWanted) run.offerPayloads(delivered);
       run.task.confirm();
       return;

@@ -93,7 +93,7 @@ function asSeenBy({ rights, control: { view } }: LeaderCall, status: BackupStatu
   };
 }
 
-/** Only the nodes know the volumes of plain containers. */
+/** Only the nodes know the volumes of standalone containers. */
 async function volumesWithoutService({ control: { view }, shared }: LeaderCall): Promise<readonly UnsavedData[]> {
   const answers = (await shared.modules.node.leading()?.volumes?.list({ withinMs: listTimeoutMs })) ?? [];
   const users = volumeUsers(view);

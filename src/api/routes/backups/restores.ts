@@ -1,5 +1,5 @@
 // /skep/v1/backups/{name}/… and /skep/v1/lost-volumes: reads the backup target, and restores volumes from it. The
-// target may be slow, so each answer is a stream of frames. Docker has no such calls.
+// target may be slow, so each response is a stream of frames. Docker has no such calls.
 
 import { tryParseJson } from "../../../base/index.ts";
 import { findNode } from "../../../manager/control/index.ts";

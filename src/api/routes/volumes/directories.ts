@@ -1,5 +1,5 @@
-// /skep/v1/folders/inspect, …/stacks/{name}/data-plan and …/volumes/{path}/convert: bind directories as data. Docker
-// has no such calls.
+// /skep/v1/folders/inspect, …/stacks/{name}/data-plan and …/volumes/{path}/convert: bind-mounted directories as data.
+// Docker has no such calls.
 
 import {
   type DataPlan,

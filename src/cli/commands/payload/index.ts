@@ -1,4 +1,4 @@
-// `skep secret …` and `skep config …`, which have the same verbs.
+// `skep secret …` and `skep config …`, which have the same subcommands.
 import type { PayloadKind } from "../../../docker/index.ts";
 import type { Noun } from "../../command.ts";
 import { rm } from "../rm.ts";

@@ -29,7 +29,7 @@ export const maintenance = verb({
   },
 });
 
-/** Waits for every node, because a script may go on to work that no visitor must disturb. */
+/** Waits for every node, because a script may go on to work that no client must disturb. */
 async function untilConfirmed(name: string, { client, io }: Pick<CommandContext, "client" | "io">) {
   for (const startMs = io.monotonic(); ; await io.sleep(pollMs)) {
     const routes = await client.get<readonly SiteRoute[]>("/skep/v1/sites");

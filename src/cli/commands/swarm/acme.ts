@@ -1,4 +1,4 @@
-// The flags that choose the authority for the certificates of sites.
+// The flags that choose the CA for the certificates of sites.
 import { decodePemWith } from "../../../base/index.ts";
 import type { SwarmSpec } from "../../../docker/index.ts";
 import { certificatesIn, siteName } from "../../../model/index.ts";

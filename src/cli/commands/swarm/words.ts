@@ -1,4 +1,4 @@
-// Texts that several swarm verbs share: how to join, and how to unlock.
+// Texts that several swarm subcommands share: how to join, and how to unlock.
 
 import type { Node, Swarm, UnlockKey } from "../../../docker/index.ts";
 import { hiddenValue } from "../../../model/index.ts";

@@ -41,7 +41,7 @@ export function withClearedAddresses(spec: ServiceSpec, present: ServiceSpec): S
   });
 }
 
-/** Tells that `skep stack` read the service's file. A deploy with the stock CLI removes the label. */
+/** Tells that `skep stack` read the service's file. A deploy with the Docker CLI removes the label. */
 const clientLabel = "skep.stack.client";
 
 export const hasClientLabel = ({ Labels }: ServiceSpec): boolean => Labels?.[clientLabel] !== undefined;
@@ -90,7 +90,7 @@ export function withoutPayloadIds(spec: ServiceSpec, ids: ReadonlyMap<string, st
 
 /**
  * Keeps two values whose change would replace tasks needlessly. The first is the count of forced updates. The second is
- * a bind mount from the stock CLI, which never asks to create the directory.
+ * a bind mount from the Docker CLI, which never asks to create the directory.
  */
 export function keepEquivalentValues(spec: ServiceSpec, present: ServiceSpec, isRunning: boolean): ServiceSpec {
   const pathsOf = ({ Source, Target }: Mount): string => `${Source}:${Target}`;

@@ -1,4 +1,4 @@
-// Turns the answers of the history routes into the lines of charts, and sums them up. Times are in seconds.
+// Turns the responses of the history routes into the lines of charts, and sums them up. Times are in seconds.
 
 import type {
   PastColumn,

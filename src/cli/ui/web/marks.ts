@@ -15,7 +15,7 @@ export function frameOf({ period, history, journal }: Timeline<PastPeriods>) {
   return { axis, times: history.Times, marks, notes: [...journal.Incomplete, ...cut] };
 }
 
-/** Says what an answer lacks of its period. */
+/** Says what a response lacks of its period. */
 export function coverageNotes({ SwarmCreatedAt, Incomplete }: Coverage): string[] {
   return [
     ...(SwarmCreatedAt ? [`The history begins at ${SwarmCreatedAt}, when the swarm was created.`] : []),
@@ -24,8 +24,8 @@ export function coverageNotes({ SwarmCreatedAt, Incomplete }: Coverage): string[
 }
 
 /**
- * Newest first. `entries` count only before the board's oldest entry, because the board's are newer, and an ID does not
- * last: a release gets another one with its result.
+ * Newest first. `entries` count only before the dashboard's oldest entry, because the dashboard's are newer, and an ID
+ * does not last: a release gets another one with its result.
  */
 export function eventsIn(period: Period, entries: readonly JournalEntry[], live: readonly BoardEvent[]): BoardEvent[] {
   const known = new Map(live.flatMap(({ entry, atMs }) => (entry ? [[entry.ID, atMs]] : [])));

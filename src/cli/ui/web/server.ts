@@ -79,12 +79,14 @@ export function useFetch<T>(
 
 const pollEveryMs = 5_000;
 
-/** For objects that the board does not have. The board's time stands still in a hidden tab and without a leader. */
+/**
+ * For objects that the dashboard does not have. The dashboard's time stands still in a hidden tab and without a leader.
+ */
 export function usePolled<T>(path: string | undefined, { atMs }: Board): ReturnType<typeof useFetch<T>> {
   return useFetch<T>(path, Math.floor(atMs / pollEveryMs));
 }
 
-/** Calls the board's server. A call with a body is a POST. */
+/** Calls the dashboard's server. A call with a body is a POST. */
 export async function call<T>(path: string, body?: object): Promise<T> {
   const response = await fetch(path, body && { method: "POST", body: JSON.stringify(body) }).catch(() => undefined);
   if (!response?.ok) throw new Error((await response?.text()) ?? stopped);

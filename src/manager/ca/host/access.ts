@@ -1,4 +1,4 @@
-// The certificates of credentials. They have their own authority, so no node trusts them, and a rotation of the swarm's
+// The certificates of credentials. They have their own CA, so no node trusts them, and a rotation of the swarm's
 // root does not touch them.
 
 import { createHash, createPublicKey, generateKeyPair, type KeyObject } from "node:crypto";

@@ -1,4 +1,4 @@
-// Asks an external CA for a certificate, over the signing API of CFSSL. The answer is checked before it is used.
+// Asks an external CA for a certificate, over the signing API of CFSSL. The response is checked before it is used.
 
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";

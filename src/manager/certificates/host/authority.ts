@@ -16,7 +16,7 @@ import {
 import { type Answer, type Fields, fieldsOf, listOf, problemIn, textOf, windowIn } from "../answers.ts";
 import { AcmeClient, isRefusal } from "./client.ts";
 
-/** Returns a function that gives each step its authority. All steps share one client. */
+/** Returns a function that gives each step its CA. All steps share one client. */
 export function authoritiesFor(login: Login, clock: Clock): (signal: AbortSignal) => Authority {
   const client = new AcmeClient(login, clock);
   return (signal) => new AcmeAuthority(client, signal);
@@ -40,7 +40,7 @@ class AcmeAuthority implements Authority {
     const url = await this.#client.urlOf("newOrder", this.#signal);
     const identifiers = [{ type: "dns", value: name }];
     const replaces = (await this.#client.urlOf("renewalInfo", this.#signal)) ? renewalIdOf(replacedChain) : undefined;
-    // Authorities refuse `replaces` with various errors, such as after an order that was given up.
+    // CAs refuse `replaces` with various errors, such as after an order that was given up.
     const { location } = await this.#post(url, { identifiers, replaces }).catch((error: unknown) => {
       const mayHelp = isRefusal(error) || (error instanceof AuthorityError && error.problem.status === 500);
       if (replaces === undefined || !mayHelp) throw error;

@@ -36,7 +36,7 @@ export class AcmeClient {
     this.#key = createPrivateKey(login.key);
   }
 
-  /** An entry of the directory. Empty: the authority does not offer it. */
+  /** An entry of the directory. Empty: the CA does not offer it. */
   async urlOf(entry: "newNonce" | "newAccount" | "newOrder" | "renewalInfo", signal: AbortSignal): Promise<string> {
     if (this.#directory === undefined || this.#clock.monotonic() >= this.#directoryEndMs) {
       this.#directoryEndMs = this.#clock.monotonic() + directoryKeptMs;
@@ -61,7 +61,7 @@ export class AcmeClient {
     return this.#send(async () => ({ method: "GET", url }), true, signal);
   }
 
-  /** Without a payload it only reads. An authority that has lost the account gets it again. */
+  /** Without a payload it only reads. A CA that has lost the account gets it again. */
   async post(url: string, payload: object | undefined, signal: AbortSignal): Promise<Answer> {
     const account = this.account(signal);
     const kid = await account;
@@ -89,7 +89,7 @@ export class AcmeClient {
     const jwk = createPublicKey(this.#key).export({ format: "jwk" }) as JWK;
     const contact = settings.email ? [`mailto:${settings.email}`] : [];
     const externalAccountBinding = binding && (await signed({ alg: "HS256", kid: binding.id, url }, jwk, binding.key));
-    // Some authorities accept a binding only once, so the account is looked for first.
+    // Some CAs accept a binding only once, so the account is looked for first.
     const { status, location, json } = await this.#signed({ url, jwk }, { onlyReturnExisting: true }, signal).catch(
       (error: unknown) => {
         if (!isRefusal(error)) throw error;
@@ -97,7 +97,7 @@ export class AcmeClient {
       },
     );
     if (location === "") throw new Error("it returned no account URL");
-    // An address that the authority does not take must not stop the renewals.
+    // An address that the CA does not take must not stop the renewals.
     if (status === 200 && JSON.stringify(json["contact"] ?? []) !== JSON.stringify(contact))
       await this.#signed({ url: location, kid: location }, { contact }, signal).catch(() => undefined);
     return location;
@@ -155,7 +155,7 @@ export class AcmeClient {
   }
 }
 
-/** Whether the authority has read the request and refuses it, for another reason than its limits. */
+/** Whether the CA has read the request and refuses it, for another reason than its limits. */
 export function isRefusal(error: unknown): error is AuthorityError {
   return error instanceof AuthorityError && (error.problem.status ?? 0) < 429;
 }

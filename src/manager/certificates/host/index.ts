@@ -13,7 +13,7 @@ const dnsProviders = {
 /** Makes the real ACME client. */
 export function hostAcme(env: NodeJS.ProcessEnv): Acme {
   let newest: { readonly id: string; readonly open: (signal: AbortSignal) => Authority } | undefined;
-  // SKEP_ACME_DIRECTORY replaces the default authority. An empty value keeps a daemon away from all public authorities.
+  // SKEP_ACME_DIRECTORY replaces the default CA. An empty value keeps a daemon away from all public CAs.
   return {
     defaultDirectory: env["SKEP_ACME_DIRECTORY"] ?? letsEncryptDirectory,
     newKey,

@@ -1,4 +1,4 @@
-// Looks at a name as an authority does. It follows no redirect. The host's resolver may answer from /etc/hosts.
+// Looks at a name as a CA does. It follows no redirect. The host's resolver may answer from /etc/hosts.
 
 import { Resolver } from "node:dns/promises";
 import { get } from "node:http";
@@ -28,7 +28,7 @@ export function resolveAtSource(name: string, signal: AbortSignal, newResolver =
   });
 }
 
-/** Asks a name server for TXT records. Undefined: it gives no clear answer. */
+/** Asks a name server for TXT records. Undefined: it gives no clear response. */
 export function txtAt(server: string, name: string, signal: AbortSignal, newResolver = resolverAt): Promise<Addresses> {
   return bounded(signal, newResolver, async (open) => {
     // More hosts have IPv4.

@@ -1,4 +1,4 @@
-// Carries one request to the authority or the DNS provider, within bounds. axios follows HTTPS_PROXY.
+// Carries one request to the CA or the DNS provider, within bounds. axios follows HTTPS_PROXY.
 
 import { Agent } from "node:https";
 import axios from "axios";

@@ -29,7 +29,7 @@ interface CaSettings {
   readonly config: CaConfig | undefined;
 }
 
-/** The part of the certificate authority that control needs. Only the CA writes tokens. */
+/** The part of the certificate authority that the control API needs. Only the CA writes tokens. */
 export interface CertificateAuthority {
   /** The root and the settings that a user's CAConfig leads to. It may ask external CAs, and writes nothing. */
   settingsFor(asked: CaConfig): Promise<CaSettings>;

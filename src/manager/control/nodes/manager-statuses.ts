@@ -1,4 +1,5 @@
-// What control needs to know of the managers: which ones take part in the consensus, and whether they answer.
+// What the control API needs to know of the managers: which ones take part in the Raft cluster, and whether they
+// answer.
 
 export interface ManagerStatus {
   /** The host:port at which the manager is reached. */
@@ -10,6 +11,6 @@ export interface ManagerStatus {
 }
 
 export interface ManagerStatuses {
-  /** Members of the consensus by node id, as the leader sees them now. */
+  /** Members of the Raft cluster by node id, as the leader sees them now. */
   all(): ReadonlyMap<string, ManagerStatus>;
 }

@@ -1,4 +1,4 @@
-// Keeps an unchanged stack unchanged. The stock CLI sends several targets of one secret or config in a random order.
+// Keeps an unchanged stack unchanged. The Docker CLI sends several targets of one secret or config in a random order.
 
 import type { PayloadReference, ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { deepEqual } from "../../../model/index.ts";

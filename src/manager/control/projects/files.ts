@@ -9,7 +9,8 @@ import { syncedFilesOf } from "../../../store/index.ts";
 /** The tasks of a still older failed deploy get the last good version. */
 const pendingPerPathMax = 4;
 /**
- * Twice `projectPathsMax`, so each path has room for its current version and its newest. A deploy with more paths warns.
+ * Twice `projectPathsMax`, so each path has space for its current version and its newest. A deploy with more paths
+ * warns.
  * @limit Stacks: versions of synced directories that a project's record holds; those of older failed deploys are dropped first
  */
 const filesMax = 2_000;

@@ -1,4 +1,4 @@
-// Checks the sent files that a spec names, and tells a deploy which nodes have a path of its project.
+// Checks the project files that a spec names, and tells a deploy which nodes have a path of its project.
 
 import { rpcError, truncate } from "../../../base/index.ts";
 import type { Node } from "../../../gen/skep/v1/objects.ts";

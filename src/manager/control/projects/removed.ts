@@ -41,7 +41,7 @@ export function forgetRemovedStacks(view: View): readonly Write[] {
   return writes.slice(0, deletionsMax);
 }
 
-/** The projects that those writes forget for room. `isValued`: it is down, or its record protects data. */
+/** The projects that those writes forget for space. `isValued`: it is down, or its record protects data. */
 export function evictedProjects(view: View): readonly { readonly project: string; readonly isValued: boolean }[] {
   if (view.table("project").size <= idleProjectsMax) return [];
   const existing = existingStacks(view);

@@ -16,7 +16,7 @@ const removedServicesMax = 1_000;
 /** Entries that one line of the log names. */
 const loggedMax = 200;
 
-/** What a removal had no room to remember, such as `hostname shop_db.1=3545369b0be7`. */
+/** What a removal had no space to remember, such as `hostname shop_db.1=3545369b0be7`. */
 export type Forgotten = readonly string[];
 
 /** Cuts the record that a removal wants to store. If even its bare form is too large, `stored` stays as it is. */
@@ -31,7 +31,7 @@ export function fitted(stored: Project, wanted: Project): { readonly project: Pr
   let room = recordBytesMax - recordBytesOf(bare);
   const newest = <T>(list: readonly T[], sizeOf: (each: T) => number): readonly T[] =>
     list.slice(list.findLastIndex((each) => (room -= sizeOf(each)) < 0) + 1);
-  // A program may find its data only under its hostname, so these get the room first.
+  // A program may find its data only under its hostname, so these get the space first.
   const project = {
     ...wanted,
     hostnames: newest(hostnames, (each) => bytesOf({ hostnames: [each] })),

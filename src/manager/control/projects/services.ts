@@ -1,4 +1,5 @@
-// Keeps the record of a project true, whichever client changes its services. Control calls it with each new spec.
+// Keeps the record of a project true, whichever client changes its services. The control API calls it with each new
+// spec.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { KeptHostname, Project, RemovedNetwork } from "../../../gen/skep/v1/projects.ts";

@@ -27,7 +27,10 @@ export function withDeclaration(project: Project, declared: ProjectDeclaration |
   return next;
 }
 
-/** Refuses a user's change that adds a name to a full list. A rollback and a removal only add names that had room before. */
+/**
+ * Refuses a user's change that adds a name to a full list. A rollback and a removal only add names that had space
+ * before.
+ */
 export function checkExternalVolumes(before: Project, after: Project): void {
   if (externalBytesOf(after) <= Math.max(externalBytesMax, externalBytesOf(before))) return;
   throw rpcError(
@@ -40,7 +43,7 @@ export function externalBytesOf({ externalVolumes }: Project): number {
   return externalVolumes.reduce((sum, name) => sum + name.length, 0);
 }
 
-/** A name in both lists is external. None is dropped for room, because a removal could then delete that volume. */
+/** A name in both lists is external. None is dropped for space, because a removal could then delete that volume. */
 export function withVolumes(project: Project, own: readonly string[], external: readonly string[]): Project {
   const declared = (project.declared?.volumes ?? []).flatMap(({ name, isExternal }) => (isExternal ? name : []));
   const owned = new Set(own);

@@ -32,7 +32,7 @@ function holdOf(stack: Stack): Hold | undefined {
   );
 }
 
-/** The hold for lists and boards. A stack without automatic deploys has nothing to hold back. */
+/** The hold for lists and dashboards. A stack without automatic deploys has nothing to hold back. */
 export function shownHoldOf(stack: Stack): Hold | undefined {
   return stack.view.table("stack").get(stack.name) && holdOf(stack);
 }

@@ -1,4 +1,4 @@
-// Tells lists and boards which stacks are held, and which are previews.
+// Tells lists and dashboards which stacks are held, and which are previews.
 
 import type { Preview } from "../../../gen/skep/v1/releases.ts";
 import { existingStacks, previewOf, type View } from "../../../store/index.ts";

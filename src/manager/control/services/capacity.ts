@@ -1,4 +1,4 @@
-// Checks whether the swarm has room for a service's tasks, beside those of all other services.
+// Checks whether the swarm has capacity for a service's tasks, beside those of all other services.
 
 import { rpcError } from "../../../base/index.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

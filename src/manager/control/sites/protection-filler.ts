@@ -9,7 +9,7 @@ const writesMax = 500;
 /** An address list has up to 10 kB, and a transaction up to 1 MiB. */
 const bytesMax = 500_000;
 
-/** Runs before a leader takes requests, because control writes only rows. */
+/** Runs before a leader takes requests, because the control API writes only rows. */
 export async function fillProtection(store: View, writer: Writer): Promise<void> {
   while (store.cluster?.isFillingProtection) await writer.update(fillSome);
 }

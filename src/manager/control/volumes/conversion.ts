@@ -1,4 +1,4 @@
-// Decides whether a bind directory can become a named volume, and gives its services that volume.
+// Decides whether a bind-mounted directory can become a named volume, and gives its services that volume.
 
 import { listSome, SwarmError } from "../../../base/index.ts";
 import { type Node, type Service } from "../../../gen/skep/v1/objects.ts";

@@ -33,7 +33,7 @@ export class NodeFacts implements DataFacts {
   readonly #answers = new Map<string, readonly NodeCopies[]>();
   /** Also has the directories whose copies tell only their real path. */
   readonly #linkAnswers = new Map<string, readonly NodeCopies[]>();
-  /** Undefined: a node that may have the files did not answer. */
+  /** Undefined: a node that may have the files did not respond. */
   readonly #written = new Map<string, boolean | undefined>();
   readonly #changedMs = new Map<string, number>();
   readonly #open = { links: new Set<string>(), looks: new Set<string>(), searches: new Set<string>() };

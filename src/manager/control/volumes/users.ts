@@ -1,4 +1,4 @@
-// Finds the services that name each volume and bind directory.
+// Finds the services that name each volume and bind-mounted directory.
 
 import { append } from "../../../base/index.ts";
 import { type Service, type Task } from "../../../gen/skep/v1/objects.ts";
@@ -11,7 +11,7 @@ export interface VolumeUser {
   readonly isOnlyCopy: boolean;
 }
 
-/** By the volume's name, or the bind directory's path. */
+/** By the volume's name, or the bind-mounted directory's path. */
 export function volumeUsers(view: View): ReadonlyMap<string, readonly VolumeUser[]> {
   const users = new Map<string, VolumeUser[]>();
   for (const service of view.table("service").all()) {

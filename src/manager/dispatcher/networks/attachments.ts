@@ -1,4 +1,4 @@
-// Stores the plain containers that a node reports. The allocator then gives each of them an address or a refusal.
+// Stores the standalone containers that a node reports. The allocator then gives each of them an address or a refusal.
 
 import { SwarmError } from "../../../base/index.ts";
 import type { AttachmentRefusals, AttachmentReport } from "../../../gen/skep/v1/dispatcher.ts";

@@ -255,7 +255,7 @@ function routesOf(
   };
 }
 
-/** As in Docker, a plain container has names only while it runs. */
+/** As in Docker, a standalone container has names only while it runs. */
 function attachedEndpoint(view: View, address: Address, attachmentId: string): NetworkEndpoint | undefined {
   const { endedAt, endedOn } = address;
   const { spec, nodeId = endedOn } = (endedAt ? undefined : view.table("attachment").get(attachmentId)) ?? {};

@@ -1,4 +1,4 @@
-// What lists, boards, plans and explanations say about the scheduled backups.
+// What lists, dashboards, plans and explanations say about the scheduled backups.
 
 import { listSome, millis } from "../../../base/index.ts";
 import type { BackupList, BackupStatus, VolumeOverview } from "../../../docker/index.ts";
@@ -57,7 +57,7 @@ export function areBackupsOn({ cluster }: View): boolean {
   return cluster?.backups?.isSuspended === false;
 }
 
-/** For the rows of the boards. They get nothing that time alone changes. */
+/** For the rows of the dashboards. They get nothing that time alone changes. */
 export function backupsOnBoard(view: View): (volume: string) => Pick<VolumeOverview, "Backup"> {
   const plans = new Map(view.cluster?.backups ? backupPlansOf(view).map((plan) => [plan.id, plan]) : []);
   return (volume) => {

@@ -40,7 +40,9 @@ export async function outputsOf(view: View, explanation: Explanation, read: Read
   return outputs.filter(({ Healthcheck, Log, Missing }) => Healthcheck ?? Missing ?? Log.length > 0);
 }
 
-/** Chooses the tasks whose output is shown. Tasks that have ended come first, but leave room for an unhealthy task. */
+/**
+ * Chooses the tasks whose output is shown. Tasks that have ended come first, but leave room for an unhealthy task.
+ */
 function tasksToSample(view: View, explanation: Explanation): readonly Task[] {
   const all = [...view.table("task").by("service", explanation.ID)];
   const tasks = all.filter(({ status }) => status?.container?.containerId);

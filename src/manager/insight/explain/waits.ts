@@ -32,7 +32,7 @@ export interface Waits {
   /** Tasks whose reasons are not listed. */
   readonly leftOut: number;
   readonly hints: readonly string[];
-  /** What a user has to do for start-first tasks whose node has no room for them beside the old ones. */
+  /** What a user has to do for start-first tasks whose node has no capacity for them beside the old ones. */
   readonly blocked: string | undefined;
 }
 

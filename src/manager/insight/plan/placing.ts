@@ -58,7 +58,7 @@ export function* planPlacements(
   const tried = tasksToPlace(draft, change, needingNodes.slice(0, placedMax));
   const { order, isDefaultOrder } = effectiveUpdateConfig(spec, isRollingBack(service), updatesReaders(service));
   const startFirst = order === UpdateOrder.START_FIRST;
-  // Under start-first, the new tasks need room beside the old ones, for as many slots as change at a time.
+  // Under start-first, the new tasks need capacity beside the old ones, for as many slots as change at a time.
   const crowded = startFirst ? placeSurgeTasks(draft, change, nodes, nowMs).filter(isUnplaced) : [];
   const blockedSurge = isDefaultOrder ? [] : crowded;
   const leaving = [...diff.removed, ...replaced].map(({ id }) => id);

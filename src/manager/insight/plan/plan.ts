@@ -1,5 +1,6 @@
-// Tells what a create or an update would do, by trying it on a draft. Control checks the request and writes it there,
-// the orchestrator handles the service, and the scheduler says where its tasks would go. The draft is thrown away.
+// Tells what a create or an update would do, by trying it on a draft. The control API checks the request and writes it
+// there, the orchestrator handles the service, and the scheduler says where its tasks would go. The draft is thrown
+// away.
 
 import type { Planned } from "../../../docker/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";
@@ -77,7 +78,7 @@ export interface PlanInputs {
   readonly isBrief?: boolean;
 }
 
-/** Lets the orchestrator handle a service that control has written to the draft. */
+/** Lets the orchestrator handle a service that the control API has written to the draft. */
 export function* draftChange(
   before: View,
   draft: Transaction,
@@ -113,7 +114,8 @@ export function* planChange(
   const { annotations } = to;
   const final =
     annotations && request.finalLabels ? { ...to, annotations: { ...annotations, labels: request.finalLabels } } : to;
-  // Control has not seen the final labels, and a later change of the same deploy may have a router for this service.
+  // The control API has not seen the final labels, and a later change of the same deploy may have a router for this
+  // service.
   const getsSites =
     spec.sites !== undefined || final.annotations?.labels[httpRoutes.name] !== annotations?.labels[httpRoutes.name];
   if (getsSites && !request.options.rollback) checkProtectionKept([before, draft], final, from);

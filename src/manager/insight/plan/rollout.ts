@@ -19,10 +19,10 @@ import { evaluateNodes } from "../explain/nodes.ts";
 import type { ServiceChange } from "../trial.ts";
 import type { TaskDiff } from "./tasks-between.ts";
 
-/** The maximum number of nodes with room that are named. */
+/** The maximum number of nodes with capacity that are named. */
 export const roomMax = 10;
 
-/** Without `nodes`, it names no nodes with room. */
+/** Without `nodes`, it names no nodes with capacity. */
 export function rolloutOf(
   view: View,
   { service, spec, diff }: ServiceChange,

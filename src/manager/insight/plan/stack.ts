@@ -1,9 +1,9 @@
 // Tells what the changes of several services would do together. All of them go into one draft, and their tasks compete
 // for the same nodes.
 //
-// A task that finds no node waits, and takes the room that another change frees later. So the order of the request does
-// not decide. The plan places each service as soon as it fits. Among those that fit, a service that stops its tasks
-// first comes last, because the others take their room while its tasks still stop.
+// A task that finds no node waits, and takes the capacity that another change frees later. So the order of the request
+// does not decide. The plan places each service as soon as it fits. Among those that fit, a service that stops its
+// tasks first comes last, because the others take their capacity while its tasks still stop.
 
 import type { Planned } from "../../../docker/index.ts";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.ts";
@@ -56,7 +56,7 @@ interface Member extends ServiceChange {
 interface Trial {
   readonly placed: number;
   readonly fits: boolean;
-  /** No new task has room beside the old tasks, so the old tasks stay. */
+  /** No new task has capacity beside the old tasks, so the old tasks stay. */
   readonly isBlocked: boolean;
 }
 
@@ -82,7 +82,7 @@ class StackPlanner {
       this.#release(due.flatMap(({ diff }) => diff.removed));
       const waiting = yield* this.#settleFitting(due);
       if (waiting.length < due.length) continue;
-      // Two services can change places, because each stops its tasks without waiting for room.
+      // Two services can change places, because each stops its tasks without waiting for capacity.
       if (this.#release(due.filter(stopsFirst).flatMap(({ diff }) => diff.replaced))) continue;
       // The tasks of a service that fits in part may be what the affinity of another service waits for.
       const partial = waiting.find(({ trial }) => trial.placed > 0);
@@ -148,7 +148,7 @@ class StackPlanner {
       if (nodeId !== undefined) putPlacedTask(this.#draft, service, { id: taskId, slot, nodeId });
       else if (this.#draft.table("task").get(taskId)) this.#draft.delete("task", taskId);
     }
-    // A job gives its room back when it ends.
+    // A job gives its capacity back when it ends.
     if (isJob(spec)) dropTasks(this.#draft, nodes, service.id);
   }
 

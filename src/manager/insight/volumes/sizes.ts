@@ -14,7 +14,7 @@ import type { View } from "../../../store/index.ts";
 import { buildSurvey } from "./survey.ts";
 
 export interface VolumeSizes {
-  /** The volumes and bind directories, the largest first. */
+  /** The volumes and bind-mounted directories, the largest first. */
   readonly users: readonly (DiskUser & { readonly path: string })[];
   /** What `volume prune` would free on the node. */
   readonly prunableBytes: number;
@@ -26,7 +26,7 @@ export interface SizeSources {
   readonly isBeingSaved: (name: string) => boolean;
 }
 
-/** Undefined: the node did not answer. */
+/** Undefined: the node did not respond. */
 export async function measureVolumes(nodeId: string, sources: SizeSources): Promise<VolumeSizes | undefined> {
   const { view, volumes, isBeingSaved } = sources;
   const rowOf = (id: string): Volume | undefined => view.table("volume").get(id);

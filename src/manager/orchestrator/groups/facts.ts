@@ -141,7 +141,9 @@ export class GroupFacts {
     );
   }
 
-  /** Whether a member that this service can do without is between two tasks. Its node only seems to have room then. */
+  /**
+   * Whether a member that this service can do without is between two tasks. Its node only seems to have capacity then.
+   */
   #mayTakeRoomOfOthers({ slot }: Task): boolean {
     const required = requiredMembersOf(this.#view, this.#members, this.#service.id) ?? this.#members;
     return this.#members
@@ -154,7 +156,7 @@ export class GroupFacts {
     return tasks.filter((task) => task.nodeId === nodeId && isLive(task) && isOnNode(task));
   }
 
-  /** Whether the task is away from its group. No event tells when the group's node has room for it. */
+  /** Whether the task is away from its group. No event tells when the group's node has capacity for it. */
   isApart(task: Task): boolean {
     if (!isLive(task) || !isOnNode(task) || isJob(this.#spec)) return false;
     return (nodeOfGroup(this.#groups, this.#service.id, task.slot)?.nodeId ?? task.nodeId) !== task.nodeId;

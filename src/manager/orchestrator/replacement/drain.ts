@@ -1,7 +1,8 @@
 // Decides what happens to one task on a drained node, or away from its group.
 // A running task gets its candidate first. It
 // stops when that one runs or, under stop-first, is prepared (prepare.ts). The node's drain timeout ends the wait, except
-// for a task that alone writes a bind directory: it needs a node with that directory. Every other task stops at once.
+// for a task that alone writes a bind-mounted directory: it needs a node with that directory. Every other task stops at
+// once.
 
 import { millis } from "../../../base/index.ts";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

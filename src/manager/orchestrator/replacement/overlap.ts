@@ -27,7 +27,9 @@ import { isSlotStartFirst } from "./order.ts";
 import { awaitPull } from "./prepare.ts";
 import { type RuleDecision, stop, wait } from "./rule-decision.ts";
 
-/** Room that another slot frees sends this slot no event, so a candidate without a node looks again after this time. */
+/**
+ * Capacity that another slot frees sends this slot no event, so a candidate without a node looks again after this time.
+ */
 const roomRecheckMs = 1_000;
 
 /** Whether another task claims the slot. One that waits to leave a drained node with its directory does not. */
@@ -61,7 +63,7 @@ function probationLeftMs(context: ServiceContext, candidate: Task, live: readonl
   return context.waitLeftMs(candidate, effectiveUpdateConfig(context.spec, isRollingBack(context.service)).monitorMs);
 }
 
-/** Stops the old task if its candidate needs its room, unless the user asked for start-first. */
+/** Stops the old task if its candidate needs its capacity, unless the user asked for start-first. */
 function makeRoom(context: ServiceContext, live: readonly Task[]): RuleDecision {
   const { service, spec } = context;
   if (!isUpdating(service) || isHalted(context) || !effectiveUpdateConfig(spec, isRollingBack(service)).isDefaultOrder)

@@ -1,8 +1,8 @@
 // A stop-first replacement makes its candidate first, and delays it. The old task stops when the candidate's node has
 // pulled the image and created the container. So a wrong tag or a full subnet stops no running task.
 //
-// A candidate that finds no node may need the room of the old task, such as its host port. Then the old task stops when
-// its own node has the image. If that pull fails, the candidate is rejected, as after a failed pull of its own.
+// A candidate that finds no node may need the capacity of the old task, such as its host port. Then the old task stops
+// when its own node has the image. If that pull fails, the candidate is rejected, as after a failed pull of its own.
 
 import { type Task, TaskState, WaitStage } from "../../../gen/skep/v1/objects.ts";
 import { isJob, isServing, readSlot, replacementOf, roleOf, stateOf } from "../../../model/index.ts";
@@ -79,7 +79,7 @@ function awaitCandidate(context: ServiceContext, handover: Handover): RuleDecisi
   return stateOf(candidate) === TaskState.READY ? undefined : wait;
 }
 
-/** For a candidate that needs the room of the old task. Undefined: the old task may stop. */
+/** For a candidate that needs the capacity of the old task. Undefined: the old task may stop. */
 export function awaitPull(context: ServiceContext, { old, candidate }: Handover): RuleDecision | undefined {
   const pull = context.pullState(old, candidate);
   if (pull.kind === "failed")

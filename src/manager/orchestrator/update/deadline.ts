@@ -67,7 +67,7 @@ function siteDeadlineOf(context: ServiceContext, task: Task): number | undefined
   if (spec.sites === undefined || service.updateStatus?.canary || !rollsBackOnFailure(service, spec)) return undefined;
   const lacksNode = stateOf(task) === TaskState.PENDING && fitsNoNode(task.wait?.reason);
   if (!lacksNode) return task.status?.container?.closedPorts && startOf(context, task)?.timeoutMs;
-  // Under start-first the wait began while the old task still had the room.
+  // Under start-first the wait began while the old task still had the capacity.
   return effectiveUpdateConfig(spec, false, updatesReaders(service)).order === UpdateOrder.STOP_FIRST &&
     context.isDown()
     ? siteDownWaitMs

@@ -34,7 +34,7 @@ export function diskWaits(view: View, { id }: Service, spec: ServiceSpec): (task
 function hasRoomForTask(view: View, serviceId: string, spec: ServiceSpec): boolean {
   const wanted = [...view.table("task").by("service", serviceId)].filter(isWanted);
   const byNode = Map.groupBy(wanted, ({ nodeId }) => nodeId);
-  // A task that still waits for a node would take the room first.
+  // A task that still waits for a node would take the capacity first.
   if (byNode.has("")) return false;
   const constraints = placementConstraints(spec);
   const hasHostPort = spec.endpoint?.ports.some(

@@ -27,7 +27,7 @@ interface NextSlots {
   readonly waitsForNode: boolean;
 }
 
-/** Room on another node sends no event, so an update that waits for a node looks again after this time. */
+/** Capacity on another node sends no event, so an update that waits for a node looks again after this time. */
 const nodeRetryMs = 5_000;
 
 const nothing: UpdateResult = { steps: [], requeueAfterMs: undefined };
@@ -165,8 +165,8 @@ function complete(context: ServiceContext): Step {
 }
 
 /**
- * The progress counts, if they changed. A rollback begins without them, since control and the failure action do not
- * count slots.
+ * The progress counts, if they changed. A rollback begins without them, since the control API and the failure action do
+ * not count slots.
  */
 function progressSteps(context: ServiceContext, progress: UpdateProgress): readonly Step[] {
   const status = currentStatus(context);

@@ -26,7 +26,7 @@ const answerMs = 5_000;
 /** A node measures for up to 10 s. */
 const measureMs = 12_000;
 
-/** By node. A node that did not answer rules nothing out, because each step of a move checks again. */
+/** By node. A node that did not respond rules nothing out, because each step of a move checks again. */
 export type MoveFacts = ReadonlyMap<string, NodeCopies>;
 
 export const noFacts: MoveFacts = new Map();

@@ -71,7 +71,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
   readonly #quiesces = new Quiesces(this.modules, () => this.wakeup.notify());
   // @metric On the leader: `moved`, `failed` or `dropped`.
   readonly #ended = this.modules.metrics.counter("skep_volume_moves_total", "Moves of volumes that ended.", ["result"]);
-  /** The services that name a local volume or a bind directory. */
+  /** The services that name a local volume or a bind-mounted directory. */
   readonly #withVolumes = new Set<string>();
   /** The services to check. A service stays here while one of its volumes must leave. */
   readonly #due = new Set<string>();

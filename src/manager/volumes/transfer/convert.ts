@@ -1,5 +1,5 @@
-// Copies a bind directory into a new volume on the same node. The directory stays as it is, so its tasks return to it
-// after any failure.
+// Copies a bind-mounted directory into a new volume on the same node. The directory stays as it is, so its tasks return
+// to it after any failure.
 
 import { newId, SwarmError } from "../../../base/index.ts";
 import { type Conversion, firstRowOf } from "../../../model/index.ts";

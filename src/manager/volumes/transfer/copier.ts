@@ -207,7 +207,7 @@ export class Copier implements VolumeCopier {
     throw new SwarmError("FailedPrecondition", text);
   }
 
-  /** Throws unless a staging copy has room to grow to `size`. The last argument is the result of PREPARE. */
+  /** Throws unless a staging copy has space to grow to `size`. The last argument is the result of PREPARE. */
   checkFreeSpace(
     { volume, to, isSnapshot }: Pick<PassOrder, "volume" | "to" | "isSnapshot">,
     size: TreeSize | undefined,

@@ -9,13 +9,13 @@ interface RoomQuery {
   readonly node: string;
   /** 0: unknown. */
   readonly bytes: number;
-  /** The data gets another name, so it never had this room. */
+  /** The data gets another name, so it never had this space. */
   readonly isCopy: boolean;
 }
 
 export const overwriteHint = "'skep backup restore --overwrite' deletes the current files first";
 
-/** Returns what the node must keep free. Refuses a second copy that would take the room of the tasks. */
+/** Returns what the node must keep free. Refuses a second copy that would take the space of the tasks. */
 export function restoreRoom(
   { volume, node, bytes, isCopy }: RoomQuery,
   { free, hasFiles = false }: Pick<TransferResult, "free" | "hasFiles">,

@@ -158,7 +158,7 @@ function refuse(what: string, names: readonly string[], remedy: string): void {
   if (names.length > 0) throw new CliError(escapeControls(`${what}: ${listSome(names, namesMax)}: ${remedy}`));
 }
 
-/** Ends Docker's swarm. Workers leave first, so that each engine still has a manager for its plain containers. */
+/** Ends Docker's swarm. Workers leave first, so that each engine still has a manager for its standalone containers. */
 async function dissolve(hosts: readonly NodeHost[], skep: Client, say: (line: string) => void): Promise<void> {
   await mapAtMost(hosts, hostsAtOnce, (host) => reconnectPlainContainers(host, skep, say));
   for (const isManager of [false, true]) {

@@ -1,4 +1,5 @@
-// Connects the plain containers that are still in an overlay network of Docker's swarm to Skep's network of that name.
+// Connects the standalone containers that are still in an overlay network of Docker's swarm to Skep's network of that
+// name.
 
 import type { Client } from "../../../cli/client.ts";
 import { CliError } from "../../../cli/errors.ts";

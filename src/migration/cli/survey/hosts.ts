@@ -43,7 +43,7 @@ ip -4 route show table all || { echo "the program ip is missing: install iproute
   echo has-wireguard
 exit 0`;
 
-/** `attachable`: the ids of the networks that plain containers can join. */
+/** `attachable`: the ids of the networks that standalone containers can join. */
 export function readHosts(
   nodes: readonly PlannedNode[],
   attachable: ReadonlySet<string>,

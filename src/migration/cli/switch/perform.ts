@@ -100,7 +100,7 @@ interface Inspected {
   readonly NetworkSettings: { readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string }>> };
 }
 
-/** Connects or disconnects a plain container. A container that was removed meanwhile needs no network. */
+/** Connects or disconnects a standalone container. A container that was removed meanwhile needs no network. */
 async function setConnection(
   migration: Migration,
   { id, nodeId, networkId, aliases }: PlainContainer,

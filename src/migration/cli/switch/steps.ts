@@ -38,7 +38,7 @@ export type Action = { readonly key?: string } & (
   | { readonly kind: "switch"; readonly changes: MigrationSwitch["Services"] }
   /** Sends the stop signal to Docker's containers now. Docker itself would wait 2 s first. */
   | { readonly kind: "signal"; readonly tasks: readonly Task[] }
-  /** Takes the plain containers off one side's networks, or puts them on. */
+  /** Takes the standalone containers off one side's networks, or puts them on. */
   | { readonly kind: "disconnect" | "connect"; readonly side: "docker" | "skep" }
 );
 

@@ -83,7 +83,7 @@ const serviceFields: Decisions<ServiceSpec> = {
   isPinned: harmless,
   hasStrictPorts: harmless,
   sharesVolumes: harmless,
-  // The labels need the grants, and control decides on the secret.
+  // The labels need the grants, and the control API decides on the secret.
   sites: harmless,
 };
 
@@ -150,7 +150,7 @@ const attachmentFields: Decisions<NetworkAttachmentConfig> = {
     const isOfHost = predefined ? name !== "none" : nodeLocal !== undefined;
     return needIf(isOfHost, `the hosts' network ${name}`, `network=${name}`);
   },
-  // Control compares aliases and hostnames with the names of other stacks.
+  // The control API compares aliases and hostnames with the names of other stacks.
   aliases: harmless,
   // Other stacks may send their traffic to an address that is free for a moment.
   ipv4Address: (address) => needIf(address !== "", "a fixed IP address", "network-options"),
@@ -184,7 +184,7 @@ function ulimitNeeds({ name, soft, hard }: Ulimit): readonly Need[] {
 function imageNeeds(image: string, id: RegExp): readonly Need[] {
   return [
     ...needIf(id.test(image), `the image id ${truncate(image, 19)}, instead of a name with a tag,`, undefined),
-    // Control decides on a stored image by its row, which an engine's own name for it does not lead to.
+    // The control API decides on a stored image by its row, which an engine's own name for it does not lead to.
     ...needIf(
       isNameOfStoredImage(image) && !isStoredImage(image),
       `the internal name ${truncate(image, 60)} of a stored image`,
@@ -233,7 +233,7 @@ const containerFields: Decisions<ContainerSpec> = {
   platform: harmless,
   hooks: (hooks) => needIf(hasPrivilegedHook(hooks), "a privileged hook", "privileged"),
   hostAccess: (access, context) => decide(hostAccessFields, access, context),
-  // Control decides on the objects that these name. A template reads only the task's own secrets and configs.
+  // The control API decides on the objects that these name. A template reads only the task's own secrets and configs.
   secrets: harmless,
   configs: harmless,
 };
@@ -283,7 +283,7 @@ const mountFields: Decisions<Mount> = {
   tmpfs: ({ options }) =>
     options.flatMap((each) => needIf(!plainTmpfsOption.test(each), `the tmpfs option ${each}`, "volume-options")),
   image: harmless,
-  // The mount then counts as writable, and control decides on the image.
+  // The mount then counts as writable, and the control API decides on the image.
   files: harmless,
   replaceChanged: harmless,
 };

@@ -1,5 +1,5 @@
-// Gets addresses for the plain containers of this node. The node always reports its whole list: the engine's attached
-// containers, and the requests under way. So an address that nothing uses ends by itself, also after a crash.
+// Gets addresses for the standalone containers of this node. The node always reports its whole list: the engine's
+// attached containers, and the requests under way. So an address that nothing uses ends by itself, also after a crash.
 
 import { type ErrorKind, httpStatusOf, listSome, newId, type Random, SwarmError, sleep } from "../../../base/index.ts";
 import { type AttachedContainer, attachmentOption, type Container } from "../../../engine/index.ts";
@@ -83,7 +83,7 @@ export class Attachments implements NetworkAttacher {
     return this.#modules.networks.bridges;
   }
 
-  /** Disconnects all plain containers, because the node leaves the swarm. */
+  /** Disconnects all standalone containers, because the node leaves the swarm. */
   async releaseAll(signal: AbortSignal): Promise<void> {
     // A read takes the name server of the overlay networks out of the container.
     for (const id of await releaseNetworks(this.#modules, signal))

@@ -1,4 +1,5 @@
-// Follows the plain containers of this engine that are attached to overlay networks, and the tasks with host ports there.
+// Follows the standalone containers of this engine that are attached to overlay networks, and the tasks with host ports
+// there.
 
 import { messageOf, type Random, sleep, ThrottledLog, Wake } from "../../../base/index.ts";
 import type { AttachedContainer } from "../../../engine/index.ts";

@@ -6,7 +6,7 @@ export interface NameUpdate {
   readonly zones: readonly ZoneUpdate[];
   /** The tasks whose engine has name servers for outside names. */
   readonly tasks: Readonly<Record<string, OutsideNames>>;
-  /** The same for plain containers. Absent: the engine has not listed them yet, so the last list stays. */
+  /** The same for standalone containers. Absent: the engine has not listed them yet, so the last list stays. */
   readonly containers?: Readonly<Record<string, OutsideNames>> | undefined;
   readonly upstreams: Upstreams;
 }
@@ -53,9 +53,9 @@ export interface ZoneEndpoint {
   readonly ip: string;
   /** 32 hexadecimal digits. */
   readonly ip6?: string | undefined;
-  /** A task's id, or a plain container's id. */
+  /** A task's id, or a standalone container's id. */
   readonly owner: string;
-  /** "": a plain container. */
+  /** "": a standalone container. */
   readonly serviceId: string;
   readonly names: readonly string[];
   /** `gone`: its task has ended, or its node is down. */

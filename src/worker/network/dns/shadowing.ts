@@ -26,7 +26,7 @@ interface Amendment {
   readonly needsSearchDomain: boolean;
   readonly secondServer: string | undefined;
 }
-/** By the name of a task, or the ID of a plain container. */
+/** By the name of a task, or the ID of a standalone container. */
 type Amendments = ReadonlyMap<string, Amendment>;
 
 /** Writes a task's file and returns its path. It removes the files of tasks that are no longer `assigned`. */

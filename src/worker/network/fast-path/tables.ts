@@ -56,7 +56,7 @@ export function fastNetworks(
   return wanted;
 }
 
-/** The transaction that turns the listed tables into the wanted tables, and the number of their ports. */
+/** The transaction that turns the listed tables into the desired tables, and the number of their ports. */
 export function fastPathChange(
   listed: readonly Listed[],
   links: readonly Device[],

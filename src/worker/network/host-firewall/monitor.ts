@@ -1,5 +1,5 @@
 // Keeps Skep's traffic passing the firewall that the host has of its own, and warns where that firewall drops it. An
-// accept in one nft table does not override a drop in another table, so only the user can mend such a drop.
+// accept in one nft table does not override a drop in another table, so only the user can fix such a drop.
 
 import { type Clock, closedNftChains, type Log, messageOf, sleep, Wake } from "../../../base/index.ts";
 import { type Batch, optional } from "../batch.ts";

@@ -120,8 +120,8 @@ export function hostPortsPlan({ from, to }: HostPortsChange): Plan {
 }
 
 /**
- * The table for the time between a boot and the daemon. The engine restarts plain containers then, and would send their
- * clients to a real host with the container's address. The text fails if the daemon's table exists.
+ * The table for the time between a boot and the daemon. The engine restarts standalone containers then, and would send
+ * their clients to a real host with the container's address. The text fails if the daemon's table exists.
  */
 export function bootText(ports: HostPorts): string {
   const rules = [`${key} . ip daddr @targets`, `${key} . ip6 daddr @targets6`].flatMap((isTarget) => [

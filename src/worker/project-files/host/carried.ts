@@ -17,7 +17,7 @@ export interface Carried {
   readonly owner: User | undefined;
   /** Whether the file was this version of the project before it was modified. */
   readonly isEditOf: (name: string, content: string) => boolean;
-  /** Resolves with the wanted entries that were deleted. */
+  /** Resolves with the desired entries that were deleted. */
   deletedAmong(wanted: Entries, tree: Tree): Promise<Entries>;
 }
 

@@ -1,4 +1,4 @@
-// Keeps sent files in the data directory. A copy gets its name only when it is complete and flushed.
+// Keeps project files in the data directory. A copy gets its name only when it is complete and flushed.
 
 import { chmod, lstat, readdir, rename } from "node:fs/promises";
 import { join, resolve } from "node:path";
@@ -18,7 +18,7 @@ import { sharedCalls } from "./shared-calls.ts";
 import { onThread } from "./thread.ts";
 import { restoreModes, unpack } from "./unpack.ts";
 
-/** The managers' images of sent files. */
+/** The managers' images of project files. */
 export interface SentFilesSource extends Pick<SentCopies, "otherVersions"> {
   open(imageId: string, signal: AbortSignal): Promise<SentImage>;
 }

@@ -1,4 +1,4 @@
-// Writes a copy of sent files. A deployer chooses the entries, so nothing may land outside the new directory.
+// Writes a copy of project files. A deployer chooses the entries, so nothing may land outside the new directory.
 
 import { dirname, join } from "node:path";
 import { formatBytes, truncate } from "../../../base/index.ts";

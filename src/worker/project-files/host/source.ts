@@ -1,4 +1,4 @@
-// Reads a copy of sent files for a sync, from its index if it has one. No task can change a copy.
+// Reads a copy of project files for a sync, from its index if it has one. No task can change a copy.
 
 import { dirname, join } from "node:path";
 import { type IndexEntry, sentRootName } from "../../../model/index.ts";

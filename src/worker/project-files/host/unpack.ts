@@ -1,4 +1,4 @@
-// Unpacks the tar archive of sent files.
+// Unpacks the tar archive of project files.
 
 import { chmod, lstat } from "node:fs/promises";
 import { join } from "node:path";

@@ -33,7 +33,7 @@ export interface StaleFiles {
   readonly path: string;
   readonly shown: string;
   readonly services: readonly string[];
-  /** The sent files that have changed since. */
+  /** The project files that have changed since. */
   readonly changed: readonly string[];
   /** The files of another CI job. Without either, the flag names a parent, but tasks keep data in this directory. */
   readonly contested?: readonly string[];

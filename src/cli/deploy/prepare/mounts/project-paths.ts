@@ -29,11 +29,11 @@ export interface ProjectPath {
   readonly isWritten: boolean;
   /** Whether it shows the writes of another profile's service that is in the swarm. */
   readonly hasOtherWriter: boolean;
-  /** A mount through which a service gets sent files of this path now. */
+  /** A mount through which a service gets project files of this path now. */
   readonly present: Mount | undefined;
-  /** Whether a service mounts `source` now, and gets no sent files there. */
+  /** Whether a service mounts `source` now, and gets no project files there. */
   readonly isBound: boolean;
-  /** Whether a service gets sent files in a parent of `source` now. */
+  /** Whether a service gets project files in a parent of `source` now. */
   readonly hasSyncedParent: boolean;
   /** This path in a checkout on the nodes, if a service mounts it now. */
   readonly boundCheckout: string | undefined;

@@ -105,7 +105,8 @@ function resolveWritable(state: PathState): MountPlan {
   }
   if (found.every(({ Having }) => Having === 0)) {
     if (!isUnknown(state)) return synced("a node lacks it, and tasks may write it");
-    // Tasks that have sent files must not get an empty directory instead. A sync overwrites none of the node's files.
+    // Tasks that have project files must not get an empty directory instead. A sync overwrites none of the node's
+    // files.
     return path.present ? synced("an earlier deploy sent it") : leftBehind(noResponse);
   }
   if (state.isAuto && path.source !== path.path && local === "directory" && !state.isOnNode)

@@ -26,7 +26,7 @@ interface Props {
 }
 
 export function ChangeButton(props: Props) {
-  // The dialog keeps the change that it was opened for, also when the board changes meanwhile.
+  // The dialog keeps the change that it was opened for, also when the dashboard changes meanwhile.
   const [opened, setOpened] = useState<Props>();
   return (
     <>

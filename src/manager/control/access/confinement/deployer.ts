@@ -113,7 +113,8 @@ export class Deployer extends Reach {
   }
 
   /**
-   * For a request that moves, forgets or removes a volume or a bind directory. A grant to mount it does not suffice.
+   * For a request that moves, forgets or removes a volume or a bind-mounted directory. A grant to mount it does not
+   * suffice.
    */
   requireVolume(name: string): void {
     const mountsDirectory = ({ task }: ServiceSpec): boolean =>

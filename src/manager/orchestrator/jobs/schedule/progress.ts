@@ -36,7 +36,7 @@ export type RunProgress =
 
 const working = { kind: "working" } as const;
 const namesMax = 3;
-/** A task that has just ended frees room, so a task that waits for room may start in a moment. */
+/** A task that has just ended frees capacity, so a task that waits for capacity may start in a moment. */
 const placingMs = 5_000;
 
 export function runProgress(context: ServiceContext, all: Iterable<Task>): RunProgress {
