@@ -44,7 +44,7 @@ const resources: Readonly<Record<string, readonly string[]>> = {
   "Migration from Docker Swarm": ["move"],
 };
 
-const dockerTitle = "Docker Engine API";
+const handlers = { leader: "the leader", here: "the receiving node", engine: "the node's engine" };
 
 export function apiPage({ operations }: Operations): string {
   const examples = readExamples();
@@ -52,10 +52,10 @@ export function apiPage({ operations }: Operations): string {
   return page(
     "API",
     introduction,
-    `The paths in the tables are relative to ${code(apiPrefix)}. [openapi.json](openapi.json) has the schemas of all ` +
-      "requests and responses. [Access](../guides/access.md) explains the roles, and how to connect from another host. " +
-      "A successful request is logged with the message in the last column.",
-    [...titles, dockerTitle].map((title) => `- [${title}](#${title.toLowerCase().replaceAll(" ", "-")})`).join("\n"),
+    `The paths in the tables are relative to ${code(apiPrefix)}. [openapi.json](openapi.json) explains the parameters ` +
+      "and fields of all requests and responses. [Access](../guides/access.md) explains the roles, and how to connect from another host. " +
+      "The leader handles a request, unless its description says otherwise. The last column has the line that the " +
+      "daemon logs for a successful change, and the action that `skep audit` shows.",
     "## Streaming responses",
     streamFormats,
     ...titles.flatMap((title) => [
@@ -63,15 +63,17 @@ export function apiPage({ operations }: Operations): string {
       routesTable(operations.filter(({ route }) => resourceOf(routeKey(route)) === title)),
       ...examples.filter(({ route }) => resourceOf(route) === title).flatMap(exampleBlocks),
     ]),
-    `## ${dockerTitle}`,
+    "## Docker Engine API",
     "These paths have no prefix. Any other request is proxied to the node's engine, for admins only.",
-    table(
-      ["route", ...routeColumns],
-      sortedRoutes
-        .filter(({ path }) => !path.startsWith(apiPrefix))
-        .map((route) => [code(`${route.method} ${route.path}`), ...routeCells(route)]),
-    ),
+    ...Object.entries(handlers).flatMap(([where, handler]) => [`### Handled by ${handler}`, dockerTable(where)]),
   );
+}
+
+function dockerTable(where: string): string {
+  const rows = sortedRoutes
+    .filter((route) => route.where === where && !route.path.startsWith(apiPrefix))
+    .map((route) => [code(`${route.method} ${route.path}`), ...routeCells(route)]);
+  return table(["route", ...routeColumns], rows);
 }
 
 function resourceOf(route: string): string {
@@ -82,15 +84,19 @@ function resourceOf(route: string): string {
 }
 
 function routesTable(operations: readonly Operation[]): string {
-  const rows = operations.map(({ route, summary, query }) => [
-    code(routeKey(route)),
-    summary.replace(/(exec|progress) stream/, "[$&](#streaming-responses)"),
-    Object.keys(query?.properties ?? {})
-      .map(code)
-      .join(", "),
-    ...routeCells(route),
-  ]);
-  return table(["route", "description", "query parameters", ...routeColumns], rows);
+  const rows = operations.map((each) => [code(routeKey(each.route)), describe(each), ...routeCells(each.route)]);
+  return table(["route", "description", ...routeColumns], rows);
+}
+
+/** The first sentence of the summary. The others explain parameters and fields, so only openapi.json has them. */
+function describe({ route, summary }: Operation): string {
+  const [purpose] = summary.split(/(?<=\.) /);
+  const [stream] = /(exec|progress) stream/.exec(summary) ?? [];
+  return [
+    purpose,
+    ...(stream ? [`Returns ${stream === "exec stream" ? "an" : "a"} [${stream}](#streaming-responses).`] : []),
+    ...(route.where === "leader" ? [] : [`Handled by ${handlers[route.where]}.`]),
+  ].join(" ");
 }
 
 function exampleBlocks({ title, route, url, body, response }: Example): readonly string[] {

@@ -3,7 +3,6 @@
 import type { Noun, Verb } from "../../src/cli/command.ts";
 import { nouns, topVerbs } from "../../src/cli/commands/index.ts";
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
-import { exampleLines } from "../../src/cli/help.ts";
 import { globalFlags } from "../../src/cli/run.ts";
 import { daemonCommand } from "../../src/daemon/flags.ts";
 import { FlagTables, flagsTable } from "./flag-tables.ts";
@@ -15,19 +14,22 @@ export function commandsPage(): string {
   const tables = new FlagTables(new Map(all.flatMap(flagsByCommand)));
   return page(
     "Commands",
-    "`skep COMMAND --help` prints the same texts. [Coming from Docker Swarm](docker-swarm.md) lists what differs from " +
-      "the `docker` command.",
+    "`skep COMMAND --help` prints the same texts, with examples. A *duration* needs a unit, as in `30s` or `1h30m`. " +
+      "A *time* is a timestamp such as `2026-01-02T13:23:37Z`, or a duration before now. See also the [differences from Docker Swarm](docker-swarm.md).",
     table(
       ["command", "purpose"],
       all.map((each) => [link(each), summary(each.about)]),
     ),
     "## Global flags",
     flagsTable(globalFlags),
+    "## Common flags",
+    "These have the same meaning in each command that lists them.",
+    tables.commonTable(),
     "## Output formats",
     table(
       ["`--format`", "prints"],
       [
-        ["`table`", "A table with column headers, which is the default of a list"],
+        ["`table`", "A table with column headers. Only lists have this format, and it is their default."],
         ["`table TEMPLATE`", "A table from a [Go template](https://docs.docker.com/go/formatting/)"],
         ["`json`", "JSON"],
         ["`TEMPLATE`", "The output of a Go template"],
@@ -35,7 +37,7 @@ export function commandsPage(): string {
     ),
     ...all.flatMap((each) => ("verbs" in each ? nounBlocks(each, tables) : verbBlocks("##", "skep", each, tables))),
     "## Shared flags",
-    ...tables.sharedBlocks(),
+    ...tables.setBlocks(),
   );
 }
 
@@ -61,27 +63,29 @@ function flagsByCommand(command: Noun | Verb): readonly (readonly [string, FlagT
   return [[name, command.flags ?? {}], ...verbs.map((verb) => [`${name} ${verb.name}`, verb.flags] as const)];
 }
 
-function nounBlocks({ name, about, details, verbs }: Noun, tables: FlagTables): readonly string[] {
+function nounBlocks({ name, details, verbs }: Noun, tables: FlagTables): readonly string[] {
   const blocks = verbs.toSorted(byName).flatMap((verb) => verbBlocks("###", `skep ${name}`, verb, tables));
-  return [`## skep ${name}`, summary(about), fenced("text", details), tables.of(`skep ${name}`), ...blocks];
+  return [`## skep ${name}`, detailsText(details), ...tables.of(`skep ${name}`), ...blocks];
 }
 
 function verbBlocks(level: string, parent: string, verb: Verb, tables: FlagTables): readonly string[] {
-  const usage = `${parent} ${verb.name} ${verb.use}`.trim();
-  const [, ...details] = verb.about.split("\n");
+  const command = `${parent} ${verb.name}`;
+  const hasArguments = verb.use.replace("[OPTIONS]", "").trim() !== "";
   return [
-    `${level} ${parent} ${verb.name}`,
-    summary(verb.about),
-    fenced("text", [usage, ...details].join("\n")),
-    fenced("text", verb.details),
-    fenced("sh", verb.examples && exampleLines(verb.examples)),
-    verb.aliases?.length ? `Aliases: ${verb.aliases.map((alias) => code(`${parent} ${alias}`)).join(", ")}` : "",
-    verb.name === "daemon" ? "See the [flags of the daemon](daemon.md)." : tables.of(`${parent} ${verb.name}`),
+    `${level} ${command}`,
+    hasArguments ? code(`${command} ${verb.use}`) : "",
+    verb.about,
+    detailsText(verb.details),
+    verb.aliases?.length ? `Aliases: ${verb.aliases.map(code).join(", ")}` : "",
+    ...(verb.name === "daemon" ? ["See the [flags of the daemon](daemon.md)."] : tables.of(command)),
   ];
 }
 
-function fenced(language: string, text: string | undefined): string {
-  return text === undefined ? "" : `\`\`\`${language}\n${text}\n\`\`\``;
+/** The help of three commands compares them, which the manual does on the page about backups. */
+function detailsText(details = ""): string {
+  return details.startsWith("Which backup command to use:")
+    ? "See [which backup command to use](backups.md#which-backup-command-to-use)."
+    : details.replaceAll("\n", " ");
 }
 
 function summary(about: string): string {

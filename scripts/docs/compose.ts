@@ -10,28 +10,58 @@ interface Key {
   readonly ignored: string | undefined;
 }
 
+const servicePrefix = "services.NAME.";
+
+/** The schema words its values for an error message. The page explains the frequent ones once, and then names them. */
+const shortValues: readonly (readonly [RegExp, string])[] = [
+  [/a mapping, or a list of NAME=value/, "pairs"],
+  [/ in the short syntax/, ""],
+  [/a duration with a unit, .*/, "duration"],
+  [/a size, such as 512m or 2g/, "size"],
+  [/a whole number from 0$/, "count"],
+  [/true or false/, "boolean"],
+  [/^one of /, ""],
+  [/^a text$/, "string"],
+  [/^an? /, ""],
+];
+
 export function composePage(): string {
   const keys = keysBelow("", project);
-  const prefix = "services.NAME.";
   const applied = keys.filter(({ ignored }) => ignored === undefined);
-  const rowsOf = (chosen: readonly Key[]) => chosen.map(({ path, values }) => [code(path.replace(prefix, "")), values]);
+  const ignored = Map.groupBy(
+    keys.filter((key) => key.ignored !== undefined),
+    (key) => key.ignored || "not needed in a swarm, and ignored without a warning",
+  );
   return page(
     "Compose keys",
-    "`skep stack deploy` accepts these keys, and extension keys that start with `x-`. Any other key is an error. " +
-      "`NAME` stands for a name that you choose, and `[]` for the items of a list. " +
-      "Values that a swarm cannot apply produce a warning. [Coming from Docker Compose](../guides/from-compose.md) describes the differences from Docker Compose.",
+    "Skep accepts these keys, and extension keys that start with `x-`. Any other key is an error, and a value that a " +
+      "swarm cannot apply produces a warning. See also the [differences from Docker Compose]" +
+      "(compose-commands.md#differences-from-docker-compose).",
+    "`NAME` stands for a name that you choose, and `[]` for the items of a list. *Pairs* are a mapping, or a list of " +
+      "`NAME=value`. A *count* is a whole number from 0. A *duration* has a unit, as in `1m30s`, and a *size* is written " +
+      "like `512m`. A string in place of a mapping or a list is Compose's short syntax.",
     "## Keys of a service",
-    table(["key", "values"], rowsOf(applied.filter(({ path }) => path.startsWith(prefix)))),
+    table(["key", "values"], rowsOf(applied.filter(({ path }) => path.startsWith(servicePrefix)))),
     "## Other keys",
-    table(["key", "values"], rowsOf(applied.filter(({ path }) => !path.startsWith(prefix)))),
+    table(["key", "values"], rowsOf(applied.filter(({ path }) => !path.startsWith(servicePrefix)))),
     "## Ignored keys",
     table(
-      ["key", "what happens instead"],
-      keys.flatMap(({ path, ignored }) =>
-        ignored === undefined ? [] : [[code(path), ignored || "not needed in a swarm, and ignored without a warning"]],
-      ),
+      ["keys", "what happens instead"],
+      [...ignored].map(([instead, same]) => [[...new Set(same.map(nameOf))].join(", "), instead]),
     ),
   );
+}
+
+/** Neighbours with the same parent and the same values share a row. */
+function rowsOf(keys: readonly Key[]): readonly (readonly string[])[] {
+  const kindOf = (key?: Key) => key && `${key.path.replace(/[^.]+$/, "")} ${key.values}`;
+  const starts = keys.flatMap((key, at) => (kindOf(key) === kindOf(keys[at - 1]) ? [] : at));
+  const runs = starts.map((start, at) => keys.slice(start, starts[at + 1]));
+  return runs.map((run) => [run.map(nameOf).join(", "), run[0]?.values ?? ""]);
+}
+
+function nameOf({ path }: Key): string {
+  return code(path.replace(servicePrefix, ""));
 }
 
 function keysBelow(parent: string, shape: Shape): readonly Key[] {
@@ -44,6 +74,16 @@ function keysBelow(parent: string, shape: Shape): readonly Key[] {
 }
 
 function describe({ outline }: Shape): string {
+  const values = shorten(outline?.values ?? "");
   const item = outline?.keys?.["[]"]?.outline?.values;
-  return [outline?.values, ...(item === undefined ? [] : [`each item is ${item}`])].join("; ");
+  if (item === undefined) return values;
+  const items = shorten(item)
+    .replace(", or a ", " or ")
+    .replace(/\b(mapping|string|path)\b/g, "$1s")
+    .replace(/address$/, "addresses");
+  return values.replace(/^list/, `list of ${items}`);
+}
+
+function shorten(values: string): string {
+  return shortValues.reduce((text, [long, short]) => text.replace(long, short), values);
 }

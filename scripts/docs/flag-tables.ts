@@ -1,72 +1,148 @@
-// The tables of flags. Flags that several commands share are listed once.
+// The flags of each command. A flag that several commands share is described once, and the commands link to it.
 
-import type { FlagTable } from "../../src/cli/flags/flag.ts";
+import type { Flag, FlagTable } from "../../src/cli/flags/flag.ts";
+import { labelFlags } from "../../src/cli/flags/labels.ts";
 import { inspectFormat, listFormat } from "../../src/cli/flags/shared.ts";
 import { code, compareText, table } from "./markdown.ts";
 
-type Row = readonly string[];
-
-interface SharedFlags {
-  readonly commands: readonly string[];
-  readonly rows: readonly Row[];
+/** One flag of one command. */
+interface Use {
+  readonly command: string;
+  readonly name: string;
+  /** `-o, --output` */
+  readonly spelling: string;
+  readonly type: string;
+  readonly meaning: string;
+  readonly defaultValue: string | undefined;
+  readonly isLabel: boolean;
 }
 
-/** Fewer rows are easier to read in place than behind a link. */
-const sharedRowsMin = 4;
+/** Flags that exactly the same commands take. */
+interface FlagSet {
+  readonly title: string;
+  readonly uses: readonly Use[];
+}
 
-/** Docker's help for `--format` is a paragraph, which the page has only once. */
-const templateUsages = new Map([
-  [listFormat.usage, "[Output format](#output-formats)"],
-  [inspectFormat.usage, "[Output format](#output-formats), except `table`"],
-]);
+/** Fewer flags are easier to read in place than behind a link. */
+const setFlagsMin = 8;
+const commonUsesMin = 3;
 
 export class FlagTables {
-  readonly #flags: ReadonlyMap<string, FlagTable>;
-  readonly #shared: readonly SharedFlags[];
+  readonly #uses: readonly Use[];
+  readonly #sets: readonly FlagSet[];
+  readonly #common: readonly Use[];
 
   constructor(flagsByCommand: ReadonlyMap<string, FlagTable>) {
-    this.#flags = flagsByCommand;
-    const uses = [...flagsByCommand].flatMap(([command, flags]) => rowsOf(flags).map((row) => ({ command, row })));
-    const distinct = [...Map.groupBy(uses, ({ row }) => row.join()).values()];
-    this.#shared = [...Map.groupBy(distinct, (same) => same.map(({ command }) => command).join())]
-      .map(([commands, group]) => ({ commands: commands.split(","), rows: group.map(([use]) => use?.row ?? []) }))
-      .filter(({ commands, rows }) => commands.length > 1 && rows.length >= sharedRowsMin);
+    this.#uses = [...flagsByCommand].flatMap(([command, flags]) => usesOf(command, flags));
+    const described = this.#uses.filter((use) => !use.isLabel && !isIgnored(use));
+    this.#sets = findSets(described);
+    this.#common = findCommon(described.filter((use) => !this.#sets.some(({ uses }) => uses.includes(use))));
   }
 
-  /** The command's own flags, after links to those that it shares. */
-  of(command: string): string {
-    const shared = this.#shared.filter(({ commands }) => commands.includes(command));
-    const listed = new Set(shared.flatMap(({ rows }) => rows.map((row) => row.join())));
-    const own = rowsOf(this.#flags.get(command) ?? {}).filter((row) => !listed.has(row.join()));
-    const links = shared
-      .map(titleOf)
-      .map((title) => `[flags of ${title}](#flags-of-${title.replaceAll(",", "").replaceAll(" ", "-")})`);
-    return `${links.length > 0 ? `Takes the ${links.join(", and the ")}.` : ""}\n\n${tableOf(own)}`.trim();
+  /** The command's own flags, followed by those that are described elsewhere. */
+  of(command: string): readonly string[] {
+    const all = this.#uses.filter((use) => use.command === command);
+    const sets = this.#sets.filter(({ uses }) => uses.some((use) => use.command === command));
+    const common = all.filter((use) => this.#common.includes(use));
+    const ignored = all.filter(isIgnored);
+    const elsewhere = new Set([...sets.flatMap(({ uses }) => uses), ...common, ...ignored]);
+    const links = [
+      ...sets.map(
+        ({ title }) => `the [flags of ${title}](#flags-of-${title.replaceAll(",", "").replaceAll(" ", "-")})`,
+      ),
+      ...(all.some(({ isLabel }) => isLabel) ? ["a flag for each [label](labels.md)"] : []),
+    ];
+    return [
+      tableOf(all.filter((use) => !use.isLabel && !elsewhere.has(use))),
+      links.length > 0 ? `It also takes ${listOf(links)}.` : "",
+      enumerate("[Common flags](#common-flags)", common),
+      enumerate("Ignored for compatibility", ignored),
+    ];
   }
 
-  sharedBlocks(): readonly string[] {
-    return this.#shared.flatMap((each) => [`### Flags of ${titleOf(each)}`, tableOf(each.rows)]);
+  commonTable(): string {
+    const distinct = new Map(this.#common.map((use) => [use.name, { ...use, spelling: `--${use.name}` }]));
+    return tableOf([...distinct.values()].sort((a, b) => compareText(a.name, b.name)));
+  }
+
+  setBlocks(): readonly string[] {
+    return this.#sets.flatMap(({ title, uses }) => [
+      `### Flags of ${title}`,
+      tableOf(uses.filter(({ command }) => command === uses[0]?.command)),
+    ]);
   }
 }
 
 export function flagsTable(flags: FlagTable): string {
-  return tableOf(rowsOf(flags));
+  return tableOf(usesOf("skep", flags));
 }
 
-function titleOf({ commands }: SharedFlags): string {
-  return new Intl.ListFormat("en-GB").format(commands.map((command) => command.replace("skep ", "")));
-}
-
-function rowsOf(flags: FlagTable): readonly Row[] {
+function usesOf(command: string, flags: FlagTable): readonly Use[] {
   return Object.entries(flags)
     .sort(([a], [b]) => compareText(a, b))
-    .map(([name, { short, type, usage, shown }]) => [
-      code(`${short ? `-${short}, ` : ""}--${name} ${type.label}`.trim()),
-      templateUsages.get(usage) ?? usage,
-      shown ?? "",
-    ]);
+    .map(([name, flag]) => ({
+      command,
+      name,
+      spelling: `${flag.short ? `-${flag.short}, ` : ""}--${name}`,
+      type: flag.type.label,
+      meaning: meaningOf(flag),
+      defaultValue: /^(map)?\[\]$/.test(flag.shown ?? "") ? undefined : flag.shown,
+      isLabel: labelFlags[name]?.usage === flag.usage,
+    }));
 }
 
-function tableOf(rows: readonly Row[]): string {
-  return rows.length === 0 ? "" : table(["flag", "meaning", "default"], rows);
+/** Docker's help has a paragraph for `--format` and repeats the syntax of durations and times. The page states each once. */
+function meaningOf({ usage }: Flag<unknown>): string {
+  if (usage === listFormat.usage || usage === inspectFormat.usage) return "[Output format](#output-formats)";
+  return usage
+    .replace(/ \((ns\|us\|)?ms\|s\|m\|h\)/, "")
+    .replace(/(a )?timestamp \(e\.g\. .*?\) or relative( time)? \(e\.g\. .*?\)/, "this time");
+}
+
+function isIgnored({ meaning }: Use): boolean {
+  return meaning === "Accepted for compatibility; has no effect";
+}
+
+/** `service update` shows no defaults, because it keeps the service's values. It still shares the flags of `create`. */
+function findSets(uses: readonly Use[]): readonly FlagSet[] {
+  const commandsOf = (same: readonly Use[]) => same.map(({ command }) => command.replace("skep ", ""));
+  const shared = sameFlags(uses).filter(
+    ([first, ...others]) => others.length > 0 && others.every((use) => agrees(use, first)),
+  );
+  return [...Map.groupBy(shared, (same) => listOf(commandsOf(same)))]
+    .filter(([, flags]) => flags.length >= setFlagsMin)
+    .map(([title, flags]) => ({ title, uses: flags.flat() }));
+}
+
+function agrees({ defaultValue }: Use, first: Use | undefined): boolean {
+  return defaultValue === undefined || defaultValue === first?.defaultValue;
+}
+
+/** Only the most frequent meaning of a name is common, so that the name alone finds its row. */
+function findCommon(uses: readonly Use[]): readonly Use[] {
+  const frequent = sameFlags(uses)
+    .flatMap((same) => [...Map.groupBy(same, ({ defaultValue }) => defaultValue).values()])
+    .filter((same) => same.length >= commonUsesMin);
+  const byName = Map.groupBy(frequent, ([use]) => use?.name);
+  return [...byName.values()].flatMap((meanings) => meanings.toSorted((a, b) => b.length - a.length)[0] ?? []);
+}
+
+function sameFlags(uses: readonly Use[]): readonly (readonly Use[])[] {
+  return [...Map.groupBy(uses, ({ name, type, meaning }) => [name, type, meaning].join()).values()];
+}
+
+function tableOf(uses: readonly Use[]): string {
+  const rows = uses.map(({ spelling, type, meaning, defaultValue }) => [
+    code(`${spelling} ${type}`.trim()),
+    defaultValue === undefined ? meaning : `${meaning} (default ${defaultValue})`,
+  ]);
+  return rows.length === 0 ? "" : table(["flag", "meaning"], rows);
+}
+
+function enumerate(title: string, uses: readonly Use[]): string {
+  return uses.length === 0 ? "" : `${title}: ${uses.map(({ spelling }) => code(spelling)).join(", ")}`;
+}
+
+function listOf(items: readonly string[]): string {
+  return new Intl.ListFormat("en-GB").format(items);
 }

@@ -3,24 +3,36 @@
 import { skepLabels } from "../../src/model/index.ts";
 import { code, compareText, page, table } from "./markdown.ts";
 
+type Label = (typeof skepLabels)[number];
+
 export function labelsPage(): string {
-  const rows = skepLabels
-    .toSorted((a, b) => compareText(a.name, b.name))
-    .map((label) => [code(label.name), code(`--${label.flag}`), label.help, label.values, label.default, scope(label)]);
+  const labels = skepLabels.toSorted((a, b) => compareText(a.name, b.name));
   return page(
     "Labels",
-    "A label that starts with `skep.` turns on a feature that Docker Swarm lacks. Set it with `--label`, under " +
-      "`deploy.labels` in a stack file, or with the corresponding flag of `skep service create` and `skep service update`. " +
-      "For a container label, use `--container-label`, or `labels` in a stack file.",
-    table(["label", "flag", "meaning", "values", "default", "applies to"], rows),
+    "A label that starts with `skep.` turns on a feature that Docker Swarm lacks. Each also has a flag of " +
+      "`skep service create` and `skep service update`.",
+    "## Service labels",
+    "Set these with `--label`, or under `deploy.labels` in a Compose file.",
+    ...labelBlocks(labels.filter(({ on }) => on !== "container")),
+    "## Container labels",
+    "Set these with `--container-label`, or under `labels` in a Compose file.",
+    ...labelBlocks(labels.filter(({ on }) => on === "container")),
   );
 }
 
-function scope({ on, modes, needs }: (typeof skepLabels)[number]): string {
-  const names = modes?.map((mode) => code(mode.replace("Job", "-job")));
-  return [
-    on === "container" ? "the container" : "the service",
-    ...(names ? [`in mode ${names.join(" or ")}`] : []),
-    ...(needs ? [`with ${code(needs.name)}`] : []),
-  ].join(", ");
+/** The labels that stand alone, and then a section for each label that others need. */
+function labelBlocks(labels: readonly Label[]): readonly string[] {
+  const byNeed = Map.groupBy(labels, ({ needs }) => needs?.name ?? "");
+  return [...byNeed]
+    .sort(([a], [b]) => compareText(a, b))
+    .flatMap(([need, each]) => [
+      need && `### With ${code(need)}`,
+      table(["label", "flag", "meaning", "values", "default"], each.map(rowOf)),
+    ]);
+}
+
+function rowOf(label: Label): readonly string[] {
+  const modes = label.modes?.map((mode) => code(mode.replace("Job", "-job")));
+  const meaning = modes ? `${label.help}. Only in mode ${modes.join(" or ")}.` : label.help;
+  return [code(label.name), code(`--${label.flag}`), meaning, label.values, label.default];
 }

@@ -495,7 +495,7 @@ export interface Operations {
   "POST /stacks/{id}/remove": { query: { lock: string } };
   /** Lists the releases of a stack, and the release that each service runs. */
   "GET /stacks/{id}/history": { answer: api.StackHistory };
-  /** Lists the same for all stacks with releases, or for those in `stack`, and when each release got its result. */
+  /** Lists the releases of all stacks, or of those in `stack`, and when each release got its result. */
   "GET /releases": { query: { stack?: string[] }; answer: api.StackReleases[] };
   /** Acquires a stack's lock for 30 s. Returns 409 while another deploy holds it. */
   "POST /stacks/{id}/lock": { body: api.StackLockRequest; answer: api.StackLockResponse };
@@ -532,7 +532,7 @@ export interface Operations {
   "POST /stacks/{id}/record": { body: api.StackRecordRequest; answer: { Warnings: string[] } };
   /** Removes the volumes of a stack on all nodes, except those that a deploy has declared external. */
   "POST /stacks/{id}/volumes/prune": { answer: api.NodeVolumesReport[] };
-  /** Does the same for only the listed volumes and the anonymous ones. */
+  /** Removes the listed volumes of a stack, and its anonymous ones, except those that are external. */
   "POST /stacks/{id}/volumes/remove": { body: api.StackVolumesRequest; answer: api.NodeVolumesReport[] };
   /** Clears a volume's home, and returns the volume's previous record. */
   "POST /volumes/{id}/forget": {

@@ -6,12 +6,32 @@ import { findLimits } from "../../scripts/docs/limits.ts";
 import { explainLogLines } from "../../scripts/docs/log-lines.ts";
 import { findMetrics } from "../../scripts/docs/metrics.ts";
 import { generatedPages } from "../../scripts/docs/pages.ts";
+import { nouns, topVerbs } from "../../src/cli/commands/index.ts";
+import { anchorOf } from "../support/manual.ts";
 
 test.each(Object.entries(generatedPages))(
   "%s is current; `npm run docs` writes it",
   (path, generate) => expect(readFileSync(path, "utf8")).toBe(generate()),
   120_000,
 );
+
+test("each flag of a command is in its section, or in one that the section links to", () => {
+  const sections = readFileSync("docs/reference/commands.md", "utf8").split(/^#+ /m);
+  const sectionOf = (anchor: string) => sections.find((text) => anchorOf(text.split("\n", 1).join()) === anchor) ?? "";
+  const commands = [
+    ...[...nouns, ...topVerbs].map(({ name, flags }) => ({ name, flags })),
+    ...nouns.flatMap((noun) => noun.verbs.map(({ name, flags }) => ({ name: `${noun.name} ${name}`, flags }))),
+  ];
+  const missing = commands.flatMap(({ name, flags = {} }) => {
+    const own = sectionOf(anchorOf(`skep ${name}`));
+    const sets = own.match(/(?<=\(#)flags-of-[\w-]+/g)?.map(sectionOf) ?? [];
+    const labels = own.includes("(labels.md)") ? readFileSync("docs/reference/labels.md", "utf8") : "";
+    const listed = new Set([own, ...sets, labels].join().match(/(?<=`(?:-\w, )?--)[\w-]+/g));
+    return Object.keys(flags).flatMap((flag) => (listed.has(flag) ? [] : `${name} --${flag}`));
+  });
+  expect(commands.length).toBeGreaterThan(100);
+  expect(missing).toEqual([]);
+});
 
 const aSource = (...lines: string[]) => ({ path: "src/a.ts", text: lines.join("\n") });
 

@@ -21,7 +21,8 @@ for (const [name, page] of [
   ["kinds of problems", "problems"],
 ]) {
   const text = fs.readFileSync(path.join(checkout, `docs/reference/${page}.md`), "utf8");
-  found[name] = [...text.matchAll(/^\| `([^`]+)`/gm)].map(([, word]) => word.replace("services.NAME.", ""));
+  const cells = text.match(/^\| `[^`]+`(, `[^`]+`)*/gm).join();
+  found[name] = [...cells.matchAll(/`([^`]+)`/g)].map(([, word]) => word.replace("services.NAME.", ""));
 }
 
 const services = {
