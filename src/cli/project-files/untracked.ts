@@ -1,4 +1,13 @@
-// Decides whether a file that the tasks have, and this checkout lacks, was deleted or has just never been here.
+// Decides what happens to a file that an earlier deploy uploaded, and that this checkout lacks. The user may have
+// deleted it, or it may be an untracked file that only another checkout has ever had.
+//
+// For example, `conf/signing.key` is ignored by Git:
+//
+// 1. Ana deploys `./conf` from her laptop. The release records her checkout as the file's *sender*.
+// 2. Ben deploys from a fresh clone. He is not the sender, so the file is `kept`.
+// 3. Ana deletes the file and deploys. She is the sender, so it is `dropped`.
+//
+// A CI job has a new checkout in each run. It drops a file of its own only if it has generated others beside it.
 
 import { hash } from "node:crypto";
 import { directoriesAbove, type Entries, parentsOf } from "./entries.ts";

@@ -1,4 +1,13 @@
-// Finds the services that must run on one node because they share local data, and gives them a group.
+// Finds the services of a Compose file that must run on one node because they share local data, and labels them as a
+// group.
+//
+// For example, `api` writes the volume `uploads`, and `thumbs` reads it and reserves 2 CPUs:
+//
+// 1. `usersOfSharedData` ties the two together, and `groupNames` names the group after the first, `shop_api`.
+// 2. Each gets the label `skep.group: shop_api`.
+// 3. A deploy may create `api` before `thumbs` exists. So `api` also gets a label with the needs of `thumbs`, and the
+//    scheduler picks a node that has those 2 CPUs too.
+
 import { isJob, type Mount, modelOf, type ServiceSpec } from "../../docker/index.ts";
 import {
   allowancesOf,

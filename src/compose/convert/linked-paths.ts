@@ -1,5 +1,11 @@
-// Finds the paths of a project that belong on one node. Each service starts on its own, and may start only through
-// `compose run`, so the scheduler cannot tell that from the services that it has seen.
+// Finds the bind mounts of a Compose project that must be on one node, because services exchange files through them.
+//
+// For example, `a` mounts ./in:ro, `b` mounts ./out:ro, and `tool` writes to both:
+//
+// 1. `a` and `b` start first. They share no path, so the scheduler could place them on different nodes.
+// 2. `tool` starts later, perhaps only through `compose run`. No node would then have both directories.
+// 3. So the deploy stores [./in, ./out] in the project's record beforehand, and scheduler/homes/trees.ts places every
+//    mount of either path on the same node.
 
 import { noGroup, type ProjectLayout, pathRoleOf, pathsOverlap, placementGroup } from "../../model/index.ts";
 import { child, entriesOf, itemsOf, type Tree, textAt } from "../tree.ts";

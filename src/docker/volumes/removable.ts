@@ -1,4 +1,11 @@
-// Decides which copies `volume rm` and `volume prune` may delete.
+// Decides which copies of a volume `volume rm` and `volume prune` may delete. Neither may delete the last copy of a
+// write by accident. The copy that the tasks use is on the volume's *home* node.
+//
+// For example, `shop_data` has moved from h1 to h2:
+//
+// 1. `prune` deletes the stale copy on h1, because h2 has all of its writes.
+// 2. While h2 is down, `prune` keeps that copy, and `rm --node h1` needs `--force`. It may be the last one.
+// 3. If a replica had written files of its own on h1, both would spare the copy until the user runs `volume dismiss`.
 
 import { SwarmError } from "../../base/index.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";

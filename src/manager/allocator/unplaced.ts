@@ -1,6 +1,12 @@
-// Decides which unplaced task gives its addresses back in a full network (R-1113). No node knows these addresses, so
-// they skip quarantine. A task takes only from a lower rank, or from a group that keeps another task. So tasks with
-// no node never take from each other in a circle.
+// When an overlay network has no free address, takes one back from a task that has found no node (R-1113). No node
+// knows that address, so it can be reused at once.
+//
+// For example, `batch` has three pending tasks that fit on no node, and they hold the network's last addresses:
+//
+// 1. `web.1` crashes, and its replacement needs an address. A replacement outranks a new replica, so `donorFor` returns
+//    the task of `batch` with the highest slot.
+// 2. The first task of a new service has the same rank as those of `batch`. It may take an address only while `batch`
+//    keeps another, so two services never take addresses from each other in a circle.
 
 import { type Task, TaskState, WaitStage } from "../../gen/skep/v1/objects.ts";
 import { isOnNode, replacedIdOf, roleOf, stateOf } from "../../model/index.ts";

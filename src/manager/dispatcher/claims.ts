@@ -1,5 +1,10 @@
-// Decides which host is the node when two have its files, as after a boot from a disk snapshot (DP4). The host that
-// has the session keeps it for as long as it responds.
+// Decides which host is the node when two hosts have its identity, as after a boot from a disk snapshot (DP4).
+//
+// For example, h2 has a session with the leader, and a clone of h2 connects:
+//
+// 1. `isContested` is true, because another daemon has the node's session.
+// 2. `decide` sends that daemon a request. It responds within 2 s, so the clone's result is `duplicate`.
+// 3. If h2 had only rebooted, its old session would not respond, and the new one would be `granted`.
 
 import { type Clock, sleep, splitHostPort } from "../../base/index.ts";
 import type { AgentOpen } from "../../gen/skep/v1/dispatcher.ts";

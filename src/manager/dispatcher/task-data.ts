@@ -94,7 +94,7 @@ function startsFirst(view: View, { serviceId, slot }: Task): boolean {
 
 /** The tasks that must stop before this task starts. */
 function stoppingTasks(view: View, task: Task, onlyCopies: readonly string[]): readonly string[] {
-  // The stop request them may reach the agent after this task, because it waits for the balancers.
+  // The request to stop them may reach the agent after this task, because it waits for the balancers.
   const isLeaving = (other: Task): boolean =>
     other.serviceId === task.serviceId ? !isWanted(other) : other.desiredState === TaskState.REMOVE;
   return [...view.table("task").by("node", task.nodeId)]

@@ -1,5 +1,5 @@
-// Evaluates a step of a rebalance from the rows: it goes on, is done, or has failed. The orchestrator starts and stops
-// its tasks. Pure.
+// Tells whether one step of a rebalance, which moves one slot's task to another node, is still under way, is done, has
+// failed or was cancelled. The orchestrator starts and stops its tasks. Pure.
 
 import { humanDuration } from "../../base/index.ts";
 import {

@@ -1,5 +1,14 @@
-// Decides where a member of a group goes: beside its owner, to its group's node, or to a node that fits the whole group.
-// It only narrows the nodes, and leaves the choice among them to the rules for data and to the scorers. Pure.
+// Places a task whose service must share a node with others: a sidecar, or a member of a group. Pure. It only narrows
+// the nodes, and leaves the choice among them to the rules for volumes and to the scorers.
+//
+// For example, `app` and `worker` form a group, and `proxy` is a sidecar of `app`. None of them has a volume:
+//
+// 1. `app` is placed first. `#anywhere` accepts only a node on which all three fit, and picks h1.
+// 2. `worker` joins the group on h1 (`#near`), and `proxy` goes to the node of its owner's task (`#besideOwner`).
+// 3. An update raises the reservation of `worker`, so the group no longer fits on h1 (`#mustLeave`). Its new task goes
+//    to h2, which fits all three, and the orchestrator then moves the others.
+//
+// A group with a volume stays on the volume's node, so in step 3 the task would wait instead.
 
 import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import {

@@ -1,5 +1,13 @@
-// Decides which nodes have the directories that a task needs. A directory without a home still must not start empty
-// once it had content, and a shared directory serves only the nodes that mount it. Pure.
+// Decides which nodes can run a task with a bind mount, when no row ties the directory to one node. Pure.
+//
+// For example, `app` has one replica, and writes to /srv/app, which had files before Skep mounted it:
+//
+// 1. Its task runs on h1, where the directory has content.
+// 2. h1 is drained. h2 lacks the directory, and h3 has an empty one. Neither meets the need, so the new task waits
+//    instead of starting without its files.
+// 3. The user copies the files to h3, which now meets the need.
+//
+// If a written directory is on a network file system, only the nodes that mount that file system qualify.
 
 import type { VolumeCopy } from "../../gen/skep/v1/copies.ts";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,11 @@
-// Writes where a task's data is, in the transaction that gives the task its node.
+// Records which node has a task's volumes, their *home*, in the transaction that assigns the task to a node.
+//
+// For example, `cache` has one replica, a new volume and the label `skep.data=prefer`:
+//
+// 1. Its first task is placed on h1. `rowForFirstStart` creates the volume's row, with h1 as the home.
+// 2. h1 goes down, and the next task is placed on h2. `rowForLaterStart` warns that it lacks its data, and notes it as
+//    the row's `successor`. The home is still h1, which may return in time.
+// 3. The task starts, and `recordStart` makes h2 the home.
 
 import { listSome, type WallTime } from "../../base/index.ts";
 import type { Node, Task } from "../../gen/skep/v1/objects.ts";

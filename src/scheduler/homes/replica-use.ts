@@ -1,4 +1,11 @@
-// Finds where replicas write data that has no home, and keeps the row of its copies in line with that. Pure.
+// Tracks the copies of a volume that several replicas write on different nodes. Such a volume has no single home, so
+// the table `replicaCopies` lists its copies, and a prune spares those with writes of their own. Pure.
+//
+// For example, a stack starts `web` with two replicas and the volume `uploads`:
+//
+// 1. They run on h1 and h2, and each node creates the volume. `updateReplicaCopies` lists both copies as in use.
+// 2. h2 is drained. Its copy stays in the list, as one whose replica has left.
+// 3. The volume later gets a home. Its row takes over the list, and the row in `replicaCopies` is deleted.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import { ReplicaCopies, type Volume } from "../../gen/skep/v1/volume.ts";

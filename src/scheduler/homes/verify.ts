@@ -1,4 +1,6 @@
-// Concludes from a node's answer whether a home still has its data, and what the older copies contain. Pure.
+// Interprets a node's report about a volume. For the volume's home node, it decides whether the data is present,
+// missing, or replaced by another volume of the same name. For another node, it decides whether an old copy has writes
+// that the home lacks. Pure: verifier.ts asks the nodes.
 
 import { listSome, millis, wallTime } from "../../base/index.ts";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.ts";

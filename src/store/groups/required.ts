@@ -1,5 +1,11 @@
-// A deploy ties a service to the sources of its `volumes_from`, because it cannot know whether their images have a
-// VOLUME. The tasks of the sources show whether the tie is needed.
+// Finds out which members of a group really must share a node. A deploy groups a service with the sources of its
+// `volumes_from`, because it cannot know whether their images have a VOLUME. Their tasks show that later.
+//
+// For example, `web` has `volumes_from: [assets]`, and no node has the capacity for both:
+//
+// 1. `assets` runs, and its task reports no anonymous volume. The two share no written data either.
+// 2. `requiredMembersOf` returns only `web`, so the scheduler may place it on another node.
+// 3. If `assets` had reported an anonymous volume, the result would be undefined, and `web` would wait.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";

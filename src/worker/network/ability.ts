@@ -1,4 +1,13 @@
-// Decides from a host's addresses and routes whether it can take part in overlay networks, and how. Pure.
+// Tells the leader whether this host supports overlay networks, and with which address and MTU. It also lists the
+// host's routes, which new subnets must avoid. Pure: the input is the output of `ip -j`.
+//
+// The *data-path address* is the address from which the host sends VXLAN packets, as with Docker's `--data-path-addr`.
+// For example, a cloud host advertises 203.0.113.1, and has 10.0.0.5 on eth0:
+//
+// 1. No interface has 203.0.113.1, so that address belongs to a NAT router. The data-path address is 10.0.0.5.
+// 2. The result has eth0's MTU and the route 10.0.0.0/24, and `missing` is empty.
+// 3. Suppose that peers have reached this node at 192.168.7.2 instead, on a VPN that the manager is on too. If the VPN
+//    is still down after a reboot, the node keeps that address. `missing` then says that no interface has it.
 
 import { isIpv6, type Log, listSome, parseCidr } from "../../base/index.ts";
 import type { OverlayAbility } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,10 @@
-// Decides who owns the project files in a directory that several services mount. Pure.
+// Decides which user owns the project files in a directory that several services mount. Pure.
+//
+// For example, `nginx` runs as root and reads ./www, and `php` and `cron` write it as the users 33 and 1000:
+//
+// 1. `nginx` starts first, so root owns the files.
+// 2. `php` starts. A writer outranks a reader (`roles`), so user 33 gets them.
+// 3. `cron` has the same role. Its task was created later, so it has less *seniority*, and user 33 keeps the files.
 
 import { isRecord } from "../../base/index.ts";
 

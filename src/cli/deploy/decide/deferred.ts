@@ -1,5 +1,9 @@
-// Some parts of a spec follow from other services, or only keep the books. They are no reason for an update, which would
-// run a `pre_start` step again, so they are sent along with the next change. Pure.
+// Holds back changes to bookkeeping labels until a service has a real change, so that they cause no update of their
+// own. Pure.
+//
+// For example, a `pre_start` step has a label that lists the other members of its group. Adding a member changes that
+// label, and an update would run the migration again. So `defer` splits the label off before the specs are compared,
+// and `withDeferred` adds it to the next real update.
 
 import type { StackService } from "../../../compose/index.ts";
 import { type ContainerSpec, type Labels, type ServiceSpec, withContainer } from "../../../docker/index.ts";

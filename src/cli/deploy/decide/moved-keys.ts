@@ -1,6 +1,13 @@
-// The conversion moves some keys of a service into the spec of another: a sidecar's ports, sites and names go to the
-// owner of its network, and `links` gives an alias to its target. Those keys change when the service that asked for them
-// is deployed, and only then. Pure.
+// Handles the Compose keys that end up in another service's spec. A sidecar's ports, sites and names go to the owner of
+// its network, and `links` adds an alias to its target. They must change exactly when the service that has the key in
+// the file is deployed. Pure.
+//
+// For example, `proxy` has `network_mode: service:app` and publishes port 8080, so the port is in the spec of `app`:
+//
+// 1. The user changes that port to 9090, and also changes the image of `app`.
+// 2. `up app` deploys the new image, but `ownerSpec` keeps 8080, and `keptKeyWarnings` says so.
+// 3. `up --no-deps proxy` makes `app` a *receiver*: `receivedSpec` gives it port 9090, and changes nothing else in it.
+
 import { isRecord, tryParseJson } from "../../../base/index.ts";
 import type { Stack, StackService } from "../../../compose/index.ts";
 import {

@@ -1,4 +1,13 @@
-// The parts of a service's sites that the leader cannot try before the deploy has begun.
+// Adapts the site labels of a spec for the leader's dry run, the *trial*. The dry run comes before the deploy has
+// changed anything, so it would refuse a label that depends on one of those changes.
+//
+// For example, a deploy creates the secret `users`, and sets `skep.http.password: users` on `web`:
+//
+// 1. The secret does not exist yet, so `siteTrial` checks its content here, and tries the spec without the new label.
+// 2. `pending` lists the secret, and `withoutTrialSites` removes what the dry run says about the site.
+// 3. The deploy itself creates the secret, and then sends the real labels.
+//
+// A new certificate, and ports 80 and 443 that another service has yet to give up, are handled in the same way.
 
 import { type Plan, type ServiceSpec } from "../../../docker/index.ts";
 import {

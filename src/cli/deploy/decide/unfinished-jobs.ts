@@ -1,5 +1,13 @@
-// Decides what a start does about a migration: a `pre_start` step, or a job. It runs none that belongs to a release which
-// is not in effect, unless the command names it. A step runs only if its service has yet to get past it. Pure.
+// Decides whether `start` and `restart` run a database migration, which is a `pre_start` step or a job. Pure.
+//
+// For example, `web` has the step `migrate`:
+//
+// 1. `compose create` has sent both. The step has never run, so it is `due`, and `start` runs it before `web`.
+// 2. Later, a deploy sends a new step, which fails, so `web` keeps its old spec.
+// 3. After a `stop`, `start` brings back that old `web`. The step belongs to a release that is not in effect, so it is
+//    `skipped` with a warning.
+//
+// A job that the command names always runs.
 
 import { imageOf, type Service } from "../../../docker/index.ts";
 import { objectName } from "../read/members.ts";

@@ -1,4 +1,16 @@
-// Finds what a person has done to a stack, and what an automatic deploy would undo. Pure.
+// Keeps a CI deploy from undoing a manual change to a stack. Such a change puts the stack on *hold*, and a deploy with
+// `--auto` is then refused. Pure.
+//
+// For example:
+//
+// 1. The CI deploys release 7 of `shop`.
+// 2. Ana fixes an outage with `service update --image` on `shop_web`. The service now differs from release 7, which is
+//    the hold `drift`.
+// 3. The next push is refused with the message of `heldText`.
+// 4. A deploy without `--auto` makes release 8, which ends the hold. If it overwrites Ana's image, `droppedHotfixes`
+//    words the warning.
+//
+// A rollback, a deploy of uncommitted changes, a stop, a paused update and a removal are holds too.
 
 import { humanDuration, listSome, millis } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,5 +1,12 @@
-// Decides whether a new spec begins with canaries, and what it does to canaries that wait or to a paused update (R-420
-// to R-424). It is part of the transaction that writes the spec, so no old task is ever restarted with the new spec.
+// Decides whether an update begins with canaries, and what it does to waiting canaries or a paused update (R-420 to
+// R-424). It runs in the transaction that stores the spec, so no old task is ever restarted with the new spec.
+//
+// For example, `web` runs revision 1, the *stable* revision, and has `skep.canary=1`:
+//
+// 1. An update stores revision 2 with a new image. `withRollout` sets `updateStatus.canary`, and the old tasks stay.
+// 2. Another update stores revision 3 with a third image. The canaries start over, and revision 1 is still the stable
+//    one.
+// 3. An update that also changed the published ports would be refused, because that affects the old tasks at once.
 
 import { rpcError } from "../../../base/index.ts";
 import { type Service, type Task, TaskState, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,11 @@
-// A deploy may give the data of a stopped orphan to a new service. Only one of the two may then run. Pure.
+// Keeps two services from writing the same data after one has been renamed. An *orphan* is a service that is still in
+// the stack, but no longer in its Compose file. Pure.
+//
+// For example:
+//
+// 1. A user stops `db`, renames it to `postgres` in the file, and deploys without `--remove-orphans`.
+// 2. `db` is a stopped orphan, so `postgres` may take over its volume, and starts.
+// 3. The user starts `db` again. `requireNoSuccessor` refuses, because two database servers would corrupt the volume.
 
 import { millis, SwarmError } from "../../../base/index.ts";
 import type { Service, Task } from "../../../gen/skep/v1/objects.ts";

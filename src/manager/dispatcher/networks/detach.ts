@@ -1,4 +1,4 @@
-// Delays the stop request a task until no node sends the task new connections (DP7). None of this is stored: a new
+// Delays the request to stop a task until no node sends the task new connections (DP7). None of this is stored: a new
 // leader asks the nodes again.
 
 import type { Counter, Environment, Timer } from "../../../base/index.ts";
@@ -51,7 +51,7 @@ export class Detach {
     this.#timeouts = modules.metrics.counter("skep_dispatcher_detach_timeouts_total", help);
   }
 
-  /** Whether the task's node must not get the stop request it yet. */
+  /** Whether the task's node must not be told to stop it yet. */
   delaysStop(task: Task): boolean {
     return this.#isLeaving(task) && this.#tasks.get(task.id) !== "released";
   }

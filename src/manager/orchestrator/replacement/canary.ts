@@ -35,7 +35,7 @@ export function decideCanary(context: ServiceContext, task: Task, slot: readonly
   const node = next.node(task.nodeId);
   if (task.nodeId !== "" && (isLost(node) || isDraining(node))) return stop(task);
   if (state === TaskState.RUNNING || isUnhealthy(task)) {
-    // The node reports that the canary is unhealthy, and waits for the stop request it.
+    // The node reports that the canary is unhealthy, and waits for the request to stop it.
     const error = task.status?.err;
     return error ? fail(task, `canary ${slotName(next, task)} failed: ${error}`) : wait;
   }

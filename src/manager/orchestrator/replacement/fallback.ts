@@ -1,8 +1,14 @@
-// While an update is paused, a slot keeps the revision that last served there, until the new revision has worked there.
+// Chooses the revision of a slot's next task while an update is paused, so that a broken update does not spread.
 //
-// A slot that the update has not reached gets its old revision again after a crash, a reboot, a drain or an outage. A
-// start-first slot also gives up a new revision that has failed. A stop-first slot does that only in place of a
-// rollback, because the new task may have changed its data.
+// For example, `web` has two replicas at revision 1, its last good revision. Its update is start-first:
+//
+// 1. Revision 2 starts in slot 1, and crashes. The update pauses.
+// 2. Revision 2 has never worked in slot 1, so the slot gives it up. `decideFallback` stops the task that would retry
+//    it. If the old task has already stopped, a new task of revision 1 follows.
+// 3. Slot 2, which the update has not reached, loses its task in a reboot. `revisionFor` gives it revision 1 again.
+//
+// A stop-first slot stays at revision 2 once such a task has started, because that task may have changed its data. The
+// exception is an update that should have rolled back, but whose rollback is blocked.
 
 import { millis } from "../../../base/index.ts";
 import { type Task, TaskState, UpdateState } from "../../../gen/skep/v1/objects.ts";

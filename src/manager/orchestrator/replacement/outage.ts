@@ -1,7 +1,14 @@
-// Decides what happens to the tasks of a node that fell silent (R-207). Replacements start at once. But stopping a
-// healthy container cannot be undone, so the old task stays wanted until its replacement runs. If the node returns
-// first, the replacement goes. A job that runs at most once gets no replacement, and its task counts as lost.
-// In a mass failure the replacement is deferred, and pace.ts starts it.
+// Decides what happens to the tasks of a node that has stopped responding (R-207). Stopping a healthy container cannot
+// be undone, so such a task is only marked as *stranded* until its replacement runs.
+//
+// For example, h1 is cut off from the managers while it runs `web.1`:
+//
+// 1. `decideOutage` marks the task as stranded, and has a replacement created, which is placed on h2.
+// 2. If the replacement starts first, the stranded task is told to stop.
+// 3. If h1 returns first, `endOutage` removes the replacement, and the old container runs on.
+//
+// A job that runs at most once gets no replacement, and its task counts as lost. When most nodes fail together, the
+// replacement is deferred until pace.ts starts it.
 
 import { millis } from "../../../base/index.ts";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

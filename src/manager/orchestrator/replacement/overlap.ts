@@ -1,6 +1,12 @@
-// Decides which of a slot's replicas stays when it has several (R-403, R-416). Under start-first the others stop once a
-// task of the current spec runs. A stop-first slot has several only if its order changed during a replacement. The task
-// that got further then stays, and the other is made again when it is due.
+// Decides which task stays when a slot has several at once (R-403, R-416).
+//
+// For example, `web.1` runs the task A, and a start-first update creates B:
+//
+// 1. While B is starting, both stay.
+// 2. Once B is ready, A stops. If B's spec has failed in this slot before, B must first run for the `monitor` period.
+// 3. If B fits only in A's place, and the user has not asked for start-first, A stops once B's image is pulled.
+//
+// A stop-first slot has several tasks only if its order changed during a replacement. The one that got further stays.
 
 import { type Task, TaskState, WaitStage } from "../../../gen/skep/v1/objects.ts";
 import {

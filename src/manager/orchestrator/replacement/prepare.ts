@@ -1,8 +1,12 @@
-// A stop-first replacement makes its candidate first, and delays it. The old task stops when the candidate's node has
-// pulled the image and created the container. So a wrong tag or a full subnet stops no running task (R-417).
+// Decides when the old task of a stop-first replacement may stop. The new task, the *candidate*, is created first
+// without being started. So a wrong tag or a full subnet stops no running task (R-417).
 //
-// A candidate that finds no node may need the capacity of the old task, such as its host port. Then the old task stops
-// when its own node has the image. If that pull fails, the candidate is rejected, as after a failed pull of its own.
+// For example, `db` is updated from postgres:17 to postgres:18:
+//
+// 1. The candidate gets the desired state READY. Its node pulls the image and creates the container.
+// 2. Once the candidate reports READY, the old task stops, and then the candidate starts.
+// 3. If the candidate finds no node, it may need the old task's resources, such as its host port. The old task then
+//    stops as soon as its own node has pulled postgres:18. If that pull fails, the candidate is rejected instead.
 
 import { type Task, TaskState, WaitStage } from "../../../gen/skep/v1/objects.ts";
 import { isJob, isServing, readSlot, replacementOf, roleOf, stateOf } from "../../../model/index.ts";

@@ -1,4 +1,13 @@
-// The next step of a group on its way into Skep. It follows from what both swarms show, so any command can resume. Pure.
+// Decides the next step in migrating one group of services from Docker Swarm to Skep. The step follows from what both
+// swarms show, so any command can resume the migration. Pure.
+//
+// For example, `db` is *exclusive*: it writes a volume, so it must never run in both swarms. `web` may overlap:
+//
+// 1. `prepare` creates the containers of both in Skep, and starts `web` with its ports closed.
+// 2. `pauseDocker` pauses Docker's nodes, so that Docker starts no further task.
+// 3. `db` is *parked* in Docker: it is scaled to zero, and its container stops.
+// 4. `takeOver` starts `db` in Skep, and routes the published ports to Skep.
+// 5. `verify` waits until the group is healthy, and `leaveDocker` parks `web` too.
 
 import { differences } from "../../../docker/index.ts";
 import { isParked } from "../../docker/index.ts";

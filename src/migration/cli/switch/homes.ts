@@ -1,4 +1,14 @@
-// Finds the nodes on which a group's slots are in Skep. Their data may have migrated since the group left Docker.
+// Before `skep move back` returns services to Docker, finds the node that now has each replica's data. That node is the
+// replica's *home*, and it may have changed while the service ran in Skep.
+//
+// For example:
+//
+// 1. Docker ran `db.1` on h1, and the migration's journal says so.
+// 2. In Skep, a user moves its volume to h2.
+// 3. `withSkepHomes` asks Skep for the volume's home, or else for the node of the slot's latest task. It translates
+//    h2's node ID into Docker's, and `recordSkepHomes` stores that, so Docker starts `db.1` on h2.
+// 4. If h2 has joined only the Skep swarm, the command fails, and asks the user to move the volume first.
+
 import { mapAtMost } from "../../../base/index.ts";
 import { type Client, filtersParam, unlessNotFound } from "../../../cli/client.ts";
 import { CliError } from "../../../cli/errors.ts";

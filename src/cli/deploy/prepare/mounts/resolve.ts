@@ -1,4 +1,14 @@
-// Decides where each mount gets its content, and why. Pure.
+// Decides for each mount of a deploy whether the CLI uploads its files, and gives the reason that `stack plan` prints.
+// Pure.
+//
+// For example, a project mounts `./conf:ro` and `./www`, and both have files in Git:
+//
+// 1. Deployed from a laptop, no node has either path. `./conf` becomes a `copy`, which is stored with the release.
+//    Tasks may write `./www`, so it is `synced`: a directory on the node, into which the project's files are merged.
+// 2. Deployed from a checkout on the only node, both paths are there already. Each stays a `bind`, and nothing is sent.
+// 3. With `--auto`, `./conf` is a `copy` even there, so that a `git pull` cannot change a running release.
+//
+// In `resolveReadOnly` and `resolveWritable`, the first rule that applies decides.
 
 import type { Mount, PathPresence } from "../../../../docker/index.ts";
 import { isSynced, type ProjectPath } from "./project-paths.ts";

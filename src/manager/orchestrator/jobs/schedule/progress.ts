@@ -1,4 +1,13 @@
-// Evaluates the present run of a scheduled job by its tasks.
+// Tells from its tasks whether the current run of a cron job is still working, is stalled, or has ended. Pure.
+//
+// For example, a nightly job has one task:
+//
+// 1. While the task is running, the run is `working`.
+// 2. The task fails, and waits for its restart delay. The run is `stalled`, so it does not block the next run.
+// 3. The new task exits with 0, and the run has `ended` with the state `complete`.
+//
+// With the restart condition `none`, a task on an unreachable node makes the run `lost`. `lateResult` corrects that if
+// the node returns and reports the real outcome.
 
 import { listSome, millis } from "../../../../base/index.ts";
 import { type Task, TaskState } from "../../../../gen/skep/v1/objects.ts";
