@@ -14,7 +14,9 @@ export function limitsPage(sources: readonly Source[]): string {
   const sections = [...new Set(limits.map(({ section }) => section))].sort();
   return page(
     "Limits",
-    "These are Skep's built-in limits, timeouts and intervals. Each value is a maximum, unless its row says otherwise.",
+    "These are Skep's built-in limits and timeouts. Each value is a maximum, unless its row says otherwise. The ranges " +
+      "of [labels](labels.md) and the timeouts of [deploys](deploys.md#startup-timeouts), [requests to sites]" +
+      "(sites.md#requests-during-updates-and-crashes) and [node failures](operations.md#node-failures) are on those pages.",
     ...sections.flatMap((title) => [
       `## ${title}`,
       table(

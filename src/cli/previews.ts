@@ -10,7 +10,7 @@ import type { StackLock } from "./releases/lock.ts";
 import { readStackHistory, stackPath } from "./releases/path.ts";
 import { withSlowNotice } from "./slow-notice.ts";
 
-/** @limit Stacks: default memory limit of a preview's task */
+/** The default memory limit of a preview's task. */
 const memoryBytes = 1024 * 1024 * 1024;
 const oomScore = 500;
 

@@ -39,10 +39,7 @@ declare const SKEP_VERSION: string;
 /** While the disk is full, systemd is told after each check to wait this much longer for the start. */
 const diskFullExtensionMs = 30_000;
 
-/**
- * If the daemon has not stopped after this time, its process is ended.
- * @limit Nodes: daemon shutdown timeout
- */
+/** If the daemon has not stopped after this time, its process is ended. */
 const stopTimeoutMs = 15_000;
 
 /**

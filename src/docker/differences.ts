@@ -3,7 +3,7 @@
 import { isRecord } from "../base/index.ts";
 import type { PlannedChange } from "./insight.ts";
 
-/** @limit Services: changed fields that a plan lists; it counts the others */
+/** Changed fields that a plan lists; it counts the others. */
 const differencesMax = 200;
 
 export function differences(before: unknown, after: unknown): readonly PlannedChange[] {

@@ -72,7 +72,7 @@ export function directoryMark({ birthtimeNs, ino }: { readonly birthtimeNs: bigi
   return (birthtimeNs || ino).toString(36);
 }
 
-/** @limit Stacks: days that a node keeps a file that `--replace-changed` has replaced */
+/** Days that a node keeps a file that `--replace-changed` has replaced. */
 export const replacedKeptDays = 7;
 
 /** The content of a mount's `replaceChanged`. */

@@ -21,7 +21,7 @@ const someEventsMax = 500;
 const fewEventsMax = 200;
 /** @limit History: characters in the message of a journal entry */
 export const journalMessageMax = 400;
-/** @limit History: longest time between two repeats that share a journal entry */
+/** The longest time between two repeats that share a journal entry. */
 const repeatMs = 15 * 60_000;
 export const journalDaysMs = 30 * 24 * 3_600_000;
 const nameMax = 256;

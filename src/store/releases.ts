@@ -9,7 +9,7 @@ import { type Happening, journalMessageMax } from "./journal.ts";
 import { previewsIn } from "./previews.ts";
 import type { View } from "./view.ts";
 
-/** @limit History: services that the journal entry of a release names; it counts the others */
+/** Services that the journal entry of a release names; it counts the others. */
 const releaseServicesMax = 20;
 
 const releaseResults: Readonly<Record<string, readonly [Happening["severity"], words: string]>> = {

@@ -23,14 +23,14 @@ import type { Networks } from "./network/index.ts";
 import type { Sites } from "./sites/sites.ts";
 import type { Tasks } from "./tasks/tasks.ts";
 
-/** @limit Nodes: time that open requests get when a host shuts down, first in its proxy and then in its tasks */
+/** The time that open requests get when a host shuts down, first in its proxy and then in its tasks. */
 const finishMs = 5_000;
 /** Without a leader, no balancer takes the tasks out. */
 const leaderMs = 2_000;
 /** The other nodes get their rows together with this one, and need this long to apply them. */
 const balancersMs = 500;
 const rowsPollMs = 50;
-/** @limit Nodes: time that other replicas are preferred after an engine's restart, while its tasks are not ready */
+/** The time that other replicas are preferred after an engine's restart, while its tasks are not ready. */
 const resumeMaxMs = 60_000;
 const resumePollMs = 250;
 

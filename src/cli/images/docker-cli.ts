@@ -18,7 +18,7 @@ type Env = Readonly<Record<string, string | undefined>>;
 const outputBytesMax = 16 * 1024 * 1024;
 /** @limit Images: response timeout of the build engine, except during a build or an export */
 const answerMs = 120_000;
-/** @limit Images: time that `compose up` gives the build engine to list its builds */
+/** The time that `compose up` gives the build engine to list its builds. */
 const tagsTimeoutMs = 10_000;
 
 export interface LocalImage {

@@ -21,7 +21,7 @@ export interface PackerOptions {
   readonly isQuiet: boolean;
 }
 
-/** @limit Stacks: size up to which a changed directory is sent whole */
+/** The size up to which a changed directory is sent whole. */
 const wholeBytesMax = 1024 * 1024;
 /** Reading blocks the process, which must go on renewing the stack's lock. */
 const turnMs = 200;

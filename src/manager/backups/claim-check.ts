@@ -8,7 +8,7 @@ import type { BackupModules } from "./modules.ts";
 import { takeOver } from "./setup.ts";
 import { Displaced, Target } from "./target.ts";
 
-/** @limit Backups: time that an only manager waits for the backup target before it starts tasks with data */
+/** The time that an only manager waits for the backup target before it starts tasks with data. */
 export const claimWaitMs = 10_000;
 /** Timeout for a restored swarm to mark the original as replaced, and again to take over its target. */
 const replaceMs = 60_000;

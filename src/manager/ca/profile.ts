@@ -17,7 +17,7 @@ const longAgoMs = Date.UTC(2000, 0);
  * @limit Nodes: shortest `--cert-expiry`
  */
 export const nodeExpiryMinMs = 3_600_000;
-/** @limit Nodes: default `--cert-expiry` */
+/** The default `--cert-expiry`. */
 export const nodeExpiryDefaultMs = 90 * 24 * 3_600_000;
 /** The root lives 20 years of 365 days. */
 const rootExpiryMs = 630_720_000_000;

@@ -23,7 +23,7 @@ const orderRetryFirstMs = 5 * 60_000;
 const orderRetryMaxMs = 6 * 3_600_000;
 /** @limit Sites: longest retry delay that a CA can request */
 const retryAfterMaxMs = 7 * 24 * 3_600_000;
-/** @limit Sites: interval between checks of a domain name that does not reach the swarm */
+/** The interval between checks of a domain name that does not reach the swarm. */
 const checkRetryMaxMs = 5 * 60_000;
 const checkRetryFirstMs = 5_000;
 /** Let's Encrypt sends a long link to a user whose orders it has paused. */

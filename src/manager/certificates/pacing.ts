@@ -12,7 +12,7 @@ export interface Confirmations {
   readonly waiting: number;
 }
 
-/** @limit Sites: time that a first certificate order waits for all nodes to serve the name */
+/** The time that a first certificate order waits for all nodes to serve the name. */
 const firstConfirmationWaitMs = 2 * 60_000;
 /** A renewal waits less, because a silent node still serves the name. */
 const renewalConfirmationWaitMs = 20_000;

@@ -4,7 +4,7 @@ import { millis } from "../../base/index.ts";
 import { isBehindNat, isExposed, isPrivateAddress, zoneOf } from "../../model/index.ts";
 import type { View } from "../../store/index.ts";
 
-/** @limit Nodes: silence before a node across the internet is Down, unless `--dispatcher-heartbeat` is set */
+/** The silence before a node across the internet is Down, unless `--dispatcher-heartbeat` is set. */
 const internetGraceMs = 20_000;
 
 /** The least silence after which the node is Down. `origin`: the address of its latest session with this leader. */

@@ -6,15 +6,9 @@ import { type DiskFault, NodeState, type NodeStatus, type ResumingTasks } from "
 import { deepEqual, slackMsOf } from "../../model/index.ts";
 import { tooOldText } from "../../store/index.ts";
 
-/**
- * A daemon that announced a restart may be away for this long.
- * @limit Nodes: time that a daemon restart can take without losing tasks
- */
+/** A daemon that announced a restart may be away for this long. */
 export const restartGraceMs = 30_000;
-/**
- * An engine may be silent for this long before its node is DOWN.
- * @limit Nodes: time that an engine can be down without losing tasks
- */
+/** An engine may be silent for this long before its node is DOWN. */
 export const engineGraceMs = 15_000;
 
 /** Docker's text for a node that fell silent. */
@@ -22,7 +16,7 @@ export const heartbeatFailure = "heartbeat failure";
 const leftMessage = "node is shutting down or leaving the swarm";
 const shutdownMessage = "host is shutting down";
 const faultLengthMax = 1_000;
-/** @limit Nodes: tasks of a rebooted node that get traffic again one by one; any more wait for each other */
+/** Tasks of a rebooted node that get traffic again one by one; any more wait for each other. */
 const resumingTasksMax = 1_000;
 
 /** All times are monotonic milliseconds of this leader. */

@@ -33,7 +33,7 @@ import { TaskSet, touchedMax } from "./task-set.ts";
 const reportsMax = 16;
 /** The most requests of users that wait for an agent that does not read. */
 const requestsMax = 100;
-/** @limit Sites: time for which a node keeps the old service of a route reachable while its proxy reloads */
+/** The time for which a node keeps the old service of a route reachable while its proxy reloads. */
 const switchMs = 5_000;
 
 export type ManagerPayload = NonNullable<ManagerMessage["message"]>;

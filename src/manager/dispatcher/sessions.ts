@@ -70,7 +70,7 @@ import type { StatusReports } from "./status-reports.ts";
 const openTimeoutMs = 30_000;
 /**
  * The maximum number of open streams, including those that have not identified themselves.
- * @limit Nodes: connected nodes; 5,000 simulated nodes with 1,000,000 tasks recovered from a killed leader, if 64 dialled at once
+ * @limit Nodes: connected nodes
  */
 export const sessionsMax = 10_000;
 

@@ -10,8 +10,8 @@ import type { ProblemKinds } from "./problems/kind.ts";
 
 const namedMax = 5;
 /**
- * By then the largest service has all its replacements. The nodes that are still down keep their own problems.
- * @limit Logs and dashboards: time for which a mass node failure is reported as a swarm problem
+ * The time for which a mass node failure is reported as a swarm problem. By then the largest service has all its
+ * replacements. The nodes that are still down keep their own problems.
  */
 const lastsMs = 3_600_000;
 

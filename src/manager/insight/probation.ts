@@ -16,10 +16,7 @@ import { slotKeyOf, type View } from "../../store/index.ts";
 import { isUpToDate } from "../control/index.ts";
 import { slotName } from "./names.ts";
 
-/**
- * After this time a task counts as recovered, whatever its slot did before.
- * @limit Stacks: time that a task must run after repeated failures, before its service has converged
- */
+/** After this time a task counts as recovered, whatever its slot did before. */
 const probationMaxMs = 5 * 60_000;
 /** Lifetimes vary, and the report of a failure takes a moment. */
 const lifetimeFactor = 1.5;

@@ -7,7 +7,7 @@ import type { Election } from "./leader-watch.ts";
 import { aboutSwarm } from "./objects.ts";
 import type { Write } from "./problems.ts";
 
-/** @limit History: time without a leader that gets its own journal entry and notification */
+/** The time without a leader that gets its own journal entry and notification. */
 const leaderlessMinMs = 30_000;
 const markId = "leader";
 

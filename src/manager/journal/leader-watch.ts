@@ -6,7 +6,7 @@
 import { type Clock, type Disk, settledWithin, type Timer } from "../../base/index.ts";
 import { crc32c } from "../../raft/index.ts";
 
-/** @limit History: precision of the time without a leader, after all managers were down */
+/** The precision of the time without a leader, after all managers were down. */
 const saveEveryMs = 10_000;
 const lastSaveMs = 1_000;
 /** Beside the log, so that it is deleted with it. */

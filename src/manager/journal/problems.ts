@@ -6,10 +6,7 @@ import { JournalMark } from "../../gen/skep/v1/journal.ts";
 import { type Happening, journalEventOf, type Transaction, type View } from "../../store/index.ts";
 import { aboutService, aboutVolume } from "./objects.ts";
 
-/**
- * A problem counts when two looks in a row find it.
- * @limit History: interval at which the journal looks for problems
- */
+/** The interval at which the journal looks for problems. A problem counts when two looks in a row find it. */
 export const lookEveryMs = 15_000;
 /** A problem has ended when this many further looks miss it. A new leader needs that long to hear from all nodes. */
 const missesMax = 4;

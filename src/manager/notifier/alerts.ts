@@ -10,9 +10,9 @@ const lastingMs = 60_000;
  * @limit Notifications: time that a problem must be absent before it is reported as resolved
  */
 const clearMs = 30_000;
-/** @limit Notifications: longest delay before a flapping problem is reported as resolved */
+/** The longest delay before a flapping problem is reported as resolved. */
 const clearMaxMs = 3_600_000;
-/** @limit Notifications: delay for grouping a burst of problems into one notification */
+/** The delay for grouping a burst of problems into one notification. */
 const gatherMs = 20_000;
 /** A new leader counts this much of a problem's age. Its first view may be wrong, so it watches for the rest. */
 const inheritedMaxMs = 40_000;

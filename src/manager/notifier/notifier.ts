@@ -12,11 +12,11 @@ import { outageAlert } from "./outage.ts";
 const lookEveryMs = 5_000;
 /** @limit Notifications: minimum interval between notifications */
 const messageGapMs = 30_000;
-/** @limit Notifications: initial backoff after a failed notification; it doubles with each failure */
+/** The initial backoff after a failed notification; it doubles with each failure. */
 const retryMs = 10_000;
-/** @limit Notifications: maximum backoff after a failed notification */
+/** The maximum backoff after a failed notification. */
 const retryMaxMs = 600_000;
-/** @limit Notifications: interval between heartbeats to the external monitor */
+/** The interval between heartbeats to the external monitor. */
 const monitorEveryMs = 60_000;
 const messageMax = 400;
 

@@ -18,10 +18,7 @@ import { outcomeOf } from "./step.ts";
 import { followsData, steadyMsOf } from "./subjects.ts";
 import { advance, begin, endRequest, failedNodesOf, withoutFailures, withWait } from "./write.ts";
 
-/**
- * The most steps under way in the swarm.
- * @limit Services: concurrent rebalance steps in the swarm
- */
+/** The most rebalance steps under way in the swarm. */
 const stepsMax = 4;
 /** Steps begin at least this far apart, and the steps under way are checked this often. */
 const paceMs = 1_000;

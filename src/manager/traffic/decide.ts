@@ -18,7 +18,7 @@ import type { TrafficAssessment } from "./evaluate.ts";
 
 /** A proxy needs a while to find a new task. So canaries that are not due get their note only after this time. */
 const noteAfterMs = 20_000;
-/** @limit Services: time without traffic before a canary that is due for promotion is reported as a problem */
+/** The time without traffic before a canary that is due for promotion is reported as a problem. */
 const warnAfterMs = 60_000;
 
 export interface TrafficObservation {

@@ -5,7 +5,7 @@
 
 import type { Tally } from "./tally.ts";
 
-/** @limit Services: requests per second per task that may be just health checks and other polling */
+/** Requests per second per task that may be just health checks and other polling. */
 const pollRateMax = 2;
 /** A canary with this many requests a second has traffic, however busy the old tasks are. */
 const servingRate = 10;

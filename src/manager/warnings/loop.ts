@@ -11,7 +11,7 @@ import { type SiteSources, siteFinding } from "./site-reader.ts";
 const lookEveryMs = 60_000;
 /** A disk's trend takes hours to show. */
 const looksPerDiskLook = 15;
-/** @limit Logs and dashboards: interval at which the figures in an open early warning are renewed */
+/** The interval at which the figures in an open early warning are renewed. */
 const describeEveryMs = 30 * 60_000;
 
 export type WarningLoopModules = WriterModules & HostSources & SiteSources;

@@ -5,7 +5,7 @@
 
 import type { SiteLogEntry } from "../../docker/index.ts";
 
-/** @limit Sites: failing paths in an early warning */
+/** The most failing paths that an early warning names. */
 const pathsMax = 3;
 const segmentsMax = 3;
 const requestsMin = 3;

@@ -15,7 +15,7 @@ import { type Counts, recentShareOf, siteVerdict, thresholdOf, usualShareOf } fr
 const hourMs = 3_600_000;
 /** The errors of a service without tasks have a problem of their own. They stay in the series for this long. */
 const servingMinMs = 2 * 60_000;
-/** @limit Sites: newest failed requests from which an early warning takes its paths */
+/** The newest failed requests from which an early warning takes its paths. */
 const sampleMax = 500;
 
 export interface SiteSources {

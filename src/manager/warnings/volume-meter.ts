@@ -15,7 +15,7 @@ import {
 import { agentCan, LeaderLoop, type RowChange, type WriterModules } from "../../store/index.ts";
 import { measureVolumes } from "../insight/index.ts";
 
-/** @limit Nodes: interval between measurements of the disks of a node that is short of disk space */
+/** The interval between measurements of the disks of a node that is short of disk space. */
 const measureEveryMs = 10 * 60_000;
 /** Freed or newly used space makes the sizes wrong at once. A measurement walks all files, so it has a minimum pause. */
 const pauseMinMs = 30_000;

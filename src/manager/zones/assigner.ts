@@ -17,8 +17,8 @@ const retryMs = { first: 1_000, max: 300_000 };
 /** A node that joined within this time changes its zone at once, before it gets tasks. */
 const newNodeMs = 300_000;
 /**
- * A saturated link can look like distance for a while.
- * @limit Networks: time for which an established node must be distant before it leaves its zone
+ * The time for which an established node must be distant before it leaves its zone. A saturated link can look like
+ * distance for a while.
  */
 const confirmMs = 120_000;
 const confirmEveryMs = 15_000;

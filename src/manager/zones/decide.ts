@@ -6,8 +6,8 @@ import type { Node } from "../../gen/skep/v1/objects.ts";
 import { nearMs } from "../../model/index.ts";
 
 /**
- * The gap to `nearMs` keeps a node at the boundary from changing back and forth.
- * @limit Networks: round-trip time above which a node gets another zone
+ * The round-trip time above which a node gets another zone. The gap to `nearMs` keeps a node at the boundary from
+ * changing back and forth.
  */
 const farMs = 10;
 /** @limit Networks: measured zones; further distant nodes share the last one */

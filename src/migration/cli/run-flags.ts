@@ -5,7 +5,7 @@ import type { FlagValues } from "../../cli/flags/flag.ts";
 import { positiveDuration } from "../../cli/flags/quantities.ts";
 import { hostFlags } from "./connect.ts";
 
-/** @limit Migration: groups that migrate at once, by default */
+/** Groups that migrate at once, by default. */
 export const groupsAtOnce = 32;
 /** @limit Migration: default timeout for each step of a group, plus the start period or stop grace period */
 export const stepTimeoutMs = 120_000;

@@ -57,8 +57,8 @@ export function intrudersAmong(
 }
 
 /**
- * Bounds the node's description.
- * @limit Migration: conflicts with Docker's swarm that a node reports; with more, the last entry counts the others
+ * Conflicts with Docker's swarm that a node reports; with more, the last entry counts the others. Bounds the node's
+ * description.
  */
 const conflictsMax = 500;
 const namesMax = 20;

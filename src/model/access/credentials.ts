@@ -31,7 +31,7 @@ export interface AccessPki {
 }
 
 const dayMs = 24 * 3_600_000;
-/** @limit Access: validity of a credential without `--expires` */
+/** The validity of a credential without `--expires`. */
 export const credentialValidDefaultMs = 90 * 24 * 3_600_000;
 const validMinMs = 1_000;
 /** @limit Access: longest validity of a credential */

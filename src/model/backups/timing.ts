@@ -11,16 +11,16 @@ const hourMs = 3_600_000;
 const skewMs = 5 * 60_000;
 /** Initial backoff after a failure; it quadruples with each further failure. */
 const retryFirstMs = 30_000;
-/** @limit Backups: maximum backoff after a failure */
+/** The maximum backoff after a failure. */
 const retryMaxMs = 6 * hourMs;
-/** @limit Backups: time past its schedule before a backup is reported as late, and may stop a busy task */
+/** The time past its schedule before a backup is reported as late, and may stop a busy task. */
 const lateMs = 2 * hourMs;
-/** @limit Backups: interval between checks */
+/** The interval between checks. */
 const checkEveryMs = 7 * 24 * hourMs;
-/** @limit Backups: time from a failed check to the next check */
+/** The time from a failed check to the next check. */
 const recheckMs = 24 * hourMs;
 
-/** @limit Backups: interval between restore tests */
+/** The interval between restore tests. */
 const restoreTestEveryMs = 4 * checkEveryMs;
 
 export function hasOpenRequest({ requested, answered }: BackupRecord): boolean {

@@ -7,5 +7,5 @@ export interface LentLogin {
   readonly auth: string;
 }
 
-/** @limit Images: time for which the leader remembers the registry login of an interrupted `compose` command */
+/** The time for which the leader remembers the registry login of an interrupted `compose` command. */
 export const loanMs = 30_000;

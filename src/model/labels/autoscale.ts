@@ -11,7 +11,7 @@ import { durationMs, wholeNumber } from "./values.ts";
 
 const downAfterDefaultMs = 5 * 60_000;
 const warmUpDefaultMs = 60_000;
-/** @limit Services: characters in `skep.autoscale.query` */
+/** The most characters in `skep.autoscale.query`. */
 const queryLengthMax = 2_000;
 const memoryBytesMin = 1024 ** 2;
 

@@ -10,7 +10,7 @@ import { oneOfWords, parseDurationMs } from "./values.ts";
 
 const dayMs = 86_400_000;
 export const backupDefaults = { schedule: "@daily", keep: "30d", keepMs: 30 * dayMs } as const;
-/** @limit Backups: days of `skep.backup.keep` */
+/** The longest `skep.backup.keep`. */
 const keepDaysMax = 3_650;
 /** @limit Backups: characters in `skep.backup.dump` */
 const dumpLengthMax = 4_096;

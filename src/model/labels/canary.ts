@@ -8,7 +8,7 @@ import { defineLabel } from "./label.ts";
 import { httpRoutes } from "./sites.ts";
 import { durationMs, oneOfWords, wholeNumber } from "./values.ts";
 
-/** @limit Services: canaries of a service */
+/** The most canaries of a service. */
 const canariesMax = 1_000;
 
 export const canaryCount = defineLabel({

@@ -6,7 +6,7 @@ import { defineLabel } from "./label.ts";
 import { durationMs, oneOfWords, wholeNumber } from "./values.ts";
 
 export const cronDefaults = { timeZone: "UTC", overlap: "skip", deadlineMs: 3_600_000, history: 5 } as const;
-/** @limit Services: `skep.cron.history` */
+/** The highest value of `skep.cron.history`. */
 const runHistoryMax = 100;
 
 const patternValues = 'a cron pattern such as "0 3 * * *"';

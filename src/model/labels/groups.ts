@@ -68,7 +68,7 @@ export function sharesNetwork(spec: ServiceSpec): boolean {
   return sidecarLabel.of(spec)?.options.includes("network") ?? false;
 }
 
-/** @limit Services: services in `volumes_from` */
+/** The most services in `volumes_from`. */
 const sourcesMax = 32;
 
 export const volumesFrom = defineLabel({

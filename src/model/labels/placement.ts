@@ -13,7 +13,7 @@ export interface AffinityTerm {
 }
 
 export const nodeTopology = "node.id";
-/** @limit Services: services in an affinity label */
+/** The most services in an affinity label. */
 const termsMax = 32;
 const termPattern = /^(\/?[a-zA-Z0-9][\w.-]{0,62})(?:@((?:node|engine)\.labels\.[^\s@]{1,253}))?$/;
 

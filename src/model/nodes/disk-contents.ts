@@ -2,7 +2,7 @@
 
 import type { DiskContent, DiskSpace } from "../../gen/skep/v1/dispatcher.ts";
 
-/** @limit Nodes: timeout for measuring the containers, logs and images of a node that is short of disk space */
+/** The timeout for measuring the containers, logs and images of a node that is short of disk space. */
 export const diskUsersMs = 30_000;
 
 /** `layers`: what containers have written outside their mounts. `anonymous`: anonymous volumes. */

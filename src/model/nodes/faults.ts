@@ -3,8 +3,8 @@
 import type { Node } from "../../gen/skep/v1/objects.ts";
 
 /**
- * A smaller difference is no fault. A skewed clock counts as right again below half of this.
- * @limit Nodes: clock skew that is reported as a problem
+ * The clock skew that is reported as a problem. A smaller difference is no fault. A skewed clock counts as right again
+ * below half of this.
  */
 export const clockSkewMinMs = 30_000;
 

@@ -10,7 +10,7 @@ const defaultPeriodSeconds = { min: 1, max: 10 };
 const heartbeatsPerSecond = 200;
 /** The rate at which nodes come to a new leader. Each costs it a handshake, and a comparison of all its tasks. */
 const reconnectsPerSecond = 100;
-/** @limit Nodes: extra time for an engine or a daemon's restart under a long `--dispatcher-heartbeat` */
+/** The extra time for an engine or a daemon's restart under a long `--dispatcher-heartbeat`. */
 const slackMaxMs = 120_000;
 
 /** The period in a swarm with this many nodes. An earlier release stored any period, so the bounds apply here too. */

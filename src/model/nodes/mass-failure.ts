@@ -5,15 +5,9 @@ import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../../gen/skep/v1/specs.ts";
 import { roleOf } from "../replacement.ts";
 
-/**
- * For this long, only a service without any other task gets a replacement.
- * @limit Nodes: delay before tasks are replaced after a mass node failure
- */
+/** For this long after a mass node failure, only a service without any other task gets a replacement. */
 export const deferralMs = 2 * 60_000;
-/**
- * After the first wait, the tasks of a service at most double in this time.
- * @limit Nodes: interval at which a service's tasks double after a mass node failure
- */
+/** After the first wait, the tasks of a service at most double in this time. */
 export const doublingMs = 60_000;
 
 /** Whether the node fell silent with most others, and is still down. */

@@ -8,7 +8,7 @@ export const zoneLabel = "skep.zone";
 /** The zone of every node until a measurement or a label says otherwise. */
 export const defaultZone = "zone-1";
 
-/** @limit Networks: round-trip time up to which two zones merge */
+/** The round-trip time up to which two zones merge. */
 export const nearMs = 5;
 
 export function zoneOf({ spec, zoneIndex }: Node): string {

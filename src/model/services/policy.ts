@@ -146,7 +146,7 @@ export function newUpdateStatus(state: UpdateState, startedAt: WallTime, message
   return { state, startedAt, completedAt: undefined, message, total: 0, done: 0, failed: 0 };
 }
 
-/** @limit Nodes: longest `monitor` time for which `node update --wait` verifies a replacement */
+/** The longest `monitor` time for which `node update --wait` verifies a replacement. */
 const drainMonitorMaxMs = 60_000;
 
 /** How long a replacement must run before its slot counts as having left a drained node. */

@@ -2,14 +2,14 @@
 
 import type { ClosedPorts } from "../../gen/skep/v1/objects.ts";
 
-/** @limit Sites: seconds that a request waits for a task to accept it */
+/** Seconds that a request waits for a task to accept it. */
 export const holdSeconds = 90;
 /** @limit Sites: timeout for an unscheduled task while no other task serves the site */
 export const siteDownWaitMs = 15_000;
 
 type Sockets = Pick<ClosedPorts, "ports" | "listening">;
 
-/** @limit Services: closed ports, and other sockets, that a task reports; it counts the others */
+/** Closed ports, and other sockets, that a task reports; it counts the others. */
 const socketsMax = 8;
 const restPattern = /^and (\d+) more$/;
 

@@ -3,7 +3,7 @@
 import type { Node } from "../../gen/skep/v1/objects.ts";
 import type { ReachedLimit } from "../../gen/skep/v1/sites.ts";
 
-/** @limit Sites: time for which a node reports that its clients reached the limit of `--site-connections auto` */
+/** The time for which a node reports that its clients reached the limit of `--site-connections auto`. */
 export const reachedLimitMs = 10 * 60_000;
 
 export interface ProxyFacts {

@@ -2,7 +2,7 @@
 
 import type { AccessLogFilter } from "../../gen/skep/v1/sites.ts";
 
-/** @limit Sites: duration from which a request counts as slow */
+/** The duration from which a request counts as slow. */
 const slowMs = 1_000;
 /** The connection became a WebSocket, so its duration is not a latency. */
 const switchingProtocols = 101;

@@ -13,16 +13,16 @@ import { isTerminal, isUnhealthy, stateOf } from "./task.ts";
 
 /** @limit Services: timeout for a started task to become healthy, plus its health check's start period */
 const healthTimeoutMs = 10 * 60_000;
-/** @limit Sites: timeout for a task to open its routed port, plus its health check's start period */
+/** The timeout for a task to open its routed port, plus its health check's start period. */
 const portTimeoutMs = 5 * 60_000;
-/** @limit Sites: the same if the update changed the routed port, and the task listens on another port */
+/** The timeout if the update changed the routed port, and the task listens on another port. */
 const changedPortTimeoutMs = 90_000;
 /**
- * The proxy holds requests while a site is down, and the old release must be back before they time out.
- * @limit Sites: the same while no other task serves the site, or if the port is open only on loopback or for TLS
+ * The timeout while no other task serves the site, or if the port is open only on loopback or for TLS. The proxy holds
+ * requests while a site is down, and the old release must be back before they time out.
  */
 const shortTimeoutMs = 20_000;
-/** @limit Sites: time without CPU use, disk I/O or connections, after which a starting task counts as idle */
+/** The time without CPU use, disk I/O or connections, after which a starting task counts as idle. */
 export const idleAfterMs = 90_000;
 
 /** `pending`: the task has not reached STARTING. */

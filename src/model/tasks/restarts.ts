@@ -8,10 +8,7 @@ import { attemptsMax } from "../validation/limits.ts";
 import { hasCrashedEngine } from "./engine-crashes.ts";
 import { createdAtMs, stateOf, statusAtMs } from "./task.ts";
 
-/**
- * The maximum restart delay of a task that keeps failing.
- * @limit Services: restart backoff
- */
+/** The maximum restart delay of a task that keeps failing. */
 export const backoffMaxMs = 5 * 60_000;
 /** The growing delay starts at this value if the policy's delay is shorter. */
 const backoffFirstMs = 1_000;

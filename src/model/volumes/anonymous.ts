@@ -6,7 +6,7 @@ import { cleanPath } from "../access/task-socket.ts";
 import { parseCopyName } from "./copies/names.ts";
 import { isUnnamedAt, mountAt, nameFromPath } from "./unnamed.ts";
 
-/** @limit Volumes: days that the set-aside copy of an anonymous volume is retained */
+/** Days that the set-aside copy of an anonymous volume is retained. */
 export const anonymousKeptDays = 7;
 
 /** An anonymous volume below a named mount. */

@@ -3,7 +3,7 @@
 import { SwarmError, type UploadPiece } from "../../base/index.ts";
 import type { CopyProgress } from "./copier.ts";
 
-/** @limit Volumes: time that a backup pauses a volume's writers; a longer copy stops them instead */
+/** The time that a backup pauses a volume's writers; a longer copy stops them instead. */
 export const pauseMsMax = 10_000;
 
 /** `start`: such as `the copy needs`. */

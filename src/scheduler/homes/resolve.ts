@@ -60,10 +60,7 @@ const firstLookupTimeoutMs = 15_000;
  * After a restore the nodes must find the manager first.
  */
 const restoreLookupTimeoutMs = 60_000;
-/**
- * Nobody waits for a node that has been Down for this long.
- * @limit Volumes: time after which a Down node is no longer awaited
- */
+/** Nobody waits for a node that has been Down for this long. */
 const longDownMs = 300_000;
 
 export interface HomeQuery {

@@ -54,7 +54,7 @@ import { isOutOfReach, namedIn, verifiedCopy, withHomeResponse, withOlderCopy } 
 
 /** Rows with an open question are asked this often. */
 const tickMs = 10_000;
-/** @limit Volumes: time until Skep notices that an idle volume is gone */
+/** The time until Skep notices that an idle volume is gone. */
 const auditMs = 60_000;
 /** A silent home is asked again after this time, while a first task's data is not yet in its row. */
 const retryMs = 1_000;

@@ -8,7 +8,7 @@ import type { Bytes, CheckoutFiles, PathSurvey, Step, StepResult } from "../volu
 export const pathBytesMax = 2 * 1024 ** 3;
 /** @limit Backups: entries in a project's path without a home node */
 export const pathEntriesMax = 200_000;
-/** @limit Backups: file systems inside one project's path that `backup ls` names; it counts the others */
+/** File systems inside one project's path that `backup ls` names; it counts the others. */
 const foreignShownMax = 10;
 /** An archive without members. restic refuses an empty stream. */
 const emptyArchive = new Uint8Array(1024);

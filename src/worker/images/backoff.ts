@@ -5,7 +5,7 @@ import { isKind, messageOf, SwarmError } from "../../base/index.ts";
 import { registryFaultOf } from "../../model/index.ts";
 
 const backoffFirstMs = 10_000;
-/** @limit Images: backoff after failed pulls, with `--pull-backoff on` */
+/** The backoff after failed pulls, with `--pull-backoff on`. */
 const backoffMaxMs = 30 * 60_000;
 
 /** The delay after this many failures in a row. The first one is repeated at once. */

@@ -25,7 +25,7 @@ const goodMs = 9_000;
  * machine waits longer. A new path gets more, because the peer may still be setting up the network.
  */
 const needed = { toFail: 3, toFailNew: 5, toRecover: 2 };
-/** @limit Networks: failed probes, about 3 s each, before connections to an irreplaceable task on a Down node are reset */
+/** Failed probes, about 3 s each, before connections to an irreplaceable task on a Down node are reset. */
 const giveUpProbes = 10;
 /**
  * Paths to other nodes probed at once; more lost peers take longer than 30 s to show.
@@ -36,7 +36,7 @@ const pathsMax = 256;
 const errorsMax = 10;
 /** An MTU search starts after `streak` probes lost only their large packets. It takes about 50 sockets for each path. */
 const search = { streak: 2, pathsMax: 4, againMs: 30_000 };
-/** @limit Networks: time between two tests whether a tunnel path with a lowered MTU has widened */
+/** The time between two tests whether a tunnel path with a lowered MTU has widened. */
 const widenMs = 60_000;
 
 export interface PathProbeTarget {

@@ -14,8 +14,8 @@ import type { Warnings } from "./warnings.ts";
 /** Time until a port that did not open is tried again. */
 const retryMs = 2_000;
 /**
- * A port that another program has used must be free for this long. So that program can restart.
- * @limit Networks: delay before Skep binds a published port that has become free
+ * A port that another program has used must be free for this long before Skep binds it, so that the program can
+ * restart.
  */
 const freeMs = 5_000;
 /**

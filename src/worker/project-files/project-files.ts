@@ -12,7 +12,7 @@ import { type ClaimedVersion, Claims } from "./claims.ts";
 import { isSameOwner, leastSeniority, type Owner, roleOf, type User } from "./ownership.ts";
 import type { SentCopies, SyncedDirectories, SyncRequest } from "./storage.ts";
 
-/** @limit Stacks: mounts of one task that a node downloads at a time */
+/** Mounts of one task that a node downloads at a time. */
 const downloadsAtOnce = 3;
 /** Mounts that are written together share their flushes. */
 const mountsAtOnce = 64;

@@ -26,7 +26,7 @@ const silenceMs = 3_600_000;
 export const connectSeconds = 2;
 /** The frontend behind the hop must give up first, because only its response is safe. */
 export const hopSilence = "65m";
-/** @limit Sites: inactivity timeout of a connection to a task after its client has closed; checked at this interval */
+/** The inactivity timeout of a connection to a task after its client has closed; checked at this interval. */
 export const halfClosedMs = 30_000;
 /** @limit Sites: idle timeout of a WebSocket */
 const tunnelSilenceMs = 24 * 3_600_000;

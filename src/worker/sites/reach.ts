@@ -14,7 +14,7 @@ const recheckMs = 20_000;
 /** With more ports, the checks keep this distance on average. */
 const gapMs = 200;
 const retryMs = 500;
-/** @limit Sites: time that a route's tasks can be unreachable before a node reports an error */
+/** The time that a route's tasks can be unreachable before a node reports an error. */
 const faultMs = 10_000;
 /** After a failure, a check opens this many connections. So one bad task among good ones is no fault. */
 const retryConnections = 3;

@@ -14,7 +14,7 @@ import { connectSeconds } from "./limits.ts";
 import { keepOptions, once, type PoolTimes, poolOptions } from "./reuse.ts";
 import { has, isBuffered } from "./syntax.ts";
 
-/** @limit Sites: time for which a connection to a task takes further GET requests, with `skep.http.retry` */
+/** The time for which a connection to a task takes further GET requests, with `skep.http.retry`. */
 const reuseMs = 1_000;
 const times: PoolTimes = { reuseMs, purgeMs: 150 };
 /**

@@ -6,8 +6,8 @@ import { noAddressError } from "../../model/index.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
 /**
- * After this time the task fails, so that another node can run it. Without a leader no other node would.
- * @limit Networks: time that a task waits for its host's address, while a manager is reachable
+ * The time that a task waits for its host's address, while a manager is reachable. After this time the task fails, so
+ * that another node can run it. Without a leader no other node would.
  */
 const waitMaxMs = 30_000;
 const pollMs = 1_000;

@@ -6,7 +6,7 @@ import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { pausedError, probeOf } from "../../model/index.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
-/** @limit Services: time from detecting a paused container until its task is marked unhealthy */
+/** The time from detecting a paused container until its task is marked unhealthy. */
 const pauseGraceMs = 15_000;
 
 export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) => {

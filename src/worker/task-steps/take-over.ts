@@ -10,8 +10,8 @@ import { stopOnce } from "../tasks/stop-once.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
 /**
- * By then the leader knows whether the silent node has lost the predecessor too, or is down.
- * @limit Networks: timeout for a new task to become reachable from the nodes that reach the task it replaces
+ * The timeout for a new task to become reachable from the nodes that reach the task it replaces. By then the leader
+ * knows whether the silent node has lost the predecessor too, or is down.
  */
 const waitMaxMs = 60_000;
 const retryMs = 1_000;

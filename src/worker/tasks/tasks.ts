@@ -42,12 +42,11 @@ import { StatusWriter } from "./status-writer.ts";
 import { summarizeTasks, type TaskSummary } from "./summary.ts";
 
 /**
- * dockerd and containerd use less CPU for containers that start together, and containerd writes to disk less often. The
- * bound keeps the engine responsive.
- * @limit Images: concurrent container starts per CPU of a node
+ * Concurrent container starts per CPU of a node. dockerd and containerd use less CPU for containers that start
+ * together, and containerd writes to disk less often. The bound keeps the engine responsive.
  */
 const startsPerCpu = 8;
-/** @limit Images: concurrent container starts per node */
+/** Concurrent container starts per node. */
 const startsMax = 64;
 /** The maximum number of stops at once. They mostly wait for a grace period to pass. */
 const stopsMax = 64;

@@ -8,15 +8,15 @@ import { appendRecord } from "../audit/rings.ts";
 import { endPreview } from "./open.ts";
 import { PreviewRemoval, type RemovalModules, type Wait } from "./removal.ts";
 
-/** @limit Stacks: grace period for previews after an election or a clock jump, unless their lifetime is shorter */
+/** The grace period for previews after an election or a clock jump, unless their lifetime is shorter. */
 const settleMs = 10 * 60_000;
 const jumpMinMs = 60_000;
 const checkEveryMs = 10_000;
 /** Previews that are removed at the same time. */
 const removalsMax = 8;
-/** @limit Stacks: time that a node or an object can block removal before `preview-not-removed` */
+/** The time that a node or an object can block removal before `preview-not-removed`. */
 const blockerWaitMs = 30_000;
-/** @limit Stacks: time for a preview's tasks to stop before `preview-not-removed` */
+/** The time for a preview's tasks to stop before `preview-not-removed`. */
 const tasksWaitMs = 5 * 60_000;
 const blockerLengthMax = 300;
 

@@ -5,7 +5,7 @@ import { type AutoRun, type ReleaseOrigin, StackRecord } from "../../../gen/skep
 import { existingStacks, type Transaction, type View } from "../../../store/index.ts";
 import { Stack } from "./stack.ts";
 
-/** @limit Stacks: time for which an `--auto` run number causes older runs to be skipped, even after a removal */
+/** The time for which an `--auto` run number causes older runs to be skipped, even after a removal. */
 const runKeptMs = 24 * 3_600_000;
 /** @limit Stacks: removed stacks whose last run is remembered; the oldest is evicted first */
 const removedMax = 1_000;

@@ -7,7 +7,7 @@ import type { DeployedService } from "../../../gen/skep/v1/releases.ts";
 import { isJob, stackOf } from "../../../model/index.ts";
 import { lastGoodRevisionOf, releasesOf, specOf, type Transaction, type View } from "../../../store/index.ts";
 
-/** @limit Stacks: time after a failed deploy in which its user's `service rollback` undoes only that deploy */
+/** The time after a failed deploy in which its user's `service rollback` undoes only that deploy. */
 const followUpMs = 600_000;
 
 interface FailedDeploy {

@@ -10,8 +10,8 @@ import type { NetworkFeeds } from "./feeds.ts";
 /** How long to wait for a node that has no session. */
 const detachMs = 2_000;
 /**
- * A node that is connected but busy still sends requests to the task.
- * @limit Networks: wait for a connected node to take a stopping task out of its load balancer
+ * The wait for a connected node to take a stopping task out of its load balancer. A node that is connected but busy
+ * still sends requests to the task.
  */
 const detachMsMax = 10_000;
 /** The maximum number of silent nodes that one line of the log names. */

@@ -15,7 +15,7 @@ import {
 import type { View } from "../../../store/index.ts";
 import { RequestHistory } from "./history.ts";
 
-/** @limit Sites: window over which request and error rates are measured */
+/** The window over which request and error rates are measured. */
 const windowMs = 20_000;
 /** A node reports every 2 s. */
 const reportsMax = 30;

@@ -24,7 +24,7 @@ import type { Blobs, Bytes, StoredBlob } from "../blobs.ts";
 /** @limit Images: free space that image uploads and replication leave on a manager's disk */
 const freeBytesMin = 2 * 1024 ** 3;
 const spaceCheckBytes = 8 * 1024 ** 2;
-/** @limit Images: interval between checks of a stored layer */
+/** The interval between checks of a stored layer. */
 const verifiedMs = 24 * 3_600_000;
 const chunkBytes = 256 * 1024;
 /** A larger blob is unpacked in the thread pool, while the manager takes the next upload. */

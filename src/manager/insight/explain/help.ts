@@ -11,7 +11,7 @@ import { serviceOfTask } from "../names.ts";
 import type { EvaluatedNode } from "./nodes.ts";
 import { typoIn } from "./typos.ts";
 
-/** @limit Services: possible fixes that an explanation or a plan lists; with more, the last entry counts the others */
+/** Possible fixes that an explanation or a plan lists; with more, the last entry counts the others. */
 const hintsMax = 5;
 
 /** The task that waits, with the names that go into commands. */

@@ -23,8 +23,8 @@ import { draftChange, inTurns, type PlanInputs, planChange, type Turn } from "./
  */
 const trialsMax = 5_000;
 /**
+ * Services without a node for which a stack's plan lists the checks of each node; the others get only the reason.
  * Checking a node reads all its tasks.
- * @limit Requests: services without a node for which a stack's plan lists the checks of each node; the others get only the reason
  */
 const explainedMax = 10;
 

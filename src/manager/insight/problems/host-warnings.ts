@@ -6,7 +6,7 @@ import { earlyWarningsLabel, getsEarlyWarnings, nodeName } from "../../../model/
 import { diskWords } from "./disk-words.ts";
 import type { ProblemReport, SwarmFacts } from "./kind.ts";
 
-/** @limit Nodes: time for which a host may need a reboot before it gets an early warning */
+/** The time for which a host may need a reboot before it gets an early warning. */
 const rebootOverdueMs = 7 * 24 * 3_600_000;
 
 export function hostWarnings(node: Node, swarm: SwarmFacts): readonly ProblemReport[] | undefined {

@@ -7,8 +7,8 @@ import { dataWaitIn } from "../volumes/help.ts";
 import type { SwarmFacts } from "./kind.ts";
 
 /**
- * A dedicated manager is always drained, and its crash is not planned.
- * @limit Nodes: time after a drain in which a node's outage counts as planned, even without a clean shutdown
+ * The time after a drain in which a node's outage counts as planned, even without a clean shutdown. A dedicated manager
+ * is always drained, and its crash is not planned.
  */
 const recentDrainMs = 24 * 3_600_000;
 

@@ -31,7 +31,7 @@ const backgroundRowsMin = 10_000;
 const hintedMax = 20;
 /** @limit Logs and dashboards: characters in the message of a problem */
 const messageMax = 1_000;
-/** @limit Logs and dashboards: possible fixes of a problem; with more, the last entry counts the others */
+/** Possible fixes of a problem; with more, the last entry counts the others. */
 const remediesMax = 8;
 
 export type ProblemSource = Pick<Control, "view" | "managerStatuses" | "turns"> &

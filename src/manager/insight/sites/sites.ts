@@ -51,9 +51,9 @@ import { timeText } from "../names.ts";
 import { closedRouteOf } from "./notes.ts";
 import { ProtectionEvaluator } from "./protection.ts";
 
-/** @limit Sites: consecutive failed requests before a site is marked as failed */
+/** Consecutive failed requests before a site is marked as failed. */
 const failedInARowMax = 3;
-/** @limit Sites: failed requests in 20 s after which a site is degraded, if they are at least half of all */
+/** Failed requests in 20 s after which a site is degraded, if they are at least half of all. */
 const recentErrorsMax = 10;
 const recentMs = 20_000;
 /** For this long after the start of a task, a report may still have the requests of the task that it replaced. */

@@ -12,10 +12,7 @@ import { isGivenUp } from "./fallback.ts";
 import { startsFirst } from "./order.ts";
 import type { RuleDecision } from "./rule-decision.ts";
 
-/**
- * How long a drain waits for replacements to run, if the node sets no other time.
- * @limit Services: default drain timeout
- */
+/** How long a drain waits for replacements to run, if the node sets no other time. */
 const drainTimeoutDefaultMs = 10 * 60_000;
 
 /** `slot`: all tasks of the task's slot. The task's node is being drained. */

@@ -13,7 +13,7 @@ import { hasTooManyFailures } from "../replacement/fallback.ts";
 import { isTaskDirty, type ServiceContext } from "../service-context.ts";
 import type { SlotProgress } from "./progress.ts";
 
-/** @limit Services: time that a restarted task must run, before the revision of a failed update counts as good */
+/** The time that a restarted task must run, before the revision of a failed update counts as good. */
 const recoveredMs = 60_000;
 
 /** Marks the revision of an update that completes, unless it went on past its failures or none of its tasks runs. */

@@ -15,7 +15,7 @@ import type { SwarmTime } from "./time.ts";
 
 /** Keeps a request small, as `blocksPerMessage` does. */
 const seriesPerRequest = 200;
-/** @limit History: wait of a read for the other managers' copies */
+/** The wait of a read for the other managers' copies. */
 const readWaitMs = 2_000;
 /** @limit History: wait of a demotion for another manager to get the usage */
 const handOverWaitMs = 20_000;

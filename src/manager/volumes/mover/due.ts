@@ -10,14 +10,11 @@ import { isLive } from "./group.ts";
 
 /** The wait after a failed move doubles from the first time to the last, because a move can restart its tasks. */
 const retryFirstMs = 30_000;
-/** @limit Volumes: backoff before a drain retries a failed move */
+/** The backoff before a drain retries a failed move. */
 const retryMaxMs = 60 * 60_000;
 /** How long the next member of a service waits for the previous member to run again. */
 const startWaitMs = 2 * 60_000;
-/**
- * More copies would only share the same disk and link.
- * @limit Volumes: concurrent moves from a draining node
- */
+/** Concurrent moves from a draining node. More copies would only share the same disk and link. */
 const movesPerNodeMax = 2;
 
 export interface DueMoves {

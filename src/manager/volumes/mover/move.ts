@@ -34,7 +34,7 @@ const outagesMax = 20;
 const retryMs = 500;
 /** A pass that took longer is repeated before the tasks stop, because they wrote much meanwhile. */
 const shortPassMs = 5_000;
-/** @limit Volumes: copy passes before a move stops the tasks */
+/** The most copy passes before a move stops the tasks. */
 const passesMax = 4;
 
 export interface MoveModules extends Omit<LoopModules, "metrics"> {

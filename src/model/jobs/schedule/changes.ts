@@ -47,10 +47,7 @@ export function handledUntil(job: ScheduledJob, { settings, nowMs }: RunInputs, 
   return { ...job, schedule: { ...job.schedule, handledUntil: wallTime(atMs), nextRunAt } };
 }
 
-/**
- * A due time that has had its run gets no second run, unless the clock was set back to more than this before it.
- * @limit Services: backward clock jump that does not repeat a scheduled run
- */
+/** A due time that has had its run gets no second run, unless the clock was set back to more than this before it. */
 const earlyMinMs = 3 * 3_600_000;
 
 /** Continues from the present time after the clock was set back. Times that are still to come were not missed. */

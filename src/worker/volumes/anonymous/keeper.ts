@@ -41,7 +41,7 @@ const glanceMs = 500;
 const tickMs = 20;
 /** A volume's name is the name of a directory, and a backup appends to it. */
 const groupLengthMax = 120;
-/** @limit Volumes: writes of a `service run` to an anonymous volume that are set aside even if the disk is nearly full */
+/** Writes of a `service run` to an anonymous volume that are set aside even if the disk is nearly full. */
 const runBytesMax = 1024 * 1024 * 1024;
 /** Larger writes may be scratch files, for which the next runs need the space again. */
 const spareRuns = 4;

@@ -29,8 +29,8 @@ const freezeTriesMax = 5;
 /** The daemon ends a pause itself if it can, so the guard acts a little later. */
 const guardMarginMs = 500;
 /**
- * The engine ends the start period of a container that it pauses, so a backup waits for the first healthy check.
- * @limit Volumes: time that a backup waits for a starting container or a running health check before pausing it
+ * The time that a backup waits for a starting container or a running health check before pausing it. The engine ends
+ * the start period of a container that it pauses, so a backup waits for the first healthy check.
  */
 const startingMsMax = 60_000;
 /** The time that a pause may need to begin. */

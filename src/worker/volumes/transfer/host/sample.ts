@@ -9,7 +9,7 @@ import { inside } from "./jail.ts";
 import { type Entry, encoding, entriesOf, recordFormat } from "./listing.ts";
 import { run } from "./programs.ts";
 
-/** @limit Backups: random files that a restore test compares with the live volume, plus as many that start with zeros */
+/** Random files that a restore test compares with the live volume, plus as many that start with zeros. */
 const sampleFilesMax = 100;
 /** Mebibytes at the start of each sampled file that a restore test compares. */
 const comparedMebibytes = 16;

@@ -66,7 +66,7 @@ const fullBytes = 1024 * 1024;
 /** Two changes of a file within one tick of the kernel's clock have the same ctime. */
 const tickMs = 20;
 const flushPeriodMs = 1_000;
-/** @limit Volumes: time to link the files of a set-aside copy into their stopped container */
+/** The time to link the files of a set-aside copy into their stopped container. */
 const linkMaxMs = 20_000;
 
 /** Written before the rename. The copy is installed if the volume's directory has this inode. */
