@@ -118,19 +118,28 @@ test("after any command, the services are as they were before the failed deploy"
   const [node] = cluster.store.table("node").all();
   let undone = 0;
   for (const [at, lines] of changeForms().entries()) {
-    // The first command of a form leaves the state that its second one undoes. Some leave no project, or no node.
-    const [line = ""] = lines;
-    if (/^(compose (down|rm)|stack rm|node)|--label-rm|--constraint-add|canary/.test(line)) continue;
+    // The first command of a form leaves the state that its second one undoes.
+    const [line = "", ...undoing] = lines.map((each) =>
+      each.replace(/ -$/, ` ${root}/shop/rotated`).replace(/NODE|OTHER/, node?.id ?? ""),
+    );
     save({ "shop/key.txt": `value ${at}`, "shop/rotated": `rotated ${at}` });
     edit([app(`v${at}`), "db: {image: a}"]);
     await ok("compose up -d --remove-orphans -y");
-    await skep(line.replace(/ -$/, ` ${root}/shop/rotated`).replace(/NODE/, node?.id ?? ""));
+    const deployed = state();
+    await skep(line);
     await cluster.advance(7_000);
     const before = state();
     save({ "shop/key.txt": `failed ${at}` });
     edit([app("failed"), "db: {image: a}", failing]);
-    expect((await skep(`compose up -y ${undo}`)).exit, line).toBe(1);
-    expect.soft(state(), line).toEqual(before);
+    const { exit, err } = await skep(`compose up -y --wait-timeout 60 ${undo}`);
+    expect(exit, line).toBe(1);
+    // A project that is down keeps its release, and a canary is not in effect yet. A removed stack has no earlier state.
+    const expected = /^compose (down|rm)|canary/.test(line) ? deployed : before;
+    if (line.startsWith("stack rm")) expect.soft(err, line).toContain("No release has converged yet");
+    else expect.soft(state(), line).toEqual(expected);
+    // The next round needs its node, and the name of a service that has left the project.
+    if (line.startsWith("node")) await ok(undoing[0] ?? "");
+    if (line.includes("--label-rm")) await ok("service rm shop_app");
     if (releasesOf(cluster.store, "shop")[0]?.rollbackTo) undone += 1;
   }
   expect(undone).toBeGreaterThan(35);
