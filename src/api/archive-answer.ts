@@ -1,4 +1,5 @@
-// Sends the events of a backup or a restore as frames. The progress frames keep a long request alive.
+// Streams the progress and the result of a volume's backup or restore to the client, as frames. The progress frames
+// keep a long request alive.
 
 import { frameOf, messageOf } from "../base/index.ts";
 import { type ArchiveOutcome, type ArchiveStatus, archiveFrames } from "../docker/index.ts";

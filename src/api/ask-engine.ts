@@ -1,5 +1,5 @@
-// Calls the engine when its response is merged with the cluster's. The call uses the client's API version, since
-// answers differ between versions.
+// Sends a request to this node's engine, for routes that merge its response with the swarm's. The request uses the
+// client's API version, because responses differ between versions.
 
 import { singleChunk } from "../base/index.ts";
 import { type ApiVersion, minVersion } from "../docker/index.ts";

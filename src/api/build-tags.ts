@@ -1,4 +1,5 @@
-// Scripts take an image's first tag for its name. The engine sorts the tags, which puts those of Skep's store first.
+// Reorders the tags in `docker image inspect` of a Compose build, so that its Compose name comes first. Scripts take
+// the first tag for the image's name, and the engine would sort the tag of Skep's image store ahead of it.
 
 import { isNameOfStoredImage } from "../base/index.ts";
 

@@ -1,5 +1,5 @@
-// Keeps the defaults of a Compose project under Docker's `stack deploy`, which replaces each spec and knows only Swarm's.
-// A refusal would come too late: that command prunes services and creates objects before it sends a spec.
+// Keeps a Compose project's defaults when `docker stack deploy` updates it. That command replaces each spec, and knows
+// only Swarm's defaults. Refusing it would come too late, because it prunes services before it sends a spec.
 
 import {
   applyComposeDefaults,

@@ -1,5 +1,6 @@
-// Serves `docker stop`, `start` and `restart` for a Compose container of this node whose service cannot be stopped: on a
-// worker, or for one of several replicas. The node holds the task, so that nothing restarts the container meanwhile.
+// Serves `docker stop`, `start` and `restart` for one Compose container when its whole service cannot be stopped: on a
+// worker, or for one of several replicas. The node keeps the task, but does not restart its container until `docker
+// start`.
 
 import { sleep } from "../base/index.ts";
 import { listTasks } from "./container-names.ts";

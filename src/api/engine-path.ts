@@ -1,4 +1,4 @@
-// Puts a version into the path that the engine accepts: at most its own.
+// Prefixes a path with an API version that the engine accepts: the requested one, or the engine's own if that is older.
 
 import { type ApiVersion, isBelow, splitVersion } from "../docker/index.ts";
 

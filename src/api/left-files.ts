@@ -1,4 +1,4 @@
-// Finds the files that a drain leaves behind in the writable layers of containers.
+// Finds the files that containers have written outside their volumes, and that a drain of their node would lose.
 
 import { type DrainPlan, type LeftFiles } from "../docker/index.ts";
 import { findNode } from "../manager/control/index.ts";

@@ -1,5 +1,5 @@
-// The engine gives its own id to each network that the worker makes for the swarm, and sometimes its own name. This
-// index finds the swarm's id and name behind them, so that clients see one id and one name.
+// Maps the engine's network IDs and names to the swarm's. The worker creates a local engine network for each swarm
+// network, which gets its own ID and sometimes its own name. Clients must see only the swarm's.
 
 import type { Network } from "../docker/index.ts";
 import { fetchText, readEngineJson } from "./collect.ts";

@@ -1,4 +1,5 @@
-// What the history routes share when they get `since`.
+// Shared code of the usage routes for requests with `since`: parses the time range, finds the service, and reports
+// which part of the range the history covers.
 
 import { millis } from "../base/index.ts";
 import type { Coverage } from "../docker/index.ts";

@@ -1,4 +1,4 @@
-// Decides how current the response to a read must be.
+// Tells reads from writes, and makes a read linearizable on request by confirming the leadership with a quorum.
 
 import { orAborted, SwarmError } from "../base/index.ts";
 import type { Call } from "./call.ts";

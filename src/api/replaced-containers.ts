@@ -1,5 +1,5 @@
-// A node keeps the containers of earlier tasks for their logs. Docker Compose would have removed them, so they do not
-// count as containers of their project.
+// Finds the containers of a Compose project that a newer container has replaced. A node keeps them for their logs, but
+// Docker Compose would have removed them, so the API does not list them as the project's.
 
 import { containerNameLabel } from "../docker/index.ts";
 import type { View } from "../manager/control/index.ts";

@@ -1,4 +1,4 @@
-// Rows as JSON. A row never changes, so it is encoded once.
+// Encodes the store's objects as Docker's JSON, with a cache. A stored row never changes, so it is encoded only once.
 
 import {
   encodeCounts,

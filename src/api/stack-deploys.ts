@@ -1,6 +1,9 @@
-// Finds the deploy to which a create or an update belongs. Skep's CLI holds the stack's lock. Docker's CLI has no lock,
-// but each of its deploys lists the stack's services, and then sends each service once, without inspecting it.
-// With `--prune`, it first removes services. `stack rm` does so only after it has listed the stack's secrets too.
+// Works out which deploy a service's create or update request belongs to. A deploy of Skep's CLI holds the stack's
+// lock.
+//
+// Docker's CLI has no lock, so its deploy is recognized by its requests: it lists the stack's services, removes some if
+// it has `--prune`, and then sends each service once without inspecting it. `stack rm` also lists and removes services,
+// but it lists the stack's secrets too.
 
 import { stackLabel } from "../docker/index.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";

@@ -1,5 +1,5 @@
-// Passes an endless upload to the leader as the input of an exec. The client then waits for no response, whatever the
-// length of its link.
+// Forwards a streamed request body to the leader as the standard input of an exec. The client sends one long request,
+// so its throughput does not depend on its round-trip time.
 
 import { childController, tryParseJson } from "../base/index.ts";
 import type { ExecHandle } from "../model/index.ts";

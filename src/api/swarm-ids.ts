@@ -1,4 +1,4 @@
-// Reads the swarm's id and name of a network from the engine's side of that network. Pure.
+// Reads the labels and the name of an engine network, to tell which swarm network it belongs to. Pure.
 
 import { type Network, standInLabel } from "../docker/index.ts";
 import { nodeLocalLabel } from "../model/index.ts";

@@ -1,5 +1,8 @@
-// Keeps the safe update defaults of a site under Docker's CLI. If a spec has no update settings, one `--update-…` flag
-// makes that CLI send all of Docker's defaults. If the spec has settings, the CLI changes only the flag's field.
+// Keeps Docker's CLI from overriding the zero-downtime update defaults of a service with a site.
+//
+// If a spec has no update settings, one `--update-…` flag makes that CLI send all of Docker's defaults. If the spec has
+// settings, it changes only the flag's field. So that CLI is shown settings without effect, and they are removed again
+// if they come back untouched.
 
 import { millis } from "../base/index.ts";
 import { type Service, UpdateState } from "../gen/skep/v1/objects.ts";

@@ -1,3 +1,5 @@
+// Exponential backoff, with or without jitter.
+
 import type { Random } from "./random.ts";
 
 export interface BackoffOptions {

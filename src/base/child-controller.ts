@@ -1,3 +1,5 @@
+// An AbortController that follows a parent signal.
+
 import { onAbort } from "./async.ts";
 
 /**

@@ -1,3 +1,5 @@
+// Escapes control characters, so that untrusted text cannot control a terminal.
+
 /** Control characters, line separators, and the marks that change the direction of text. */
 const controls = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 

@@ -1,3 +1,5 @@
+// Generates object IDs in Docker's format.
+
 import type { Random } from "./random.ts";
 
 /**

@@ -1,3 +1,5 @@
+// Assertions that stay on in production.
+
 /** A bug: the code relies on something that is not true. Callers must not catch it, so the process ends. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";

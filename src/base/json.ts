@@ -1,3 +1,5 @@
+// Helpers for reading JSON of unknown shape.
+
 /** Undefined if the text is no JSON. */
 export function tryParseJson(text: string): unknown {
   try {

@@ -1,3 +1,5 @@
+// The interface for structured logging.
+
 /** The fields of a log line. They never contain a secret or a stack. */
 export type LogFields = Readonly<Record<string, unknown>>;
 

@@ -1,3 +1,5 @@
+// Limits and helpers for the requests that the CLI makes in parallel.
+
 /** By default, sshd refuses logins when ten others are under way. */
 export const hostsAtOnce = 8;
 

@@ -1,4 +1,5 @@
-// Fits a stack to its life as a preview, and follows the removal of a preview.
+// Adapts a stack's specs for a preview, the temporary copy of a project for a pull request. It also waits for the
+// removal of a preview.
 
 import { escapeControls } from "../base/index.ts";
 import type { Stack } from "../compose/index.ts";

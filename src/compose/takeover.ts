@@ -1,5 +1,9 @@
-// Finds the values that a deploy changes only because the Docker CLI reads the same files differently. The files are
-// read again with the Docker CLI's quirks. A value counts if the swarm has it exactly as that reading gives it.
+// Warns when `skep stack deploy` takes over a stack from `docker stack deploy`, and would change a value only because
+// the two CLIs parse the same file differently.
+//
+// The files are read again with the Docker CLI's quirks. A value is reported if the swarm has it exactly as that
+// reading gives it.
+
 import { encodeServiceSpec, type PortConfig, type ServiceSpec, stackImageLabel } from "../docker/index.ts";
 import { toModelSpec } from "./check.ts";
 import { convertStack, type Stack } from "./convert/stack.ts";

@@ -1,3 +1,5 @@
+// Loads the manager's code on demand, so that a worker never loads it.
+
 import { setFlagsFromString } from "node:v8";
 import type * as ManagerCode from "./on-demand/manager.ts";
 

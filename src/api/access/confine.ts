@@ -1,4 +1,5 @@
-// Runs a deployer's request under its route's rule, and with a control that checks each write.
+// Handles a request from a user with the role `deployer`, who may manage only some stacks. It applies the route's
+// authorization rule, and then has each write of the handler checked against the user's rights.
 
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import { Deployer } from "../../manager/control/index.ts";

@@ -1,5 +1,8 @@
-// The rules for deployers. A route with the permission deploy, logs or exec names one. The control API checks each
-// write again. A rule also covers requests that write nothing, and answers that would tell about an object of others.
+// The authorization rules for the role `deployer`, who may manage only some stacks. Each route with the permission
+// deploy, logs or exec names one rule.
+//
+// The control API checks each write again. The rules here also cover requests that write nothing, and responses that
+// would reveal another stack's objects.
 
 import { isKind } from "../../base/index.ts";
 import { decodeService, type Reader } from "../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Filters the objects of a request for many objects, such as a prune, by the rights of a deployer.
+// For requests that act on many objects, such as a prune: tells which of them a user with the role `deployer` may
+// touch.
 
 import { isKind } from "../../base/index.ts";
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.ts";

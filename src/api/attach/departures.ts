@@ -1,5 +1,5 @@
-// `docker compose down` removes a network right after its containers. The managers hear of those containers a moment
-// later, and would refuse until then.
+// Delays the removal of a network until the managers know that its containers are gone. `docker compose down` removes a
+// network right after its containers, and the managers would still refuse it as in use.
 
 import { sleep } from "../../base/index.ts";
 import type { Network } from "../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Merges records that anybody can cause in any number, so that a flood adds only a few records in each window.
+// Rate-limits the audit records that any client can cause, such as denied requests. The first of its kind is written at
+// once, and its repeats within a time window become one record with a count.
 
 import type { Clock, Timer } from "../../base/index.ts";
 import type { AuditRecord } from "../../gen/skep/v1/audit.ts";

@@ -1,4 +1,4 @@
-// Turns the status and the error code of a response into fixed words.
+// Turns the HTTP status and the error code of a response into the outcome of its audit record.
 
 import type { ErrorCode } from "../../base/index.ts";
 import { grantKinds } from "../../model/index.ts";

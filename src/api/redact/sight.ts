@@ -1,4 +1,4 @@
-// Decides which objects a caller sees in full. The others are shown without the values that may be secret.
+// Decides which objects a caller may see unredacted. The others are shown without the values that may be secret.
 
 import { stackLabel } from "../../docker/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";

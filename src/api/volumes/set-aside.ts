@@ -1,4 +1,5 @@
-// Resets a project's directory without access to its host. Skep never deletes a directory, so it renames it.
+// Serves `volume rm --set-aside`, which renames a bind-mounted directory on its node so that the next task starts with
+// an empty one. Skep never deletes such a directory.
 
 import type { SwarmVolumeCopy } from "../../docker/index.ts";
 import { hasPermission, isDirectoryPath, permissionDenied } from "../../model/index.ts";

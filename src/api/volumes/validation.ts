@@ -1,4 +1,5 @@
-// Lets the data validator ask the nodes, before a change or its plan.
+// Checks what a change of a service would do to its volumes, before the change or its plan. The validator itself is
+// pure, so this file asks the nodes for the facts that it needs.
 
 import { SwarmError, sleep } from "../../base/index.ts";
 import { type ServiceSpec, UpdateOrder } from "../../gen/skep/v1/specs.ts";

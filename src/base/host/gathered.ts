@@ -1,3 +1,5 @@
+// Reads a socket as an async iterable, and joins its small chunks into larger ones.
+
 import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { joinAndFree, own } from "../owned-bytes.ts";

@@ -1,3 +1,5 @@
+// Random bytes from the system's cryptographic source, fetched in batches.
+
 import { randomFillSync } from "node:crypto";
 import type { Random } from "../random.ts";
 

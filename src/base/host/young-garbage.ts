@@ -1,5 +1,6 @@
-// Collects the buffers of a stream that `free` cannot reach, while they are young. Node reads TLS into shared slabs.
-// V8 counts them against the limit of the whole heap, and would start a full collection before a minor one is due.
+// Triggers minor garbage collections while a large stream is read, so that its buffers are freed early. Node reads TLS
+// into shared buffers that `free` cannot release. V8 counts those against the limit of the whole heap, and would
+// otherwise run a full collection.
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

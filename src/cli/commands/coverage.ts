@@ -1,4 +1,5 @@
-// Ends a command that has printed a period of the history.
+// Fails a history command, after its output, if the history lacks a part of the requested period.
+
 import type { Coverage } from "../../docker/index.ts";
 import { CliError } from "../errors.ts";
 import type { Io } from "../io.ts";

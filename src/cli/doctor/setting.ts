@@ -1,4 +1,5 @@
-// Finds the addresses, ports and subnets to check. The caller's word counts first, then the swarm's, then the default.
+// Chooses the addresses, ports and subnets that `skep doctor` checks. The caller's options take precedence over the
+// swarm's settings, and those over the defaults.
 
 import { parseCidr, splitHostPort } from "../../base/index.ts";
 import { settingOf as swarmSettingOf } from "../../model/index.ts";

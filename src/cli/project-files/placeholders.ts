@@ -1,4 +1,4 @@
-// What a checkout has in place of content that it has not fetched, and how to fetch it.
+// Recognizes Git LFS pointers, and words the errors for them and for empty submodules, whose content was never fetched.
 
 const lfsPointer =
   /^version https:\/\/git-lfs\.github\.com\/spec\/v1\r?\n(ext-.*\r?\n)*oid sha256:[0-9a-f]{64}\r?\nsize \d+\s*$/;

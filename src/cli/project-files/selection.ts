@@ -1,4 +1,5 @@
-// Selects what a deploy sends of one path: the checkout's files, and the untracked files of earlier deploys.
+// Selects the files that a deploy uploads for one bind-mounted path: those of this checkout, and the untracked files
+// that earlier deploys have uploaded. It also lists what is left out, for the deploy's warnings.
 
 import { lstatSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";

@@ -1,4 +1,4 @@
-// Reads from the times of a checkout's files what a user has done to them.
+// Tells from a file's timestamps whether a user has set its mode on purpose, as with `chmod`.
 
 import { lstatSync } from "node:fs";
 

@@ -1,4 +1,5 @@
-// Protects the manual changes that the leader cannot compare with a deploy, because it has neither the files nor Git.
+// Keeps an automatic deploy from undoing a manual change that only the CLI can detect, such as a deployed commit that
+// was never pushed, or a rotated secret. The leader has neither the files nor the Git history.
 
 import { escapeControls, plural } from "../../base/index.ts";
 import type { StackLockResponse } from "../../docker/index.ts";

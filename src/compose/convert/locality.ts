@@ -1,4 +1,5 @@
-// Warns where a file assumes one host. A service with constraints gets no warning, because its author chose its nodes.
+// Warns where a Compose file assumes a single host, as when several nodes would each get their own copy of a volume. A
+// service with placement constraints gets no warning, because its author has chosen its nodes.
 
 import { type Mount, modelOf, type ServiceSpec } from "../../docker/index.ts";
 import {

@@ -1,4 +1,6 @@
-// Turns services that share another's namespaces or anonymous volumes into its sidecars and followers.
+// Converts a Compose service that shares another's namespaces or anonymous volumes into a sidecar, which runs beside
+// each task of that other service, its *owner*.
+
 import { isJob, type Labels, type ServiceSpec, withContainer, withTemplate } from "../../docker/index.ts";
 import {
   belongsToNetworkOwner,

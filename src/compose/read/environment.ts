@@ -1,3 +1,6 @@
+// Resolves the environment variables of each service from `environment` and `env_file`, and the variables from which
+// secrets and configs take their content.
+
 import { listSome } from "../../base/index.ts";
 import { refuse } from "../messages.ts";
 import {

@@ -1,3 +1,5 @@
+// Filters the log lines of an embedded container by the options of a logs request.
+
 import type { LogLine, LogOptions } from "../engine.ts";
 import type { EventBuffer } from "./event-buffer.ts";
 import type { EngineRun } from "./process.ts";

@@ -1,4 +1,4 @@
-// Decides what a new task gets before it is scheduled: the networks it names, and an address in each overlay network.
+// Allocates the networks of a NEW task, with an IP address in each overlay network, so that it can become PENDING.
 
 import type { WallTime } from "../../base/index.ts";
 import { type Network, type Task, TaskState, type TaskWait, WaitStage } from "../../gen/skep/v1/objects.ts";

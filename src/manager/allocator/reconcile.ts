@@ -1,4 +1,5 @@
-// Checks one row inside a transaction: gives what it lacks, and ends the addresses it no longer needs.
+// Brings the allocations of one network, service, node or task up to date, inside a transaction. It allocates the
+// subnets, ports and addresses that are missing, and releases the addresses that are no longer needed.
 
 import { type WallTime } from "../../base/index.ts";
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.ts";

@@ -1,5 +1,5 @@
-// Keeps the address of an ended task for the task that waits in its slot (R-1113). A new leader learns these facts
-// again from the waiting tasks, while the addresses are quarantined again.
+// Reserves the IP address of an ended task for its replacement, which is waiting for one in a full network (R-1113).
+// The reservations are only in memory. A new leader rebuilds them from the waiting tasks.
 
 import { type Network, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { isWanted, replacedIdOf, stateOf } from "../../model/index.ts";

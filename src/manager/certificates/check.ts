@@ -1,4 +1,5 @@
-// The leader's own check that a name leads to the swarm. It reports only what a CA would see too.
+// The preflight check before a certificate order: whether the domain name resolves to the swarm, and port 80 serves its
+// challenge. It reports only the errors that the CA would see too.
 
 import { listSome } from "../../base/index.ts";
 import { letsEncryptDirectory } from "../../model/index.ts";

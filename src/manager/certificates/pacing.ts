@@ -1,4 +1,5 @@
-// The short waits of each name, which a new leader need not know: for the nodes, and between two looks at an order.
+// Times the steps of each certificate order: how long it waits for the nodes to serve the name, and how often it polls
+// the CA. These waits are only in memory, because a new leader can start them again.
 
 import { type Clock, exponentialMs } from "../../base/index.ts";
 import type { SiteCertificate } from "../../gen/skep/v1/certificates.ts";

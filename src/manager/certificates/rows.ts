@@ -1,4 +1,5 @@
-// The writes of the loop. Pure.
+// Computes the rows that the certificate loop writes: a name's row after each outcome of its order, and the ACME
+// account. Pure.
 
 import { AcmeAccount, CertificateFailure, SiteCertificate } from "../../gen/skep/v1/certificates.ts";
 import { AcmeConfig } from "../../gen/skep/v1/specs.ts";

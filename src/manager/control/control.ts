@@ -1,4 +1,5 @@
-// The control of one term of leadership: one part for each noun, and the modules they share.
+// The control API, which validates users' requests and writes the desired state to the store. One instance lasts for
+// one term of leadership, and has a part for each kind of object.
 
 import { type Log, newId, type Random } from "../../base/index.ts";
 import type { Rights } from "../../gen/skep/v1/access.ts";

@@ -1,5 +1,5 @@
-// Chooses the secrets and configs that one agent gets. They travel only with a task of its node that is to run. Tasks
-// that are sent in a row share one copy.
+// Chooses the secrets and configs to send to one node. They are sent only along with a task that should run there, and
+// consecutive tasks share one copy.
 
 import type { AssignedPayload, PayloadDelivery } from "../../gen/skep/v1/dispatcher.ts";
 import type { Task } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Tells a second host with a node's hostname, such as a former clone, from the node's own host after a rejoin. Pure.
+// Notes when two nodes with the same hostname are alive at the same time. They are then known to be different hosts, so
+// the newer one is never mistaken for the older one after a rejoin. Pure.
 
 import { millis } from "../../base/index.ts";
 import type { Node } from "../../gen/skep/v1/objects.ts";

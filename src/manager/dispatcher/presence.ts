@@ -1,4 +1,5 @@
-// Whether one node is alive, as far as the leader knows, and what follows for its status. Pure.
+// The state machine for one node's liveness on the leader. From its heartbeats and its session, it derives whether the
+// node is READY or DOWN. Pure.
 
 import { millis, truncate, type WallTime } from "../../base/index.ts";
 import type { EngineHealth } from "../../gen/skep/v1/dispatcher.ts";

@@ -1,4 +1,5 @@
-// Tells an agent what it cannot see in a task's own spec, and needs to guard its data (R-1021). Pure.
+// Adds to a task's assignment what its node needs to protect its volumes (R-1021), such as the volumes that must
+// already exist and the tasks that must stop first. Pure.
 
 import type { TaskData } from "../../gen/skep/v1/dispatcher.ts";
 import { type Task, TaskState, UpdateState } from "../../gen/skep/v1/objects.ts";

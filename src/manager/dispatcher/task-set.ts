@@ -1,5 +1,5 @@
-// Compares the tasks that one agent knows with those it should know, and makes the difference part by part.
-// Synchronous; it does not touch the stream.
+// Tracks which task assignments one agent has received, and sends it the difference from the desired ones, in messages
+// of bounded size. Synchronous; it does not touch the stream.
 
 import { type Assignments, type KnownAssignment, TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";
 import type { Task } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Tells a node how a task depends on its other tasks.
+// Adds to a task's assignment how it depends on other tasks of the same node: its owner, its sidecars, and the sources
+// of its `volumes_from`.
 
 import type { TaskAssignment, VolumeSource } from "../../gen/skep/v1/dispatcher.ts";
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.ts";

@@ -1,5 +1,6 @@
-// Finds the mounts that no node checks, because their deployer is gone. Format 3 has only its name, and an
-// admin may have had that name too. The audit trail still knows its role, but not all of its grants, so Skep only warns.
+// Warns of a service whose mounts the nodes do not check, because the deployer who created it is gone. Format 3 stored
+// only the deployer's name, which an admin may have had too. The audit trail still knows its role, but not all of its
+// grants, so Skep only warns.
 
 import { listSome, millis } from "../../base/index.ts";
 import type { AuditRecord } from "../../gen/skep/v1/audit.ts";

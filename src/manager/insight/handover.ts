@@ -1,4 +1,5 @@
-// While a task makes way for its successor, the successor's own status stands still. Its wait is not that old.
+// Tells when a new task is only waiting for the task that it replaces, to pull its image or to stop. Its own status
+// does not change meanwhile, but it must not be reported as stalled.
 
 import { millis } from "../../base/index.ts";
 import { type Task, TaskState } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// The notes of a service for `explain` and `plan`.
+// Collects a service's *notes* for `explain` and `plan`: one sentence from each feature, such as autoscaling or
+// canaries, on what it did last or will do.
 
 import { millis } from "../../base/index.ts";
 import type { ExplainedNote } from "../../docker/index.ts";

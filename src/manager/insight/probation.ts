@@ -1,4 +1,5 @@
-// A task of a slot that keeps failing must outlive the slot's earlier tasks, before a command calls its service converged.
+// Keeps a crash-looping service from being reported as converged between two crashes. After repeated failures, a task
+// must run longer than its slot's earlier tasks did.
 
 import { millis, sortableMs } from "../../base/index.ts";
 import { type Convergence, stableMs } from "../../docker/index.ts";

@@ -1,4 +1,4 @@
-// Places tasks that do not exist yet on trial, to see where the scheduler would put them. The counts are thrown away.
+// Dry-runs the scheduler for a plan, to see where tasks that do not exist yet would be placed. Nothing is stored.
 
 import type { Node, Service, Task } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";

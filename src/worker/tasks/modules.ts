@@ -1,3 +1,5 @@
+// The interfaces of the node's modules that its tasks use, such as the engine, the networks and the probes.
+
 import type { Random } from "../../base/index.ts";
 import { type Container } from "../../engine/index.ts";
 import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";

@@ -1,4 +1,5 @@
-// Carries out the plan for a volume or a group, and asks the question that comes before.
+// Restores a volume or a group of volumes as the leader has planned it. If the data's old node does not respond, it
+// first asks the user to confirm that the host is off.
 
 import { invariant } from "../../../base/index.ts";
 import type { ArchiveOutcome, RestorePlan } from "../../../docker/index.ts";

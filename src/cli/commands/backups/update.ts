@@ -1,3 +1,5 @@
+// `skep backup update`
+
 import { verifyModes } from "../../../model/index.ts";
 import { noArguments, verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";

@@ -1,3 +1,5 @@
+// The flag `--timeout` of the `skep compose` commands that stop tasks.
+
 import type { ComposeCall, stopFlags } from "./flags.ts";
 
 /** Returns the call with a client whose requests apply the timeout to the tasks that they stop. */

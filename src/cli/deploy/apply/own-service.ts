@@ -1,4 +1,5 @@
-// Finds the services that a deploy sends last, because the command runs in a container that their update ends. Pure.
+// Handles a deploy that runs in a container of the stack that it deploys, such as a CI runner. Updating that service
+// ends the command, so this file finds the services that must be sent last. Pure.
 
 import type { DeployedChange } from "../decide/operations.ts";
 

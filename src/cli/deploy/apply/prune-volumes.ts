@@ -1,3 +1,5 @@
+// Deletes the volumes of a removed stack, on all nodes.
+
 import { type NodeVolumesReport, type StackVolumesRequest } from "../../../docker/index.ts";
 import { type Client } from "../../client.ts";
 import { stackPath } from "../../releases/path.ts";

@@ -1,7 +1,8 @@
-// The conversion names a group after its first member, so the name changes with a new service or another profile. A
-// command that deploys only some members would then split the group. Pure.
+// Keeps the name of a group of services stable when a command deploys only some of its members. Pure.
 //
-// A group keeps its present name while the command leaves a member alone, unless the file divides that group.
+// A group is named after its first member, so a new service or another profile can change the name. Members with the
+// old and the new name would no longer share a node. The old name therefore stays while the command leaves a member
+// alone, unless the file divides that group.
 
 import type { StackService } from "../../../compose/index.ts";
 import type { Service } from "../../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Fits the groups that the conversion has found to the swarm as it is. Pure.
+// Makes a new group of services, which must share a node, start on the node that already has its volumes, as after
+// `compose down`. Pure.
 
 import type { StackService } from "../../../compose/index.ts";
 import { modelOf, type Service, type ServiceSpec, type SwarmVolume } from "../../../docker/index.ts";

@@ -1,4 +1,5 @@
-// What `up` does about things that already run: Docker Compose's containers, and other projects. Pure.
+// Refuses `compose up` if Docker Compose still runs the same project on the same volumes, or if another project already
+// has one of its container names. Pure.
 
 import { escapeControls, listSome } from "../../../base/index.ts";
 import type { Stack } from "../../../compose/index.ts";

@@ -1,5 +1,7 @@
-// Keeps a project that is named after its directory from opening another project's data, and from starting empty after
-// that directory is renamed. A user who names the project has said which one it is. Pure.
+// Protects the data of a Compose project that is named after its directory, unless the user has named it. Pure.
+//
+// For example, `crm/docker` and `wiki/docker` are both called `docker`, so a deploy of the second is refused instead of
+// getting the first one's data. A deploy is also refused if a renamed directory would make the project start empty.
 
 import { escapeControls, listSome } from "../../../base/index.ts";
 import { type StackSource } from "../../../docker/index.ts";

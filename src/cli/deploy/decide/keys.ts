@@ -1,4 +1,6 @@
-// Relates the services of the swarm to the keys of a Compose file. Pure.
+// Maps between a stack's services in the swarm, its *members*, and their names in the Compose file, their *keys*. For
+// example, the member `shop_web` has the key `web`. Pure.
+
 import type { ServiceOutline, VolumeOutline } from "../../../compose/index.ts";
 import { composeServiceLabel, type Service, type ServiceSpec, stackLabel } from "../../../docker/index.ts";
 import { preStartOfLabel } from "../../../model/index.ts";

@@ -1,4 +1,6 @@
-// `links` do not resolve on the engine's bridge, so a project that has them there uses its default network. Pure.
+// Moves services with `links` from the engine's `bridge` network, where links do not resolve, to the project's default
+// network. Pure.
+
 import { type ServiceSpec, withTemplate } from "../../../docker/index.ts";
 import type { ReadStack } from "../read/files.ts";
 import type { Snapshot } from "./facts.ts";

@@ -1,5 +1,6 @@
-// The labels that describe a Compose file are sent only along with another change. Otherwise an upgrade or a second
-// checkout would update every service, and run every job again. Pure.
+// Keeps the labels that only describe a Compose file from causing an update. They are sent along with the next real
+// change. Otherwise an upgrade or a second checkout would update every service, and run every job again. Pure.
+
 import type { Labels, ServiceSpec } from "../../../docker/index.ts";
 import { metadataIn, metadataLabels } from "../../../model/index.ts";
 import { recreates } from "./draft.ts";

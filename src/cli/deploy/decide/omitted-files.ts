@@ -1,4 +1,6 @@
-// Keeps a variable that a CI job has lost from taking a secret or config away from a service. Pure.
+// Refuses a deploy that would remove a secret or config from a service only because its variable is unset, as in a
+// misconfigured CI job. Pure.
+
 import type { Stack } from "../../../compose/index.ts";
 import { objectName } from "../read/members.ts";
 import type { Snapshot } from "./facts.ts";

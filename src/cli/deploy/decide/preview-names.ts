@@ -1,4 +1,6 @@
-// Keeps production from the names of a preview that Docker Engine resolves. Skep's name server hides all others.
+// Keeps production services from resolving a preview's short names on a shared network. Skep's name server hides most
+// of them, but Docker Engine itself resolves hostnames, and aliases on node-local networks. Those are prefixed or
+// refused here.
 
 import type { Stack } from "../../../compose/index.ts";
 import { type Network, type ServiceSpec, withContainer, withTemplate } from "../../../docker/index.ts";

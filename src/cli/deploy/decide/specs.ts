@@ -1,4 +1,5 @@
-// Fits a spec from a Compose file to the swarm as it is. Pure.
+// Helpers that complete a spec from a Compose file with facts from the swarm, such as the IDs of secrets and configs,
+// so that it can be compared with the current spec and sent. Pure.
 
 import {
   type Mount,

@@ -1,7 +1,11 @@
-// Decides when a deploy removes an orphan whose routes pass to other services, as after a rename. Pure.
+// Decides when a deploy removes a service that has left the Compose file, an *orphan*, if other services take over its
+// HTTP routes. Pure.
 //
-// Like the old task in an update, the orphan serves until its successors run. It goes earlier, with the first service
-// that cannot run beside it. The proxy then holds the requests until the successor has a task.
+// For example, `web` is renamed to `front`, and the deploy has `--remove-orphans`:
+//
+// 1. `web` keeps serving the site until `front` is running, and is removed then.
+// 2. If both need the same volume or published port, `web` is removed when `front` is created instead. The proxy holds
+//    the requests until `front` has a task.
 
 import { containerNameOf, modelOf, type Service, type ServiceSpec } from "../../../docker/index.ts";
 import { httpRoutes, parseRoutes, pathsOverlap, routeKey, writtenDataOf } from "../../../model/index.ts";

@@ -1,4 +1,6 @@
-// Sorts the services of a stack by `depends_on`, as a release has stored it. Pure.
+// Sorts the services of a stack into *waves* by `depends_on`. The services of one wave can start or stop together.
+// Pure.
+
 import type { ServiceRelease } from "../../../docker/index.ts";
 
 type Member = Pick<ServiceRelease, "Name" | "After">;

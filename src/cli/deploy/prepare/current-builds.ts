@@ -1,4 +1,5 @@
-// As in Compose, a project keeps the build of each tag until `pull`, `build`, `docker rmi` or a flag chooses a new one.
+// Chooses the image that each service of a Compose project gets for its tag. As in Docker Compose, a project keeps that
+// image until `pull`, `build`, `docker rmi` or a flag chooses a new one.
 
 import { isStoredImage, shortestImageName } from "../../../base/index.ts";
 import type { StackBuild, StackService } from "../../../compose/index.ts";

@@ -1,5 +1,6 @@
-// Applies `interface_name`. Where that is impossible, or would replace the tasks of an unchanged file, it counts as an
-// unsupported key.
+// Applies the Compose key `interface_name`. The key counts as unsupported where it cannot be applied, or where it would
+// replace the tasks of an unchanged file.
+
 import type { StackService } from "../../../compose/index.ts";
 import { type Identity, type Node, withTemplate } from "../../../docker/index.ts";
 import { interfaceNameOption } from "../../../model/index.ts";

@@ -1,6 +1,7 @@
-// An image mount without a digest, as the Docker CLI deploys it, has the node's own image with that tag. Giving it
-// a digest replaces the tasks and repeats their steps, so a deploy does that only for another image. An engine does not
-// tell which image a container has mounted.
+// Tells whether an image mount without a digest, as the Docker CLI deploys it, already has a given image.
+//
+// Adding the digest would replace the tasks and repeat their `pre_start` steps, so a deploy does that only for another
+// image. The engine does not report which image a container has mounted, so this is inferred from the node's tags.
 
 import { isStoredImage } from "../../../base/index.ts";
 import { imageOf, type Service, type StoredImage } from "../../../docker/index.ts";

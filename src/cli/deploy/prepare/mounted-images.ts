@@ -1,5 +1,5 @@
-// The source of an image mount is chosen, pulled and built like a service's image. So while a deploy decides on the
-// images, each source stands in the stack as a service of its own.
+// Resolves the images of `type: image` mounts. They are chosen, pulled and built like a service's image, so each is
+// temporarily added to the stack as a service of its own, a *stand-in*.
 
 import { isStoredImage, parseImage } from "../../../base/index.ts";
 import type { StackService } from "../../../compose/index.ts";

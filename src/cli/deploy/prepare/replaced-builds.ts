@@ -1,4 +1,5 @@
-// `docker build -t` can give the name of a project's build another image. As in Compose, the project then runs that one.
+// Detects that a user has replaced the image of a project's build with `docker build -t`. As in Docker Compose, the
+// project then runs that image.
 
 import { isNameOfStoredImage, shortestImageName } from "../../../base/index.ts";
 import type { StackService } from "../../../compose/index.ts";

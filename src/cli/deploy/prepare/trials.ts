@@ -1,4 +1,5 @@
-// Has the leader try each change, and then all changes together, so that a refusal comes before any change.
+// Has the leader dry-run each change of a deploy, and then all changes together, so that any refusal comes before the
+// first real change.
 
 import {
   modelOf,

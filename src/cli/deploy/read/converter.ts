@@ -1,5 +1,6 @@
-// The part of `compose` that a deploy loads on demand. If it imported the area's index on demand instead, the bundler
-// would give all of the area to the commands that only parse a file.
+// Re-exports the Compose converter, so that a deploy can load it with `import()`. Importing the index of `compose` that
+// way would make the bundler give the whole area to the commands that only parse a file.
+
 export {
   analyzeTakeover,
   ComposeError,

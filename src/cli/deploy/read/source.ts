@@ -1,4 +1,6 @@
-// Finds out which project a directory holds. Its name cannot tell, because many directories are called `docker` or `app`.
+// Identifies the project in a directory by its Git repository, or else by the directory itself. The directory's name is
+// not enough, because many are called `docker` or `app`.
+
 import { createHash } from "node:crypto";
 import type { StackSource } from "../../../docker/index.ts";
 import type { Io } from "../../io.ts";

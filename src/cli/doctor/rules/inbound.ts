@@ -1,5 +1,6 @@
-// Follows a stranger's first packet through the input chains of a host. A probe cannot do that on a single host.
-// Where a rule is not understood, the packet gets the benefit of the doubt.
+// Simulates a host's firewall rules for the first packet of an outside client, to find the chains that drop it. On a
+// single host, there is no peer that could probe that. A rule that is not understood is assumed not to drop the packet.
+
 import { isRecord, parseOutput } from "../../../base/index.ts";
 import { contains } from "../addresses.ts";
 import { rangesOf } from "./firewall-listings.ts";

@@ -1,4 +1,5 @@
-// Looks at a name as a CA does. It follows no redirect. The host's resolver may answer from /etc/hosts.
+// The DNS lookups and HTTP requests of the preflight check before a certificate order (check.ts). They follow no
+// redirect, and the host's resolver may respond from /etc/hosts.
 
 import { Resolver } from "node:dns/promises";
 import { get } from "node:http";

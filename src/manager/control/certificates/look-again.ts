@@ -1,4 +1,4 @@
-// A deploy ends the wait of its sites that lack a certificate, because the user may have fixed their DNS.
+// Makes a deploy retry the failed certificate orders of its sites at once, because the user may have fixed their DNS.
 
 import { millis } from "../../../base/index.ts";
 import type { CertificateFailure, SiteCertificate } from "../../../gen/skep/v1/certificates.ts";

@@ -1,4 +1,5 @@
-// The sites that take their certificate from a secret. They follow its current version without an update.
+// Finds the sites that take their TLS certificate from a secret, and refuses a new version of that secret that would
+// break them. They use the current version without a service update.
 
 import type { PayloadKind } from "../../../model/index.ts";
 import { checkOwnCertificate, type ServiceClaim, type View } from "../../../store/index.ts";

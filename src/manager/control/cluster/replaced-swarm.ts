@@ -1,4 +1,5 @@
-// The managers of a replaced swarm start no task that writes data, so a change must not stop one that still runs.
+// Refuses a change that would stop a task with data after a restore elsewhere has replaced this swarm. Its managers
+// start no task that writes data any more, so the replacement would never run.
 
 import { SwarmError } from "../../../base/index.ts";
 import { type Service, TaskState } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Warns of overlay networks that have the addresses of a real network. Its hosts are then hidden from the tasks.
+// Warns if the subnet of an overlay network overlaps a network that a node has a route to. The tasks then cannot reach
+// that network's hosts.
 
 import { parseCidr, startsIn } from "../../../base/index.ts";
 import type { Network } from "../../../gen/skep/v1/objects.ts";

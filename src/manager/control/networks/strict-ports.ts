@@ -1,7 +1,8 @@
-// Decides whether a spec's published ports are strict without a label.
+// Decides the default of `skep.client-address` for a service's published ports. *Strict* means that an outside client
+// never appears to come from the task's own subnet.
 //
-// A running task may admit its clients because they look local. So its service gets the default only with a change that
-// replaces the task anyway, and not with a restart or a rollback.
+// A running task may admit its clients because they look local. So its service gets that default only with a change
+// that replaces the task anyway, and not with a restart or a rollback.
 
 import { PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { publicPortsOf, replacesAllTasks } from "../../../model/index.ts";

@@ -1,4 +1,5 @@
-// Keeps an unchanged stack unchanged. The Docker CLI sends several targets of one secret or config in a random order.
+// Keeps a service's secrets and configs in their stored order. The Docker CLI sends several targets of one secret or
+// config in a random order, which would otherwise count as a change.
 
 import type { PayloadReference, ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { deepEqual } from "../../../model/index.ts";

@@ -1,4 +1,4 @@
-// Carries the rotations of a later state into a restored swarm.
+// Repeats the secret rotations that happened after a backup, so that restoring the swarm brings back no revoked value.
 
 import type { Payload } from "../../../gen/skep/v1/objects.ts";
 import { payloadName } from "../../../model/index.ts";

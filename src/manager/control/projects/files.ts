@@ -1,5 +1,5 @@
-// Tracks which version of each synced directory the last good deploy or rollback has sent. The nodes keep that version,
-// whichever of the directory's tasks start and stop. Pure.
+// Tracks which version of a project's uploaded files each writable bind mount should have. A deploy's version is
+// pending until its release converges, and then becomes current for all tasks that mount the path. Pure.
 
 import type { DeployedFiles, Project } from "../../../gen/skep/v1/projects.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

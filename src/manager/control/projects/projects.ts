@@ -1,4 +1,5 @@
-// The requests about the record of a project: what only the client knows.
+// Handles the CLI's requests to read and update the record of a Compose project, which holds what must survive `compose
+// down`. The CLI sends only the facts that the managers cannot derive.
 
 import { newId } from "../../../base/index.ts";
 import { type ImageBuild, type Project } from "../../../gen/skep/v1/projects.ts";

@@ -1,5 +1,5 @@
-// Keeps the record of a project true, whichever client changes its services. The control API calls it with each new
-// spec.
+// Updates the record of a Compose project whenever one of its services gets a new spec or is removed, by any client.
+// The record holds what must survive `compose down`, such as builds, virtual IPs and hostnames.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { KeptHostname, Project, RemovedNetwork } from "../../../gen/skep/v1/projects.ts";

@@ -1,4 +1,4 @@
-// Bounds the tables that remember removed services.
+// Evicts the oldest rows from a table that remembers removed services, so that the table stays bounded.
 
 import type { Transaction } from "../../../store/index.ts";
 

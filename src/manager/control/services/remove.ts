@@ -1,4 +1,4 @@
-// Removes a service, and keeps the facts that protect its successor.
+// Removes a service. It first records what a later service of the same name will need, such as where its data is.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import { oneOffLifetimeOf, stackOf } from "../../../model/index.ts";

@@ -1,4 +1,4 @@
-// Carries a service's last good revision over a change of its spec.
+// Keeps a service's rollback target on its last revision that worked, when a user changes its spec.
 
 import { type Service, UpdateState } from "../../../gen/skep/v1/objects.ts";
 import { fallbackRevisionOf, isPausedByFailure } from "../../../model/index.ts";

@@ -1,4 +1,4 @@
-// Decides whether a start ends an update that a failure has paused.
+// Decides whether starting a stopped service also clears an update that a failure has paused.
 //
 // The pause keeps the new spec from the replicas that still have the old one. Once there is no such replica, it only
 // records an earlier failure, which would count against the tasks of every later start.

@@ -1,5 +1,5 @@
-// Keeps revoked secrets out of the revisions that a service returns to. Such a revision gives way to a copy with the
-// current versions, so the orchestrator needs no rule of its own.
+// Keeps a rollback from bringing back a secret value that `secret rotate` has revoked. The target revision is replaced
+// by a copy with the current versions of its secrets, so the orchestrator needs no rule of its own.
 
 import { rpcError } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Decides the addresses of a node that only the leader knows. Pure.
+// Records what only the leader can know about a node's addresses: its public address behind NAT, and whether a node in
+// another private network has the same address. Pure.
 
 import { ipv4Text } from "../../../base/index.ts";
 import { type Node, type NodeAddressing, NodeState } from "../../../gen/skep/v1/objects.ts";

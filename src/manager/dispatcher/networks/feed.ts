@@ -1,5 +1,5 @@
-// The rows of one network, as all its nodes get them. A row is encoded once per change, and a log keeps the changes.
-// Synchronous.
+// The endpoints and services of one overlay network, with a log of their recent changes, so that each node can be sent
+// only what it lacks. A row is encoded once per change. Synchronous.
 
 import { NetworkRow } from "../../../gen/skep/v1/dispatcher.ts";
 import { networkDigest, networkRowHash } from "../../../model/index.ts";

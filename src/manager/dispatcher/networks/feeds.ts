@@ -1,4 +1,5 @@
-// The feeds of all networks. Each is made when the first node needs it, then committed changes keep it up to date.
+// Keeps a feed (feed.ts) for each overlay network: the endpoints and services that its nodes must know. A feed is built
+// when the first node needs it, and is then updated from the store's commits.
 
 import { type Address, type Network, type Node, type Service, type Task } from "../../../gen/skep/v1/objects.ts";
 import { deepEqual, internalPortsOf, isWanted, portStateOf, roleOf, settingOf, zoneOf } from "../../../model/index.ts";

@@ -1,5 +1,5 @@
-// Decides where the ports of a service lead in a task of another revision. An update may pause for days, and must
-// neither open a port of the old tasks nor cut them off. Pure.
+// Decides where a service's published ports are routed in a task of an older revision. An update may pause for days,
+// and must neither expose a new port of the old tasks nor cut them off. Pure.
 
 import type { MeshPort } from "../../../gen/skep/v1/dispatcher.ts";
 import type { Task } from "../../../gen/skep/v1/objects.ts";

@@ -1,5 +1,5 @@
-// The sites that the nodes get, and what their proxies have confirmed. The configuration is made again only when a
-// session needs it after a change.
+// Provides the proxy configuration that the leader sends to the nodes, and tracks which version each proxy has
+// confirmed. After a change, it is rebuilt only when a session needs it.
 
 import type { Clock } from "../../../base/index.ts";
 import { type Node, NodeState, type Service } from "../../../gen/skep/v1/objects.ts";

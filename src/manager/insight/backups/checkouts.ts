@@ -1,4 +1,5 @@
-// Lists the bind mounts that no task writes, and that no backup holds, and the parts that a backup has left out. Pure.
+// Lists the read-only bind mounts that no backup contains, and the parts of a mounted path that a backup has left out.
+// Pure.
 
 import type { UnsavedPath } from "../../../docker/index.ts";
 import { backupSchedule, backupUnsaved, isWithin, savesCheckouts, withPlainSlashes } from "../../../model/index.ts";

@@ -1,4 +1,5 @@
-// Sums up the problems of a dead node whose data is in the backups, because one command solves them. Pure.
+// Merges the problems of the volumes on a dead node into one, if they have backups, because `backup restore --all`
+// solves them all. Pure.
 
 import { humanDuration, listSome, millis } from "../../../base/index.ts";
 import type { ProblemObject } from "../../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Prepares the image for one path of the project. It changes nothing in the swarm.
+// Collects the files that a deploy uploads for one bind-mounted path of the project, and packs them as an image. It
+// changes nothing in the swarm.
 
 import { join, relative, resolve } from "node:path";
 import { escapeControls, listSome, messageOf, shellQuote, storedRepository } from "../../../../base/index.ts";

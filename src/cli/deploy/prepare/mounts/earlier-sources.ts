@@ -1,4 +1,5 @@
-// `./conf` is another path in each checkout. A mount keeps its earlier path if the nodes have nothing at the new one.
+// Keeps a bind mount on its earlier path when a project is deployed from another checkout. `./conf` is another absolute
+// path there, and the nodes may have nothing at that path.
 
 import type { Stack } from "../../../../compose/index.ts";
 import { isWithin } from "../../../../model/index.ts";

@@ -1,5 +1,7 @@
-// A project keeps the directory of an earlier checkout for its data. All mounts of that tree follow it, whichever
-// services a command selects, and whether they name the directory, a child or a parent.
+// Keeps a project on its existing data directory when it is deployed from another checkout.
+//
+// For example, the data is in /srv/old/data, and the deploy runs in /srv/new. `./data` then still mounts /srv/old/data.
+// Mounts of that directory's parents and children follow it, also in services that the command does not select.
 
 import type { Stack, StackService } from "../../../../compose/index.ts";
 import { mountsOf, type PathPresence, type Service } from "../../../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Decides whether a deploy may send a path as an indexed image.
+// Keeps a deploy from uploading a large directory that the tasks already mount from their node, unless the user asks
+// for it.
 
 import { formatBytes, shellQuote } from "../../../../base/index.ts";
 import { archiveBytesMax, archiveEntriesMax } from "../../../../model/index.ts";

@@ -1,4 +1,5 @@
-// Resolves the paths whose untracked files a deploy sends. Live data further inside gets none by accident.
+// Resolves the paths of `--send-untracked`, whose files a deploy uploads even if Git does not track them. Directories
+// inside them that tasks have written are left out, so that local files never overwrite live data by accident.
 
 import { relative, resolve } from "node:path";
 import { escapeControls, listSome } from "../../../../base/index.ts";

@@ -1,5 +1,5 @@
-// Checks each row that a deployer's transaction writes, on the state that the transaction sees. So no route, name or
-// race leads around the rules. A table without a rule needs an admin.
+// Authorizes each row that a transaction writes for a user with the role `deployer`. The check runs inside the
+// transaction, so no route, name or race can bypass it. A table without a rule needs an admin.
 
 import type { Rights } from "../../../../gen/skep/v1/access.ts";
 import type { Payload, Service } from "../../../../gen/skep/v1/objects.ts";

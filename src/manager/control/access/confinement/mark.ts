@@ -1,4 +1,5 @@
-// Notes in a service's row which of its mounts the nodes must check for a deployer.
+// Records in a service's row which of its mounts came from a user with the role `deployer`. The nodes check those
+// mounts against the host before each start.
 
 import type { Rights } from "../../../../gen/skep/v1/access.ts";
 import type { Service } from "../../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Lets the holder of a pattern take a new name for a preview. A pattern never covers a stack that exists already.
+// Lets a credential with a stack pattern, such as `shop-pr-*`, create previews under new names, up to its quota. A
+// pattern never covers a regular stack.
 
 import type { StackRecord } from "../../../../gen/skep/v1/releases.ts";
 import { patternsFor, permissionDenied } from "../../../../model/index.ts";

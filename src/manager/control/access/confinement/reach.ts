@@ -1,4 +1,4 @@
-// The stacks and services that one deployer controls in one state of the swarm.
+// Tells which stacks and services a user with the role `deployer` may manage, in one state of the swarm.
 
 import type { Rights } from "../../../../gen/skep/v1/access.ts";
 import type { ServiceSpec } from "../../../../gen/skep/v1/specs.ts";
