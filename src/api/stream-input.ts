@@ -30,9 +30,9 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
   const { upload } = call.request;
   if (upload === undefined) throw invalid("this socket does not support streaming: send the input in chunks");
   const isLocal = currentLeader(call.shared.modules.node)?.at === "here";
-  // The first chunk is empty. It refuses a wrong caller before any wait for the body.
+  // The first piece is empty. It refuses a wrong caller before any wait for the body.
   const sending = [send(call, input, 0, new Uint8Array(0))];
-  /** Waits until at most `count` chunks are on their way. Resolves with the first refusal. */
+  /** Waits until at most `count` pieces are on their way. Resolves with the first refusal. */
   const settle = async (count: number): Promise<HandlerResult | undefined> => {
     while (sending.length > count) {
       const refusal = await sending.shift();
@@ -46,7 +46,7 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
   if (refusal) return refusal;
   for await (const chunk of upload) {
     const end = offset + chunk.length;
-    // A request for each chunk would cost the leader more than the bytes do. After a failure, one gets the reason.
+    // A request for each piece would cost the leader more than the bytes do. After a failure, one gets the reason.
     if (isLocal && (await writeHere(chunk, offset).catch(() => 0)) >= end) {
       offset = end;
       continue;
@@ -63,7 +63,7 @@ export async function streamInput(call: Call, { input, close, execHere }: InputR
   return (await settle(0)) ?? ask(call, close, "", new Uint8Array(0));
 }
 
-/** Offers the chunk until the command has taken it. Resolves with the leader's response if that is a refusal. */
+/** Offers the piece until the command has taken it. Resolves with the leader's response if that is a refusal. */
 async function send(call: Call, route: LeaderRoute, offset: number, piece: Uint8Array) {
   for (;;) {
     const answer = await ask(call, route, `offset=${offset}&early=1`, piece);
@@ -75,7 +75,7 @@ async function send(call: Call, route: LeaderRoute, offset: number, piece: Uint8
 
 async function ask(call: Call, route: LeaderRoute, query: string, body: Uint8Array): Promise<HandlerResult> {
   const { upload: _, ...plain } = call.request;
-  // Each chunk has a signal of its own, so that no listener stays on that of the upload.
+  // Each piece has a signal of its own, so that no listener stays on that of the upload.
   let piece: AbortController | undefined;
   const closed = (): AbortSignal => (piece ??= childController(call.request.closed())).signal;
   const request = { ...plain, path: route.path.replace("{id}", encodeURIComponent(call.id)), query, body, closed };

@@ -1,4 +1,4 @@
-// A file that a client sends in chunks. It holds one chunk, and takes the next when its reader has that one.
+// A file that a client sends in pieces. It holds one piece, and takes the next when its reader has that one.
 
 import { atMost, orAborted } from "./async.ts";
 import type { Clock } from "./clock.ts";
@@ -36,7 +36,7 @@ export class Upload {
     return this.#head;
   }
 
-  /** Adds a chunk at this offset. A repeated request adds nothing. The reader may free owned bytes. */
+  /** Adds a piece at this offset. A repeated request adds nothing. The reader may free owned bytes. */
   async write({ offset, bytes, mayBeEarly }: UploadPiece, signal: AbortSignal): Promise<number> {
     const clock = this.#clock;
     if (offset > this.#length && !mayBeEarly) throw this.#offsetError(offset);

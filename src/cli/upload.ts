@@ -1,4 +1,4 @@
-// Sends a file to the leader in chunks, which any connection to the API can carry. A few chunks travel at once, because
+// Sends a file to the leader in pieces, which any connection to the API can carry. A few pieces travel at once, because
 // a wait for each response would leave a long link idle.
 
 import { singleChunk } from "../base/index.ts";
@@ -6,18 +6,18 @@ import type { Client, Query } from "./client.ts";
 import type { Io } from "./io.ts";
 
 const pieceBytes = 1024 * 1024;
-/** Each upload may always have one chunk on its way. So four uploads stay within the 8 MiB of a task's socket. */
+/** Each upload may always have one piece on its way. So four uploads stay within the 8 MiB of a task's socket. */
 const travellingMax = 4;
-/** After a slower answer the link is full, and further chunks would only delay each other. */
+/** After a slower answer the link is full, and further pieces would only delay each other. */
 const overlapMs = 2_000;
 
 export interface UploadTarget {
-  /** The route that takes the chunks. */
+  /** The route that takes the pieces. */
   readonly path: string;
   readonly query?: Query;
   readonly signal?: AbortSignal;
   /**
-   * Present: a file of one chunk asks the leader to complete the upload too. It is called if the leader has done so.
+   * Present: a file of one piece asks the leader to complete the upload too. It is called if the leader has done so.
    */
   readonly onStored?: () => void;
 }
@@ -36,7 +36,7 @@ export class Uploader {
   /** Resolves with the length, when the leader has taken all bytes. */
   async send(chunks: AsyncIterable<Uint8Array>, target: UploadTarget): Promise<number> {
     const sending: Promise<void>[] = [];
-    // The first chunk travels alone, because it opens the upload.
+    // The first piece travels alone, because it opens the upload.
     let offset = 0;
     let isQuick = false;
     const mayOverlap = (): boolean => isQuick && Math.max(this.#travelling, sending.length) < travellingMax;
@@ -57,7 +57,7 @@ export class Uploader {
     return offset;
   }
 
-  /** The leader takes a chunk only when it has room. `previous`: the chunk before, if that may be on its way. */
+  /** The leader takes a piece only when it has room. `previous`: the piece before, if that may be on its way. */
   async #sendPiece(piece: Uint8Array, offset: number, previous: Promise<void> | undefined, target: UploadTarget) {
     const offer = async (early?: true): Promise<boolean> => {
       const { Offset, Stored } = await this.#client.post<{ Offset: number; Stored?: boolean }>(target.path, {
@@ -76,7 +76,7 @@ export class Uploader {
   }
 }
 
-/** Yields at least one chunk. */
+/** Yields at least one piece. */
 async function* toPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<{ piece: Uint8Array; isLast: boolean }> {
   let parts: Uint8Array[] = [];
   let bytes = 0;

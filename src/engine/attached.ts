@@ -1,4 +1,5 @@
-// A standalone container in overlay networks. The engine stores a mark with each such endpoint, so Skep stores nothing.
+// The types for a standalone container that is attached to overlay networks. A driver option on each such endpoint
+// identifies the attachment, so Skep stores nothing itself.
 
 import type { PublishedPorts } from "./published.ts";
 

@@ -1,4 +1,5 @@
-// What a check has to say about a change, as a value. So a plan, the change and its refusal print the same list.
+// The warnings and refusals that validating a change produces, called *findings*. They are values, so that a plan and
+// the real change print the same list.
 
 import { SwarmError } from "../base/index.ts";
 

@@ -1,5 +1,5 @@
-// Makes a member from a state instead of a log. It writes the directory of a cluster with this member as the only
-// voter, whose first snapshot holds the state. A restored backup begins this way.
+// Creates the data directory of a new single-member Raft cluster whose first snapshot holds a given state. A restored
+// backup begins this way.
 
 import { type LogModules, RaftLog } from "./log/log.ts";
 import { raftDefaults } from "./options.ts";

@@ -1,5 +1,5 @@
-// Finds out why groups wait: when a try first fails, and from time to time while nodes change. Counting the refusals
-// reads every node. So it is done once for all groups with the same needs, and takes a bounded share of the time.
+// Computes why pending tasks find no node, for their "no suitable node" message. That reads every node, so the result
+// is shared by all tasks with the same requirements, and its refresh is rate-limited.
 
 import { type Clock, type Timer } from "../base/index.ts";
 import type { ClusterState } from "./cluster.ts";

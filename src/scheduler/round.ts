@@ -1,5 +1,5 @@
-// One round of decisions: some of the waiting groups in turn, and a share of tasks from each. Placed tasks count on
-// their nodes from here on, until the write has ended.
+// One round of the scheduler: places a bounded number of pending tasks, taking turns between services. A placed task
+// counts against its node's capacity at once, before the placement is stored.
 
 import { type Task, WaitStage } from "../gen/skep/v1/objects.ts";
 import { createdAtMs, isCopyLost, replacingReason } from "../model/index.ts";

@@ -1,4 +1,4 @@
-// Shares a result that follows from many rows between the objects that ask for it, such as the members of a group.
+// Caches a value that is computed from many rows, such as the members of a group.
 //
 // It cannot go stale. The function reads through a view that notes each table, and all its results are dropped as soon
 // as one of those tables has changed. For a look-up between writes, add an index to schema.ts instead.

@@ -1,5 +1,8 @@
-// A candidate that finds no node may need the capacity of the task that it replaces. So the node of that task pulls the
-// candidate's image before the task stops. The dispatcher asks for the pull, and the orchestrator reads its result.
+// Finds the new task whose image the node of an old task should pull, and the state of that pull.
+//
+// A new task that fits on no node may need the resources of the task that it replaces. The old task's node then pulls
+// the new image first, so that a wrong tag stops nothing. The dispatcher requests the pull, and the orchestrator reads
+// its result.
 
 import { type Task, TaskState, UpdateState, WaitStage } from "../gen/skep/v1/objects.ts";
 import { effectiveUpdateConfig, isServing, mayNeedImage, roleOf, stateOf } from "../model/index.ts";

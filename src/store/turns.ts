@@ -1,6 +1,6 @@
-// Runs long work in short turns, so that other work of this process need not wait. A turn also shares its pass of the
-// event loop with no more work than fits (`nextTurn`). When a manager begins to lead, many parts read many rows:
-// together they block the loop no longer than one of them would.
+// Splits long synchronous work into time slices of a few milliseconds, called *turns*, so that it does not block the
+// event loop. The slices of all callers share one budget for each pass of the loop (`nextTurn`), which matters when a
+// new leader's loops all read the store at once.
 
 import type { Clock } from "../base/index.ts";
 

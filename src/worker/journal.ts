@@ -1,5 +1,5 @@
-// Writes to the local state, one batch at a time and in order. Changes that come meanwhile go into the next batch. If
-// the disk is full, the batch waits for space, and its writers hear of that.
+// Writes the worker's local state to disk, in batches and in order. If the disk is full, the batch is retried until
+// there is space, and its writers are told that it is not stored yet.
 
 import { type Clock, InvariantError, type Log, messageOf, ProblemLog, sleep } from "../base/index.ts";
 import type { LocalChange, LocalState } from "./state.ts";

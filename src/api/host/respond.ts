@@ -69,7 +69,7 @@ async function sendSlices(
   response.end();
 }
 
-/** Whether the body is a short list of chunks. Most bodies are a single object. */
+/** Whether the body is a short list of pieces. Most bodies are a single object. */
 function isShort(pieces: Iterable<Uint8Array>): pieces is readonly Uint8Array[] {
   if (!Array.isArray(pieces)) return false;
   let bytesTotal = 0;

@@ -1,4 +1,5 @@
-// Knows how recently a majority confirmed this manager's store. Without that, it could have missed a revocation.
+// Tracks when a quorum last confirmed that this manager's store is current. A manager with an older store rejects
+// client credentials, because it could have missed a revocation.
 
 import { type Clock, SwarmError } from "../../base/index.ts";
 

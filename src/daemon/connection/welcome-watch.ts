@@ -1,6 +1,6 @@
-// A leader may freeze after it accepted a connection and before its welcome. The agent would wait for it longer than
-// the next leader waits for the agent. A slow leader looks the same, so only another manager's response ends
-// the wait.
+// Keeps an agent from waiting for a leader that has accepted its connection and then frozen. Until the leader's
+// first message arrives, the agent asks the other managers who leads, and switches if one names another leader. A
+// timeout would not do, because a slow leader looks the same.
 
 import { type Clock, sleep } from "../../base/index.ts";
 import { RefusalKind } from "../../gen/skep/v1/dispatcher.ts";

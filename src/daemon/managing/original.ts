@@ -1,5 +1,5 @@
-// Finds out whether a manager is already running on another host. No leader would refuse the clone of a swarm's only
-// manager, because it elects itself.
+// Detects that this manager is a clone, by looking for its own certificate at its previous addresses after a boot. The
+// clone of a swarm's only manager elects itself, so no leader would refuse it.
 
 import { type Credentials, managerAt } from "../../rpc/index.ts";
 import type { SwarmMembership } from "../storage/state.ts";

@@ -1,8 +1,8 @@
 // Turns an engine's log stream into lines.
 //
-// The engine stores a line in chunks of 16 KiB. Each chunk begins with a timestamp, and with the driver's details if
-// asked for. A chunk without a line break is continued only if it is full: a shorter one is the last output of a run.
-// Without a terminal, each chunk has a frame. With a terminal, only the next timestamp shows where such a chunk ends.
+// The engine stores a line in pieces of 16 KiB. Each piece begins with a timestamp, and with the driver's details if
+// asked for. A piece without a line break is continued only if it is full: a shorter one is the last output of a run.
+// Without a terminal, each piece has a frame. With a terminal, only the next timestamp shows where such a piece ends.
 
 import { asBuffer, readFrames, SwarmError } from "../../base/index.ts";
 import { logLineBytesMax } from "../bounds.ts";
@@ -70,8 +70,8 @@ async function* terminalPieces(chunks: Chunks, hasDetails: boolean): AsyncGenera
 }
 
 /**
- * The length of the first chunk, or 0 if its end has yet to come. A time that the program has printed begins no chunk,
- * because it is earlier than the chunk's own, or lacks the details.
+ * The length of the first piece, or 0 if its end has yet to come. A time that the program has printed begins no piece,
+ * because it is earlier than the piece's own, or lacks the details.
  */
 function pieceLength(text: string, hasDetails: boolean): number {
   const end = text.indexOf("\n") + 1;
@@ -83,7 +83,7 @@ function pieceLength(text: string, hasDetails: boolean): number {
   return line.matchAll(timestamps).find(beginsPiece)?.index ?? end;
 }
 
-/** Joins the chunks of each line. A line that is longer than the bound comes in parts. */
+/** Joins the pieces of each line. A line that is longer than the bound comes in parts. */
 async function* joined(pieces: AsyncIterable<Frame>, hasDetails: boolean): AsyncGenerator<LogLine, void, undefined> {
   const unfinished = new Map<Frame["stream"], LogLine>();
   for await (const { stream, payload } of pieces) {

@@ -1,5 +1,5 @@
-// Finds out from the engine's events why a container ended. An engine keeps its last events in memory, so a new process
-// does not know those of the old one. If no event reports a container's end, it ended with the old process.
+// Finds out whether a container exited by itself or was ended by a restart of Docker Engine. An engine keeps its events
+// only in memory, so if none reports the container's end, it ended with the engine's previous process.
 
 import type { Outage } from "../engine.ts";
 import { object, text } from "./json.ts";

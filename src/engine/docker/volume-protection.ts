@@ -1,5 +1,5 @@
-// An engine spares only the volumes that a container mounts, so a protected volume gets a container that never starts.
-// That container needs no image, and does not count as a user of the volume.
+// Protects a volume from `docker volume prune`, which spares only the volumes that a container mounts. The volume gets
+// a placeholder container that never starts, needs no image, and does not count as a user of the volume.
 
 import { tryParseJson } from "../../base/index.ts";
 import { bounds } from "../bounds.ts";

@@ -1,5 +1,5 @@
-// Makes what a restored swarm needs before it has a store. Its root and its id stay, and its one manager gets a new key
-// with a certificate from that root.
+// Issues the certificate of a restored swarm's first manager, before the store is open. The swarm keeps its root CA and
+// its ID, and the manager gets a new key.
 
 import { invariant, millis, wallTime } from "../../base/index.ts";
 import type { Cluster } from "../../gen/skep/v1/objects.ts";

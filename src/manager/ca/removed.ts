@@ -1,4 +1,5 @@
-// Knows the removed nodes. Every call between nodes looks them up, so the list becomes a set once per change.
+// Tells whether a node was removed from the swarm. Every call between nodes checks that, so the list is cached as a
+// set.
 
 import type { RemovedNode } from "../../gen/skep/v1/objects.ts";
 import type { Store } from "../../store/index.ts";

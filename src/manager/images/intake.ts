@@ -1,5 +1,5 @@
-// Takes uploads on the leader. A blob comes in chunks, each a plain request, so any manager and any task's socket can
-// pass them on. An upload ends with its leader, and the client then asks again what is missing.
+// Receives image uploads on the leader. A blob comes in pieces, each an ordinary request, so any manager or task socket
+// can forward them. An upload ends with its leader, and the client then asks again which blobs are missing.
 
 import {
   atMost,

@@ -9,7 +9,7 @@ const unusedMs = 24 * 3_600_000;
 /** @limit Images: total size of the unused project files that the managers keep for that long */
 const unusedFilesBytesMax = 1024 ** 3;
 /**
- * A running deploy has project files that no service names yet.
+ * A running deploy has sent files that no service names yet.
  * @limit Images: retention of unused project files above that size
  */
 const surplusMs = 3_600_000;

@@ -1,4 +1,4 @@
-// Words the one message that follows a time without a leader. Nobody could send an alert when that time began.
+// Builds the alert that reports a period without a leader, after it has ended. Nobody could send one when it began.
 
 import { humanDuration, type WallTime, wallTime } from "../../base/index.ts";
 import type { Alert } from "../../gen/skep/v1/notifications.ts";

@@ -1,4 +1,5 @@
-// Makes the new task of a slot, and says when it is delayed.
+// Builds the next task of a slot, and decides whether its start is delayed, as by a restart delay or by an older task
+// that has yet to stop.
 
 import { millis } from "../../base/index.ts";
 import { type RestartRecord, type Task, TaskState } from "../../gen/skep/v1/objects.ts";

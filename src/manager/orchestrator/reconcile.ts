@@ -1,4 +1,5 @@
-// One reconcile: decides and writes what is queued in one transaction, as far as its budget allows.
+// One pass of the orchestrator: reconciles the queued services and slots with their specs, in one transaction. Work
+// that exceeds the transaction's budget of reads and writes stays queued for the next pass.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import { activityOf, isGlobal, isJob, replicasMax, tasksMax } from "../../model/index.ts";

@@ -1,5 +1,5 @@
-// The slots of one service as they were last read, with their states. For a large service only the rows written since
-// are read again (O4).
+// Caches the tasks of one large service by slot, along with each slot's state in an update. A reconcile then rereads
+// only the slots that have changed (O4).
 
 import { millis } from "../../base/index.ts";
 import type { Task } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// The caches of large services. They follow committed changes, and the writes of the entry under way.
+// Holds the slot caches (slot-cache.ts) of all large services, and invalidates them on commits and on the uncommitted
+// writes of the current Raft entry.
 
 import { append } from "../../base/index.ts";
 import type { Node, Task } from "../../gen/skep/v1/objects.ts";

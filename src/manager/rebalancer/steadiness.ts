@@ -1,4 +1,5 @@
-// Measures for how long each node has been taking tasks, and how often it went down. A new leader begins again.
+// Measures how long each node has been available, and how often it has gone down, so that an automatic rebalance avoids
+// flapping nodes. A new leader starts from zero.
 
 import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
 import { acceptsTasks } from "../../scheduler/index.ts";

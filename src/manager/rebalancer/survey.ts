@@ -1,4 +1,5 @@
-// Describes the swarm as it will be after the steps under way, and finds the next step there. It writes nothing.
+// Builds the rebalancer's model of the swarm, as it will be after the moves under way, and finds the next task to move.
+// It writes nothing.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import { isJob, isOnNode } from "../../model/index.ts";

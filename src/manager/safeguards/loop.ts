@@ -1,4 +1,5 @@
-// Gathers the evidence that ends the exceptions of an upgraded swarm (exceptions.ts), and stores the shorter lists.
+// After an upgrade, some nodes and services are exempt from a safer default that would disrupt them (exceptions.ts).
+// This loop checks whether each can have the default now, and then ends its exception.
 
 import { type Log, mapAtMost, orAborted } from "../../base/index.ts";
 import type { NodePath } from "../../gen/skep/v1/dispatcher.ts";

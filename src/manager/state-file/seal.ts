@@ -1,5 +1,5 @@
-// The sealed frames of a locked swarm's backup. They are numbered, the header is repeated as the first one, and an
-// empty one ends them. So nobody without the key can leave out a frame, move it or put it under another header.
+// Encrypts and decrypts the frames of an autolocked swarm's backup. The frames are numbered, the first repeats the
+// header, and an empty one ends them. So nobody without the key can drop a frame, reorder them or change the header.
 
 import { SwarmError } from "../../base/index.ts";
 import type { Sealer } from "../../raft/index.ts";

@@ -1,5 +1,5 @@
-// A swarm may be restored on a host that was one of its nodes. That host stays the same node, and so keeps its labels
-// and its data.
+// Handles `system restore` on a host that was a node of the saved swarm. That host keeps its node ID, and therefore its
+// labels and its volumes. The manager that made the backup is removed as lost.
 
 import { millis, wallTime } from "../../base/index.ts";
 import type { BackupHeader } from "../../gen/skep/v1/backup.ts";

@@ -1,4 +1,5 @@
-// Decides what follows from the assessment of the canaries' traffic: a promotion, a note, or nothing. Pure.
+// Decides from the traffic that a service's canaries have received whether to promote them, to report why they wait, or
+// to do nothing. Pure.
 
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";

@@ -1,4 +1,4 @@
-// The rows that both watchers read and write. Pure.
+// Store lookups and updates that the two canary loops share: watcher.ts, and answer-watcher.ts for sites. Pure.
 
 import type { Service, Task } from "../../gen/skep/v1/objects.ts";
 import { canaryTraffic, isRunning, isWanted, roleOf, statusAtMs } from "../../model/index.ts";

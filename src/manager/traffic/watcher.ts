@@ -1,4 +1,5 @@
-// The loop: while all canaries of a service run, it asks the nodes of the service's tasks for their counts.
+// The leader's loop that promotes canaries once they have received traffic. While all canaries of a service are
+// running, it asks the nodes for the request counts of the service's tasks.
 
 import { Ages, append } from "../../base/index.ts";
 import type { UsageSample } from "../../docker/index.ts";

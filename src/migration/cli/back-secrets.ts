@@ -1,4 +1,5 @@
-// Docker still has the secrets from before the migration, so the way back must not undo a rotation in Skep.
+// Keeps `skep move back` from undoing a secret's rotation in Skep. Docker still has the value from before the
+// migration.
 
 import type { Client } from "../../cli/client.ts";
 import { fetchVersions } from "../../cli/commands/payload/history.ts";

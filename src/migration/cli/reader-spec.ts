@@ -1,4 +1,5 @@
-// The service and the config with which Docker hands out its secrets, and the format of the file that they make.
+// The spec of the temporary Docker service that reads a swarm's secrets for a migration, because Docker's API does not
+// return them. A templated config prints all values into one file, which `splitValues` parses.
 
 import { CliError } from "../../cli/errors.ts";
 import type { Payload, ServiceSpec } from "../../docker/index.ts";

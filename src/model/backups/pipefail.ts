@@ -1,4 +1,5 @@
-// A shell reports only the last command of a pipe, so `failing-dump | gzip` would succeed.
+// Enables `pipefail` in a dump command. A shell reports only the last command of a pipe, so `failing-dump | gzip` would
+// otherwise succeed.
 
 /** An older dash ends at an unknown option, so a subshell tries it first. */
 const preamble = "(set -o pipefail) 2>/dev/null && set -o pipefail; ";

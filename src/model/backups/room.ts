@@ -1,4 +1,4 @@
-// How much of a disk a backup may borrow. The tasks write to the same disk, and they come first.
+// How much disk space a backup or a restore must leave free for the tasks, which write to the same disk.
 
 import type { TreeSize } from "../../gen/skep/v1/transfer.ts";
 import { copyReserveBytes } from "../volumes/copier.ts";

@@ -1,5 +1,5 @@
-// Says when a record is due, and when it is late. Clocks may be wrong, and a spare backup harms nobody. So a stored time
-// that lies in the future counts as long ago.
+// Computes when a backup, a check or a restore test is due, and when a backup is overdue. Clocks may be wrong, and an
+// extra backup does no harm, so a stored time in the future counts as long ago.
 
 import { millis, type WallTime } from "../../base/index.ts";
 import type { BackupRecord, RepositoryCheck, RestoreTest } from "../../gen/skep/v1/backup_record.ts";

@@ -1,4 +1,4 @@
-// What only the leader knows of a disk that is short of space, because nodes report it and nothing stores it.
+// The types that describe what fills a node's disk. Only the leader has these reports, because they are not stored.
 
 import type { DiskContent, DiskSpace } from "../../gen/skep/v1/dispatcher.ts";
 

@@ -1,4 +1,5 @@
-// Options of containers that older engines silently ignore. Data or protection would then be missing.
+// The minimum Docker Engine version of each container option that older engines silently ignore, which would cost data
+// or protection.
 
 import { type ContainerSpec, type Mount, MountType } from "../../gen/skep/v1/specs.ts";
 import { mountsSentFiles } from "../project-files.ts";

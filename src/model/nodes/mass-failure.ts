@@ -1,5 +1,5 @@
-// A mass failure: most nodes fell silent together. The fault is then probably the managers', and the containers still
-// run. So the replacements of their tasks are deferred, and manager/orchestrator/replacement/pace.ts starts them slowly.
+// Recognizes a *mass failure*, in which most nodes stop responding together. The cause is then probably the managers'
+// network, and the containers still run. So manager/orchestrator/replacement/pace.ts replaces their tasks slowly.
 
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../../gen/skep/v1/specs.ts";

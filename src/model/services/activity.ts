@@ -1,4 +1,5 @@
-// What the control loops may do with a service. A new state of a service is a row here, and no loop has to learn it.
+// Says whether a service should have tasks, and whether they may start, for each of its states, such as stopped or
+// staged. The control loops ask here, so a new state needs no change in them.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import { isStaged } from "./staging.ts";

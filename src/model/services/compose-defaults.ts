@@ -1,5 +1,5 @@
-// The label of a service whose file was read with Docker Compose's defaults. It makes replicas keep their containers.
-// All other defaults are settings of their own.
+// The labels that mark a service with Docker Compose's defaults, whose replicas keep their containers across restarts,
+// and a few related labels.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { stackOf } from "../access/confinement/stacks.ts";

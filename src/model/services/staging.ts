@@ -1,5 +1,8 @@
-// Two facts about a service that stand outside its spec, so that no deploy changes them: whether it is staged, and
-// which nodes its slots require. The rest of the core reads `service.imported` only through these functions.
+// The state of a service that is being migrated from Docker Swarm. A *staged* service has its containers created but
+// not started, and a slot may require the node on which Docker ran it.
+//
+// Both facts are stored in `service.imported`, outside the spec, so that no deploy changes them. The rest of the core
+// reads that field only through these functions.
 
 import { ImportedPorts, type Service } from "../../gen/skep/v1/objects.ts";
 

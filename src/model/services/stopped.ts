@@ -1,4 +1,5 @@
-// A stopped service keeps its spec and runs no task. The fact stands outside the spec, so a stop makes no revision.
+// Stops and starts a service, which keeps its spec but runs no task. The state is stored outside the spec, so a stop
+// creates no revision.
 
 import { wallTime } from "../../base/index.ts";
 import { type Service, UpdateState } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// What only the leader knows of the proxies, because nodes report it and nothing stores it.
+// The types of what the nodes report about their proxies. Only the leader has these reports, because they are not
+// stored.
 
 import type { Node } from "../../gen/skep/v1/objects.ts";
 import type { ReachedLimit } from "../../gen/skep/v1/sites.ts";

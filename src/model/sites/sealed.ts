@@ -1,5 +1,5 @@
-// Messages and saved files carry the routes of a site with access rules in a separate field, so a version that does
-// not know the rules never serves them.
+// Moves the routes of a protected site into a separate field of messages and saved files, and back. An older version
+// that does not know the access rules then sees no routes, instead of serving them unprotected.
 
 import type { ProxyRules, ProxySite } from "../../gen/skep/v1/sites.ts";
 

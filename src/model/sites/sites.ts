@@ -1,5 +1,5 @@
-// The sites of one spec. An earlier release stored any label unchecked, so labels count only beside `spec.sites`, which
-// control sets after its checks.
+// Reads the HTTP routes and redirects of a service from its labels. An earlier release stored any label unchecked, so
+// they count only if the control API has validated them and set `spec.sites`.
 
 import type { HiddenPorts, Node, Service } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";

@@ -1,5 +1,5 @@
-// What the labels of Traefik mean for a service. Traefik asks for the addresses of a service's tasks only every 15 s.
-// Until then it sends requests to tasks that an update has stopped.
+// Warnings and hints for services with Traefik's labels. For example, Traefik polls a service's tasks only every 15 s,
+// so it would send requests to tasks that an update has stopped.
 
 import { listSome, plural, truncate } from "../../base/index.ts";
 import { EndpointMode, type ServiceSpec } from "../../gen/skep/v1/specs.ts";

@@ -1,5 +1,6 @@
-// The job of a `service run`. It has the service's container, mounts and networks, and nothing by which a client could
-// take it for the service: no port, alias, hostname, healthcheck or label. The flags of `compose run` add some of those.
+// Builds the spec of the one-off job for `service run` and `compose run`. It has the service's container, mounts and
+// networks. It has no port, alias, hostname, health check or label, so that no client takes it for the service, unless
+// a flag of `compose run` adds one.
 
 import { SwarmError } from "../../base/index.ts";
 import type { ExecCommand } from "../../gen/skep/v1/exec.ts";

@@ -1,4 +1,4 @@
-// A task whose node fell silent stays wanted, because its container may still run.
+// Tells whether a node responds, and whether a task ended while its node did not.
 
 import { millis } from "../../base/index.ts";
 import { type Node, NodeState, type Task } from "../../gen/skep/v1/objects.ts";

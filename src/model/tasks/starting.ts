@@ -1,4 +1,4 @@
-// The status of a task whose container has been started. While its start is held back, a task has another text.
+// Writes and parses the status message of a task that is STARTING.
 
 /** Docker's word, with what a probe has found so far. */
 export function startingText(reason?: string): string {

@@ -1,5 +1,5 @@
-// A task does not stand in the way of its own replacement. Otherwise a start-first update of a service that avoids
-// itself would wait forever once each domain has a task.
+// Makes the affinity rules ignore the task that a new task replaces. Otherwise a start-first update of a service with
+// anti-affinity to itself would wait forever once each node has a task.
 
 import type { Node, Task } from "../../gen/skep/v1/objects.ts";
 import { isOnNode, isWanted } from "../../model/index.ts";

@@ -1,4 +1,5 @@
-// What the rest of its group requires of a task's node.
+// Collects the requirements of the other services in a task's group, such as their constraints and reservations, so
+// that the scheduler picks a node on which all of them fit.
 
 import { PortProtocol, PublishMode, ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {

@@ -1,4 +1,5 @@
-// Keeps the mounts of one directory tree on one node, so that they see the same files. Pure.
+// Keeps the bind mounts of one directory tree on one node, so that they see the same files. For example, a task that
+// mounts /srv/app/uploads goes to the node on which another service writes /srv/app. Pure.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";

@@ -1,5 +1,5 @@
-// Tells which data continues a volume's backups. A move keeps the generation, and a restore raises it. Any other copy
-// under the volume's name is unknown data.
+// Updates the backup record of a volume when its data is restored. A *generation* is a series of snapshots of the same
+// data. A move continues it, a restore starts the next, and any other copy under the volume's name is unknown data.
 
 import { BackupRecord } from "../../gen/skep/v1/backup_record.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";

@@ -1,4 +1,4 @@
-// Finds the data that an application expects to be from one instant. Pure.
+// Finds the volumes that must be backed up at the same instant, such as a database and its uploads. Pure.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";

@@ -1,5 +1,5 @@
-// Finds the route that answers for a sign-in address. Whatever answers there decides who may enter, so a protected route
-// accepts only the route that the control API has recorded for it.
+// Finds the route that serves the address of a single sign-on service. Whatever responds there decides who may enter,
+// so a protected route accepts only the route that was recorded when its label was set.
 
 import type { SignInRoute } from "../../gen/skep/v1/protection.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";

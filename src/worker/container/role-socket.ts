@@ -1,7 +1,8 @@
-// Gives a task its own socket, which has the role that its service's label names.
+// Gives a task with the label `skep.socket` its own API socket, which is limited to the role in that label.
 //
-// A mounted socket file dies with the daemon. So the container mounts the socket's directory, and gets a link at the
-// place of the socket. If no link can be made there, it mounts the file, and restarts after the daemon did.
+// A mounted socket file stops working when the daemon restarts. So the container mounts the socket's directory, and
+// gets a symlink at the usual path. If no symlink can be made there, it mounts the file, and is restarted along with
+// the daemon.
 
 import { messageOf, SwarmError } from "../../base/index.ts";
 import type { Container, CreateContainer, Engine } from "../../engine/index.ts";

@@ -1,5 +1,5 @@
-// A number in the data directory that only grows, and outlives `swarm leave`. A host that comes back with a lower
-// number than it has reported was booted from an earlier snapshot.
+// A counter in the data directory that detects a disk which was rolled back. It only grows, and survives `swarm leave`,
+// so a host that reports a lower number than before was booted from an earlier snapshot.
 
 import { open, readFile } from "node:fs/promises";
 import type { Clock } from "../../base/index.ts";

@@ -1,4 +1,5 @@
-// A mark that a node can set on a full disk. It is the name of an empty file, and a rename needs no block and no inode.
+// A durable flag that says that the worker's stored state is out of date. It can be set even on a full disk, because it
+// is the name of an empty file, and a rename needs no block and no inode.
 
 import { open, readdir, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
-// Checks whether an overlay can stand in for a volume that is in use.
+// Prepares an overlay file system on top of a volume that is in use, for `service run --private-writes`. It declines if
+// the mount would fail, or would hide a socket or a file lock.
 
 import { chmod, chown, lstat, opendir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
-// The images that Skep has pulled onto this host, and the tags that it has given them. After a lost or damaged file,
-// both count as the user's, so those images stay.
+// Records which images Skep has pulled onto this host, and which tags it has set, so that garbage collection never
+// removes a user's own image. If the file is lost or damaged, all images count as the user's.
 
 import { type Disk, engineNameOf, familiarImage, isRecord, parseImage, tryParseJson } from "../../base/index.ts";
 import type { StoredImage } from "../../engine/index.ts";

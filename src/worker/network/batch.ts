@@ -1,4 +1,5 @@
-// Calls of the programs that change the kernel, as values.
+// Describes calls of `ip`, `nft` and the other network programs as values, with their order and their error handling.
+// host/programs.ts runs them.
 
 import { balancerNamespacePath } from "./uplink.ts";
 

@@ -1,5 +1,5 @@
-// Keeps the repeated checks of the kernel from filling a slow processor. Their programs inherit the daemon's high
-// priority, so checks without a pause would starve the engine and the containers.
+// Lengthens the interval between checks of the kernel's network state on a slow host. The checks' programs inherit the
+// daemon's high priority, so without a pause they would starve the engine and the containers.
 
 /** A check takes at most this share of the time. */
 const shareMax = 0.1;

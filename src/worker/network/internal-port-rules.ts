@@ -1,4 +1,5 @@
-// Keeps the host's programs away from the internal ports, which lead past the rules of their sites.
+// The firewall rules that let only the proxy send data to the load balancer's internal ports. Any other program on the
+// host could bypass a site's access rules through them.
 
 import type { BaseChain } from "./nft.ts";
 import { balancerAddress, proxyUser, uplinkName } from "./uplink.ts";

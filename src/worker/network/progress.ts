@@ -1,4 +1,5 @@
-// Tracks how far the reconciler has come. Each change of the desired state starts a new generation.
+// Lets callers wait until the reconciler has applied a change to the kernel. Each change of the desired state starts a
+// new generation.
 
 import { type Clock, SwarmError } from "../../base/index.ts";
 

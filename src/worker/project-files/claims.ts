@@ -1,6 +1,9 @@
-// The desired state of synced directories. Each live task claims its paths for a version of the project, and the version
-// of the latest deploy or rollback wins. Only the tasks of a failed deploy claim its version, so when they end, the
-// previous version is desired again.
+// Decides which version of a project's files a writable bind mount should have. Each live task *claims* the version
+// that it was deployed with, and the latest deploy or rollback wins.
+//
+// 1. The old task claims version 1 of ./conf. A deploy starts a task that claims version 2, so the directory is
+//    updated.
+// 2. The new task crashes, and its claim ends. Version 1 is desired again, and its files return.
 
 import { isWithin } from "../../model/index.ts";
 

@@ -1,4 +1,5 @@
-// Refuses to create a deployer's task from another stack's build, unless a registry gives the task that image too.
+// Keeps a user with the role `deployer` from running an image that this node's engine has built for another stack,
+// unless a registry gives the task that image too.
 
 import { isNameOfStoredImage, SwarmError } from "../../base/index.ts";
 import { MountType } from "../../gen/skep/v1/specs.ts";

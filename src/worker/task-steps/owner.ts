@@ -1,4 +1,5 @@
-// The part of a task that has sidecars, or may get some. It counts as running only with them, and stops after them.
+// Coordinates a task with its sidecars. The task, their *owner*, is reported as running only once they run, and it
+// stops after them.
 
 import type { Timer } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";

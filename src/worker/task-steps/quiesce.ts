@@ -1,4 +1,4 @@
-// Stops a task's container while a backup needs its volume still, and lets the same task start it again afterwards.
+// Stops a task's container while a backup copies its volume, and starts it again afterwards as the same task.
 
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { backupMessage, isWithin } from "../../model/index.ts";

@@ -1,6 +1,6 @@
-// A `service run` must not change the retained volume of a running service. But a program expects its image's VOLUME to
-// be writable, so the run gets an overlay: it reads the service's files, and its own writes are set aside. Only
-// a run that asks for private writes gets it. See `run-read-only.ts` for the others.
+// Implements `service run --private-writes`. A one-off task must not change the anonymous volumes of its running
+// service, but a program expects its image's VOLUME to be writable. So it gets an overlay file system: it reads the
+// service's files, and its own writes go elsewhere. run-read-only.ts handles runs without the flag.
 
 import { keptPathLabel, messageOf } from "../../base/index.ts";
 import type { EngineMount } from "../../engine/index.ts";

@@ -1,5 +1,5 @@
-// Makes a run's own anonymous volumes read-only, so that a write which its service would never get fails at once.
-// The engine refuses a read-only volume without a name, so each gets one. It still has the image's files.
+// Mounts the anonymous volumes of a one-off task read-only, so that a write which its service would never see fails at
+// once. The engine refuses a read-only volume without a name, so each gets one. It still has the image's files.
 
 import { messageOf } from "../../base/index.ts";
 import type { EngineMount } from "../../engine/index.ts";

@@ -1,5 +1,5 @@
-// Pulls the image of a replacement that needs this task's capacity, and reports the result. The task stops only after
-// that.
+// Pulls the image of this task's replacement, if that can start only on this node and after this task has stopped. The
+// leader stops this task only once the pull has succeeded.
 
 import { isKind, messageOf, SwarmError, sleep, truncate } from "../../base/index.ts";
 import type { PullProgress } from "../../engine/index.ts";

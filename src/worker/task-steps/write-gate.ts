@@ -1,4 +1,5 @@
-// Lets a task start only while no other container writes its data (W7), and tells the gate when the task itself writes.
+// Delays a task's start while another container on this node still writes its data (W7), and registers the task as a
+// writer of that data.
 
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { deepEqual } from "../../model/index.ts";

@@ -1,5 +1,10 @@
-// Lets a task start the container of an earlier task of its slot. The task renames the container, so the engine alone
-// records whose it is, and every step is safe to repeat after a crash.
+// Lets a new task of a Compose service reuse the container of its slot's previous task, so that a restart keeps the
+// container's files.
+//
+// 1. The leader names the container in the task's assignment, and `planAdoption` checks that it fits the task's config.
+// 2. Once the previous task has ended, `adopt` renames the container, and connects it with the new task's addresses.
+//
+// The name alone says which task has a container, so every step is safe to repeat after a crash.
 
 import { SwarmError } from "../../base/index.ts";
 import type { Container, CreateContainer } from "../../engine/index.ts";

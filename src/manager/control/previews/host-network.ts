@@ -1,4 +1,4 @@
-// A preview on the host's network can take a port that a regular service frees during a restart.
+// Restricts previews on the host's network, where one could take the port of a production service while that restarts.
 
 import { listSome } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Makes a new name a preview, and restarts the time of a preview. A stack that exists never becomes one.
+// Creates a preview under an unused stack name, resets its expiry at each deploy, and ends it. An existing stack never
+// becomes a preview.
 
 import { SwarmError, wallTime } from "../../../base/index.ts";
 import { Preview, StackRecord } from "../../../gen/skep/v1/releases.ts";

@@ -1,4 +1,5 @@
-// Keeps a preview to itself, whoever asks. So it writes no data of others, and its removal takes all that it has made.
+// Keeps a preview, the temporary stack of a pull request, self-contained. It must not use another stack's data, and
+// must create nothing that its removal would leave behind. These rules apply to admins too.
 
 import { rpcError } from "../../../base/index.ts";
 import { type Mount, MountType, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,4 +1,5 @@
-// Decides who gets the lock of a stack: no older run, no automatic run of a held stack, and one holder at a time.
+// Grants the lock that a deploy holds on a stack. It is denied while another deploy has it, to a CI run that is older
+// than the last one, and to an automatic deploy while a manual change has put the stack on hold.
 
 import { SwarmError } from "../../../base/index.ts";
 import type { ProjectDeclaration } from "../../../gen/skep/v1/projects.ts";

@@ -1,4 +1,5 @@
-// Lets the newest run of a CI win. Commits cannot give that order, because checkouts are shallow and branches get rebased.
+// Keeps an older CI run from overwriting a newer one, by comparing the run numbers of `--auto`. Commits cannot give
+// that order, because checkouts are shallow and branches get rebased.
 
 import { millis, SwarmError, wallTime } from "../../../base/index.ts";
 import { type AutoRun, type ReleaseOrigin, StackRecord } from "../../../gen/skep/v1/releases.ts";

@@ -1,4 +1,5 @@
-// Fits the spec of an earlier release to the swarm as it is. Pure.
+// Builds the spec that a stack rollback gives a service: that of the earlier release, but with the current registry
+// login and external secrets. Pure.
 
 import { parseImage } from "../../../base/index.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,5 +1,9 @@
-// Makes `stack deploy || service rollback` end on the last good release. Whatever a deploy fails on, the rollback has
-// nothing to undo in a service that the deploy did not change, and must not undo the release before.
+// Makes `stack deploy || service rollback` end on the last good release, even if the deploy never changed the service.
+//
+// 1. Release 3 runs `web:3`. A deploy of `web:4` fails early, for example in its build.
+// 2. `recordUnsent` notes that it has left `web` unchanged.
+// 3. The script runs `service rollback`, which would return to `web:2`. `staysOnRollback` makes it keep `web:3` and
+//    fail.
 
 import { millis, SwarmError, wallTime } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,5 +1,5 @@
-// Gives a home to a directory that had files before Skep mounted it, as after a handover from Docker Compose. Such a
-// directory may belong to the host, so it gets a home only when a user asks for its move, or backups need one.
+// Ties a bind-mounted directory that had files before Skep mounted it to its node, which becomes its *home*. Such a
+// directory may belong to the host, so this happens only when a user asks for its move, or when backups need it.
 
 import type { Service, Task } from "../../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";

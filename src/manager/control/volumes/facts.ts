@@ -1,5 +1,9 @@
-// Gives the validator what the nodes say about volumes and directories. The validator is pure, so it runs again until
-// it has asked nothing new. Until then, each answer is the one that protects data.
+// Supplies validation.ts with facts about the nodes' volumes and directories, without making it asynchronous.
+//
+// 1. The validator asks a question, such as whether a directory has been written. No node has been asked yet, so
+//    `NodeFacts` notes the question, and returns the answer that protects data.
+// 2. After that run, `NodeFacts` asks the nodes all noted questions.
+// 3. The validator runs again, until it has asked nothing new.
 
 import type { Clock } from "../../../base/index.ts";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.ts";

@@ -1,4 +1,5 @@
-// Only a task that has run shows whether it writes a directory. So a change that depends on this waits for the task.
+// Tells whether a service's first task has yet to run for a few seconds. Only then can a scan show whether it writes a
+// directory, so a change that depends on this waits.
 
 import { millis } from "../../../base/index.ts";
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

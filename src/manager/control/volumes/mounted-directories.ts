@@ -1,5 +1,5 @@
-// Remembers since when tasks could write a directory, and which directories a removed service had. Many directories
-// have no home, so no other row would tell.
+// Records when each bind-mounted directory was first mounted writable, so that a later change of its files can be
+// attributed to a task. It also remembers the directories of removed services.
 
 import { millis, wallTime } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// A node scans an anonymous volume for its first write only now and then. A change must know of the latest writes too.
+// Has the nodes check at once whether tasks have written their anonymous volumes, before a change is validated. A node
+// otherwise looks only periodically, so the change could drop a volume that was just written.
 
 import { type Clock, sleep } from "../../../base/index.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,4 +1,4 @@
-// Keeps the rows of volumes true when a user gives data up, or removes copies.
+// Updates the rows of volumes for `volume forget` and `volume dismiss`, and after a user has removed copies.
 
 import { SwarmError } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Keeps a service and an orphan from writing the same data, as they would after a rename. Pure.
+// Refuses a deploy in which a renamed service would write the same data as its old self, which is still running as an
+// *orphan*: a service that is no longer in the Compose file. Pure.
 
 import { isStoredImage, parseImage } from "../../../base/index.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,5 +1,5 @@
-// Notes which volumes were a stack's own when its service goes. A volume that a restore made lacks the stack's label,
-// and one whose task never started has only a row.
+// Records which volumes belong to a stack when one of its services is removed, so that `stack rm --volumes` finds them
+// later. A volume that a restore has made lacks the stack's label, and one whose task never started has only a row.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,4 +1,5 @@
-// Finds new bind mounts that cannot see all files of their directory tree, and the node that a new service needs. Pure.
+// Finds new bind mounts that would miss files, because a parent or a child of their directory is written on another
+// node. It also finds the node on which a new service sees all of them. Pure.
 
 import { shellQuote } from "../../../base/index.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

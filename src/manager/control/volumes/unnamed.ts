@@ -1,4 +1,5 @@
-// What a change of a service does to the files that it wrote without naming a volume.
+// Carries the files in a service's anonymous volumes over to its next spec, and refuses or warns of a change that would
+// lose them.
 
 import type { WallTime } from "../../../base/index.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,6 +1,5 @@
-// Watches the directories that two stacks share because their tasks only read them. A task may begin to write at any
-// time, and the problem `data-shared` must then say so. The same holds for settings outside the backups, and
-// `data-unsaved`.
+// Periodically scans the writable bind mounts that Skep has assumed to be only read: those that two stacks share, and
+// configuration that is not backed up. Once a task writes there, the problem `data-shared` or `data-unsaved` appears.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { MountedFolder } from "../../../gen/skep/v1/volume.ts";

@@ -1,5 +1,6 @@
-// The updater while canaries wait: it keeps their number, and then pauses, promotes or rolls back. It
-// touches no old task. Canaries that need traffic are promoted by the traffic watcher, whose note it keeps.
+// Runs the canary phase of an update. It keeps the requested number of canaries running, and then
+// pauses, promotes or rolls back. It touches no old task. Canaries that must first receive traffic are promoted by
+// manager/traffic instead.
 
 import { millis, truncate, wallTime } from "../../../base/index.ts";
 import { type Task, UpdateState, type UpdateStatus } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// Reads what a service's group means for its tasks.
+// Gives the orchestrator's rules the facts about a service's group, the services that must share its node. They include
+// the tasks of a sidecar's owner, and whether a task must follow its group to another node.
 
 import { type Service, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";

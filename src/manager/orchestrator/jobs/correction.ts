@@ -1,5 +1,5 @@
-// Gives the current spec to a run that waits. An update of a scheduled job starts no run and stops no program. But a
-// task that has not started may wait for the very mistake that the update corrects.
+// Replaces a cron job's task that has not started yet when the job is updated. An update neither starts a run nor stops
+// a running program. But a waiting task may be stuck on the very mistake that the update corrects, such as a wrong tag.
 
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";
 import { isAttempt, isScheduled, stateOf } from "../../../model/index.ts";

@@ -1,4 +1,5 @@
-// Reads from the store whether a replacement could start.
+// Two checks for the replacement rules: whether a revision can still run in a slot, and whether a new task would fit on
+// the node of the old task once that has stopped.
 
 import { type Service, type Task } from "../../../gen/skep/v1/objects.ts";
 import {

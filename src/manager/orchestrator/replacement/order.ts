@@ -1,4 +1,5 @@
-// Decides whether a candidate may run beside the task that it replaces. Every cause asks here.
+// Decides whether a new task may run beside the task that it replaces (start-first), or must wait for it to stop
+// (stop-first). Updates, drains and all other causes ask here.
 
 import type { Task } from "../../../gen/skep/v1/objects.ts";
 import { UpdateOrder } from "../../../gen/skep/v1/specs.ts";

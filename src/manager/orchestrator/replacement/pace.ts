@@ -1,6 +1,11 @@
-// Decides which deferred tasks of a service get their replacement now (R-207). A service without any other task gets
-// one at once. The rest waits, and then the service's tasks at most double in each period. So the more of a service is
-// left, the sooner it is whole again, and a few nodes never get the whole swarm's work at once.
+// Limits how fast tasks are replaced after most nodes have stopped responding at once (R-207), so that the few
+// remaining nodes are not overloaded. A task whose replacement waits for this is *deferred*.
+//
+// For example, a service has 16 replicas, and all of their nodes are cut off:
+//
+// 1. The service has no other task, so one replacement is created at once.
+// 2. The others wait for `deferralMs`, in case the nodes return.
+// 3. The service then grows to at most 2, 4, 8 and 16 tasks, doubling once in each `doublingMs`.
 
 import { millis } from "../../../base/index.ts";
 import type { Node } from "../../../gen/skep/v1/objects.ts";

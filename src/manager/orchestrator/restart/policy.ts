@@ -1,4 +1,5 @@
-// The restart records of replacements that do not count as restarts.
+// Builds the restart counters of a task that replaces another without counting as a restart, as in a drain or an update
+//
 
 import { wallTime } from "../../../base/index.ts";
 import { type RestartRecord, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

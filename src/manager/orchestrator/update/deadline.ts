@@ -1,6 +1,12 @@
-// Bounds how long an update waits (R-412). A task of the update that makes no progress for ten minutes counts as one
-// failure. Every change of its status is progress: a new state, or a pull that advances.
-// Once the task is starting, its readiness sets the deadline. A task that may be migrating its data has none.
+// Decides when a new task of a rolling update has taken too long, and counts as a failure (R-412).
+//
+// For example, an update creates a task for `web.3`:
+//
+// 1. Its node pulls the image. Each new state, and each advance of the pull, restarts a timeout of ten minutes.
+// 2. The container starts. From then on its startup timeout applies, which includes its health check's start period.
+// 3. The task is still not running at that time, so `countOverdue` counts one failure. It may still come up later.
+//
+// A task that may be migrating its data has no deadline, because a rollback would start the old version on that data.
 
 import { millis } from "../../../base/index.ts";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,5 @@
-// An update stops no task on a node with an unusable disk, unless another node can take its replacement.
+// Keeps an update from stopping a task on a node with a full or broken disk, unless another node can run its
+// replacement.
 
 import { type Node, NodeState, type Service, type Task } from "../../../gen/skep/v1/objects.ts";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";

@@ -1,4 +1,5 @@
-// An update whose constraints exclude a volume's home waits for the volume's move. The move then replaces the task.
+// Makes an update wait while a volume is copied to another node, because the new constraints exclude the node that has
+// it. The move then replaces the task.
 
 import { millis } from "../../../base/index.ts";
 import type { Volume } from "../../../gen/skep/v1/volume.ts";

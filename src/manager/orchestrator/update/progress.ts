@@ -1,4 +1,5 @@
-// Reads from the rows how far an update is, slot by slot.
+// Classifies the slots of a service for the updater: which still need the new spec, which are being replaced, and which
+// are done. All of it follows from the stored tasks.
 
 import { millis } from "../../../base/index.ts";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

@@ -1,5 +1,5 @@
-// The rules that a directory's move adds to those of a volume's move. A directory keeps its path, which belongs to the
-// host and not to Skep. Pure.
+// The extra checks for moving a bind-mounted directory instead of a volume. A directory keeps its path, which belongs
+// to the host and not to Skep, so it moves only on request and never replaces other files. Pure.
 
 import { shellQuote } from "../../../base/index.ts";
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.ts";

@@ -1,4 +1,5 @@
-// Asks the nodes what a move depends on, and says what their answers rule out. The mover and the plans share it.
+// Checks the preconditions of a volume's move. It asks the nodes about their free space, programs and mounted paths,
+// and says why the source or a target cannot take part. The mover and the plans share it.
 
 import type { VolumeCopy } from "../../../gen/skep/v1/copies.ts";
 import { HomeCopyState } from "../../../gen/skep/v1/volume.ts";

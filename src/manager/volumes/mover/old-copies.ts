@@ -1,5 +1,6 @@
-// Sets aside the copies of a directory that a move has left at its path: on the former home, or on the target of a move
-// that failed. The row lists a copy before it can exist, so a new leader or a returning node finishes the work.
+// Renames the leftover copy of a bind-mounted directory after a move: on the old node, or on the target of a move that
+// failed. The volume's row lists such a copy before it can exist, so a new leader or a returning node finishes the
+// work.
 
 import { type WallTime } from "../../../base/index.ts";
 import type { OldCopy, Volume } from "../../../gen/skep/v1/volume.ts";

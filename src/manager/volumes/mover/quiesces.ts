@@ -1,5 +1,5 @@
-// Keeps the tasks of a volume stopped for a while, for a restore, or for a backup on a node that cannot quiesce them
-// itself. The rows record this as a move to the volume's own home.
+// Keeps the tasks of a volume stopped during a restore, or during a backup on a node that cannot pause them itself. The
+// store records this as a move of the volume to the node that already has it.
 
 import { newId, type Random, SwarmError, wallTime } from "../../../base/index.ts";
 import { MovePhase } from "../../../gen/skep/v1/volume.ts";

@@ -1,4 +1,5 @@
-// The mover's writes. Each changes all volumes of a move together, and nothing if the move is over.
+// Writes the phases of a volume move to the store. Each write changes all volumes of the move together, and nothing if
+// the move has already ended.
 
 import { millis, truncate, type WallTime } from "../../../base/index.ts";
 import {

@@ -1,4 +1,5 @@
-// Refuses the restore of a directory that would miss its service, or hit another one. Pure.
+// Refuses to restore a bind-mounted directory that has since been converted to a volume, or that contains a directory
+// which another service writes. Pure.
 
 import { SwarmError, shellQuote } from "../../../base/index.ts";
 import { isBindDirectory, isCopyLost, isWithin, localDataOf, stackOf } from "../../../model/index.ts";

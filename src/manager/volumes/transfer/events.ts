@@ -1,4 +1,4 @@
-// Turns a long piece of work into the events that its client reads.
+// Runs a backup or a restore, and exposes its progress, data and result as a stream of events for the client.
 
 import { type Clock, childController, SwarmError, Wake } from "../../../base/index.ts";
 import type { ArchiveEvent, ArchiveProgress } from "../../../model/index.ts";

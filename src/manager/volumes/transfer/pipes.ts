@@ -1,4 +1,4 @@
-// The leader's ends of the pipes that belong to one transfer of bytes.
+// The leader's ends of the byte streams, or *pipes*, that carry a volume's data to and from nodes during one transfer.
 //
 // A pipe is a framed connection (ALPN `skep-pipe/1`). The leader accepts it only from the node that got the job, and
 // only once. Each direction has at most 4 MiB that the reader has not taken.

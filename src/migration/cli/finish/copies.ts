@@ -1,4 +1,5 @@
-// The copy of Docker's swarm directory on a node. A manager's copy also has the journal of the migration.
+// Backs up Docker's swarm directory on each node before `skep move finish`, so that the migration can still be undone.
+// A manager's copy also has the migration's journal.
 
 import type { Client } from "../../../cli/client.ts";
 import { CliError } from "../../../cli/errors.ts";

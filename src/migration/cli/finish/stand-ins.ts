@@ -1,5 +1,5 @@
-// An engine starts a container only if it has the network that the container was created with, even if the container
-// has left that network. Skep's bridge has another name, so a network without a driver takes the old name.
+// Creates placeholder networks under the names of Docker's overlay networks, after a migration. An engine starts a
+// container only if the network that it was created with exists, even if the container has since left that network.
 
 import type { Client } from "../../../cli/client.ts";
 import { type Network, standInLabel } from "../../../docker/index.ts";

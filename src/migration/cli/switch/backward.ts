@@ -1,4 +1,6 @@
-// The next step of a group on its way back to Docker, from any point of a migration. Pure.
+// Decides the next step in returning a group of services from Skep to Docker Swarm, from any point of its migration.
+// forward.ts explains the terms. Pure.
+
 import { isParked } from "../../docker/index.ts";
 import { isReturning, isUnplaced, replicasOf } from "./docker-specs.ts";
 import {

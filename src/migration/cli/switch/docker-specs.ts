@@ -1,4 +1,6 @@
-// The specs that bring a parked service back to its data. Docker forgets a slot's node when the slot is parked. Pure.
+// Builds the Docker specs with which `skep move back` restarts a service on the nodes that have its data. Docker
+// forgets a slot's node once the service is scaled to zero, so temporary specs steer each slot back. Pure.
+
 import type { ServiceSpec } from "../../../docker/index.ts";
 import type { PlannedService } from "../plan.ts";
 

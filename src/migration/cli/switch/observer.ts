@@ -1,4 +1,5 @@
-// Reads both swarms for the groups that are on their way. The groups share each reading, so more groups cost no more calls.
+// Polls Docker Swarm and Skep for the state of the groups of services that are being migrated. The groups share each
+// poll, so more groups cost no more calls.
 
 import { mapAtMost } from "../../../base/index.ts";
 import { type Client, filtersParam } from "../../../cli/client.ts";

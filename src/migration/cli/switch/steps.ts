@@ -1,4 +1,5 @@
-// What both swarms show of a group, the steps of its migration, and the questions that both directions ask. Pure.
+// The types and helpers that forward.ts and backward.ts share: the observed state of a group of services in both
+// swarms, and the steps that migrate it. Pure.
 
 import { listSome } from "../../../base/index.ts";
 import { type Service, type Task } from "../../../docker/index.ts";

@@ -1,5 +1,5 @@
-// The way out of overlay networks over IPv6. The balancer translates to one private address, and the host translates
-// that address again. The host's end of the uplink has only a link-local address.
+// Sets up outbound IPv6 for overlay networks. The load balancer's namespace masquerades it to one private address, and
+// the host masquerades that address again. The host's end of their link has only a link-local address.
 
 import { type Batch, inBalancer, lines, nft, optional, type Plan } from "../batch.ts";
 import { isSameSet } from "../collections.ts";

@@ -1,5 +1,7 @@
-// The balancer is the gateway of each overlay network. A bridge has no address, so the host has no route into an overlay
-// network, and keeps its way to real hosts with the same addresses. Outbound traffic leaves through the uplink.
+// The types for the kernel state that makes the load balancer's namespace the gateway of each overlay network.
+//
+// A bridge has no address, so the host has no route into an overlay network, and still reaches real hosts with the same
+// addresses. Outbound traffic leaves through the balancer's link to the host, the *uplink*.
 
 import { isSameSet, without } from "../collections.ts";
 

@@ -1,6 +1,6 @@
-// firewalld rejects forwarded packets from a device that is in no zone. So the uplink and the overlay bridges join the
-// zone in which the engine puts its bridges. An engine that started before firewalld may put none there. The change is
-// not permanent.
+// Adds Skep's network devices to the firewalld zone of Docker's bridges, because firewalld rejects forwarded packets
+// from a device that is in no zone. An engine that started before firewalld may have no such zone. The change is not
+// permanent.
 
 import type { Batch } from "../batch.ts";
 import { tunnelName } from "../tunnel/tables.ts";

@@ -1,8 +1,8 @@
-// Finds traffic that the host's own firewall drops completely. Counters before and after all other forward chains see
-// that with any firewall program.
+// Detects that the host's own firewall drops all of Skep's forwarded traffic. It compares nftables counters before and
+// after all other forward chains, which works with any firewall program.
 //
-// A loss needs both: no packet of a kind passes, and another chain ends by dropping without an accept for Skep's
-// device. So a rule that blocks one client causes no warning.
+// A warning needs two findings: no packet of a kind passes, and another chain drops by default without accepting Skep's
+// device. So a rule that blocks one client causes none.
 
 import { parseOutput } from "../../../base/index.ts";
 import type { Batch } from "../batch.ts";

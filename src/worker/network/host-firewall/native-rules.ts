@@ -1,6 +1,6 @@
-// iptables cannot read a chain that has a rule of nft's own. A user's ruleset may have one, and so has a saved copy of
-// the engine's rules. iptables then refuses to list the table, and to find a rule in that chain. This file does these
-// calls through nft, as far as Skep needs them.
+// Repeats an iptables call through nft when iptables fails on a chain with a native nftables rule. A user's ruleset may
+// have such a rule, and so does a saved copy of the engine's rules. iptables then refuses to list the table, or to find
+// a rule in that chain.
 
 import { tryParseJson } from "../../../base/index.ts";
 import type { Batch, Result } from "../batch.ts";

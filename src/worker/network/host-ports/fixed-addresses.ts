@@ -1,5 +1,5 @@
-// Under Docker Compose, a container in the host's network reaches the others at their `ipv4_address`, because the host
-// has a route to the bridge. While a node has such a task, its own connections to those addresses go to an alias.
+// Lets a container on the host's network reach other services at their `ipv4_address`, as under Docker Compose. The
+// host has no route into an overlay network, so its connections to those addresses are translated to a local task.
 
 import type { TaskAssignment } from "../../../gen/skep/v1/dispatcher.ts";
 import { TaskState } from "../../../gen/skep/v1/objects.ts";

@@ -1,6 +1,5 @@
-// Several daemons may run on one host, but only one may manage its overlay networks. The daemon that owns an abstract
-// socket has this right. Like devices and rules, the socket exists in one network namespace, and it ends with its
-// process.
+// Makes sure that only one daemon on a host manages overlay networks. The lock is an abstract Unix socket, which
+// belongs to one network namespace, as devices and rules do, and is released when its process ends.
 
 import { createServer } from "node:net";
 

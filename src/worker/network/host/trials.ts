@@ -1,4 +1,4 @@
-// Tries the programs and the parts of the kernel that overlay networks need.
+// Tests at startup whether this host has the programs and the kernel features that overlay networks need.
 
 import { balanceText, interfaceText } from "../balancer/rules.ts";
 import type { Batch } from "../batch.ts";

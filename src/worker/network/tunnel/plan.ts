@@ -1,4 +1,5 @@
-// Derives from the state of each pair where frames are sent, and whose unencrypted frames are accepted. Pure.
+// Decides for each peer node whether its traffic goes through the WireGuard tunnel, and whether its unencrypted packets
+// are accepted. The input is the state of each path (pair.ts). Pure.
 
 import { isInnerAddress, tunnelMtuOf } from "../../../model/index.ts";
 import { isTunnelled, mayBePrivate, type SavedPair } from "./pair.ts";

@@ -1,5 +1,5 @@
-// Creates the sources of bind mounts and their parents, and remembers which of them no task has claimed yet. A later
-// task then gets the owner and the mode that it would have got by starting first.
+// Creates the missing source directories of bind mounts, and their parents. It remembers which of them no task owns
+// yet, so that a later task gets the owner and the mode that it would have got by starting first.
 
 import { lstat, opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";

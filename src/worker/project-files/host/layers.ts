@@ -1,4 +1,5 @@
-// The layers that the copy of an indexed image keeps in its directory. Later copies share them through hard links.
+// Stores the image layers of uploaded project files (model/file-index.ts) beside their unpacked copy on the node. Later
+// versions share unchanged layers through hard links.
 
 import { createReadStream } from "node:fs";
 import { link, readFile, stat, writeFile } from "node:fs/promises";

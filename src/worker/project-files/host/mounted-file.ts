@@ -1,6 +1,9 @@
-// A container that mounts a single file keeps its inode when a sync replaces the file. If the deploy then fails, that
-// inode must return to the path, or the surviving task would write to a deleted file. So a hard link beside the file
-// holds the inode for as long as such a task runs.
+// Lets a failed deploy put back a single bind-mounted file.
+//
+// 1. A running container has the inode of `app.conf` mounted. A deploy replaces the file, so `holdInode` first keeps
+//    the old inode under a hard link.
+// 2. The deploy fails, and the old task survives. `restoreInode` moves that inode back to the path. Otherwise the task
+//    would write to a deleted file.
 
 import { link, readdir, rename, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -1,4 +1,5 @@
-// The entries of a carried list that are not deleted names. Pure.
+// Encodes two kinds of entries in the list that accompanies a directory through a move or a backup (carried.ts): which
+// project files a task has modified, and who owns them. Pure.
 
 import { hash } from "node:crypto";
 import { tryParseJson } from "../../../base/index.ts";

@@ -1,4 +1,5 @@
-// Builds the copy of an indexed image that no task mounts. A sync reads from its packs, so each file is created only once.
+// Downloads uploaded project files without unpacking them, if they will only be merged into a writable directory. The
+// merge reads from the packs (model/file-index.ts), so each file is created only once.
 
 import { stat } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
-// Stores what this node has done to each directory. The records outlive its membership, as the directories do.
+// Stores on the node which project files it has written into each directory, so that the next sync can tell them from a
+// task's changes. The records survive `swarm leave`, as the directories do.
 
 import { lstat, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";

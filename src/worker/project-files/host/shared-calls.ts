@@ -1,4 +1,4 @@
-// The mounts of a task ask the same of the disk at the same time.
+// Merges concurrent identical calls to the disk into one, because the mounts of a task are prepared at the same time.
 
 import { setImmediate } from "node:timers/promises";
 

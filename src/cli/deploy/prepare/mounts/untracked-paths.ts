@@ -23,7 +23,7 @@ export function dataInside(path: string, layout: ProjectLayout): readonly string
   return pathRoleOf(path, layout).dataInside.filter((each) => localKindOf(each) !== "file");
 }
 
-/** Exempts the directories that tasks have written, and to which no deploy has project files. */
+/** Exempts the directories that tasks have written, and to which no deploy has sent files. */
 export async function withoutLiveData(
   paths: readonly SentPath[],
   stack: Stack,
