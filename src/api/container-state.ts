@@ -1,5 +1,9 @@
-// Serves `docker start` and `docker stop` by starting or stopping the container's service. The swarm would
-// replace a container that only the engine had stopped, and `compose create` makes none that the engine could start.
+// Serves `docker start` and `docker stop` for a task's container by starting or stopping its service. If only the
+// engine stopped the container, the swarm would replace it. And after `compose create`, the engine has no container to
+// start.
+//
+// One of several replicas, or a container that is named by its ID, is *held* instead: its node keeps the task, and does
+// not restart the container (container-hold.ts).
 
 import { type Clock, sleep } from "../base/index.ts";
 import { type Task, TaskState } from "../gen/skep/v1/objects.ts";

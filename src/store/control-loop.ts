@@ -1,4 +1,5 @@
-// The skeleton of every loop on the leader. It reads all rows once, follows the commits, and works when it is woken.
+// The skeleton of every control loop on the leader. It reads all rows once, follows the store's commits, and runs its
+// work when it is woken.
 
 import { type Clock, childController, type Log, type Metrics, SwarmError, sleep, Wake } from "../base/index.ts";
 import { UnknownOutcome } from "./log.ts";

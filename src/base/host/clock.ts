@@ -1,3 +1,5 @@
+// The real clock, for the interface in base/clock.ts.
+
 import type { Clock } from "../clock.ts";
 
 /** The machine's clocks and timers. */

@@ -1,4 +1,4 @@
-// Evaluates the backups that a dashboard shows.
+// Derives the state of each backup that the dashboards show.
 
 import type { BackupList, BackupStatus } from "../../docker/index.ts";
 import { testsRestores } from "../../model/index.ts";

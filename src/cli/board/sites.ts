@@ -1,4 +1,4 @@
-// Evaluates the sites of a dashboard, and writes their figures.
+// Derives the state of each site that the dashboards show, and formats its request figures.
 
 import type { SiteCertificate, SiteChangeMark, SiteRoute } from "../../docker/index.ts";
 import { compareNatural, humanDuration, parseTimeMs } from "../words.ts";

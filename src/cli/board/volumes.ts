@@ -1,4 +1,4 @@
-// Evaluates the volumes of a dashboard, and describes their changes.
+// Derives the state of each volume that the dashboards show, and describes its changes as events.
 
 import type { VolumeOverview } from "../../docker/index.ts";
 import { humanDuration, parseTimeMs } from "../words.ts";

@@ -1,5 +1,5 @@
-// Gives Docker's JSON the behaviour of Go's structs for templates. Missing fields have their zero values, and durations
-// and times print as in Go. An unknown field is an error that names the type.
+// Wraps Docker's JSON for `--format` templates, so that it behaves like Go's structs. Missing fields have their zero
+// values, and durations and times print as in Go. An unknown field is an error that names the type.
 
 import { isRecord } from "../../base/index.ts";
 import { type Shape, shapeOf } from "../../docker/index.ts";

@@ -1,5 +1,5 @@
-// Lends the logins of `docker login` to the pulls of a Compose command, for as long as it runs. Nothing stores them,
-// and a login leaves the user's machine only after its registry has refused an image.
+// Sends the user's `docker login` credentials to the leader, only for the image pulls of one Compose command. Nothing
+// stores them, and a login leaves the user's machine only after its registry has refused an image.
 
 import { randomUUID } from "node:crypto";
 import { listSome, parseImage } from "../../base/index.ts";

@@ -1,4 +1,4 @@
-// Puts the leader's convergence status for a service of a stack into words.
+// Words a service's convergence status for its line in the progress of a deploy.
 
 import { escapeControls } from "../../base/index.ts";
 import { type Activity, type Convergence, isJob } from "../../docker/index.ts";

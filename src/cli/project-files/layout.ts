@@ -1,4 +1,11 @@
-// Decides the layers of an indexed image: which it shares with an earlier version, and what the new ones hold. Pure.
+// Decides the layers of the image in which a large directory of project files is uploaded, so that a deploy sends only
+// what has changed. Pure. An *index* layer lists files, and a *pack* holds their contents (model/file-index.ts).
+//
+// 1. The first deploy writes one index, and packs of about 64 MiB.
+// 2. The next deploy has changed one file. It keeps all layers, and adds an index with one line and a pack with that
+//    file.
+// 3. After 50 such changes, or once the packs have twice the size of the files, it writes a whole new index. It then
+//    keeps only the full packs of which three quarters are still in use.
 
 import {
   type IndexEntry,

@@ -1,5 +1,5 @@
-// Keeps the logins that running commands have lent, in the leader's memory only. A command renews its loan, so a new
-// leader gets it too. Nodes write no login to their disks.
+// Holds the registry logins that running Compose commands have sent for their pulls, in the leader's memory only. A
+// command resends its logins periodically, so a new leader gets them too. Nodes write no login to their disks.
 
 import { type Clock, parseImage, SwarmError } from "../../base/index.ts";
 import type { PrePull, TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";

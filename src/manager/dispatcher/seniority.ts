@@ -1,4 +1,5 @@
-// Orders tasks by their creation, so that a node can choose a directory's owner whichever task starts first. Pure.
+// Gives each task a sort key by its creation time. A node uses it to choose the owner of a shared directory, whichever
+// task starts first. Pure.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import { createdAtMs } from "../../model/index.ts";

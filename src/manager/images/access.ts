@@ -1,4 +1,5 @@
-// Decides which images a node may read (IM4). Pure.
+// Decides which of the managers' stored images a node may download (IM4). A worker gets only those that its tasks need.
+// Pure.
 
 import {
   backupLoad,

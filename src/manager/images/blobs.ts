@@ -1,4 +1,4 @@
-// The interfaces to a manager's files of blobs, and to the other managers.
+// The interfaces through which a manager stores the layers of images as files, and fetches them from other managers.
 
 import type { ImageRequest } from "../../gen/skep/v1/images.ts";
 import type { BlobDirectories } from "../../model/index.ts";

@@ -1,4 +1,12 @@
-// Decides which problems become alerts, and which alerts end. Synchronous; the caller passes in the monotonic time.
+// Decides when a problem becomes a webhook alert, and when that alert is resolved. Synchronous; the caller passes in
+// the monotonic time.
+//
+// For example, the node h3 goes down:
+//
+// 1. After 60 s, its problem becomes an alert. If another problem will be due within 20 s, both are sent together.
+// 2. h3 returns. After 30 s without the problem, the alert is resolved.
+// 3. h3 goes down again for long enough to raise a new alert. This time it must be back for 60 s, because each recent
+//    resolution doubles that wait.
 
 import { millis } from "../../base/index.ts";
 import type { Alert } from "../../gen/skep/v1/notifications.ts";

@@ -1,4 +1,4 @@
-// Takes a part out of a queue; the rest stays for the next transaction.
+// Takes the first entries out of a work queue, and leaves the rest for the next transaction.
 
 /** Removes the first `max` keys and returns them. */
 export function take<K>(from: Set<K>, max: number): readonly K[] {

@@ -1,4 +1,9 @@
-// Collects what a task's bind mounts without a home require of its node. Pure.
+// Narrows a task's choice of nodes to those that have its bind-mounted directories, if no row ties those to a node.
+// Pure.
+//
+// placement.ts calls `lookInDirectory` for each such mount, and `lookInTrees` for the mounts of their parents and
+// children. Each adds a requirement on the node. `narrow` then picks a node that meets all of them, or makes the task
+// wait.
 
 import { type Task } from "../../gen/skep/v1/objects.ts";
 import { type Volume } from "../../gen/skep/v1/volume.ts";

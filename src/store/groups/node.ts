@@ -1,4 +1,11 @@
-// Finds the node on which a group belongs. Its data decides, and otherwise the member that was placed last.
+// Finds the node on which a group of services belongs, so that a new task of any member joins it there.
+//
+// For example, `app` and `worker` form a group:
+//
+// 1. If either has a volume, the result is the node with that volume.
+// 2. Otherwise it is the node of their live tasks. If those are on h1 and h2, as in the middle of a move, the task with
+//    the higher `groupEpoch` was placed last, and decides.
+// 3. With no live task, the result is undefined, and any node will do.
 
 import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../../gen/skep/v1/specs.ts";

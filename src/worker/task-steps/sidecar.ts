@@ -1,5 +1,5 @@
-// Runs a sidecar only while its owner's container runs. Each start of that container makes new namespaces, so the sidecar
-// restarts with it. This needs no leader.
+// Runs a sidecar's container only while the container of its *owner*, whose namespaces it shares, is running. Each
+// start of the owner creates new namespaces, so the sidecar restarts with it. This needs no leader.
 
 import { SwarmError } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,4 @@
-// `ssh` passes a command to the user's login shell as one text. This file keeps each word of it a word.
+// Quotes a command's arguments for `ssh`, which passes the command to the user's login shell as one string.
 
 /** Works in sh, bash, zsh and fish. fish reads backslashes inside quotes too, so they stand outside. */
 export function shellLine(words: readonly string[]): string {

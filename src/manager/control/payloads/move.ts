@@ -1,4 +1,5 @@
-// Gives services a new spec that names the current version of a secret or config. The updater replaces their tasks.
+// Updates the services that use a secret or config to its current version, after a rotation. A rolling update then
+// replaces their tasks.
 
 import type { Service, UpdateStatus } from "../../../gen/skep/v1/objects.ts";
 import { type ContainerSpec, ServiceSpec } from "../../../gen/skep/v1/specs.ts";

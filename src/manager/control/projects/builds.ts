@@ -1,5 +1,11 @@
-// Decides which build of its tag each service gets at the next `up`. Docker Compose relies on the engine's image tags for
-// this, but a swarm has no shared tags. Pure.
+// Remembers which image each tag of a Compose project stands for. Docker Compose relies on the engine's tags for this,
+// but the nodes of a swarm share none. A *build* is a tag with its digest. Pure.
+//
+// For example, `web` runs `app:1` with the digest OLD:
+//
+// 1. `compose pull` finds the digest NEW. `withChosen` stores it, and notes that it replaces OLD.
+// 2. At the next `up`, `nextBuildOf` gives `web` the build NEW.
+// 3. If a user had set `web` to OLD by hand in between, `withDeclined` would have noted that, and `web` would keep it.
 
 import { isStoredImage, shortestImageName } from "../../../base/index.ts";
 import type { ChosenBuild, ImageBuild, Project } from "../../../gen/skep/v1/projects.ts";

@@ -1,4 +1,4 @@
-// Finds the service in which the client of a deploy runs, as an updater or a CI runner does. Pure.
+// Finds the service of the stack in which the deploying CLI itself runs, as an updater or a CI runner does. Pure.
 
 import { isActive } from "../../../model/index.ts";
 import type { Stack } from "./stack.ts";

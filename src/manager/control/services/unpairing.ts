@@ -1,5 +1,10 @@
-// A service with `volumes_from` and the replicas of its source is deployed as a sidecar, in case the source's image has
-// a VOLUME. If it has none, a user may still scale the service on its own, which unpairs the two.
+// Lets a user scale a service that is a sidecar only because of its `volumes_from`.
+//
+// For example, `web` has `volumes_from: [assets]`, and both have two replicas:
+//
+// 1. The image of `assets` may have a VOLUME, so a deploy *pairs* them: `web` becomes a sidecar of `assets`.
+// 2. The tasks of `assets` report no anonymous volume.
+// 3. A user scales `web` to 3. `withPairing` removes the sidecar label, and marks the service as unpaired.
 
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import { replicasOf, sidecarLabel, stackOf, unpairedLabel, volumesFrom } from "../../../model/index.ts";

@@ -1,5 +1,12 @@
-// Records which route answers for the sign-in address of each protected route. Only a user's create or update does, so a
-// removal never lets a wider route, a wildcard or another stack decide who may enter.
+// Pins the single sign-on address of each protected route to the route that serves that address.
+//
+// For example, wiki.test has `skep.http.auth: login.a.test/auth`:
+//
+// 1. The stack `sso` serves login.a.test/auth. `signInRecords` stores that path and that stack with the rule of
+//    wiki.test.
+// 2. The service of `sso` is removed, so another stack's route for login.a.test would get those requests.
+// 3. Only a user's create or update changes the record, so wiki.test stays closed. The other stack never decides who
+//    may enter.
 
 import { rpcError } from "../../../base/index.ts";
 import type { Protection, SignInRoute } from "../../../gen/skep/v1/protection.ts";

@@ -1,5 +1,5 @@
-// The slots whose tasks fail and are restarted, or were given up: the last error, the time of the next try, the tries
-// left.
+// Lists the slots whose tasks keep failing, for `service explain`: the last error, the time of the next attempt, and
+// the attempts that are left.
 
 import { millis, sortableMs } from "../../../base/index.ts";
 import type { ExplainedFailure } from "../../../docker/index.ts";

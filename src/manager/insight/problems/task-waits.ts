@@ -1,5 +1,7 @@
-// Tells a wait that is a problem from one that belongs to a normal start. A task is *blocked* if it lacks capacity or its
-// data, which counts at once. It is *late* if any other wait has lasted longer than such a wait should.
+// Decides whether a task that is not running yet should be reported as a problem, or is just starting normally.
+//
+// A task is *blocked* if no node has the capacity or the data for it, which counts at once. It is *late* if any other
+// wait, such as an image pull, has lasted longer than that kind of wait should.
 
 import { millis } from "../../../base/index.ts";
 import { stallLimitMs } from "../../../docker/index.ts";

@@ -1,5 +1,5 @@
-// Chooses the replicas that go when a service with placement preferences is scaled down. The remaining ones
-// stay as evenly spread as possible, at each level. Docker ignores the preferences here.
+// Chooses which replicas to remove when a service with placement preferences is scaled down. It always takes
+// one from the fullest zone, so the rest stay evenly spread at each level. Docker ignores the preferences here.
 
 import type { Slot } from "./slots.ts";
 

@@ -1,4 +1,10 @@
-// Decides whether the tasks of a moved volume have started on its new home, or whether the data must return. Pure.
+// After a volume has moved, decides whether its tasks work on the new node, or whether the data must move back. Pure.
+//
+// For example, `db.1` was running on h1 before its volume moved to h2:
+//
+// 1. While its new task is starting on h2, the result is `wait`.
+// 2. Once that task has run for the update's `monitor` period, the result is `over`.
+// 3. If it fails, or is not running after ten minutes, the result is `return`.
 
 import { millis } from "../../../base/index.ts";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,12 @@
-// Finds the volumes that must move together, because tasks use them together, and the slots that use them.
+// Finds the volumes that must move to another node together, and the slots that use them.
+//
+// For example, `app` mounts the volumes A and B, and `worker` mounts B and C. All three are on h1:
+//
+// 1. A user moves A. The task of `app` needs A and B on one node, so B joins the group.
+// 2. The task of `worker` needs B and C, so C joins too.
+// 3. `groupToMove` returns A, B and C, and the slots of both services.
+//
+// Volumes are also tied by a placement group, and directories by a mount of their parent or child.
 
 import { append } from "../../../base/index.ts";
 import { NodeState, type Service, type Task } from "../../../gen/skep/v1/objects.ts";

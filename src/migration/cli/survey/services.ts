@@ -1,4 +1,9 @@
-// Plans one service: whether it may run in both swarms, where its slots are, and whether it has finished.
+// Plans the migration of one Docker Swarm service: whether it may briefly run in both swarms, on which node each
+// replica has its data, and whether it is a job that has finished.
+//
+// A service is *single* if it must stop in Docker before it starts in Skep, for example because it writes a volume or
+// has a host port. `--single` and `--twice` override that, except for host ports and jobs.
+
 import { isJob, type Mount, type Service, type ServiceSpec, type Task, type TaskState } from "../../../docker/index.ts";
 import type { Home, PlannedService, SingleReason } from "../plan.ts";
 import type { Choices } from "./choices.ts";

@@ -1,5 +1,6 @@
-// Chooses the mounts of a deployer's service that their node must check. The request cannot settle them: a node may be
-// down, and a volume or a submount may appear later.
+// Lists the mounts of a service that its node must check before each start, if a user with the role `deployer` has
+// chosen them. The leader cannot settle these: an existing volume may have options that reach the host, and a read-only
+// directory may gain a writable submount.
 
 import type { Confinement } from "../../../gen/skep/v1/objects.ts";
 import { type Mount, MountType, type ServiceSpec, type TaskSpec } from "../../../gen/skep/v1/specs.ts";

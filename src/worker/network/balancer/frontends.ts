@@ -1,5 +1,5 @@
-// The nft text of frontends. A map leads from an address or a port to the frontend's chain, which has the frontend's
-// name.
+// Writes the nftables rules of the load balancer's *frontends*: the virtual IPs and published ports. A map sends each
+// packet to the chain of its frontend, which picks a task, or *backend*, in round-robin order.
 //
 // The chain's first rule counts new connections, and finds the backend for each count in a map. Its second rule names
 // the last backend. So a packet that meets the map in the middle of a change still gets a backend.

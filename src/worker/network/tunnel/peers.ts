@@ -1,4 +1,10 @@
-// The other nodes as the rows describe them, and the addresses at which the tunnel tries to reach each. Pure.
+// Lists the other nodes as WireGuard peers, and ranks the addresses at which the tunnel tries each one. Pure.
+//
+// For example, this node has 10.0.0.5, and a peer has 10.0.0.7 and the public address 203.0.113.7:
+//
+// 1. `candidatesOf` returns 10.0.0.7 first, because both nodes have an address in that private range.
+// 2. That address may belong to another network, so 203.0.113.7 comes next.
+// 3. If the session ends up there, `betterThan` returns 10.0.0.7, which scout.ts then tests from time to time.
 
 import { isAddress, isIpv6, joinAddress, splitHostPort } from "../../../base/index.ts";
 import { EndpointState, type PeerFacts } from "../../../gen/skep/v1/dispatcher.ts";

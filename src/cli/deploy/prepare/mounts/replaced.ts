@@ -1,4 +1,5 @@
-// Applies `--replace-changed` to the synced mounts.
+// Implements `--replace-changed`, which lets a deploy overwrite the project files that a task has modified. It stores
+// the named paths in the field `ReplaceChanged` of each affected mount.
 
 import { relative } from "node:path";
 import type { Stack } from "../../../../compose/index.ts";

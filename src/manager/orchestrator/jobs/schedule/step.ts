@@ -1,5 +1,7 @@
-// Decides the next step of a scheduled job. A step is one write of the service's row, so a due time is marked as handled
-// in the same write that starts its run or records its omission.
+// Decides the next step of a cron job: to start a run, to end one, or to record a run as skipped or missed. Pure.
+//
+// A step is one write of the service's row. A due time is therefore marked as handled in the same write that starts its
+// run, and an election never repeats a run.
 
 import { humanDuration, millis } from "../../../../base/index.ts";
 import {
