@@ -1,6 +1,11 @@
-// Holds back the reports READY and RUNNING, on which a task's predecessor stops, until the predecessor's visitors reach
-// this node. Meanwhile the task gets no connections. If the visitors stay cut off, the task fails, and its predecessor
-// stays as after any failed start.
+// Keeps an update from stopping an old task while some of its clients cannot reach the new one. The leader stops the
+// old task when the new one reports READY or RUNNING, so this step delays those reports.
+//
+// For example, the old task runs on h1, the new one starts on h2, and a firewall separates h3 from h2:
+//
+// 1. h2 probes its peers, and h3 does not respond. The leader confirms that h3 sends connections to the old task.
+// 2. The report is withheld, and the task's status names h3. The check repeats every second.
+// 3. After 60 s the new task fails, and the old one stays.
 
 import { listSome, sleep } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";

@@ -1,5 +1,11 @@
-// Delays the request to stop a task until no node sends the task new connections (DP7). None of this is stored: a new
-// leader asks the nodes again.
+// Delays the request to stop a task until every node has removed the task from its load balancer (DP7). None of this is
+// stored: a new leader asks the nodes again.
+//
+// For example, an update shuts down `web.1`, whose network spans h1 and h2:
+//
+// 1. `note` sees the task's new desired state, and begins a *round*: it asks both nodes to confirm their tables.
+// 2. Meanwhile `delaysStop` is true, so the task's node is not told to stop it.
+// 3. Both nodes confirm, and `release` is called. A node that does not is awaited for 2 s, or 10 s if it is connected.
 
 import type { Counter, Environment, Timer } from "../../../base/index.ts";
 import { NodeState, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";

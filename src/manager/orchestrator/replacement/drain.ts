@@ -1,8 +1,13 @@
-// Decides what happens to one task on a drained node (R-206, R-209), or away from its group.
-// A running task gets its candidate first. It
-// stops when that one runs or, under stop-first, is prepared (prepare.ts). The node's drain timeout ends the wait, except
-// for a task that alone writes a bind-mounted directory: it needs a node with that directory. Every other task stops at
-// once.
+// Decides when a task leaves a drained node (R-206, R-209), or a node that its group has left.
+//
+// For example, `web.1` is running on h1 when a user drains that node:
+//
+// 1. The result is "begin", so the orchestrator creates its replacement, the *candidate*, for another node.
+// 2. The old task stops once the candidate is running or, under stop-first, has its container (prepare.ts).
+// 3. If that has not happened by the node's drain timeout, 10 minutes by default, the old task stops anyway.
+//
+// A task that is not running stops at once, and so does a global service's task. The only writer of a bind-mounted
+// directory has no timeout, because it needs another node with that directory.
 
 import { millis } from "../../../base/index.ts";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";
