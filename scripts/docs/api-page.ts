@@ -69,11 +69,14 @@ export function apiPage({ operations }: Operations): string {
   );
 }
 
+/** Routes with the same role and log line share a row. */
 function dockerTable(where: string): string {
-  const rows = sortedRoutes
-    .filter((route) => route.where === where && !route.path.startsWith(apiPrefix))
-    .map((route) => [code(`${route.method} ${route.path}`), ...routeCells(route)]);
-  return table(["route", ...routeColumns], rows);
+  const routes = sortedRoutes.filter((route) => route.where === where && !route.path.startsWith(apiPrefix));
+  const rows = [...Map.groupBy(routes, (route) => routeCells(route).join("\n"))].map(([cells, same]) => [
+    same.map(({ method, path }) => code(`${method} ${path}`)).join(", "),
+    ...cells.split("\n"),
+  ]);
+  return table(["routes", ...routeColumns], rows);
 }
 
 function resourceOf(route: string): string {

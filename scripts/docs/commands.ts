@@ -70,11 +70,11 @@ function nounBlocks({ name, details, verbs }: Noun, tables: FlagTables): readonl
 
 function verbBlocks(level: string, parent: string, verb: Verb, tables: FlagTables): readonly string[] {
   const command = `${parent} ${verb.name}`;
-  const hasArguments = verb.use.replace("[OPTIONS]", "").trim() !== "";
+  const operands = verb.use.replace("[OPTIONS]", "").trim();
   return [
     `${level} ${command}`,
-    hasArguments ? code(`${command} ${verb.use}`) : "",
     verb.about,
+    operands && `Arguments: ${code(operands)}`,
     detailsText(verb.details),
     verb.aliases?.length ? `Aliases: ${verb.aliases.map(code).join(", ")}` : "",
     ...(verb.name === "daemon" ? ["See the [flags of the daemon](daemon.md)."] : tables.of(command)),

@@ -6,10 +6,13 @@ import { findTags, isDaemon, type Source } from "./source.ts";
 const logged =
   /(?:(?:\.(?:warn|error)|#overloadLog|rateLimitLog|#warnOnce|"warn" : "debug"\])\(|(?<!level: "info",\s*)failureMessage:)\s*"([^"]+)"/g;
 
+/** Lines with the same explanation share a row. */
 export function logLinesPage(sources: readonly Source[]): string {
-  const rows = [...explainLogLines(sources.filter(isDaemon))]
-    .sort(([a], [b]) => compareText(a, b))
-    .map(([line, meaning]) => [code(line), withLinks(meaning)]);
+  const lines = [...explainLogLines(sources.filter(isDaemon))].sort(([a], [b]) => compareText(a, b));
+  const rows = [...Map.groupBy(lines, ([, meaning]) => meaning)].map(([meaning, same]) => [
+    same.map(([line]) => code(line)).join(", "),
+    withLinks(meaning),
+  ]);
   return page(
     "Log lines",
     "These are all the warnings and errors that the daemon logs. A line's fields identify the node, task or address, and " +

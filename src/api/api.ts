@@ -329,7 +329,7 @@ export class Api {
       this.#modules.log.debug("request aborted", { method: request.method, path: request.path });
       return errorResponse(500, messageOf(error), "outcome-unknown");
     }
-    // @log Bug: the API returned status 500.
+    // @log Bug.
     this.#modules.log.error("request failed", {
       method: request.method,
       path: request.path,

@@ -299,8 +299,7 @@ export class LocalNode implements SwarmNode {
       throw new SwarmError("Unavailable", joinTimeout);
     });
     joined.catch((error: unknown) => {
-      // @log A join that continued in the background was refused. The node is inactive again, and `error` gives the
-      // cause.
+      // @log A join that continued in the background was refused. The node is inactive again.
       if (hasTimedOut && !signal.aborted) log.error("joining the swarm failed", { error: messageOf(error) });
     });
     await Promise.race([joined, timeout]);
@@ -383,7 +382,7 @@ export class LocalNode implements SwarmNode {
     this.#setPhase({ kind: "pending", nodeAddr });
     const texts = {
       level: "error",
-      // @log `error` names what is missing. Skep retries within 30 s.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       failureMessage: "starting as a swarm member failed",
       recoveryMessage: "swarm member started",
     } as const;

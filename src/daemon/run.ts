@@ -78,7 +78,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     process.exit(code);
   } catch (error) {
     if (stopping.signal.aborted && error === stopping.signal.reason) return exitCodes.stopped;
-    // @log `error` gives the cause: the data directory or the address is in use, or a flag is wrong.
+    // @log The data directory or the address is in use, or a flag is wrong.
     log.error("daemon failed to start", { error: messageOf(error) });
     return exitCodes.refused;
   }
@@ -97,7 +97,7 @@ async function engineAt(address: EngineAddress, serveImage: ServeImage): Promise
  */
 function exitOnBug(log: Log, error: Error): never {
   const at = error.stack?.split("\n")[1]?.trim() ?? "";
-  // @log Bug: `at` gives the source location. The daemon exits with code 70.
+  // @log Bug.
   log.error("internal error, daemon exiting", { error: error.message, at });
   process.exit(exitCodes.fatal);
 }

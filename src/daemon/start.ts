@@ -371,7 +371,7 @@ export class MemberStarter {
         record
           .change((membership) => ({ ...membership, managers }))
           .catch((error: unknown) => {
-            // @log The daemon cannot write to the data directory. Free some space.
+            // @log Check the node's disk, which may be full.
             log.warn("saving the list of managers to disk failed", { error: messageOf(error) });
           });
       },

@@ -139,7 +139,7 @@ export class ServiceMetrics {
         for (const { feature, kind, reason, message } of addedNotes(previous, row)) {
           counter.add(1, { feature, kind, reason });
           const fields = { service: row?.name, feature, reason, note: message };
-          // @log The field `note` has the text. `skep service explain` shows it too.
+          // @log `skep service explain` has the details.
           if (kind === "warning") this.#log.warn("a service has a new warning", fields);
           else this.#log.info("a service has a new note", fields);
         }

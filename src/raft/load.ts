@@ -96,7 +96,7 @@ async function forceSingleMember(
   const batch = forcedBatch(id, initialLog, membership, applied);
   if (!batch) return initialLog;
   await storage.raftLog.append(batch);
-  // @log Someone ran `swarm init --force-new-cluster`. `removed` other managers are no longer members.
+  // @log Someone ran `swarm init --force-new-cluster`.
   storage.log.warn("raft cluster reset to this member only", { id, removed: batch.entries.length });
   return { base: initialLog.base, hardState: batch.hardState, entries: [...initialLog.entries, ...batch.entries] };
 }

@@ -231,8 +231,8 @@ export class Scheduler extends LeaderLoop<SchedulerModules> {
 
   #warn({ volume, message }: DataWarning): void {
     this.#dataWarnings.add();
-    // @log A task left its home under `prefer`, or a node that may have a copy did not respond. `reason` says which.
-    // Compare the copies with `skep volume inspect`.
+    // @log A task left its home under `prefer`, or a node that may have a copy did not respond. Compare the copies with
+    // `skep volume inspect`.
     this.modules.log.warn("a task may lack its data", { volume, reason: message });
   }
 

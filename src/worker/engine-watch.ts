@@ -89,8 +89,7 @@ export class EngineWatch {
   #markUnresponsive(sinceMs: number, error: string): void {
     if (this.#outage) return;
     this.#outage = { sinceMs, error };
-    // @log The node gets no new tasks and is marked Down after 15 s, or later with a longer heartbeat. Containers keep
-    // running. Start the engine.
+    // @log Containers keep running, but the node is soon marked Down. Start the engine.
     this.#modules.log.warn("engine does not answer", { error });
     this.#modules.onChange(this);
   }

@@ -92,7 +92,7 @@ class Reader {
 
   #dropOldest(): void {
     this.#backlog.shift();
-    // @log A client of `docker events` does not keep up, so it has missed events. Restart it, so that it lists the objects again.
+    // @log A client of `docker events` has missed events. Restart it, so that it lists the objects again.
     if (!this.#hasLost) this.#log.warn("a slow reader loses events", { waiting: backlogMax });
     this.#hasLost = true;
   }

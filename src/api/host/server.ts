@@ -217,7 +217,7 @@ class RequestDispatcher {
       // A client that left is not an error. Nor is a leader that went away during a long response.
       if (response.destroyed) this.#log.debug("client disconnected before the response ended", fields);
       else if (error instanceof SwarmError) this.#log.info("response interrupted", fields);
-      // @log Bug: a response was truncated.
+      // @log Bug.
       else this.#log.error("writing a response failed", fields);
       response.destroy();
     });

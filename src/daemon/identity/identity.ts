@@ -113,8 +113,7 @@ export class NodeIdentity implements CredentialSource {
   async run(issuers: Issuers, signal: AbortSignal): Promise<void> {
     const { random, log } = this.#modules;
     const texts = {
-      // @log Check that the node can reach a manager. Skep retries, at least once an hour. After `validUntil` it tries
-      // every 30 s.
+      // @log Check that the node can reach a manager before `validUntil`. Skep retries.
       failureMessage: "node certificate renewal failed",
       recoveryMessage: "node certificate renewal recovered",
     };
@@ -170,7 +169,7 @@ export class NodeIdentity implements CredentialSource {
     const { log } = this.#modules;
     try {
       await this.#installRenewed(await selfIssueCredentials(this.#credentials, store, this.#modules));
-      // @log The certificates expired while the cluster was shut down. No action is needed.
+      // @log No action is needed.
       log.warn("no leader: this manager renewed its own certificate");
       return true;
     } catch (error) {

@@ -23,7 +23,7 @@ export class RootFollower {
   constructor(modules: RootFollowerModules) {
     this.#modules = modules;
     const texts = {
-      // @log Usually the disk is full. The rotation waits for this node, which retries every 5 s.
+      // @log Usually the disk is full. The rotation waits for this node.
       failureMessage: "storing the new root certificates failed",
       recoveryMessage: "new root certificates stored",
     };

@@ -49,8 +49,7 @@ export class AutolockReconciler {
     const { clock, random, log } = this.#modules;
     const texts = {
       level: "error",
-      // @log The daemon cannot write to the data directory. Free some space. Until then the keys stay as they were:
-      // unlocked, or locked with the old unlock key.
+      // @log Free some space. Until then, the keys stay unlocked, or locked with the old unlock key.
       failureMessage: "storing the node's keys with the current autolock setting failed",
       recoveryMessage: "storing the node's keys recovered",
     } as const;

@@ -69,8 +69,7 @@ export class ManagerSupervisor {
     this.#modules = modules;
     const texts = {
       level: "error",
-      // @log The disk failed, or the port is in use: see `error`. The other managers continue. Skep retries after
-      // `retryMs`.
+      // @log The disk failed, or the port is in use. Skep retries.
       failureMessage: "manager failed, worker keeps running",
       recoveryMessage: "manager recovered",
     } as const;
@@ -120,7 +119,7 @@ export class ManagerSupervisor {
   reportFailure(error: unknown): void {
     const { clock, random, log } = this.#modules;
     const nowMs = clock.monotonic();
-    // @log A disk or a port failed during a demotion. The node is now a worker. No action is needed.
+    // @log No action is needed.
     if (!this.#shouldRun) return log.warn("manager failed during shutdown", { error: messageOf(error) });
     if (this.#runtime && nowMs - this.#startedAtMs > retryMaxMs) this.#failures = 0;
     if (this.#runtime) this.#isOnlyManager = this.#runtime.isAlone;

@@ -75,7 +75,7 @@ export class Ca {
       return response;
     } catch (error) {
       this.#refused.add();
-      // @log A join or a renewal failed. `reason` gives the cause, `address` the node.
+      // @log A node could not join, connect or renew its certificate.
       this.#rejectionLog.warn("certificate refused", { address: caller.address, reason: messageOf(error) });
       throw isLeadershipLost(error) ? leadershipLost(error) : error;
     }

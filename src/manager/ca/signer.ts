@@ -47,7 +47,7 @@ export class Signer {
     }
     const reason = failures.join("; ");
     if (authority.key === "") throw new SwarmError("Unavailable", reason || "no external CA is configured for it");
-    // @log `reason` has the error from each server that failed. The node still got its certificate.
+    // @log The node still got its certificate.
     if (reason !== "") log?.warn("all external CAs failed: signing with the local root key", { reason });
     return pki.issue(authority, csr, profile);
   }

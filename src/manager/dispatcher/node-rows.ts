@@ -99,11 +99,9 @@ export class NodeRows {
   #logTransition(nodeId: string, before: NodeStatus | undefined, { state, message, suspended }: NodeStatus): void {
     if (before?.state === state && before.message === message && before.suspended === suspended) return;
     const reason = message === "" ? {} : { reason: message };
-    // @log The node missed 3 heartbeats, or its engine did not respond for 15 s. Skep starts replacements, and stops
-    // each old task once its replacement runs.
+    // @log Skep [replaces its tasks](operations.md#node-failures).
     if (state === NodeState.DOWN) this.#modules.log.warn("node down", { node: nodeId, ...reason });
-    // @log The host is shutting down, the daemon is restarting or too old, its engine is not responding, or a disk is unusable. The node keeps its
-    // tasks but gets no new ones.
+    // @log The node keeps its tasks, but gets no new ones. `skep system status` says why.
     else if (suspended) this.#modules.log.warn("node suspended", { node: nodeId, ...reason });
     else this.#modules.log.info("node ready", { node: nodeId, ...reason });
   }

@@ -61,7 +61,7 @@ export class ImageReplica {
     this.blobs = modules.blobs;
     const texts = {
       level: "error",
-      // @log The manager retries. 'skep image ls' shows which images have too few copies.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       failureMessage: "copying an image to this manager failed",
       recoveryMessage: "this manager has all images again",
     } as const;

@@ -37,7 +37,7 @@ export class ProblemLooks {
     const news = problems.filter(isNews);
     const begun = news.slice(0, Math.max(0, openMax - open.length));
     const count = news.length - begun.length;
-    // @log More than 500 problems are open. `skep system history` gets the others when some have ended, if they still last.
+    // @log `skep system history` gets the others when some have ended.
     if (count > 0 && !this.#isFull) this.#log.warn("the journal does not follow all open problems", { count });
     this.#isFull = count > 0;
     this.#seen = new Set(problems.map(markId));

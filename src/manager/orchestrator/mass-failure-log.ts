@@ -19,8 +19,7 @@ export class MassFailureLog {
       table === "node" && isInMassFailure(row) && !previous?.status?.isMassFailure;
     if (!changes.some(hasBegun) || this.#clock.monotonic() - this.#loggedAtMs < deferralMs) return;
     this.#loggedAtMs = this.#clock.monotonic();
-    // @log Check the network and the load on the managers. Skep replaces the tasks of these nodes gradually, because
-    // they are probably still running.
+    // @log Check the network and the load on the managers. Skep replaces these nodes' tasks gradually.
     this.#log.warn("most nodes fell silent together");
   }
 }

@@ -49,7 +49,7 @@ export class SnapshotExchange {
       log.info("raft snapshot sent", { to: message.to, index: opened.meta.position?.index });
       return true;
     } catch (error) {
-      // @log A lagging manager did not receive the state. Skep retries when the manager responds.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       if (!signal.aborted) log.warn("sending a raft snapshot failed", { to: message.to, error: messageOf(error) });
       return false;
     }

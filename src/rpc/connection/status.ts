@@ -62,7 +62,7 @@ export function toCallStatus(error: unknown, log: Log): CallStatus {
   const metadata = new Metadata();
   if (error instanceof NotTheLeader) metadata.set(leaderTrailer, error.leaderAddr);
   if (error instanceof SwarmError) return { code: codeByKind[error.kind], details: error.message, metadata };
-  // @log Bug in a call between nodes.
+  // @log Bug.
   log.error("RPC handler failed", { error: messageOf(error) });
   return { code: status.INTERNAL, details: "internal error: see the manager's log for details", metadata };
 }

@@ -144,7 +144,7 @@ class IncomingLinks {
     const involvesRemovedMember =
       batch !== undefined && [batch.from, batch.to].some((id) => this.#calls.isRemoved?.(id));
     if (involvesRemovedMember) this.#log.debug("raft message of a removed member dropped", fields);
-    // @log A message had the wrong sender or recipient. Look for a stale address, a copied data directory or an attack.
+    // @log The sender or the recipient was wrong. Look for a stale address, a copied data directory or an attack.
     else this.#warningLog.warn("raft message refused", fields);
   }
 }
@@ -182,8 +182,7 @@ async function* takeSnapshot(
     checkEndpoints(offer.message, peer.node, calls);
     checkSnapshot(offer.message);
   } catch (error) {
-    // @log A snapshot had the wrong sender or recipient. Look for a stale address, a copied data directory or an
-    // attack.
+    // @log The sender or the recipient was wrong. Look for a stale address, a copied data directory or an attack.
     warningLog.warn("raft snapshot refused", { address: peer.address, reason: messageOf(error) });
     throw error;
   }

@@ -219,7 +219,7 @@ export class RaftLink {
   #onConnectionLost(addr: string, reason: string): void {
     const { broken } = this.#modules;
     this.#scheduleRedial();
-    // @log Skep reconnects immediately. If that manager was the leader and has stopped, another one takes over.
+    // @log Skep retries. If this recurs, fix the cause that the line gives.
     this.#warnOnce("connection to a manager lost", addr, reason);
     broken();
   }
@@ -227,8 +227,7 @@ export class RaftLink {
   #onDialFailed(addr: string, reason: string): void {
     const { broken } = this.#modules;
     this.#scheduleRedial();
-    // @log Check that the manager is running, that port 2377/tcp is open, and that its certificate is valid. Skep
-    // retries within half a second.
+    // @log Check that the manager is running, that port 2377/tcp is open, and that its certificate is valid.
     this.#warnOnce("manager unreachable", addr, reason);
     // Reports a break once more, because a dying process may still have accepted the probe's connection.
     if (this.#shouldReportBreak) broken();

@@ -141,8 +141,8 @@ export class TlsListener {
           // @log All nodes connected at once, and this manager is slow. The nodes try again until all are connected.
           if (why === "late") this.#overloadLog.warn("connection refused: TLS handshake queue timed out", { address });
           if (why === "crowded")
-            // @log 4,000 connections are pending, or 2,000 from `address`. Either all nodes connected at once, or a
-            // client is opening connections without using them.
+            // @log Either all nodes connected at once, or the client at `address` is opening connections without using
+            // them.
             this.#overloadLog.warn("connection refused: too many pending TLS handshakes", { address });
           socket.destroy();
         },
@@ -311,7 +311,7 @@ export class TlsListener {
 
   #admitUnauthenticated(connection: Connection, socket: tls.TLSSocket): boolean {
     if (this.#unauthenticated.size >= unauthenticatedConnectionsMax) {
-      // @log 100 hosts tried to join at the same time. Join fewer hosts at once. Otherwise it may be an attack.
+      // @log Join fewer hosts at once. If none is joining, it may be an attack.
       this.#overloadLog.warn("connection refused: too many unauthenticated connections", {
         address: connection.address,
       });

@@ -346,8 +346,7 @@ export class Verifier {
     if (!confirmation.isAnswered && this.#used.has(row.id)) this.#askAgainSoon(row.id);
     if (!isCopyLost(row) || isCopyLost(before)) return;
     this.#due.add(row.id);
-    // @log The volume's data is missing on its home node, so its tasks are pending. `skep service explain` lists the
-    // options.
+    // @log `skep service explain` has the details.
     log.warn("a home lacks its data", { volume: row.id, reason: lossText(row, nodeNameById(store, row.home)) });
   }
 

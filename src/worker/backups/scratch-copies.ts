@@ -55,7 +55,7 @@ export class ScratchCopies {
     this.#watch(copy, watch, copy.kept ?? (free && roomForTasks(free))).catch((error: unknown) => {
       if (this.#life.signal.aborted) return;
       this.forget(copy.name);
-      // @log The engine did not respond, or returned an error. Skep retries within two hours.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       log.warn("removing a scratch copy failed", { name: copy.name, error: messageOf(error) });
     });
   }
@@ -123,7 +123,7 @@ export class ScratchCopies {
       const free = watch.lost.signal.aborted ? undefined : await copy.room();
       if (free && kept && (free.bytes < kept.bytes || free.files < kept.files)) {
         const left = free.bytes < kept.bytes ? megabytes(free.bytes) : `${free.files} inodes`;
-        // @log The disk is filling up, so the scratch copy is deleted. A scheduled backup continues without it.
+        // @log The disk is filling up. A scheduled backup continues without its local copy.
         log.warn("a scratch copy gives its room to the tasks", { name: copy.name, left });
         await remove(
           new SwarmError(

@@ -88,7 +88,7 @@ export class ImageCollector {
         this.#restUntilMs = clock.monotonic() + restMs;
         await this.#collect(signal).catch((error: unknown) => {
           signal.throwIfAborted();
-          // @log The node retries in 30 s.
+          // @log Skep retries. If this recurs, fix the cause that the line gives.
           log.warn("removing old images failed", { error });
         });
       }

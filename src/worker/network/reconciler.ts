@@ -87,7 +87,7 @@ export class Reconciler {
       firewallSet: () => this.#monitor?.reloaded(),
     });
     const texts = {
-      // @log The engine is not responding, or the kernel rejected a command. Skep retries within 10 s.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       failureMessage: "cannot update overlay networks",
       recoveryMessage: "overlay networks are up to date again",
     };

@@ -60,7 +60,7 @@ export class Warnings {
     const after = [...[...texts].sort().slice(0, shownMax), ...rest];
     this.#count.set(texts.length, { kind });
     if (deepEqual(before, after)) return;
-    // @log See docs/guides/networks.md#node-warnings. `network warning cleared` is logged once it is resolved.
+    // @log See [the fixes](networking.md#node-warnings). `network warning cleared` is logged once it is resolved.
     for (const warning of after) if (!before.includes(warning)) log.warn("network warning", { warning });
     for (const warning of before)
       if (!texts.includes(warning) && !rest.includes(warning)) log.info("network warning cleared", { warning });

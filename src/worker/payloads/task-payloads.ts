@@ -105,7 +105,7 @@ export class TaskPayloads {
 /** Never rejects. The next start of the daemon tries again. */
 export async function removeFiles(taskId: string, { directory, log }: PayloadModules): Promise<void> {
   await directory.remove(taskId).catch((error: unknown) => {
-    // @log The files could not be removed: see `error`. The next start of the daemon retries.
+    // @log The next start of the daemon retries.
     log.warn("removing the secrets and configs of a finished task failed", { id: taskId, error: messageOf(error) });
   });
 }

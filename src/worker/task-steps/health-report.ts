@@ -31,7 +31,7 @@ export const healthReportStep: MakeTaskStep = (task, { log }) => {
       if (health === status.container.health && (health === undefined || err === status.err)) return;
       const { state, message } = status;
       task.report({ state, message }, { ...status, err, container: { ...status.container, health } });
-      // @log A task is unhealthy but kept running, or its node cannot probe it. `error` says which.
+      // @log A task is unhealthy but kept running, or its node cannot probe it.
       if (health) log.warn("task is not known to be healthy", { task: task.name, error: err });
       else log.info("task is healthy again", { task: task.name });
     },

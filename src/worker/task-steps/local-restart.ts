@@ -20,8 +20,7 @@ export const localRestartStep: MakeTaskStep = (task, { contact, log }) => {
       } finally {
         isDue = false;
       }
-      // @log A container exited, and this node is restarting it locally because it cannot reach a leader. `end` has the
-      // exit code.
+      // @log The node cannot reach a leader, so it restarts the container by itself.
       log.warn("restarting task without a manager", { task: task.name, end: end.err || end.message });
       if (end.state === TaskState.FAILED) countFailure(task, end);
       task.countRestart(restart.record);

@@ -34,7 +34,7 @@ export const pauseReportStep: MakeTaskStep = (task, { clock, quiesced, log }) =>
     const container = status.container && { ...status.container, health };
     const { state, message } = status;
     task.report({ state, message }, { ...status, err: health ? pausedError : "", container });
-    // @log Someone has paused the container on the engine. The task gets no traffic until `docker unpause`.
+    // @log The task gets no traffic until `docker unpause`.
     if (health) log.warn("container of a task is paused", { task: task.name });
   };
 

@@ -48,7 +48,7 @@ export class ContainerWatch {
   async #watchEvents(signal: AbortSignal): Promise<void> {
     const { engine, clock, random, log, onUnresponsive, isUnresponsive } = this.#modules;
     const texts = {
-      // @log The engine restarted or stopped. Skep checks all containers again.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       failureMessage: "engine event stream interrupted",
       recoveryMessage: "engine event stream restored",
     };

@@ -289,7 +289,7 @@ export class LocalTask {
     this.#status = status;
     const fields = { task: this.name, state: stateText(report.state) };
     if (report.err === undefined) this.#modules.log.debug("task state changed", fields);
-    // @log A container exited or could not start. Skep replaces the task. Check `error` if this recurs.
+    // @log A container exited or could not start. Skep replaces the task.
     else this.#modules.log.warn("task failed", { ...fields, error: report.err });
     if (!this.isRemoved) this.#modules.report(this.id, status);
   }

@@ -142,7 +142,7 @@ export class OtherContainers {
       if (abortFanOut.hasEnded) return;
       this.#removalFailed.add(id);
       const fields = { container: name, error: messageOf(error) };
-      // @log Skep could not remove a container that it no longer needs. It retries every 30 s.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       log[isFirst ? "warn" : "debug"]("removing a leftover container failed", fields);
     } finally {
       this.#removing.delete(id);

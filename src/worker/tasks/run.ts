@@ -192,7 +192,7 @@ export class TaskRun {
       return true;
     }
     if (isUnresponsive) this.#modules.onEngineUnresponsive();
-    // @log The engine returned a transient error. Skep retries.
+    // @log Skep retries. If this recurs, fix the cause that the line gives.
     else this.#modules.log.warn("engine request failed", { task: task.name, step: kind, error: messageOf(error) });
     task.container.invalidate();
     return false;

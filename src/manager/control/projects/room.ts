@@ -43,7 +43,8 @@ export function fitted(stored: Project, wanted: Project): { readonly project: Pr
 /** Call it once the removal of `service` is stored. */
 export function logForgotten(log: Log | undefined, service: string, forgotten: Forgotten): void {
   if (forgotten.length === 0) return;
-  // @log The service was removed, but a limit left no room for the entries in `forgotten`. A forgotten service can get another build and address when it returns, and its directories are no longer checked for data. To keep a forgotten hostname, set `hostname` in the Compose file.
+  // @log A service in `forgotten` can get another build, address and hostname when it returns, and its directories are
+  // no longer checked for data.
   log?.warn("no room to remember a removal", { service, forgotten: listSome(forgotten, loggedMax) });
 }
 

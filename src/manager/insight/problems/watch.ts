@@ -32,7 +32,7 @@ export async function watchProblems(modules: ProblemWatchModules, signal: AbortS
       await tracker.observe(clock.now(), signal);
     } catch (error) {
       if (signal.aborted) return;
-      // @log Bug. The manager keeps working, but reports the problems as unknown.
+      // @log Bug.
       log.error("the scan for problems failed", { error });
     }
   }

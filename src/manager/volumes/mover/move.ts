@@ -107,7 +107,7 @@ export class Move {
       log.info("volume moved", facts);
       return result;
     }
-    // @log The data is unchanged on its old node. `error` gives the cause.
+    // @log The data is unchanged on its old node.
     if (result === "failed") log.warn("volume move failed", { ...facts, error: messageOf(error?.cause) });
     else log.info("volume move abandoned", facts);
     for (const volume of this.#copied) await this.#modules.copier.discard(this.#order(volume), this.#signal);

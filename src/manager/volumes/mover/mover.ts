@@ -241,7 +241,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       this.#noTargetAtMs.set(volume.id, clock.monotonic());
       if (volume.failure?.message === blocker && !isBeforeUpdate(volume, service)) continue;
       failMove(tx, group.volumes, { move, message: blocker, at: now });
-      // @log A drain or a constraint requires a move, but no node can take the volume. `reason` says why.
+      // @log A drain or a constraint requires a move, but no node can take the volume.
       log.warn("volume cannot move", { volume: volume.id, reason: blocker });
     }
   }
@@ -301,7 +301,7 @@ export class Mover extends LeaderLoop<MoverModules> implements VolumeMoves {
       beginReturn(tx, row, { id: newId(random), message: decision.reason, at: wallTime(clock.now()) });
       return decision.reason;
     });
-    // @log A task could not start on its new home. `reason` says why. It runs on its former home again.
+    // @log A task could not start on its new home.
     if (reason) log.warn("volume returns to its former home", { volume: volume.id, reason });
   }
 

@@ -174,7 +174,8 @@ export function hostnamesForBackup(
 ): string | undefined {
   const { text, leftOut } = savedHostnamesOf(store, volume, nodeId);
   if (leftOut.length > 0)
-    // @log Too many services write to the volume. A restore does not give these their hostnames back. If one names its data after its hostname, set `hostname` in the Compose file.
+    // @log Too many services write to the volume. If one names its data after its hostname, set `hostname` in the
+    // Compose file.
     log.warn("a backup leaves out hostnames", { volume, hostnames: leftOut.join(" ") });
   return text;
 }

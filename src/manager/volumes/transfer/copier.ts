@@ -116,8 +116,7 @@ export class Copier implements VolumeCopier {
     const { volume, moveId, to } = order;
     let end = await this.#pass(order, { isFresh: false, onProgress }, signal);
     if (end.kind === "incomplete") {
-      // @log Verification failed, so the tasks stay down for the duration of a full copy. Look for a process on the
-      // host that writes to the volume.
+      // @log The tasks stay down meanwhile. Look for a process on the host that writes to the volume.
       this.#modules.log.warn("volume copy differs from the original: copying it again in full", {
         volume,
         reason: end.reason,

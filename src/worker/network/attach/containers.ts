@@ -65,8 +65,7 @@ export class AttachedContainers {
     for (const container of ours) {
       await Promise.all([adapt(container), reconnect(container, signal)]).catch((error: unknown) => {
         const fields = { container: container.name, error: messageOf(error) };
-        // @log A standalone container is missing its DNS server, its MAC address or a new bridge. Skep retries within
-        // 30 s. A missing search domain is added at the next start.
+        // @log A standalone container is missing its DNS server, its MAC address or a new bridge. Skep retries.
         this.#warnings.warn("a container cannot be set up for its overlay networks", fields);
       });
     }

@@ -43,8 +43,7 @@ export class FastPath {
   constructor(modules: FastPathModules) {
     this.#modules = modules;
     const texts = {
-      // @log The kernel or nft lacks `fwd`, the drop-in of `nftables.service` cannot be written, or a command failed.
-      // All traffic still flows, with more CPU time. Skep retries within 20 s.
+      // @log Traffic still flows, with more CPU time. The kernel or nft may lack `fwd`. Skep retries.
       failureMessage: "the fast path of overlay networks is not available",
       recoveryMessage: "the fast path of overlay networks is available again",
     };

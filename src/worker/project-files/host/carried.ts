@@ -44,7 +44,7 @@ export class CarriedStates {
     const entries = [...lists, isSynced ? [] : await this.#imported(path)].flat();
     const deleted = [...new Set(entries.filter((each) => !isNote(each)))];
     const count = surplusEdits(entries);
-    // @log The move or the backup has all files of `path`, but does not record which version `count` of them were modified from. The next deploy on the new copy keeps them, and may report them as conflicts.
+    // @log No file is lost, but the next deploy on the new copy may report conflicts.
     if (count > 0) this.#log.warn("too many modified project files to record", { path, count });
     return entries.length > 0 ? encodeNames(deleted, withinLimits(entries)) : undefined;
   }

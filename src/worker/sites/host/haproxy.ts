@@ -185,7 +185,7 @@ export class Haproxy implements Proxy {
     const program = await findProgram(this.#options.programDirectories ?? programDirectories(), signal);
     if (this.#tried && this.#tried.stamp === program.stamp) return { ...program, failed: this.#tried.failed ?? [] };
     const faults = await (this.#options.tryProgram ?? tryProgram)(program, root, signal);
-    // @log Sites use a slower or more limited configuration with this program. `skep doctor` says what that means.
+    // @log Sites use a slower or more limited configuration. `skep doctor` has the details.
     for (const [feature, reason] of faults) log.warn("haproxy failed a self-test", { feature, reason });
     return { ...program, failed: [...faults.keys()] };
   }

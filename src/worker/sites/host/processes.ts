@@ -269,8 +269,7 @@ export class Processes {
     for (const [at, old] of this.#old.toReversed().entries()) {
       bytes += await memoryOf(old.pid);
       if (at === 0 || (at < oldProcessesMax && bytes <= totalmem() * oldMemoryShare)) continue;
-      // @log After each site change, the old proxy process runs until its WebSockets close. Too many had accumulated,
-      // so the oldest was stopped.
+      // @log Too many old proxy processes were waiting for their WebSockets to close.
       this.#log.warn("closed the connections of an earlier proxy configuration", { pid: old.pid });
       await this.#kill(old);
     }

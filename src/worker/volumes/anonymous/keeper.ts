@@ -290,7 +290,7 @@ export class AnonymousKeeper {
         }
       }
     } catch (error) {
-      // @log The engine did not respond, or returned an error. Skep retries in 10 minutes.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       if (!signal.aborted) log.warn("removing old copies of anonymous volumes failed", { error: messageOf(error) });
     }
   }

@@ -87,7 +87,7 @@ export class TransferJobs {
         await sleep(clock, sweepMs, signal);
         await this.#steps
           ?.sweep((moveId) => this.#recent.has(moveId) || this.#isBusy(moveId), signal)
-          // @log The engine did not respond, or returned an error. Skep retries in an hour.
+          // @log Skep retries. If this recurs, fix the cause that the line gives.
           .catch((error: unknown) => log.warn("removing old staging copies failed", { error: messageOf(error) }));
         this.#recent.clear();
       }
