@@ -66,10 +66,15 @@ export class FlagTables {
   }
 
   setBlocks(): readonly string[] {
-    return this.#sets.flatMap(({ title, uses }) => [
-      `### Flags of ${title}`,
-      tableOf(uses.filter(({ command }) => command === uses[0]?.command)),
-    ]);
+    return this.#sets.flatMap(({ title, uses }) => {
+      const distinct = uses.filter(({ command }) => command === uses[0]?.command);
+      const edits = distinct.filter(isPlainEdit);
+      return [
+        `### Flags of ${title}`,
+        tableOf(distinct.filter((use) => !edits.includes(use))),
+        enumerate("These add, update or remove an entry of the `service create` flag with that name", edits),
+      ];
+    });
   }
 }
 
@@ -97,6 +102,11 @@ function meaningOf({ usage }: Flag<unknown>): string {
   return usage
     .replace(/ \((ns\|us\|)?ms\|s\|m\|h\)/, "")
     .replace(/(a )?timestamp \(e\.g\. .*?\) or relative( time)? \(e\.g\. .*?\)/, "this time");
+}
+
+/** Whether the help says no more than the name, as for `--dns-add`. That of `--mount-rm` says what identifies a mount. */
+function isPlainEdit({ name, meaning }: Use): boolean {
+  return /-(add|rm)$/.test(name) && !name.startsWith("cap-") && !/ by |\(/.test(meaning);
 }
 
 function isIgnored({ meaning }: Use): boolean {

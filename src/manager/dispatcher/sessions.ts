@@ -205,7 +205,7 @@ export class Sessions {
   #refusalFor({ nodeId, address }: SessionPeer, open: AgentOpen): Refusal | undefined {
     if (this.#isClosed) return notLeading;
     const refusal = refusalFor(nodeId, open, this.#modules.store);
-    // @log The cluster refused a node. `reason` gives the cause.
+    // @log A node could not join, connect or renew its certificate.
     if (refusal) this.#rejectionLog.warn("session refused", { node: nodeId, address, reason: refusal.message });
     return refusal;
   }

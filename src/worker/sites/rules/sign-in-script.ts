@@ -19,7 +19,7 @@ export const outcomes = { admitted: "admitted", misspelled: "misspelled", prefli
 /** @limit Sites: cookies that a sign-in service can set when it admits a request */
 const cookiesMax = 8;
 export const cookieVariables = Array.from({ length: cookiesMax }, (_, at) => `sign_in_cookie_${at + 1}`);
-/** @limit Sites: size of a sign-in service's refusal page; a larger one is left out */
+/** The size of a sign-in service's refusal page; a larger one is left out. */
 const refusalBytesMax = 32 * 1024;
 /** How long one refusal of the stranger counts. */
 const strictSeconds = 60;
