@@ -3,7 +3,7 @@
 #   docker build -t skep-node .
 #   docker run -d --privileged --name h1 --hostname h1 skep-node
 #   docker exec h1 skep swarm init
-# BASE has Node 26 or newer, and apt-get or the programs that a host needs.
+# BASE has Node 26.4 or newer, and apt-get or the programs that a host needs.
 # The image has no restic, so its backups need a BASE with restic 0.17 or newer.
 # docker-compose.test.yml makes five such hosts.
 ARG BASE=node:26-bookworm-slim

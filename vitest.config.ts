@@ -32,7 +32,7 @@ const integration = [
   "test/restic/host.test.ts",
   "test/scripts/{steps,test-run}.test.ts",
   "test/store/certificates/bundle.test.ts",
-  "test/worker/{backups/checkouts,kill-command,payloads,probe-helper}.test.ts",
+  "test/worker/{backups/checkouts,container-network,kill-command,payloads,prober}.test.ts",
 ];
 
 const times = parseTimes(readFileSync(timesPath, "utf8"));

@@ -1,9 +1,9 @@
-// The processor time of a daemon and its helper that run 100 probes a second, as 1,000 tasks with an interval of 10 s need.
+// The processor time of a daemon that runs 100 probes a second, as 1,000 tasks with an interval of 10 s need.
 //   sudo npm run bench -- probes [TASKS]
 
 import { setTimeout as delay } from "node:timers/promises";
 import { startHosts } from "../test/e2e/support/index.ts";
-import { probeHelperPid, staticServer } from "../test/e2e/support/probed.ts";
+import { staticServer } from "../test/e2e/support/probed.ts";
 import { startSwarm } from "../test/e2e/support/swarm.ts";
 import { useOf } from "./support/process-use.ts";
 
@@ -25,12 +25,12 @@ for (const probe of ["http://:80/health", "tcp://:80"]) {
   await delay(spanMs);
   const after = await sample();
   const rate = (after.passed - before.passed) / (spanMs / 1000);
-  const share = (part: "daemon" | "helper"): number => (100 * (after[part] - before[part])) / (spanMs / 1000);
+  const share = (100 * (after.daemon - before.daemon)) / (spanMs / 1000);
   // A slow server stretches the interval. Scaling up the daemon's other work too errs on the safe side.
-  const total = (share("daemon") + share("helper")) * Math.max(1, perSecond / rate);
+  const total = share * Math.max(1, perSecond / rate);
   console.log(
-    `${probe}, ${count} tasks: ${rate.toFixed(0)} probes/s; of one core: whole daemon ${share("daemon").toFixed(1)} %, ` +
-      `helper ${share("helper").toFixed(1)} %; together at ${perSecond} probes/s: ${total.toFixed(1)} %`,
+    `${probe}, ${count} tasks: ${rate.toFixed(0)} probes/s; of one core: whole daemon ${share.toFixed(1)} %, ` +
+      `at ${perSecond} probes/s: ${total.toFixed(1)} %`,
   );
   await skep("service rm web");
 }
@@ -40,6 +40,5 @@ async function sample() {
   return {
     passed: Number(/^skep_worker_probes_total\{result="passed"\} (\d+)/m.exec(stdout)?.[1]),
     daemon: useOf(Number(host.daemon.pid)).cpuSeconds,
-    helper: useOf(probeHelperPid(host)).cpuSeconds,
   };
 }

@@ -6,7 +6,7 @@ has_systemd() { [ -d /run/systemd/system ]; }
 # Fails if the daemon runs the release in the directory $1 with a Node.js of the host's own, such as through
 # `ExecStart=/usr/bin/node /opt/skep/bin/skep.js daemon`, and that Node.js could not start the new release.
 refuse_old_node() {
-  node_major_min=26
+  node_min=26.4
   has_systemd && bin=$(readlink -e "$1/bin") || return 0
   pid=$(systemctl show --property MainPID skep.service) && pid=${pid#*=}
   [ -e "/proc/$pid/cmdline" ] || return 0
@@ -14,9 +14,8 @@ refuse_old_node() {
   echo "$files" | grep -qxF "$bin/skep.js" || return 0
   ! echo "$files" | grep -qxF "$bin/node" || return 0
   found=$("/proc/$pid/exe" --version) || return 0
-  major=${found%%.*}
-  [ "${major#v}" -lt "$node_major_min" ] || return 0
-  echo "Skep needs Node.js $node_major_min or newer, but skep.service runs it with $(readlink "/proc/$pid/exe"), which is $found, so this release was not installed." >&2
+  ! printf 'v%s\n%s\n' "$node_min" "$found" | sort --check=quiet --version-sort || return 0
+  echo "Skep needs Node.js $node_min or newer, but skep.service runs it with $(readlink "/proc/$pid/exe"), which is $found, so this release was not installed." >&2
   echo "Let the unit run 'skep daemon', which uses the bundled Node.js, or upgrade that Node.js. Then restart skep.service, and try again." >&2
   return 1
 }

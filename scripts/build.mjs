@@ -1,8 +1,9 @@
-// Builds dist/: cli.js, daemon.js with its native part, names.cjs, the files of `skep ui`, and the licence notices.
+// Builds dist/: cli.js, daemon.js with its native addons, names.cjs, the files of `skep ui`, and the licence notices.
 // Usage: npm run build. npm also runs it as `prepare`: after `npm ci`, and for a package from a git repository.
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { copyAddons } from "./addons.mjs";
 import { notInstalled } from "./installed.mjs";
 import { noticesOf } from "./notices.mjs";
 
@@ -49,6 +50,7 @@ const daemon = await buildBundle("daemon", {
   root,
   entry: "src/daemon/index.ts",
   define,
+  alias: { koffi: `${root}scripts/koffi-addon.mjs` },
   // grpc-js loads this package only for channelz and ORCA, which Skep does not use.
   external: ["@grpc/proto-loader"],
   // The parser needs several times the size of a chunk, and glibc does not return that memory to the system.
@@ -87,19 +89,9 @@ const names = await build({
   outfile: "dist/names.cjs",
 });
 
-// The package needs no others, and so no install script. The native part of classic-level looks in these directories
-// beside daemon.js. `build` exists only if npm had to compile it.
-const native = "node_modules/classic-level";
-for (const name of ["build/Release", "prebuilds"]) {
-  if (existsSync(`${root}${native}/${name}`))
-    cpSync(`${root}${native}/${name}`, `${root}dist/${name}`, { recursive: true, filter: isForHosts });
-}
+const native = copyAddons(root);
 
 const inputs = [...cli, ...daemon, ...[ui, names].flatMap(({ metafile }) => Object.keys(metafile.inputs))];
-writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, [native]));
+writeFileSync(`${root}dist/THIRD-PARTY-NOTICES.txt`, noticesOf(root, inputs, native));
 // stage-image.mjs finds the packages that a build needs in this list.
 writeFileSync(`${root}dist/inputs.json`, JSON.stringify(inputs));
-
-function isForHosts(path) {
-  return !/\/prebuilds\/(android|win32)/.test(path) && !/\/Release\/(obj|\.deps)/.test(path);
-}

@@ -12,7 +12,7 @@ export function packageOf(path) {
 
 /**
  * `inputs`: the files that the build read. `native`: packages whose compiled code is copied. That code contains the
- * packages in their `deps` directories, and those needed to compile it.
+ * packages in their `deps` or `vendor` directories, and those needed to compile it.
  */
 export function noticesOf(root, inputs, native) {
   const compiled = native.flatMap((directory) => [
@@ -29,7 +29,10 @@ export function noticesOf(root, inputs, native) {
 
 function sectionOf(root, directory) {
   const { name, version, license } = manifestOf(root, directory);
-  const files = [...noticeFiles(join(root, directory)), ...below(join(root, directory, "deps"))];
+  const files = [
+    ...noticeFiles(join(root, directory)),
+    ...["deps", "vendor"].flatMap((each) => below(join(root, directory, each))),
+  ];
   const texts =
     files.length > 0 ? files.map((file) => readFileSync(file, "utf8")) : licenceInReadme(join(root, directory));
   if (texts.length === 0) throw new Error(`${directory} has no licence text: find it before this package is bundled`);

@@ -13,7 +13,8 @@ for (const path of ["Dockerfile", ...sent]) cpSync(path, join(target, path), { r
 const bundled = JSON.parse(readFileSync("dist/inputs.json", "utf8")).map(packageOf);
 const inScope = (scope) => readdirSync(`node_modules/${scope}`).map((name) => `${scope}/${name}`);
 const builders = ["esbuild", ...inScope("@esbuild"), "rolldown", ...inScope("@rolldown"), "napi-macros"];
-const packages = new Set([...bundled, ...builders.map((name) => `node_modules/${name}`)]);
+const addons = ["koffi", ...inScope("@koromix")];
+const packages = new Set([...bundled, ...[...builders, ...addons].map((name) => `node_modules/${name}`)]);
 const found = [...packages].filter((path) => path !== undefined && existsSync(join(path, "package.json")));
 for (const path of found) {
   // A package inside another package is on the list itself.

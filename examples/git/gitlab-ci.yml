@@ -16,7 +16,7 @@ default:
   image: docker:29-cli
   services: ["docker:29-dind"]
   before_script:
-    - apk add --no-cache curl git git-lfs 'nodejs>=26'
+    - apk add --no-cache curl git git-lfs 'nodejs>=26.4'
     - directory=$(mktemp -d)
     - curl --fail --silent --show-error --location --output "$directory/skep.tgz" "$SKEP_URL"
     - echo "$SKEP_SHA256  $directory/skep.tgz" | sha256sum -c

@@ -44,7 +44,7 @@ const arm64 = 183;
 const good = {
   "bin/node": elf(amd64, ["libc.so.6"]),
   LICENSE: "Node.js",
-  "include/node/node_version.h": header(26, 3),
+  "include/node/node_version.h": header(26, 4),
 };
 
 test.each([
@@ -60,7 +60,7 @@ test.each([
   ],
   ["an archive", { "bin/node": "\x1f\x8b" }, "is no 64-bit Linux program"],
   ["a file that is cut off", { "bin/node": elf(amd64, []).subarray(0, 100) }, "is no 64-bit Linux program"],
-  ["an old version", { "include/node/node_version.h": header(25, 9) }, "is Node 25.9.1, and Skep needs >=26"],
+  ["an old version", { "include/node/node_version.h": header(26, 3) }, "is Node 26.3.1, and Skep needs >=26.4"],
   ["another program's licence", { LICENSE: "MIT" }, "Node's licence is missing"],
 ])("a Node with %s makes no release", (name, changes, message) => {
   const home = lay(join(directory, name), { ...good, ...changes });
@@ -128,7 +128,7 @@ test("--fetch-node takes the newest release of the pinned major version for both
   const sums = Object.entries({ x64: amd64, arm64 }).map(([arch, machine]) => {
     const name = `node-v0.0.${process.pid}-linux-${arch}`;
     onTestFinished(() => rmSync(join(".cache/packed", name), { recursive: true, force: true }));
-    lay(join(source, name), { ...good, "bin/node": elf(machine, []), "include/node/node_version.h": header(26, 1) });
+    lay(join(source, name), { ...good, "bin/node": elf(machine, []), "include/node/node_version.h": header(26, 9) });
     spawnSync("tar", ["-czf", `${name}.tar.gz`, name], { cwd: source });
     const sum = createHash("sha256").update(readFileSync(join(source, `${name}.tar.gz`)));
     return `${sum.digest("hex")}  ${name}.tar.gz\n`;
@@ -137,7 +137,7 @@ test("--fetch-node takes the newest release of the pinned major version for both
   expect(chooseNodes(["--fetch-node"], env)).toContain("linux-x64.tar.gz does not match its checksum");
   lay(source, { "SHASUMS256.txt": sums.join("") });
   const said = chooseNodes(["--fetch-node"], { ...env, ...on("2030-01-01") });
-  expect(said).toMatch(/for amd64 get Node 26.1.1.*for arm64 get Node 26.1.1/s);
+  expect(said).toMatch(/for amd64 get Node 26.9.1.*for arm64 get Node 26.9.1/s);
   expect(readFileSync(".github/workflows/packages.yml", "utf8")).toMatch(/\.ci\/packages .* --fetch-node/);
 });
 
@@ -148,20 +148,21 @@ test("the Dockerfile installs each program that the .deb depends on", () => {
 });
 
 const { engines, scripts } = JSON.parse(readFileSync("package.json", "utf8"));
-const majorMin = Number(engines.node.replace(">=", ""));
+const versionMin: string = engines.node.replace(">=", "");
+const [majorMin = 0, minorMin = 0] = versionMin.split(".").map(Number);
 
 test("the packages and the Dockerfile require the Node of package.json", () => {
-  expect(readFileSync("packaging/units.sh", "utf8")).toContain(`node_major_min=${majorMin}\n`);
+  expect(readFileSync("packaging/units.sh", "utf8")).toContain(`node_min=${versionMin}\n`);
   expect(readFileSync("Dockerfile", "utf8")).toContain(`BASE=node:${majorMin}-`);
 });
 
 test.each(["bin/skep --version", "bin/skep daemon --help", scripts.build, scripts.prepare])(
   "on an older Node, `%s` names the version that it needs",
   (line) => {
-    const older = `Object.defineProperty(process.versions, 'node', { value: '${majorMin - 1}.9.0' })`;
+    const older = `Object.defineProperty(process.versions, 'node', { value: '${line === scripts.build ? `${majorMin - 1}.9` : `${majorMin}.${minorMin - 1}`}.0' })`;
     const env = { ...process.env, NODE_OPTIONS: `--import "data:text/javascript,${older}"` };
     const { status, stdout, stderr } = spawnSync("sh", ["-c", line], { encoding: "utf8", env });
-    const sentence = new RegExp(`^Skep needs Node.js ${majorMin} or newer, but .*\\.\n$`);
+    const sentence = new RegExp(`^Skep needs Node.js ${versionMin} or newer, but .*\\.\n$`);
     expect([status, stdout, stderr]).toEqual([1, "", expect.stringMatching(sentence)]);
   },
 );

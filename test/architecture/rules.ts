@@ -127,12 +127,10 @@ export const programStarters: Readonly<Record<string, string>> = {
   "cli/host/terminal.ts": "the CLI has no raised priority, and shares its terminal",
   "cli/images/docker-cli.ts": "the CLI has no raised priority, and shares its terminal",
   "engine/docker/input-guard.ts": "must act after the daemon's death",
-  "worker/host/dial-port.ts": "ends with its own pipes, and wraps its helper in withUsualPriority",
   "worker/network/host/name-server/link.ts": "the name server outlives the daemon, and must answer on a busy host",
   "worker/network/host/name-server/main.ts": "starts its own successor",
   "worker/network/host/name-server/sockets.ts": "gets sockets over Node's IPC channel",
   "worker/network/host/path-probes.ts": "gets sockets over Node's IPC channel",
-  "worker/probe/host/prober.ts": "a starved probe would fail a healthy task",
   "worker/volumes/transfer/host/pause-guard.ts": "must resume containers after the daemon's death, also on a busy host",
 };
 

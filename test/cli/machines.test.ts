@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { BoundSocket, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
@@ -12,6 +13,7 @@ import { ensureDaemon } from "../../src/cli/machines/install.ts";
 import { machineAt, machineBeside } from "../../src/cli/machines/machine.ts";
 import { Releases } from "../../src/cli/machines/releases.ts";
 import { installPackage, readBuild } from "../../src/cli/machines/send-package.ts";
+import { listenOn } from "../../src/cli/machines/web-ports.ts";
 import { parseSshUrl, sshUrl } from "../../src/cli/ssh-url.ts";
 import { needs, programPath } from "../support/programs.ts";
 import { fakeIo } from "./support/io.ts";
@@ -171,5 +173,27 @@ describe("a host without a daemon", () => {
   ])("that says %j is refused", async (stdout, flags, message) => {
     const io = fakeIo({ transport: noDaemon, runProgram: async () => ({ code: 0, stdout, stderr: "" }) });
     await expect(ensureDaemon(machineAt("ssh://h", io), flags, io)).rejects.toThrow(message);
+  });
+});
+
+describe.runIf(process.getuid?.() === 0)("the listener for the test of the web ports", () => {
+  const host = "127.0.0.1";
+  const bind = (port = 0) => new BoundSocket({ host, port });
+
+  it("names the ports in use, holds the others until the next call, and reports an error", async () => {
+    const busy = bind();
+    const free = bind();
+    const busyPort = busy.address().port;
+    const freePort = free.address().port;
+    const server = createServer().listen(busy);
+    onTestFinished(() => void server.close());
+    free.close();
+    // The second call replaces the listener of an interrupted test.
+    for (let times = 0; times < 2; times++)
+      expect(await listenOn(here, host, [busyPort, freePort])).toEqual([busyPort]);
+    expect(() => bind(freePort)).toThrow("EADDRINUSE");
+    expect(await listenOn(here, host, [])).toEqual([]);
+    bind(freePort).close();
+    await expect(listenOn(here, "192.0.2.1", [freePort])).rejects.toThrow("EADDRNOTAVAIL");
   });
 });

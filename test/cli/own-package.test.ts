@@ -90,5 +90,5 @@ test("a cached file is downloaded again only if it is damaged", async () => {
 
 test("the pinned Node has the major version that Skep requires", () => {
   const [major] = pinned().nodeVersion.split(".");
-  expect(JSON.parse(readFileSync("package.json", "utf8")).engines.node).toBe(`>=${major}`);
+  expect(JSON.parse(readFileSync("package.json", "utf8")).engines.node).toMatch(`>=${major}.`);
 });

@@ -12,7 +12,7 @@ import { commandLineOf } from "./support/cluster.ts";
 
 const passed: ProbeResult = { kind: "passed" };
 const failed: ProbeResult = { kind: "failed", reason: "port 80 answers with status 503" };
-const unknown: ProbeResult = { kind: "unknown", reason: "perl is not installed" };
+const unknown: ProbeResult = { kind: "unknown", reason: "the native addon cannot be loaded" };
 const create = "service create --no-resolve-image --name web --health-interval 2s";
 const probe = "--probe http://:80/health";
 
@@ -167,7 +167,9 @@ test("probes without a result end no task, and start none", async () => {
   answer(() => unknown);
   expect(await skep("service scale web=2")).toMatchObject({ exit: 1 });
   expect(await out("service ls")).toContain("1/2");
-  expect(await out("service explain web")).toContain("and 1 more are not being probed: perl is not installed");
+  expect(await out("service explain web")).toContain(
+    "and 1 more are not being probed: the native addon cannot be loaded",
+  );
   answer(() => passed);
   await cluster.advance(10_000);
   expect(await out("service explain web")).toContain("2 of 2 tasks running. Nothing is waiting.");

@@ -31,6 +31,7 @@ import type { SendProbes } from "./path-probe.ts";
 import type { PortSockets } from "./port-listeners.ts";
 import type { StateFile } from "./state-file.ts";
 import type { PairFile } from "./tunnel/paths.ts";
+import type { ExchangeDatagram } from "./tunnel/scout.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** A connection to the name server's process. */
@@ -62,6 +63,7 @@ export interface HostNetwork {
   readonly containers: ContainerHost;
   readonly sendProbes: SendProbes;
   readonly pairFile?: PairFile;
+  readonly exchangeDatagram?: ExchangeDatagram;
   readonly portSockets: PortSockets;
   readonly firewalls?: HostFirewalls;
   readonly uncheckedPeers?: StateFile<string>;

@@ -51,7 +51,7 @@ const addressCheckMs = 10_000;
 
 export interface NetworksModules
   extends Omit<ReconcilerModules, "networks" | "local" | "paths" | "publishers" | "hostRoutes" | "bridgesSeen">,
-    Pick<PathsModules, "nodeId" | "pairFile" | "managerHosts"> {
+    Pick<PathsModules, "nodeId" | "pairFile" | "exchangeDatagram" | "managerHosts"> {
   /** Absent: names are not served. */
   readonly names: NameHost | undefined;
   readonly dnsClients?: DnsClients;

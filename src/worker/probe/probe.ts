@@ -39,7 +39,7 @@ export interface ProbeState {
   readonly reason?: string;
 }
 
-/** A helper that is replaced loses one probe of a task, or two. That is no news for users. */
+/** A container that is ending may give a probe or two no result. That is no news for users. */
 export const unknownsMax = 3;
 
 /**

@@ -207,10 +207,10 @@ export const rows = {
     },
   },
   "probe-unavailable": {
-    says: "web.1 on h2 is not being probed: perl is not installed.",
+    says: "web.1 on h2 is not being probed: the native addon cannot be loaded.",
     cause(scene) {
       const { status } = aTask({ state: "RUNNING", atMs: scene.nowMs });
-      const fault = { err: "health unknown: perl is not installed", container: { health: "unknown" } };
+      const fault = { err: "health unknown: the native addon cannot be loaded", container: { health: "unknown" } };
       putTask(scene, { task: { status: { ...status, ...fault } } });
     },
   },

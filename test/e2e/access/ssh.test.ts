@@ -14,7 +14,7 @@ test("no command's code loads a package or an addon", () => {
   const names = [...source.matchAll(/\b(?:require|import)\(["'`]([^"'`]+)["'`]\)/g)].map(([, name = ""]) => name);
   expect(names).toContain("node:http");
   expect(names.filter((name) => !isBuiltin(name) && !/^\.\/[\w.-]+\.c?js$/.test(name))).toEqual([]);
-  expect(source).not.toMatch(/dlopen|node-gyp|classic-level/);
+  expect(source).not.toMatch(/dlopen|node-gyp|classic-level|koffi/);
 });
 
 onRealHosts(...needs(["ssh", "sshd"], "a laptop"), () => {

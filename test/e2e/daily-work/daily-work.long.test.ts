@@ -1,6 +1,6 @@
 // `service run`, `port-forward` and a stopped stack. A deployer asks a manager, and all tasks are on the worker h3.
 
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { needs, programPath } from "../../support/programs.ts";
@@ -257,6 +257,8 @@ onRealHosts(...needs(["postgres", "restic", "rclone"], "daily work"), () => {
         await output(`cat /proc/${pid}/status`),
         ...pids.slice(1).map((each) => readFileSync(`/proc/${each}/status`, "utf8")),
       ].map((status) => Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1024));
+    const descriptors = () => readdirSync(`/proc/${worker.daemon.pid}/fd`).length;
+    const opened = descriptors();
     expect(await output(`${client} 50 1 || cat fw`)).toBe("50 equal");
     expect(await output(`${client} 1 100 || cat fw`)).toBe("1 equal");
     const before = await memory();
@@ -268,9 +270,7 @@ onRealHosts(...needs(["postgres", "restic", "rclone"], "daily work"), () => {
     );
     for (const [at, mb] of after.entries()) expect(mb - (before[at] ?? 0)).toBeLessThan(100);
     await shell(`kill -9 ${pid}`);
-    await expect
-      .poll(async () => (await worker.exec(["ps", "-e", "-o", "args"])).stdout, patient)
-      .not.toContain("skep-port-forward");
+    await expect.poll(descriptors, patient).toBeLessThan(opened + 10);
   });
 
   test("a viewer and the deployer of another stack are refused", long, async () => {

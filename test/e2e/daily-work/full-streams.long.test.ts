@@ -18,6 +18,7 @@ let hosts: Hosts;
 let leader: Host;
 let follower: Host;
 let worker: Host;
+let taskPid: number;
 
 /** Returns a shell of a new credential. `$EXEC` runs a command in the task, and `port` leads to its server. */
 async function laptop(name: string, door: Host, port: number) {
@@ -30,8 +31,9 @@ async function laptop(name: string, door: Host, port: number) {
   return shell;
 }
 
-const helpers = async () =>
-  (await worker.exec(["ps", "-e", "-o", "ni=,args="])).stdout.match(/-?\d+(?= skep-port-forward)/g) ?? [];
+/** The daemon's connections to the task's server. */
+const connections = async () =>
+  (await worker.exec(`nsenter -n -t ${taskPid} ss -Htnp dport = 7000`.split(" "))).stdout.split("pid=").length - 1;
 
 const peakMiB = (host: Host): number =>
   Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${host.daemon.pid}/status`, "utf8"))?.[1]) / 1024;
@@ -52,7 +54,8 @@ onRealHosts("streams at full speed", () => {
     await leader.skep(["service", "create", ...flags.split(" "), busybox.name, "sleep", "9999"]);
     const [task] = await worker.containers();
     const { json } = await worker.engine.http.ok("GET", `/containers/${task?.id}/json`);
-    const serve = `exec nsenter -n -t ${(json as { State: { Pid: number } }).State.Pid} ${peer} serve 7000`;
+    taskPid = (json as { State: { Pid: number } }).State.Pid;
+    const serve = `exec nsenter -n -t ${taskPid} ${peer} serve 7000`;
     await worker.start(["sh", "-c", serve], join(worker.directory, "peer.log"));
   });
   afterAll(() => hosts?.end());
@@ -68,7 +71,7 @@ onRealHosts("streams at full speed", () => {
       far(`${peer} down 7002 ${endless}`),
       far("$EXEC dd of=/dev/null bs=1M </dev/zero"),
     ].map((stream) => stream.finally(() => (ended += 1)));
-    await expect.poll(helpers).toEqual(["0", "0"]);
+    await expect.poll(connections).toBe(2);
     await setTimeout(15_000);
     const peaks = hosts.all.map(peakMiB);
     await setTimeout(15_000);
@@ -76,7 +79,7 @@ onRealHosts("streams at full speed", () => {
     expect([await states(), ended]).toEqual([before, 0]);
     for (const name of ["near", "far"]) await leader.skep(["access", "revoke", name]);
     expect((await Promise.all(streams)).map(({ code }) => code)).toEqual([1, 255, 1, 255]);
-    await expect.poll(helpers).toEqual([]);
+    await expect.poll(connections).toBe(0);
   });
 
   test("large transfers arrive unchanged, through the leader and through a follower", async () => {
@@ -119,7 +122,7 @@ onRealHosts("streams at full speed", () => {
     const leave = `perl -MIO::Socket -e '$s = IO::Socket::INET->new("127.0.0.1:7003"); print $s "down ${endless}"; read $s, $_, 5; print $s "go"; print read $s, $_, 1e6'`;
     expect((await shell(`for _ in 1 2 3 4 5; do ${leave}; done`)).stdout).toBe("1000000".repeat(5));
     expect(await shell(`${peer} down 7003 20000000`)).toMatchObject({ code: 0 });
-    await expect.poll(helpers).toEqual([]);
+    await expect.poll(connections).toBe(0);
     // https://github.com/kubernetes/kubernetes/issues/73056: a broken connection must not look like success.
     const cut = shell("$EXEC sh -c 'touch /tmp/began; cat /dev/zero' </dev/null >/dev/null");
     await expect.poll(async () => (await shell("$EXEC ls /tmp/began </dev/null")).code).toBe(0);

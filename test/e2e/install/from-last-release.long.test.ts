@@ -88,7 +88,7 @@ describe.skipIf(!hasRelease(lastRelease))("swarm upgrade", { timeout: 400_000 },
         await type(`cp ${home}/bin/node /usr/bin/node; mkdir -p ${dropIn}
           printf '[Service]\\nExecStart=\\nExecStart=/usr/bin/node ${home}/bin/skep.js daemon\\n' > ${dropIn}/own.conf; ${restart}`);
         await expect.poll(isReady, patiently).toBe("Ready\n");
-        await expectRefusal(newCli, /needs Node.js 26 or newer, but skep.service runs it with \/usr\/bin\/node/);
+        await expectRefusal(newCli, /needs Node.js 26.4 or newer, but skep.service runs it with \/usr\/bin\/node/);
         await type(`rm ${dropIn}/own.conf; dpkg --purge libatomic1; ${restart}`);
         await expect.poll(isReady, patiently).toBe("Ready\n");
       });

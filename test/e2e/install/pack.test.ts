@@ -43,6 +43,17 @@ describe("the package that npm pack makes", () => {
     expect(Object.keys(manifest)).not.toContain("dependencies");
   });
 
+  test.each([
+    ["linux-x64", 62],
+    ["linux-arm64", 183],
+  ])("has both addons for %s", (platform, machine) => {
+    const prebuilds = installation.file(`dist/prebuilds/${platform}`);
+    const addons = filesBelow(prebuilds).filter((path) => !path.endsWith(".musl.node"));
+    expect(addons).toEqual([expect.stringMatching(/^classic-level/), "koffi/koffi.node"]);
+    // An ELF header names its machine at this offset.
+    expect(addons.map((path) => readFileSync(join(prebuilds, path)).readUInt16LE(18))).toEqual([machine, machine]);
+  });
+
   test("contains all of dist/ui", () => {
     expect(readdirSync(installation.file("dist/ui"))).toEqual(readdirSync("dist/ui"));
   });
@@ -57,7 +68,7 @@ describe("the package that npm pack makes", () => {
     const notices = readFileSync(installation.file("dist/THIRD-PARTY-NOTICES.txt"), "utf8");
     const sections = notices.split(/\n={80}\n/).slice(1);
     const noticed = sections.map((section) => /^(\S+) \d/.exec(section)?.[1]);
-    expect([...names, "preact", "uplot"].filter((name) => !noticed.includes(name))).toEqual([]);
+    expect([...names, "preact", "uplot", "koffi"].filter((name) => !noticed.includes(name))).toEqual([]);
     expect(sections.filter((section) => !/copyright|licen[cs]e/i.test(section.slice(section.indexOf("\n"))))).toEqual(
       [],
     );

@@ -66,7 +66,7 @@ async function pingFrom(host: Host, flags = ""): Promise<() => Promise<number>> 
   };
 }
 
-onRealHosts(...needs(["wireguard-go", "wg", "tcpdump", "perl"], "the tunnel"), () => {
+onRealHosts(...needs(["wireguard-go", "wg", "tcpdump"], "the tunnel"), () => {
   describe("between public hosts", () => {
     useTopology({ kind: "public" }, { kind: "public" });
 

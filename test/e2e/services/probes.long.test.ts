@@ -10,7 +10,7 @@ import { postgres } from "../support/databases.ts";
 import { type Image, layBusybox, layProgram } from "../support/images.ts";
 import { busybox, type Host, type Hosts, startHosts } from "../support/index.ts";
 import { onRealHosts } from "../support/on-real-hosts.ts";
-import { probeHelperPid, staticServer } from "../support/probed.ts";
+import { hasLoadedKoffi, staticServer } from "../support/probed.ts";
 import { nginxImage } from "../support/stand-ins.ts";
 import { serviceContainers, startSwarm } from "../support/swarm.ts";
 
@@ -59,7 +59,7 @@ secrets: { sql: { content: "${sql}" } }
 `;
 
 onRealHosts(
-  ...needs(["curl", "postgres", "perl", "rsync", "nginx", "openssl"], "probes and pre_start", { timeout: 400_000 }),
+  ...needs(["curl", "postgres", "rsync", "nginx", "openssl"], "probes and pre_start", { timeout: 400_000 }),
   () => {
     beforeAll(async () => {
       hosts = await startHosts(2, { images: [busybox, staticServer, postgres, client, nginxImage("nginx:latest")] });
@@ -133,17 +133,16 @@ onRealHosts(
       expect(stock.stdout).toMatch(/web\.1 .*Starting .*unhealthy/);
       await worker.killDaemon();
       await worker.startDaemon();
-      await expect.poll(() => probeHelperPid(worker), patient).toBeGreaterThan(0);
+      await expect.poll(() => hasLoadedKoffi(worker), patient).toBe(true);
       expect(await answering()).toEqual(["2"]);
       expect(await skep("service ls")).toContain("1/2");
       await expect.poll(() => skep("system status"), patient).toContain("web.1 on h2 is unhealthy");
 
-      // Only a new helper can bring the task back.
-      process.kill(probeHelperPid(worker), "SIGSTOP");
       writeFileSync(page(1, "health"), "");
       await expect.poll(answering, patient).toEqual(["1", "2"]);
       await expect.poll(named, patient).toHaveLength(2);
       expect(await idsOf("web")).toEqual(before);
+      expect(hasLoadedKoffi(manager)).toBe(false);
       await skep("service rm web peer");
     });
 

@@ -1,4 +1,4 @@
-// An image for probes, and the helper that runs them.
+// An image for probes.
 
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,10 +19,7 @@ export const staticServer: Image = {
   },
 };
 
-/** The pid of the daemon's helper for probes, as this process sees it. */
-export function probeHelperPid({ daemon: { pid } }: Host): number {
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
-  const helper = children.find((child) => readFileSync(`/proc/${child}/comm`, "utf8") === "skep-probes\n");
-  if (helper === undefined) throw new Error("the daemon has no helper for probes");
-  return Number(helper);
+/** The daemon loads it for its first probe. */
+export function hasLoadedKoffi({ daemon: { pid } }: Host): boolean {
+  return readFileSync(`/proc/${pid}/maps`, "utf8").includes("koffi.node");
 }

@@ -61,10 +61,6 @@ async function start(
   const call = async ({ command }: Batch): Promise<string | undefined> => {
     if (command[0] === "ip") return disk.isRebooted ? undefined : "skw0";
     if (command.includes(scoutKeyOf(key(1)))) return "";
-    if (command[0] === "perl") {
-      fixture.scouted.push(command[2] ?? "");
-      return `${command[2]}:${command[3]}` === fixture.alsoAt ? "02" : "";
-    }
     if (command.includes("remove")) Object.assign(fixture, { resets: fixture.resets + 1, received: 0 });
     if (command[1] === "set" && fixture.isHeardBeforeTurns) fixture.received += 1;
     if (command[1] === "set") fixture.endpoint = command[command.indexOf("endpoint") + 1] ?? "";
@@ -80,8 +76,12 @@ async function start(
     clock,
     call,
     log: silentLog,
-    // The real one runs against WireGuard in test/e2e/networks/tunnel-faults.long.test.ts.
-    startHandshake: () => ({ initiation: Buffer.of(), index: Buffer.of(), isResponse: ({ length }) => length > 0 }),
+    // The real ones run against WireGuard in test/e2e/networks/tunnel-faults.long.test.ts.
+    startHandshake: () => ({ initiation: Buffer.of(), isResponse: () => true }),
+    async exchangeDatagram({ host, port }) {
+      fixture.scouted.push(host);
+      return `${host}:${port}` === fixture.alsoAt;
+    },
     nodeId: "n1",
     changed: () => {},
     readableChanged: () => void (fixture.reported = paths.readable),

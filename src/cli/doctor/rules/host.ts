@@ -80,7 +80,12 @@ export const needed: readonly {
     dnf: "conntrack-tools",
     without: "UDP traffic keeps being routed to stopped tasks",
   },
-  { names: ["perl"], apt: "perl-base", dnf: "perl-interpreter", without: "tasks with skep.probe do not start" },
+  {
+    names: ["perl"],
+    apt: "perl-base",
+    dnf: "perl-interpreter",
+    without: "'skep doctor' cannot test ports and firewalls",
+  },
   { names: ["rsync"], apt: "rsync", without: "volumes cannot be moved or backed up" },
   { names: ["tar"], apt: "tar", without: "volumes cannot be moved or backed up" },
   { names: ["find"], apt: "findutils", without: "volumes cannot be moved or backed up" },

@@ -16,6 +16,7 @@ import { PathProbeSockets } from "./path-probes.ts";
 import { Relay } from "./relay.ts";
 import { resolvFilesIn } from "./resolv-files.ts";
 import { Resolvers } from "./resolvers.ts";
+import { exchangeDatagram } from "./tunnel-datagram.ts";
 import { TunnelFiles } from "./tunnel-files.ts";
 
 /** The network of the host on which this process runs. Opening it changes nothing. */
@@ -35,6 +36,7 @@ export function openHostNetwork(dataDir: string, log: Log): HostNetwork {
     pairFile,
     containers: containerHost,
     sendProbes: (targets, onRoundTrip) => probes.send(targets, onRoundTrip),
+    exchangeDatagram,
     portSockets: relay,
     firewalls: hostFirewalls(dataDir, log),
     uncheckedPeers: new ListFile(`${dataDir}/firewall/unchecked-peers.json`, log),

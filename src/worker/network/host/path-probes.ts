@@ -1,5 +1,5 @@
-// Sends the packets of the path probe. Node opens no socket in another namespace, so a short-lived process opens the
-// sockets in the balancer and hands them over. They are kept, so a round starts no process.
+// Sends the packets of the path probe. A short-lived process opens the sockets in the balancer and hands them over, so
+// that not every node keeps koffi in its memory. They are kept, so a round starts no process.
 
 import { spawn } from "node:child_process";
 import { createSocket, type Socket } from "node:dgram";

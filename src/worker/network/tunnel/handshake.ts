@@ -15,9 +15,7 @@ import { blake2s } from "@noble/hashes/blake2.js";
 
 export interface Handshake {
   readonly initiation: Buffer;
-  /** The response has these four bytes at offset 8. */
-  readonly index: Buffer;
-  isResponse(message: Buffer): boolean;
+  readonly isResponse: (message: Buffer) => boolean;
 }
 
 /** The key with which any node tests the holder of `publicKey`. It need not be secret: its peer has no allowed IPs. */
@@ -50,14 +48,14 @@ export function scoutHandshake(publicKey: string, nowMs: number): Handshake {
   const body = Buffer.concat([Buffer.of(1, 0, 0, 0), index, ...fields]);
 
   const isResponse = (message: Buffer): boolean => {
-    if (message.length !== 92 || message[0] !== 2) return false;
+    if (message.length !== 92 || message[0] !== 2 || !message.subarray(8, 12).equals(index)) return false;
     const theirs = message.subarray(12, 44);
     const mixed = [theirs, agree(ephemeral, theirs), agree(own, theirs)].reduce((key, it) => derive(key, it)[0], chain);
     const noPresharedKey = Buffer.alloc(32);
     const [, salt, key] = derive(mixed, noPresharedKey);
     return seal(key, Buffer.alloc(0), hash(hash(transcript, theirs), salt)).equals(message.subarray(44, 60));
   };
-  return { index, isResponse, initiation: Buffer.concat([body, mac(hash("mac1----", peer), body), Buffer.alloc(16)]) };
+  return { isResponse, initiation: Buffer.concat([body, mac(hash("mac1----", peer), body), Buffer.alloc(16)]) };
 }
 
 function hash(...parts: readonly (Buffer | string)[]): Buffer {

@@ -22,7 +22,7 @@ export interface PairFile {
   save(pairs: SavedPairs): Promise<void>;
 }
 
-export interface PathsModules extends Pick<ScoutModules, "startHandshake"> {
+export interface PathsModules extends Pick<ScoutModules, "exchangeDatagram" | "startHandshake"> {
   readonly nodeId?: string | undefined;
   readonly networks: () => Iterable<KnownNetwork>;
   /** "": this node takes no part in overlay networks, or not yet. */

@@ -13,8 +13,7 @@
 // after 10, 20 and 40 s. The third test gets a response, as does another 10 s later, and the session returns.
 
 import { type Clock, exponentialMs, type Log, messageOf, splitHostPort } from "../../../base/index.ts";
-import { program } from "../../../gen/perl/scout.ts";
-import { type Batch, optional } from "../batch.ts";
+import type { Batch } from "../batch.ts";
 import { movePeer, type Session, setScout } from "./commands.ts";
 import { scoutHandshake, scoutKeyOf } from "./handshake.ts";
 
@@ -22,7 +21,7 @@ import { scoutHandshake, scoutKeyOf } from "./handshake.ts";
 const waitMaxMs = 300_000;
 const waits = { firstMs: 10_000, maxMs: waitMaxMs };
 const responsesNeeded = 2;
-/** Tests at one time. Each starts a process, for at most a second. */
+/** Tests at one time. Each takes at most a second. */
 const testsMax = 4;
 
 /** A working session whose peer has better addresses. */
@@ -46,8 +45,19 @@ interface Progress {
   readonly responses: number;
 }
 
+/** Sends a UDP datagram from a port that may be in use. Resolves with whether a response arrived within a second. */
+export type ExchangeDatagram = (datagram: {
+  readonly host: string;
+  readonly port: number;
+  readonly sourcePort: number;
+  readonly payload: Buffer;
+  readonly isResponse: (payload: Buffer) => boolean;
+}) => Promise<boolean>;
+
 export interface ScoutModules {
   readonly call: (batch: Batch) => Promise<string | undefined>;
+  /** Absent: no address passes its test. */
+  readonly exchangeDatagram?: ExchangeDatagram | undefined;
   /** Absent: WireGuard's, with a random key. */
   readonly startHandshake?: typeof scoutHandshake | undefined;
   readonly clock: Clock;
@@ -102,11 +112,9 @@ export class Scout {
   }
 
   async #greet(key: string, endpoint: string, own: OwnEnd): Promise<boolean> {
-    const { call, clock, startHandshake = scoutHandshake } = this.#modules;
+    const { exchangeDatagram, clock, startHandshake = scoutHandshake } = this.#modules;
     const { host = "", port = 0 } = splitHostPort(endpoint, 0) ?? {};
-    const handshake = startHandshake(key, clock.now());
-    const words = [host, port, own.port, handshake.initiation.toString("hex"), handshake.index.toString("hex")];
-    const response = await call(optional({ command: ["perl", "-", ...words.map(String)], input: program }));
-    return handshake.isResponse(Buffer.from(response ?? "", "hex"));
+    const { initiation: payload, isResponse } = startHandshake(key, clock.now());
+    return (await exchangeDatagram?.({ host, port, sourcePort: own.port, payload, isResponse })) ?? false;
   }
 }

@@ -1,4 +1,5 @@
-// Finds out whose socket would answer a probe in the host's network.
+// Reads the kernel's lists of sockets: whose socket would answer a probe in the host's network, and whether a program has
+// accepted a probe's connection.
 
 import { open, readdir, readFile, readlink } from "node:fs/promises";
 import type { ProbeRequest } from "../probe.ts";
@@ -33,21 +34,37 @@ export class PortOwners {
   }
 }
 
+/** Whether the program on `port` has accepted the connection from `from`. Only then does its socket have an inode. */
+export async function isAccepted(pid: number, port: number, from: number): Promise<boolean> {
+  for (const list of ["tcp", "tcp6"]) {
+    try {
+      for await (const socket of socketsIn(pid, list))
+        if (socket.port === port && socket.peerPort === from && socket.inode !== "0") return true;
+    } catch (error) {
+      ifGone(undefined)(error as NodeJS.ErrnoException);
+    }
+  }
+  return false;
+}
+
 /** Reads only the start of the list, because the kernel puts the listeners before all connections. */
 async function listeners(pid: number, list: string, port: number) {
   const found: { address: string; inode: string }[] = [];
-  const file = await open(`/proc/${pid}/net/${list}`);
-  try {
-    for await (const line of file.readLines()) {
-      const [, address = "", own = "", state, inode = ""] =
-        /: (\w+):(\w+) \S+ (\w+)(?: +\S+){5} +(\d+)/.exec(line) ?? [];
-      if (state !== undefined && state !== "0A") break;
-      if (Number.parseInt(own, 16) === port) found.push({ address, inode });
-    }
-  } finally {
-    await file.close();
+  for await (const socket of socketsIn(pid, list)) {
+    if (socket.state !== "0A") break;
+    if (socket.port === port) found.push(socket);
   }
   return found;
+}
+
+async function* socketsIn(pid: number, list: string) {
+  await using file = await open(`/proc/${pid}/net/${list}`);
+  for await (const line of file.readLines()) {
+    const [, address = "", own = "", peer = "", state, inode = ""] =
+      /: (\w+):(\w+) \w+:(\w+) (\w+)(?: +\S+){5} +(\d+)/.exec(line) ?? [];
+    if (state !== undefined)
+      yield { address, port: Number.parseInt(own, 16), peerPort: Number.parseInt(peer, 16), state, inode };
+  }
 }
 
 /** Yields what the container's processes have open, beginning with its first process. */

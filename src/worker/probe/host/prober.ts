@@ -1,169 +1,104 @@
-// The daemon's side of the helper that runs probes. It starts the helper at the first probe, and replaces a helper that
-// has ended or hangs. The probes that such a helper had get no result.
+// Runs the probes of a node, each over one connection inside its container.
 
-import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { createInterface } from "node:readline";
-import { program } from "../../../gen/perl/prober.ts";
+import { messageOf } from "../../../base/index.ts";
+import { ContainerNetwork, type NoConnection } from "../../host/container-network.ts";
 import type { ProbeRequest, ProbeResult } from "../probe.ts";
-import { PortOwners } from "./port-owner.ts";
-import { TlsProbe } from "./tls-probe.ts";
+import { exchange, isPlainTcp, type Outcome } from "./exchanges.ts";
+import { isAccepted, PortOwners } from "./port-owner.ts";
 
-/** @limit Services: bytes of a response in which a probe looks for the HTTP status */
-const headBytesMax = 8_192;
-/** Bytes of a response that a probe reads before it closes the connection. */
-const answerBytesMax = 65_536;
+type Finding = Outcome | Exclude<NoConnection, "reset"> | "foreign";
 
-/** The number of the system call setns, by Node's name of the architecture. */
-export const setnsNumbers: Readonly<Record<string, number>> = {
-  x64: 308,
-  arm64: 268,
-  arm: 375,
-  ia32: 346,
-  ppc64: 350,
-  s390x: 339,
-  riscv64: 268,
-  loong64: 268,
-};
-/**
- * Seconds before a node restarts an unresponsive probe helper.
- * Only seconds in which the daemon runs are counted.
- */
-const patienceSeconds = 10;
-const restartMs = 1_000;
-
-interface Pending {
-  readonly request: ProbeRequest;
-  readonly resolve: (result: ProbeResult) => void;
-  /** Set once a probe with TLS has connected. It stays pending after its result, until the connection has ended. */
-  tls?: TlsProbe;
-}
+/** The time that a server gets to close the connection after the result. */
+const closeMs = 1_000;
+/** When a TCP probe of a silent server first looks whether it was accepted, and how often after that. */
+const looks = { firstMs: 500, everyMs: 5_000 };
+const tickMs = 100;
 
 export class Prober {
-  readonly #pending = new Map<string, Pending>();
   readonly #owners = new PortOwners();
-  #helper: ChildProcess | undefined;
-  #lastEnd = { atMs: Number.NEGATIVE_INFINITY, reason: "" };
-  #count = 0;
-
-  /** Undefined: no helper runs. */
-  get pid(): number | undefined {
-    return this.#helper?.pid;
-  }
 
   async run(request: ProbeRequest): Promise<ProbeResult> {
     try {
       const owner = request.sharesNetwork ? await this.#owners.of(request) : "container";
-      if (owner !== "container") return resultOf(owner === "none" ? "refused" : "foreign", "", request);
+      if (owner !== "container") return resultOf(owner === "none" ? "refused" : "foreign", request);
     } catch (error) {
       return { kind: "unknown", reason: `its sockets cannot be read: ${(error as NodeJS.ErrnoException).code}` };
     }
-    return await this.#ask(request);
-  }
-
-  #ask(request: ProbeRequest): Promise<ProbeResult> {
-    if (performance.now() - this.#lastEnd.atMs >= restartMs) this.#helper ??= this.#start();
-    const input = this.#helper?.stdin;
-    if (!input) return Promise.resolve({ kind: "unknown", reason: this.#lastEnd.reason });
-    const { pid, containerId, port, timeoutMs, addresses, path, expectsTls, speaksTls } = request;
-    const asked = speaksTls ? "relay" : expectsTls ? "tls" : path && [path, hostOf(request)];
-    const id = String(++this.#count);
-    input.write(`${[id, pid, containerId, port, timeoutMs, addresses.join(), asked ?? []].flat().join(" ")}\n`);
-    return new Promise((resolve) => this.#pending.set(id, { request, resolve }));
-  }
-
-  /** Starts the helper. The helper ends with its input, and so with the daemon. */
-  #start(): ChildProcess | undefined {
-    const setns = setnsNumbers[process.arch];
-    if (setns === undefined) return this.#ended(`probes do not support the architecture ${process.arch}`);
-    let helper: ChildProcess;
     try {
-      helper = spawn("perl", ["-e", program, ...[setns, headBytesMax, answerBytesMax].map(String)], {
-        cwd: "/",
-        env: { PATH: process.env["PATH"] },
-      });
+      return resultOf(await probe(request), request);
     } catch (error) {
-      return this.#ended(startFault(error as NodeJS.ErrnoException));
+      return { kind: "unknown", reason: messageOf(error) };
     }
-    let silentSeconds = 0;
-    let stderr = "";
-    const end = (reason: string): void => {
-      clearInterval(watchdog);
-      if (helper.pid !== undefined) helper.kill("SIGKILL");
-      if (this.#helper === helper) this.#ended(reason);
-    };
-    const watchdog = setInterval(() => {
-      if (this.#pending.size === 0) return;
-      if (++silentSeconds > patienceSeconds) end(`the probe helper process did not respond for ${patienceSeconds} s`);
-      else helper.stdin?.write("\n");
-    }, 1_000).unref();
-    helper.on("error", (error) => end(startFault(error)));
-    helper.on("close", () => end(`the probe helper process has exited${stderr && `: ${stderr.split("\n")[0]}`}`));
-    helper.stdin?.on("error", () => undefined);
-    helper.stderr?.on("data", (chunk) => (stderr ||= String(chunk).slice(0, 200)));
-    if (helper.stdout) {
-      createInterface({ input: helper.stdout }).on("line", (line) => {
-        silentSeconds = 0;
-        this.#take(line);
-      });
-    }
-    for (const handle of [helper, helper.stdin, helper.stdout, helper.stderr]) (handle as Socket | null)?.unref();
-    return helper;
-  }
-
-  #take(line: string): void {
-    const [id = "", word = "", ...detail] = line.split(" ");
-    const pending = this.#pending.get(id);
-    if (!pending) return;
-    if (word === "data") {
-      pending.tls ??= this.#startTls(id, pending);
-      pending.tls.receive(Buffer.from(detail.join(""), "hex"));
-      return;
-    }
-    this.#pending.delete(id);
-    if (pending.tls) pending.tls.end(word, detail.join(" "));
-    else pending.resolve(resultOf(word, detail.join(" "), pending.request));
-  }
-
-  #startTls(id: string, { request, resolve }: Pending): TlsProbe {
-    const tell = (text: string): void => {
-      if (this.#pending.has(id)) this.#helper?.stdin?.write(`> ${id} ${text}\n`);
-    };
-    const headers = `Host: ${hostOf(request)}\r\nUser-Agent: skep-probe\r\nAccept: */*\r\nConnection: close\r\n`;
-    return new TlsProbe({
-      request: request.path && `GET ${request.path} HTTP/1.1\r\n${headers}\r\n`,
-      headBytesMax,
-      send: (data) => tell(data.toString("hex")),
-      decide(word, detail = "") {
-        tell("done");
-        resolve(resultOf(word, detail, request));
-      },
-    });
-  }
-
-  #ended(reason: string): undefined {
-    this.#helper = undefined;
-    this.#lastEnd = { atMs: performance.now(), reason };
-    for (const { resolve, tls } of this.#pending.values()) {
-      resolve({ kind: "unknown", reason });
-      tls?.end("unknown", reason);
-    }
-    this.#pending.clear();
   }
 }
 
-function hostOf({ host = "", port }: ProbeRequest): string {
-  return /^[\w.-]+$/.test(host) ? host : `localhost:${port}`;
+async function probe(request: ProbeRequest): Promise<Finding> {
+  await using network = await ContainerNetwork.open(request);
+  using stopwatch = new Stopwatch();
+  const late = new AbortController();
+  const timeout = stopwatch.reaches(request.timeoutMs).then(() => late.abort());
+  const socket = await network.connect(request, late.signal);
+  if (socket === "reset") return isPlainTcp(request) ? "passed" : "closed";
+  if (typeof socket === "string") return socket;
+  let finding: Finding = "timeout";
+  try {
+    const silence = isPlainTcp(request) ? watchAccept(socket, request, stopwatch) : timeout;
+    return (finding = (await Promise.race([exchange(socket.unref(), request), silence])) ?? "timeout");
+  } finally {
+    if (finding === "timeout" || isPlainTcp(request)) socket.destroy();
+    else if (!socket.destroyed) closeSoon(socket);
+  }
 }
 
-function startFault({ code, message }: NodeJS.ErrnoException): string {
-  return code === "ENOENT" ? "perl is not installed" : `the probe helper process did not start: ${message}`;
+/** The kernel also completes connections to a frozen program. So a silent server passes only once it has accepted. */
+async function watchAccept(
+  { localPort = 0 }: Socket,
+  { pid, port, timeoutMs }: ProbeRequest,
+  stopwatch: Stopwatch,
+): Promise<Finding> {
+  for (let atMs = looks.firstMs; ; atMs += looks.everyMs) {
+    await stopwatch.reaches(Math.min(atMs, timeoutMs));
+    if (await isAccepted(pid, port, localPort)) return "passed";
+    if (atMs >= timeoutMs) return "timeout";
+  }
+}
+
+function closeSoon(socket: Socket): void {
+  const timer = setTimeout(() => socket.destroy(), closeMs).unref();
+  socket.once("close", () => clearTimeout(timer));
+}
+
+/** Counts only the time in which this process runs, so a stalled machine or a busy daemon fails no probe. */
+class Stopwatch implements Disposable {
+  readonly #timer = setInterval(() => this.#tick(), tickMs).unref();
+  readonly #waiting = new Map<() => void, number>();
+  #tickedAtMs = performance.now();
+  #countedMs = 0;
+
+  /** Stays pending once the stopwatch is disposed. */
+  reaches(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#waiting.set(resolve, ms));
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+
+  #tick(): void {
+    const nowMs = performance.now();
+    this.#countedMs += Math.min(nowMs - this.#tickedAtMs, 2 * tickMs);
+    this.#tickedAtMs = nowMs;
+    // The event loop reads the sockets between a timer and an immediate, so a response that waits still counts.
+    for (const [resolve, ms] of this.#waiting)
+      if (ms <= this.#countedMs && this.#waiting.delete(resolve)) setImmediate(resolve);
+  }
 }
 
 /** model/access/redact-errors.ts lists the reasons of failures, so that viewers can read them. */
-function resultOf(word: string, detail: string, { port, timeoutMs }: ProbeRequest): ProbeResult {
-  if (word === "passed") return { kind: "passed" };
-  const faults: Readonly<Record<string, string>> = {
+function resultOf(finding: Finding, { port, timeoutMs }: ProbeRequest): ProbeResult {
+  if (finding === "passed" || (typeof finding === "number" && finding < 400)) return { kind: "passed" };
+  const faults = {
     refused: "refuses connections",
     foreign: "belongs to another program",
     timeout: `gives no answer within ${timeoutMs / 1000} s`,
@@ -171,10 +106,8 @@ function resultOf(word: string, detail: string, { port, timeoutMs }: ProbeReques
     garbled: "does not answer with HTTP",
     "no-tls": "does not complete a TLS handshake",
     "no-certificate": "requires a client certificate",
-    status: `answers with status ${detail}`,
   };
-  const fault = faults[word];
-  if (!fault) return { kind: "unknown", reason: detail };
-  const refusesHttp = word === "closed" || word === "garbled" || (word === "status" && detail === "400");
+  const fault = typeof finding === "number" ? `answers with status ${finding}` : faults[finding];
+  const refusesHttp = finding === "closed" || finding === "garbled" || finding === 400;
   return { kind: "failed", reason: `port ${port} ${fault}`, ...(refusesHttp && { refusesHttp }) };
 }

@@ -1,4 +1,4 @@
-// The real helper against servers on this machine's loopback. Entering a namespace needs root.
+// Real probes of servers on this machine's loopback. Entering a namespace needs root.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -51,7 +51,7 @@ function serveTls(options: TlsOptions, handle: (socket: TLSSocket) => void): Pro
   return serve((socket) => server.emit("connection", socket));
 }
 
-const [title, options] = needs(["perl", "openssl"], "the helper for probes");
+const [title, options] = needs(["openssl"], "probes");
 describe.runIf(process.getuid?.() === 0)(title, options, () => {
   test.each(["127.0.0.1", "::1"])("in the host's network, only the container's socket on %s counts", async (host) => {
     const port = await serve((socket) => socket.end(), host);
@@ -191,15 +191,19 @@ describe.runIf(process.getuid?.() === 0)(title, options, () => {
     expect(connections).toBe(0);
   });
 
-  test.each(["SIGKILL", "SIGSTOP"] as const)(
-    "after %s a probe has no result, and a new helper works",
-    async (signal) => {
-      const port = await serve((socket) => socket.end());
-      expect(await probe(port)).toEqual(passed);
-      process.kill(prober.pid ?? Number.NaN, signal);
-      expect(await probe(port)).toMatchObject({ kind: "unknown" });
-      await expect.poll(() => probe(port), { timeout: 20_000 }).toEqual(passed);
-    },
-    60_000,
-  );
+  test("a daemon that stalls for longer than the timeout fails no probe", async () => {
+    const port = await serve((socket) =>
+      socket.once("data", () => {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
+        setTimeout(() => socket.end("HTTP/1.1 200 OK\r\n\r\n"), 50);
+      }),
+    );
+    expect(await probe(port, { path: "/", timeoutMs: 1_000 })).toEqual(passed);
+  });
+
+  test("a server that resets each connection passes only a TCP probe", async () => {
+    const port = await serve((socket) => socket.resetAndDestroy());
+    expect(await probe(port)).toEqual(passed);
+    expect(await probe(port, { path: "/" })).toEqual(refusesHttp("closes the connection without an answer"));
+  });
 });
