@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Regenerates src/gen from proto/ and the Perl programs. With --check it only fails if src/gen is out of date.
+# Regenerates src/gen from proto/ and the Perl and Lua programs. With --check it only fails if src/gen is out of date.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/node_modules/.bin:$PATH" BUF_CACHE_DIR="$PWD/.cache/buf"
@@ -16,7 +16,7 @@ main() {
 generate() {
   buf generate -o "$1"
   node scripts/rewrite-generated.mjs "$1/src/gen"
-  node scripts/embed-perl.mjs "$1/src/gen/perl"
+  node scripts/embed-programs.mjs "$1/src/gen"
 }
 
 check() {

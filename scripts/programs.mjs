@@ -60,6 +60,7 @@ export const programs = {
   iptables: { debian: "iptables" },
   lego: { debian: "lego" },
   libfaketime: { debian: "faketime", find: () => below("/usr/lib", "faketime/libfaketimeMT.so.1") },
+  luacheck: { debian: "lua-check" },
   // `mariadb`, `mariadb-dump` and `mariadb-install-db` come with it.
   mariadbd: { debian: "mariadb-server", units: ["mariadb.service"] },
   "mkfs.ext4": { debian: "e2fsprogs" },

@@ -2,7 +2,7 @@
 // lines of a quiet one. HAProxy writes the lines into a ring, and never waits for the daemon.
 
 import type { AccessLogAnswer, AccessLogRequest } from "../../gen/skep/v1/sites.ts";
-import { holdSeconds, outlineOf, requestMatcher, serviceOfAlias } from "../../model/index.ts";
+import { outlineOf, requestMatcher, serviceOfAlias } from "../../model/index.ts";
 import { isServiceIn } from "./rules/part.ts";
 import { has } from "./syntax.ts";
 
@@ -27,7 +27,7 @@ const fields = (status: string): readonly string[] => [
   `%[var(txn.host)] %[var(txn.client)] ${status} %B %[var(txn.method)] %[var(txn.target)] %[var(txn.agent)]`,
 ];
 
-/** Lines of a frontend. model/sites/access-log.ts reads what they write. */
+/** Lines of a frontend. model/sites/access-log.ts reads what they write, and lua/filters.lua writes the same. */
 export const logLines = (status: string): readonly string[] => [
   "log global",
   "option dontlognull",
@@ -43,18 +43,6 @@ export const logRules = [
   `set-var(txn.target) 'path,field(1,;#),bytes(0,${pathLengthMax}),base64'`,
   "set-var(txn.agent) req.fhdr(user-agent),bytes(0,200),base64",
 ];
-
-/** Writes the same line for a response of the filter, because HAProxy does not log a request that it expects again. */
-export const logScript = `local function log(txn, status, bytes)
-  if not txn:get_var("txn.logged") then return end
-  local function var(name) return (tostring(txn:get_var("txn." .. name) or ""):gsub("^$", "-")) end
-  local took = txn.f:date(0, "ms") - txn:get_var("txn.received")
-  -- A request that waits for a task ends early if its client leaves. It then has no status.
-  if status == 503 and took < ${holdSeconds * 1_000} then status, bytes = -1, 0 end
-  core.log(core.info, table.concat({ var("logged"), var("site"), var("received"), took, var("host"), var("client"),
-    status, bytes, var("method"), var("target"), var("agent") }, " "))
-  txn:unset_var("txn.logged")
-end`;
 
 interface Share {
   /** Each begins with its position and a space. */

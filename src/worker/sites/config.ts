@@ -11,9 +11,9 @@ import { admissionLines, type Capacity } from "./capacity.ts";
 import { compressingLines, gzipLines, offerRules } from "./compression.ts";
 import { directMark, directSites } from "./direct.ts";
 import { streamedRequestLines, truncationLines } from "./downloads.ts";
-import { filterFile, filterLines, filterScript } from "./filter.ts";
+import { filterLines } from "./filter.ts";
 import { afterHopLines, directLines, drawMax, handoverLines, siteLines, unboundLine } from "./frontend.ts";
-import { hopSilence, reservedBytesOf, sizeLines, timeoutLines } from "./limits.ts";
+import { hopSilence, sizeLines, timeoutLines } from "./limits.ts";
 import { liveFile } from "./live.ts";
 import type { SiteSet } from "./proxy.ts";
 import { outdatedHopLines, pooledHop, pooledMark, retriesLines, retryTuningLines, usesRetries } from "./retries.ts";
@@ -23,11 +23,11 @@ import { ruleParts } from "./rules/index.ts";
 import { servicesWith } from "./rules/part.ts";
 import { checker } from "./rules/passwords.ts";
 import { signsIn } from "./rules/sign-in.ts";
-import { signInFile, signInScript } from "./rules/sign-in-script.ts";
+import { scriptsOf } from "./scripts.ts";
 import { backendsOf, isGrpcStatus, type ServerFacts } from "./servers.ts";
 import { rangeLines, routeFields, section } from "./syntax.ts";
 import { unfilteredLines } from "./unfiltered.ts";
-import { relayLines, uploadLines, uploadScript } from "./uploads.ts";
+import { relayLines, uploadLines } from "./uploads.ts";
 
 /** Where the proxy listens, and where it sends requests. */
 export interface ProxyAddresses {
@@ -96,8 +96,10 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
   // Every release closes a reused client connection silently if its last connection attempt to a task times out. With
   // retries, that attempt is made by the proxy `retries`, whose client is never reused.
   const filtersSites = truncation.length > 0 || direct.sites.some((site) => !site.routes.every(retries));
+  const scripts = scriptsOf(facts, hasSignIn, innerAddress(facts, hopFile));
+  const head = { isBehindProxy: trusted.length > 0, hasSignIn, hasRetries: routes.some(retries) };
   const config = [
-    ...headLines(facts, { isBehindProxy: trusted.length > 0, hasSignIn, hasRetries: routes.some(retries) }),
+    ...headLines(facts, head, scripts.loadLines),
     ...section("frontend sites", [
       ...bindLines(facts, facts.httpPort, ""),
       ...(hasTls
@@ -163,9 +165,7 @@ export function proxyFiles(set: SiteSet, facts: ProxyFacts): ReadonlyMap<string,
     "hsts.list": servicesWith({ sites, rules }, ({ headers }) => /strict-transport-security:/i.test(headers)),
     [guardsFile]: guardLines(set),
     [liveFile]: [],
-    ...(hasFilter(facts) && { [filterFile]: [filterScript(reservedBytesOf(hasSignIn))] }),
-    ...(relays && { [filterFile]: [uploadScript] }),
-    ...(hasSignIn && { [signInFile]: [signInScript(innerAddress(facts, hopFile))] }),
+    ...scripts.files,
     ...parts.files,
   };
   return new Map([
@@ -199,7 +199,11 @@ function awaitsCertificate({ certificateId, passesChallenges, routes, redirectTo
 
 type HeadOptions = Readonly<Record<"isBehindProxy" | "hasSignIn" | "hasRetries", boolean>>;
 
-function headLines(facts: ProxyFacts, { isBehindProxy, hasSignIn, hasRetries }: HeadOptions): readonly string[] {
+function headLines(
+  facts: ProxyFacts,
+  { isBehindProxy, hasSignIn, hasRetries }: HeadOptions,
+  loadLines: readonly string[],
+): readonly string[] {
   const { threads, connectionsMax, chroot } = facts;
   return [
     ...section("global", [
@@ -222,8 +226,7 @@ function headLines(facts: ProxyFacts, { isBehindProxy, hasSignIn, hasRetries }: 
       ...(hasUnsafeZeroCopy(facts) ? ["tune.disable-zero-copy-forwarding"] : []),
       ...(hasRetries ? retryTuningLines(facts) : []),
       logTarget,
-      ...(hasFilter(facts) || relaysUploads(facts) ? [`lua-load-per-thread ${filterFile}`] : []),
-      ...(hasSignIn ? [`lua-load-per-thread ${signInFile}`] : []),
+      ...loadLines,
     ]),
     ...section(`ring ${ringName}`, ringLines),
     ...section("defaults", [

@@ -7,8 +7,6 @@
 import { headBytesMax, hopSilence } from "./limits.ts";
 import { has, isBuffered } from "./syntax.ts";
 
-export const uploadScript = `core.register_action("relay", { "http-req", "http-res" }, function() return act.ABORT end)`;
-
 /** Lines of the frontend `sites`. They must come last, because no rule runs after `allow` or `relay`. */
 export const uploadLines = [
   // An HTTP/1 client retries only on a reused connection. No HTTP/2 request counts as the first.

@@ -22,7 +22,8 @@ test("the folder example has the files of a shop with an API, canaries, a redire
   const settings = { acmeThumbprint: "THUMBPRINT", trustedProxies: ["10.0.0.0/24"] };
   const set = { sites, certificates: [{ id: "shop", pem: "" }], settings };
   for (const [name, text] of proxyFiles(set, { ...facts, chroot: "/run/skep-proxy/jail" })) {
-    if (!name.endsWith(".pem")) await expect(text).toMatchFileSnapshot(`example/${name}`);
+    // The scripts are copies of those in src/worker/sites/lua.
+    if (!/\.pem$|(?<!^settings)\.lua$/.test(name)) await expect(text).toMatchFileSnapshot(`example/${name}`);
   }
 });
 

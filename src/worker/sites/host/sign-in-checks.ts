@@ -1,4 +1,5 @@
-// Tries each sign-in address as a visitor who has not signed in, to tell the user about a wrong one.
+// Has the proxy try each sign-in address as a visitor who has not signed in, to tell the user about a wrong one. The
+// script that admits requests also gives the finding, so the two cannot disagree.
 
 import { get } from "node:http";
 import { join } from "node:path";
@@ -6,10 +7,17 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isWildcard, parseSignIn, type SignInAddress } from "../../../model/index.ts";
 import { hopFile, jailDirectory } from "../config.ts";
 import type { SiteFaults, SiteSet } from "../proxy.ts";
-import { questionHost, stranger } from "../rules/sign-in-script.ts";
-import { admits, type SignInAnswer, signInFault } from "../rules/sign-in-verdict.ts";
+import { checkHost, signInSettings } from "../rules/sign-in.ts";
 
-const answerMs = 5_000;
+/** By the finding of `check` in ../lua/sign-in.lua. Its other findings are "sound" and "unknown". */
+const faults = new Map([
+  ["missing", { effect: "returns 503", cause: "responds with 404" }],
+  ["page", { effect: "returns 503", cause: "responds with HTML" }],
+  ["lax", { effect: "returns 503", cause: "admits everyone" }],
+  ["open", { effect: "is open to the public", cause: "admits everyone as a user" }],
+]);
+
+const answerMs = (2 * signInSettings.checkSeconds + 1) * 1_000;
 /** The node confirms a new rule after this time even without a result, because the sign-in service may be starting. */
 const firstResultMs = 1_000;
 const repeatMs = { passed: 5 * 60_000, failed: 10_000, unknown: 2_000 };
@@ -45,33 +53,27 @@ export class SignInChecks {
 
 async function run(check: Check, socketPath: string, site: string, address: SignInAddress): Promise<void> {
   check.dueAtMs = Number.POSITIVE_INFINITY;
-  const first = await ask(socketPath, address, isWildcard(site) ? stranger.host : site);
-  const own = isWildcard(site) ? undefined : first;
-  const last = own && admits(own) ? await ask(socketPath, address, stranger.host) : first;
-  check.fault = signInFault(address.text, own, last);
-  check.dueAtMs = performance.now() + repeatMs[check.fault ? "failed" : last.status >= 500 ? "unknown" : "passed"];
+  const finding = await ask(socketPath, address, site);
+  const fault = faults.get(finding);
+  check.fault =
+    fault &&
+    `the site ${fault.effect}, because its sign-in address ${address.text} ${fault.cause}: correct skep.http.auth`;
+  check.dueAtMs = performance.now() + repeatMs[fault ? "failed" : finding === "sound" ? "passed" : "unknown"];
 }
 
-/** Returns the head of the response, or 503 if none comes. */
-function ask(socketPath: string, address: SignInAddress, host: string): Promise<SignInAnswer> {
+/** Returns the script's finding. During a reload, a process without the script may respond. */
+function ask(socketPath: string, address: SignInAddress, site: string): Promise<string> {
   const headers = {
-    host: address.name,
-    "user-agent": "skep",
-    "skep-hop": `tls:${questionHost(address)}:${stranger.client}`,
-    "x-forwarded-method": "GET",
-    "x-forwarded-proto": "https",
-    "x-forwarded-host": host,
-    "x-forwarded-uri": "/.well-known/skep-check",
-    "x-forwarded-for": stranger.client,
-    "x-real-ip": stranger.client,
+    "skep-hop": `tls:${checkHost}:-`,
+    "skep-address": address.text,
+    ...(!isWildcard(site) && { "skep-site": site }),
   };
-  const path = address.text.slice(address.name.length);
   return new Promise((resolve) => {
-    get({ socketPath, path, headers, agent: false, signal: AbortSignal.timeout(answerMs) })
+    get({ socketPath, headers, agent: false, signal: AbortSignal.timeout(answerMs) })
       .on("response", (answer) => {
         answer.on("error", () => undefined).resume();
-        resolve({ status: answer.statusCode ?? 503, headers: answer.headersDistinct });
+        resolve(answer.headersDistinct["skep-finding"]?.[0] ?? "unknown");
       })
-      .on("error", () => resolve({ status: 503, headers: {} }));
+      .on("error", () => resolve("unknown"));
   });
 }

@@ -6,7 +6,7 @@
 // 1. A path whose readings cannot be listed is refused.
 // 2. Skep decides by route. If a reading is below a protected path, the request must spell that path as its route does.
 //    Otherwise `//Admin` would go to the open route above `/admin`, which may run the same application.
-// 3. A sign-in service has rules that Skep does not know, so sign-in-script.ts asks it about each reading.
+// 3. A sign-in service has rules that Skep does not know, so ../lua/sign-in.lua asks it about each reading.
 // 4. Headers that replace the path on some servers are removed.
 
 import type { ProxyRoute, ProxySite } from "../../../gen/skep/v1/sites.ts";

@@ -13,33 +13,24 @@
 // before the path is decoded.
 
 /**
- * Each step as HAProxy's converters, and as a Lua expression of `path`. No step makes a path longer or repeats a group,
- * because HAProxy would silently cut the result, or give up on the pattern.
+ * Each step as HAProxy's converters. ../lua/readings.lua has the same steps. No step makes a path longer or repeats a
+ * group, because HAProxy would silently cut the result, or give up on the pattern.
  */
 const steps = {
-  decode: {
-    // `url_dec` fails for a `%` that begins no escape, and one pass misses every other one in `%%%`. The other converters
-    // would stop at a line break or a NUL.
-    converters: [
-      ...Array.from({ length: 2 }, () => replace(/%([^0-9a-f]|[0-9a-f][^0-9a-f]|[0-9a-f]?$)/gi, String.raw`!\1`)),
-      replace(/%0[9ad]/gi, ""),
-      replace(/%00/g, "%3f"),
-      "url_dec",
-    ],
-    lua: 'path:gsub("%%(%x%x)", function(hex) return string.char(tonumber(hex, 16)) end)',
-  },
-  removeParameters: { converters: [replace(/;[^/]*/g, "")], lua: 'path:gsub(";[^/]*", "")' },
-  removeHost: { converters: [replace(/^[/][/\\]+[^/\\]*/, "/")], lua: 'path:gsub("^//+[^/]*/?", "/")' },
-  removeQuery: { converters: [replace(/[?#].*/, "")], lua: String.raw`path:gsub("[?#\0].*", "")` },
-  turnBackslashes: { converters: [replace(/\\/g, "/")], lua: String.raw`path:gsub("\\", "/")` },
-  removeWhitespace: {
-    converters: [replace(/([^[:cntrl:] ])[[:cntrl:] ]+$/, String.raw`\1`)],
-    lua: String.raw`path:match("^.*[^%c ]"):gsub("[\t\n\r]", "")`,
-  },
-  mergeSlashes: {
-    converters: [replace(/[/][./]*[/]|[/][.]$/g, "/")],
-    lua: 'path:gsub("/[./]*/", "/"):gsub("/%.$", "/")',
-  },
+  // `url_dec` fails for a `%` that begins no escape, and one pass misses every other one in `%%%`. The other converters
+  // would stop at a line break or a NUL.
+  decode: [
+    ...Array.from({ length: 2 }, () => replace(/%([^0-9a-f]|[0-9a-f][^0-9a-f]|[0-9a-f]?$)/gi, String.raw`!\1`)),
+    replace(/%0[9ad]/gi, ""),
+    replace(/%00/g, "%3f"),
+    "url_dec",
+  ],
+  removeParameters: [replace(/;[^/]*/g, "")],
+  removeHost: [replace(/^[/][/\\]+[^/\\]*/, "/")],
+  removeQuery: [replace(/[?#].*/, "")],
+  turnBackslashes: [replace(/\\/g, "/")],
+  removeWhitespace: [replace(/([^[:cntrl:] ])[[:cntrl:] ]+$/, String.raw`\1`)],
+  mergeSlashes: [replace(/[/][./]*[/]|[/][.]$/g, "/")],
 };
 type Step = keyof typeof steps;
 
@@ -48,8 +39,7 @@ function replace({ source, flags }: RegExp, text: string): string {
   return `regsub("${source}","${text}"${flags && `,${flags}`})`.replaceAll("\\", "\\\\");
 }
 
-const ofPath = (order: readonly Step[]): string =>
-  `'${["path", ...order.flatMap((step) => steps[step].converters)].join()}'`;
+const ofPath = (order: readonly Step[]): string => `'${["path", ...order.flatMap((step) => steps[step])].join()}'`;
 
 const atEachStage = (step: Step, rest: readonly Step[]): readonly string[] => [
   ofPath([step, "decode", "decode", ...rest, "removeWhitespace", "mergeSlashes"]),
@@ -81,37 +71,5 @@ const readingsMax = 64;
 /** @limit Sites: size of all readings of one path behind single sign-on; a request with more gets 400 */
 const readingBytesMax = 256 * 1024;
 
-/**
- * Defines `readingsOf(path)` in Lua. It returns what any steps in any order make of the path, or nothing if that is too
- * much. What a server has not resolved is an ordinary character to it, and so becomes `!`: a router that does not decode
- * sees one segment in `/hooks%2Fx`, and that reading is `/hooks!x`.
- */
-export const readingsScript = String.raw`local steps = {
-${Object.values(steps)
-  .map(({ lua }) => `  function(path) return (${lua}) end,`)
-  .join("\n")}
-}
-
-local function unambiguous(path)
-  return (path:gsub("/%.?/", "/!/"):gsub("[%c;?#\\]", "!")
-    :gsub("%%(%x?%x?)", function(hex)
-      if #hex < 2 then return "!" .. hex end
-      return string.char(tonumber(hex, 16)):find("[%w%c._~/\\;?#%%-]") and "!" or nil
-    end)
-    :gsub("[^%w/._~!$&'()*+,=:@%%-]", function(byte) return ("%%%02X"):format(byte:byte()) end))
-end
-
-local function readingsOf(path)
-  local found, isFound, bytes, readings = { path }, { [path] = true }, 0, {}
-  for at, each in ipairs(found) do
-    bytes = bytes + #each
-    if at > ${readingsMax} or bytes > ${readingBytesMax} then return end
-    readings[at] = unambiguous(each)
-    for _, step in ipairs(steps) do
-      local other = step(each)
-      if not isFound[other] then table.insert(found, other) end
-      isFound[other] = true
-    end
-  end
-  return readings
-end`;
+/** For ../lua/readings.lua. */
+export const readingSettings = { readingsMax, readingBytesMax };

@@ -1,13 +1,25 @@
 // Single sign-on: asks a sign-in service about each request, as Traefik's `forwardAuth` does. The question enters the
-// frontend `routes` through the hop. A rule refuses every request that the script has not marked as admitted, so an
-// error in the script keeps the site closed.
+// frontend `routes` through the hop. A rule refuses every request that ../lua/sign-in.lua has not marked as admitted, so
+// an error in the script keeps the site closed.
 
 import { parseSignIn, type SignInAddress } from "../../../model/index.ts";
 import { anyPunctuation, has, refuse } from "../syntax.ts";
 import type { RuledSites, RulePart } from "./part.ts";
 import { refuseSpelling } from "./paths.ts";
 import { allowPreflight, isPreflight } from "./preflights.ts";
-import { cookieVariables, outcomes, outcomeVariable, questionHost } from "./sign-in-script.ts";
+
+/** @limit Sites: cookies that a sign-in service can set when it admits a request */
+const cookiesMax = 8;
+/** @limit Sites: size of a sign-in service's refusal page; a larger one is left out */
+const refusalBytesMax = 32 * 1024;
+/** For the script. `checkSeconds` is the time for each of the two questions of a check. */
+export const signInSettings = { cookiesMax, refusalBytesMax, checkSeconds: 5 };
+const cookieVariables = Array.from({ length: cookiesMax }, (_, at) => `sign_in_cookie_${at + 1}`);
+
+/** No client can send a name with `@`, and a process that does not know the address has no site for it. */
+const questionHost = ({ name, path }: SignInAddress): string => `@${name}${path}`;
+/** With this name, the node has the script check a sign-in address. */
+export const checkHost = "@";
 
 const identityHeaders =
   "^(remote-|x-authentik-|x-auth-request-|x-forwarded-(user|email|groups|preferred-username|access-token)$)";
@@ -19,7 +31,8 @@ export function signsIn({ sites, rules }: RuledSites): boolean {
 /** Whether the request is a question of the script. */
 export const isQuestion = has("question");
 
-const isOutcome = (name: keyof typeof outcomes): string => `{ var(txn.${outcomeVariable}) -m str ${outcomes[name]} }`;
+const isOutcome = (outcome: "admitted" | "misspelled" | "preflight" | "page"): string =>
+  `{ var(txn.sign_in_outcome) -m str ${outcome} }`;
 const stayClosed = (text: string): string => `${refuse(503, text)} hdr cache-control no-store`;
 
 export function signInPart(ruled: RuledSites): RulePart {
@@ -34,6 +47,9 @@ export function signInPart(ruled: RuledSites): RulePart {
   const addresses = guarded.map(({ address }) => address).filter(isServed);
   return {
     arrival: [
+      ...["set-log-level silent", "lua.check-sign-in"].map(
+        (each) => `${each} if { var(txn.host) -m str ${checkHost} }`,
+      ),
       "set-var(txn.question) var(txn.host),map_str(questions.map)",
       `set-var(txn.host) var(txn.question) if ${isQuestion}`,
     ],

@@ -157,6 +157,14 @@ describe(...needs(["haproxy"], "single sign-on", { timeout: 90_000 }), () => {
     await expect.poll(() => serve(sites, set)).toEqual(expected);
   });
 
+  test("only the node can have the proxy check an address", async () => {
+    const { serve, sites, get } = await start();
+    await serve(sites, { rules });
+    const headers = { "skep-hop": "tls:@:-", "skep-address": signIn };
+    for (const host of ["@", "a.test", "login.test"])
+      expect((await get(host, "/", { headers })).headers).not.toHaveProperty("skep-finding");
+  });
+
   test("responds to a CORS preflight that the sign-in service refuses", async () => {
     const { serve, sites, get, service, reached } = await start();
     const asked = { origin: "https://app.test", "access-control-request-method": "PUT" };

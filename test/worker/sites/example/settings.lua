@@ -1,0 +1,4 @@
+return {
+  holdSeconds = 90,
+  reservedBytes = 6144,
+}
