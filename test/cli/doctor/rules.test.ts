@@ -272,7 +272,7 @@ describe("several hosts", () => {
       matching([
         /h1 failure tcp-blocked.*10.30.0.9:2377/,
         /h1 failure mtu-path: Packets of 1400 bytes.*mtu=1280/,
-        /h2 warning program-missing.*skep.probe/,
+        /h2 warning program-missing.*cannot test ports/,
         /h2 warning not-probed.*apt-get install perl-base/,
       ]),
     );
