@@ -10,7 +10,7 @@ import { allowPreflight, isPreflight } from "./preflights.ts";
 
 /** @limit Sites: cookies that a sign-in service can set when it admits a request */
 const cookiesMax = 8;
-/** @limit Sites: size of a sign-in service's refusal page; a larger one is left out */
+/** The size of a sign-in service's refusal page; a larger one is left out. */
 const refusalBytesMax = 32 * 1024;
 /** For the script. `checkSeconds` is the time for each of the two questions of a check. */
 export const signInSettings = { cookiesMax, refusalBytesMax, checkSeconds: 5 };
