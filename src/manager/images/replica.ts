@@ -1,4 +1,5 @@
-// The blobs of one manager. It fetches those that the rows name, checks them, serves them, and removes the others.
+// Keeps this manager's copy of the stored images. It fetches missing blobs from other managers, verifies them, serves
+// them to nodes, and deletes those that no image needs.
 
 import {
   atMost,

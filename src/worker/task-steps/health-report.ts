@@ -1,5 +1,5 @@
-// Tells the leader of a task that stays although it is unhealthy, or whose probes cannot run. The task's state cannot
-// say so, because a state never goes back.
+// Reports the health of a task that keeps running while it is unhealthy, or whose probes cannot run. The task's state
+// cannot express that, because states only move forward.
 
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import {

@@ -1,5 +1,6 @@
-// Reports a container's end only once a leader answers. Without a leader, the container starts again and only a count
-// of its failures is reported later. A reported end would free the task's slot and addresses, so no restart may follow it.
+// Restarts a crashed container on its own node while no leader is reachable, and later reports only a count of its
+// failures. With a leader, the exit is reported instead. A reported exit frees the task's slot and addresses, so no
+// local restart may follow it.
 
 import { TaskState, type TaskStatus } from "../../gen/skep/v1/objects.ts";
 import { publicError } from "../../model/index.ts";

@@ -1,6 +1,8 @@
-// The Skep containers of this engine that belong to no task of this node. A stray container has this node's labels, and
-// is removed (W4). A container of another node is removed only if the leader says that its node was removed (R-1022).
-// That node is usually this host before its data directory was deleted, but several daemons may share an engine.
+// Cleans up the Skep containers on this engine that belong to no task of this node.
+//
+// One with this node's labels is removed (W4). One of another node is removed only if the leader says that the node was
+// removed (R-1022). That node is usually this host before its data directory was deleted, but several daemons may share
+// an engine.
 
 import { isKind, messageOf } from "../../base/index.ts";
 import type { ContainerSummary } from "../../engine/index.ts";

@@ -1,4 +1,4 @@
-// Keeps a project's record small enough for one transaction, so that its services can always be removed. Pure.
+// Keeps a Compose project's record small enough for one transaction, so that its services can always be removed. Pure.
 //
 // - An external volume is never dropped, because a removal could then delete it. volumes.ts bounds them.
 // - A removal is never refused. It drops the oldest removed services, and then the oldest hostnames, and names them.
