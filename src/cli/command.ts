@@ -53,8 +53,8 @@ export interface Verb {
   readonly helpAliases?: readonly string[];
   /** Works with a plain Docker Engine too. */
   readonly anyEngine?: boolean;
-  /** If the subcommand gets an argument, it works on that host, and the client need not reach a daemon. */
-  readonly argumentIsHost?: boolean;
+  /** If the subcommand gets an argument at this index, it works on that host, and the client need not reach a daemon. */
+  readonly hostArgumentAt?: number;
   /** The subcommand gets the command line unchanged, without flags, help or client. */
   readonly raw?: (argv: readonly string[], io: Io) => Promise<number>;
   /** The flags of a `raw` subcommand, for tab completion. */

@@ -141,7 +141,7 @@ async function runVerb(
   checkArity(verb.args, line.args.length, page);
   const command = path.slice(1).join(" ");
   const client = await chooseClient(globals, io, { savedHost: savedHostUse(command, verb) });
-  if (verb.argumentIsHost !== true || line.args.length === 0) {
+  if (verb.hostArgumentAt === undefined || line.args.length <= verb.hostArgumentAt) {
     if (verb.anyEngine !== true) await requireSkep(client, io);
     await refuseUnknownToDaemon(command, Object.keys(line.values), client);
   } else if (globals.host !== undefined || globals.context !== undefined) {

@@ -78,6 +78,9 @@ test.each([
   ["swarm init --force-new-cluster ssh://h", 1, /takes no argument/],
   ["-H ssh://skep swarm init ssh://h", 1, /^conflicting options/],
   ["-H ssh://skep swarm init --skip-checks", 1, /^--skip-checks requires an ssh/],
+  ["-H ssh://skep system restore --yes s3:b", 1, /^--yes requires an ssh/],
+  ["-H ssh://skep system restore s3:b ssh://h", 1, /^conflicting options/],
+  ["system restore /home/.config/skep/host ssh://h", 1, /^a host argument requires a backup target/],
 ])("skep %s exits with %i and prints %s", async (line, code, printed) => {
   const io = laptop(saved);
   expect([await runCli(line.split(" "), io), io.err()]).toEqual([code, expect.stringMatching(printed)]);

@@ -56,10 +56,24 @@ onRealHosts(...needs([...rentalPrograms, "weed"], "the README's recovery"), () =
     const before = await inShop(old, listing);
     expect(await rental.type(backUp)).not.toMatch(/WARNING|NOT BACKED UP/);
 
+    const attempt = (line: string, answer = "y") =>
+      rental.type(`echo ${answer} | ${line.trim()} 2>&1 && echo "exit 0" || echo "exit $?"`);
+    expect(await attempt(recover)).toMatch(/is still running, and backs up to that target.*exit 1/s);
     await old.powerOff();
-    console.log(await rental.type(recover));
+    expect(await attempt(recover, "n")).toMatch(/powered off for good.*Nothing was changed.*exit 1/s);
+    expect(await rental.on(fresh, "command -v skep || echo bare")).toBe("bare");
+    const recovered = await attempt(recover);
+    console.log(recovered);
+    expect(recovered).toMatch(new RegExp(`Saved ssh://root@${fresh.address} .* in place of .*exit 0`, "s"));
+    expect(recovered).not.toContain("WARNING:");
     await expect.poll(() => page(fresh, "uploads/photo"), { timeout: 120_000, interval: 1_000 }).toBe("photo\n");
     expect([await page(fresh, ""), await inShop(fresh, listing)]).toEqual(["home\n", before]);
     expect(await inShop(fresh, "skep service exec shop_front cat /data/rows /etc/shop.conf")).toBe("row\nport=1");
+
+    // A second run keeps what was written since, and the laptop's commands reach the new server.
+    await rental.type("skep service exec shop_front sh -c 'echo later >> /data/rows'");
+    expect(await attempt(recover)).toMatch(/already has the swarm.*exit 0/s);
+    expect(await rental.type("skep service exec shop_front cat /data/rows")).toContain("row\nlater");
+    expect(await attempt("skep backup run && skep system status")).toMatch(/exit 0/);
   });
 });

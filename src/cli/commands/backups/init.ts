@@ -11,7 +11,7 @@ import type {
   BackupSetupResult,
   BackupTargetUse,
 } from "../../../docker/index.ts";
-import { parseBackupTarget, recoveryKeyBytes, recoveryKeyText, type SetupStep } from "../../../model/index.ts";
+import { recoveryKeyBytes, recoveryKeyText, type SetupStep } from "../../../model/index.ts";
 import { splitLines } from "../../board/lines.ts";
 import { type CommandContext, noArguments, oneArgument, verb } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
@@ -20,7 +20,7 @@ import { text, toggle } from "../../flags/basic.ts";
 import { type Io, warn } from "../../io.ts";
 import { fileFailure } from "../../text-file.ts";
 import { ByteProgress } from "../volumes/progress.ts";
-import { readRecoveryKey, readTargetEnv } from "./keys.ts";
+import { checkedAddress, readRecoveryKey, readTargetEnv } from "./keys.ts";
 
 const yes = toggle("Do not prompt for confirmation", { short: "y" });
 
@@ -114,14 +114,6 @@ export const off = verb({
     io.stdout.write("Backups are off.\n");
   },
 });
-
-function checkedAddress(address: string, env: Readonly<Record<string, string>>): string {
-  try {
-    return parseBackupTarget(address, env).url;
-  } catch (error) {
-    throw new CliError(messageOf(error));
-  }
-}
 
 function takeOverQuestion({ LastWrite }: Partial<BackupTargetUse>): string {
   const when = LastWrite ? `, last saved by ${LastWrite.Hostname} at ${LastWrite.At.slice(0, 19)}Z` : "";

@@ -1,7 +1,7 @@
-// Reads the keys of a backup target. No flag takes a key, because other users can read a command line.
+// Reads the address and the keys of a backup target. No flag takes a key, because other users can read a command line.
 
 import { decodeText, messageOf } from "../../../base/index.ts";
-import { checkedRecoveryKey } from "../../../model/index.ts";
+import { checkedRecoveryKey, parseBackupTarget } from "../../../model/index.ts";
 import { CliError } from "../../errors.ts";
 import type { Io } from "../../io.ts";
 import { fileErrorText, fileFailure, readText, readTextFile } from "../../text-file.ts";
@@ -56,5 +56,14 @@ function keyIn(text: string, source: string): string {
     return checkedRecoveryKey(/SKEPKEY-[\w-]*/.exec(text)?.[0] ?? "");
   } catch (error) {
     throw new CliError(`${source}: ${messageOf(error)}`);
+  }
+}
+
+/** Returns the target's address as a swarm stores it. */
+export function checkedAddress(address: string, env: Readonly<Record<string, string>>): string {
+  try {
+    return parseBackupTarget(address, env).url;
+  } catch (error) {
+    throw new CliError(messageOf(error));
   }
 }

@@ -51,7 +51,7 @@ export const init = verb({
     },
   ],
   args: { min: 0, max: 1 },
-  argumentIsHost: true,
+  hostArgumentAt: 0,
   flags,
   async run({ flags: given, args: [url], client, io }) {
     const sshFlag = Object.keys(provisionFlags).find((name) => name in given);

@@ -1,10 +1,11 @@
 // `skep system …`
 
 import type { Noun } from "../../command.ts";
-import { backup, restore } from "./backup.ts";
+import { backup } from "./backup.ts";
 import { endDrill } from "./drill.ts";
 import { history } from "./history.ts";
 import { info } from "./info.ts";
+import { restore } from "./restore.ts";
 import { status } from "./status.ts";
 
 export const system: Noun = {

@@ -4,6 +4,9 @@ import { CliError } from "../../errors.ts";
 import type { Io } from "../../io.ts";
 import { fileErrorText, fileFailure, readTextFile } from "../../text-file.ts";
 
+/** The key travels in a header, because a query may end up in a log. */
+export const keyHeader = "Skep-Unlock-Key";
+
 export async function readKeyFile(file: string, io: Io): Promise<string> {
   const text = await readTextFile(file, io).catch((error: unknown) => {
     throw new CliError(fileErrorText(file, error), 1, error);

@@ -2,12 +2,11 @@
 
 import { listSome } from "../../../base/index.ts";
 import type { RestoredSwarm, UnmetConstraint } from "../../../docker/index.ts";
-import type { Query } from "../../client.ts";
-import type { CommandContext } from "../../command.ts";
+import type { Client, Query } from "../../client.ts";
 import { CliError } from "../../errors.ts";
 import { type Io, warn } from "../../io.ts";
 import { withSlowNotice } from "../../slow-notice.ts";
-import { readRecoveryKey, readTargetEnv } from "../backups/keys.ts";
+import { checkedAddress, readRecoveryKey, readTargetEnv } from "../backups/keys.ts";
 import { snapshotText } from "../backups/snapshot-flags.ts";
 
 const namesMax = 5;
@@ -34,28 +33,36 @@ export async function isBackupTarget(text: string, io: Io): Promise<boolean> {
   return io.exists(`${text}/.`);
 }
 
-/** Reads the keys once. The result sends the request with the given headers. */
-export async function prepareRestoreFromTarget(
-  { target, envFile, recoveryKeyFile, query }: TargetOptions,
-  { client, io }: CommandContext,
-): Promise<(headers: Readonly<Record<string, string>>) => Promise<RestoredSwarm>> {
+/** Reads the keys once. `address`: the target as a swarm stores it. */
+export async function prepareRestoreFromTarget({ target, envFile, recoveryKeyFile, query }: TargetOptions, io: Io) {
   const { env, recoveryKey } = await readTargetEnv(envFile, io);
   const fromEnv = recoveryKey ?? (io.env["SKEP_RECOVERY_KEY"]?.trim() || undefined);
   const RecoveryKey = await readRecoveryKey({ file: recoveryKeyFile, fromEnv }, io).catch((error: unknown) => {
     throw error instanceof CliError ? new CliError(error.message.replace("--key-file", "--recovery-key-file")) : error;
   });
   const body = { Target: target, Env: env, RecoveryKey };
-  return (headers) => {
-    const restored = client.post<RestoredSwarm>("/skep/v1/restore-from-target", { body, query, headers });
-    return withSlowNotice("the state to download and the swarm to start", restored, io);
+  return {
+    address: () => checkedAddress(target, env),
+    send: (client: Client, headers: Readonly<Record<string, string>>, more: Query): Promise<RestoredSwarm> => {
+      const request = { body, query: { ...query, ...more }, headers };
+      const restored = client.post<RestoredSwarm>("/skep/v1/restore-from-target", request);
+      return withSlowNotice("the state to download and the swarm to start", restored, io);
+    },
   };
 }
 
-export function nextStepsText(
-  { NodeID, Snapshot, UnmetConstraints, Replaced, BackupsResumed }: RestoredSwarm,
-  target: TargetOptions,
-  nowMs: number,
-): string {
+export function restoredText({ NodeID, Snapshot, BackupsResumed }: RestoredSwarm, nowMs: number): string {
+  const resumed = BackupsResumed ? "It has taken over the backup target, and continues the backups.\n" : "";
+  return `Swarm restored from the ${snapshotText(Snapshot, nowMs)}: current node (${NodeID}) is now its only manager.\n${resumed}`;
+}
+
+export function constraintSteps(unmet: readonly UnmetConstraint[]): readonly string[] {
+  if (unmet.length === 0) return [];
+  return [["Satisfy the services' placement constraints:", ...unmet.map(needText)].join("\n     ")];
+}
+
+export function nextStepsText(restored: RestoredSwarm, target: TargetOptions, nowMs: number): string {
+  const { UnmetConstraints, Replaced, BackupsResumed } = restored;
   const init = ["skep backup init", target.target, ...(target.envFile ? ["--env-file", target.envFile] : [])];
   const resume =
     `Resume the backups with '${init.join(" ")}'${Replaced ? "" : ", unless this is a drill"}.\n` +
@@ -66,22 +73,15 @@ export function nextStepsText(
     "answer y, or add --yes.";
   const steps = [
     `Join the other hosts. 'skep swarm join-token worker' prints the command, with a new token.${target.isDrill ? "" : survivorsText}`,
-    ...(UnmetConstraints.length === 0
-      ? []
-      : [["Satisfy the services' placement constraints:", ...UnmetConstraints.map(needText)].join("\n     ")]),
+    ...constraintSteps(UnmetConstraints),
     "Run 'skep backup restore --all'. Until then, tasks wait for their data.",
     ...(BackupsResumed ? [] : [target.isDrill ? "Check your services and their data." : resume]),
     "Remove the lost nodes with 'skep node rm ID', if 'skep node ls' lists any.",
     ...(target.isDrill ? [] : [newAddressText]),
   ];
-  return [
-    `Swarm restored from the ${snapshotText(Snapshot, nowMs)}: current node (${NodeID}) is now its only manager.`,
-    ...(BackupsResumed ? ["It has taken over the backup target, and continues the backups."] : []),
-    "",
-    "Next steps:",
-    ...steps.map((step, at) => `${at + 1}. ${step}`),
-    "",
-  ].join("\n");
+  return [restoredText(restored, nowMs), "Next steps:", ...steps.map((step, at) => `${at + 1}. ${step}`), ""].join(
+    "\n",
+  );
 }
 
 /** Reports a mark that is missing, or a target that was not taken over. */
