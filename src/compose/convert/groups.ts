@@ -136,7 +136,7 @@ function usersOfSharedData(
     }))
     .filter(({ users }) => users.size > 1);
   const overlaps = (a: ReadonlySet<StackService>, b: ReadonlySet<StackService>): boolean =>
-    [...a].some((each) => b.has(each)) && [...a].some((each) => !b.has(each)) && [...b].some((each) => !a.has(each));
+    !a.isDisjointFrom(b) && !a.isSubsetOf(b) && !b.isSubsetOf(a);
   return shared
     .filter(({ source, isOwnVolume, users }) => {
       if (isOwnVolume) return true;

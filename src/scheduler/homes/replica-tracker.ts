@@ -66,7 +66,7 @@ export class ReplicaTracker {
   }
 
   get hasWork(): boolean {
-    return this.#dirty.size > 0 || this.#answered.length > 0 || [...this.#due].some((id) => !this.#open.has(id));
+    return this.#dirty.size > 0 || this.#answered.length > 0 || !this.#due.isSubsetOf(this.#open);
   }
 
   rebuild(): void {

@@ -21,7 +21,7 @@ export function closedPorts(published: readonly PortConfig[], lists: SocketLists
   const sockets = [...listenersIn(lists, "tcp"), ...listenersIn(lists, "udp")];
   const open = new Set(sockets.filter(({ loopback }) => !loopback).map(({ port }) => port));
   const targets = new Set(targetPorts(published));
-  const closed = [...targets].filter((port) => !open.has(port));
+  const closed = [...targets.difference(open)];
   if (closed.length === 0) return undefined;
   // A client's UDP socket looks like a server's, and its port keeps changing.
   const listening = sockets

@@ -56,7 +56,7 @@ function replaces(successor: FirewallRule, rule: FirewallRule, { side, other }: 
     successor[other].length === 0 ||
     (rule[other].length > 0 && rule[other].every((each) => successor[other].some((wide) => contains(wide, each))));
   const hasSameEffect = successor.blocks === rule.blocks && successor.accepts === rule.accepts;
-  return isAsWide && hasSamePeers && hasSameEffect && [...rule.hooks].every((hook) => successor.hooks.has(hook));
+  return isAsWide && hasSamePeers && hasSameEffect && rule.hooks.isSubsetOf(successor.hooks);
 }
 
 function staleRule(

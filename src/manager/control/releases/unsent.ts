@@ -34,7 +34,7 @@ export function recordUnsent(
   if (newest === undefined) return;
   const changed = new Set(releases.find(({ number }) => number === release)?.changed);
   const members = new Set(newest.services.map((each) => each.name));
-  const names = [...members].filter((each) => !changed.has(each));
+  const names = [...members.difference(changed)];
   const uncreated = services.filter((each) => each.isPending && !members.has(each.name));
   tx.put("release", {
     ...newest,

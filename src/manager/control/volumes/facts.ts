@@ -52,7 +52,7 @@ export class NodeFacts implements DataFacts {
       this.undecided.clear();
       const result = await validate();
       const looks = [...this.#open.looks];
-      const resolvedOnly = [...this.#open.links].filter((name) => !this.#open.looks.has(name));
+      const resolvedOnly = [...this.#open.links.difference(this.#open.looks)];
       const names = [...looks, ...resolvedOnly];
       const searched = [...this.#open.searches];
       if (names.length + searched.length === 0) return result;

@@ -222,13 +222,13 @@ export class RetainedFiles {
     const { disk, path } = this.#directory;
     const names = this.#names ?? new Set();
     try {
-      for (const name of [...wanted].filter((each) => !names.has(each))) {
+      for (const name of wanted.difference(names)) {
         await disk.makeDirectory(path);
         await (await disk.open(this.#pathOf(name), { create: true })).close();
         names.add(name);
       }
     } finally {
-      for (const name of [...names].filter((each) => !wanted.has(each))) {
+      for (const name of names.difference(wanted)) {
         await disk.remove(this.#pathOf(name));
         names.delete(name);
       }
