@@ -94,7 +94,7 @@ export function inBinaryUnit(bytes: number): readonly [value: number, unit: stri
 }
 
 /** A size in Skep's own texts: `1.5 KiB`. `round` gets the number in its unit. */
-export function formatBytes(bytes: number, round: (value: number) => number): string {
+export function formatBytes(bytes: number, round = (value: number) => Math.round(value * 10) / 10): string {
   const [value, unit] = inBinaryUnit(bytes);
   return `${round(value)} ${unit}`;
 }

@@ -152,9 +152,9 @@ export class Push {
     const parts = this.#sent.get(image) ?? [];
     const bytes = parts.reduce((sum, each) => sum + each, 0);
     const sent =
-      bytes === 0 ? "the managers have it already" : `sent ${plural(parts.length, "part")}, ${sizeText(bytes)}`;
+      bytes === 0 ? "the managers have it already" : `sent ${plural(parts.length, "part")}, ${formatBytes(bytes)}`;
     this.#view.erase();
-    this.#view.note(`${titleOf(image)} (${sizeText(stored.Size)}): ${sent}`);
+    this.#view.note(`${titleOf(image)} (${formatBytes(stored.Size)}): ${sent}`);
     return stored;
   }
 
@@ -206,7 +206,7 @@ export class Push {
     const { io } = this.#context;
     const { isTerminal } = io.stderr;
     if (!isTerminal && io.monotonic() - this.#shownAtMs < progressLineMs) return;
-    this.#show(`sending ${sizeText(done)} of ${sizeText(total)}${isTerminal ? ` ${bar(done / total)}` : ""}`);
+    this.#show(`sending ${formatBytes(done)} of ${formatBytes(total)}${isTerminal ? ` ${bar(done / total)}` : ""}`);
   }
 
   #show(step: string): void {
@@ -243,8 +243,4 @@ const isCopied = ({ Ready, Copies }: StoredImage): boolean => Ready && Copies.so
 
 function titleOf({ name, title }: PushedImage): string {
   return title ?? `Image ${name}`;
-}
-
-function sizeText(bytes: number): string {
-  return formatBytes(bytes, (value) => Math.round(value * 10) / 10);
 }

@@ -81,7 +81,7 @@ export function tryStat(path: string): Stats | undefined {
 }
 
 export function requireWithinLimits(count: number, bytes: number): void {
-  if (bytes > sentBytesMax) throw new TooLarge(`it has more than ${formatBytes(sentBytesMax, Math.round)}`);
+  if (bytes > sentBytesMax) throw new TooLarge(`it has more than ${formatBytes(sentBytesMax)}`);
   if (count > sentEntriesMax) throw new TooLarge(`it has more than ${sentEntriesMax} files`);
 }
 

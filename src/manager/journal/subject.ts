@@ -1,7 +1,7 @@
 // A subject reduces a row to a short state. When that differs from the state in the row's mark, the subject says what
 // has happened. A row without a mark is new, or older than the journal, so every time comes from the row.
 
-import { formatBytes, millis } from "../../base/index.ts";
+import { millis } from "../../base/index.ts";
 import type { Happening, Rows, TableName, View } from "../../store/index.ts";
 
 export type State = readonly (string | number)[];
@@ -16,4 +16,3 @@ export interface Subject<T extends TableName = TableName> {
 
 export const subject = <T extends TableName>(definition: Subject<T>): Subject => definition;
 export const writtenMs = ({ meta }: Rows[TableName]): number => millis(meta?.updatedAt);
-export const sizeText = (bytes: number): string => formatBytes(bytes, (value) => Math.round(value * 10) / 10);

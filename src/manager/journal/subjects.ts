@@ -1,10 +1,10 @@
 // What the journal records about the rows of the store. Pure.
 
-import { millis } from "../../base/index.ts";
+import { formatBytes, millis } from "../../base/index.ts";
 import { type Happening, nodeNameById, releaseEventOf } from "../../store/index.ts";
 import { deletionSubject, nodeSubject } from "./nodes.ts";
 import { aboutBackup, aboutService, aboutStack, aboutVolume } from "./objects.ts";
-import { type Subject, sizeText, subject, writtenMs } from "./subject.ts";
+import { type Subject, subject, writtenMs } from "./subject.ts";
 import { taskSubjects } from "./tasks.ts";
 
 /** The keys are stored in the IDs of the marks. */
@@ -80,7 +80,7 @@ export const subjects: Readonly<Record<string, Subject>> = {
     *describe({ id, last, failure }, [snapshotId, failedMs], view) {
       const [about, what] = aboutBackup(view, id);
       if (last && last.id !== snapshotId) {
-        const message = `The backup of ${what} succeeded: snapshot ${last.id.slice(0, 8)}, ${sizeText(last.bytes)}.`;
+        const message = `The backup of ${what} succeeded: snapshot ${last.id.slice(0, 8)}, ${formatBytes(last.bytes)}.`;
         yield { ...about, kind: "backup", action: "succeeded", severity: "ok", firstMs: millis(last.at), message };
       }
       if (failure && millis(failure.at) !== failedMs) {

@@ -1,11 +1,11 @@
 // Crashes and OOM kills. A message names no slot, so that the replicas on one node share an entry.
 
-import { millis } from "../../base/index.ts";
+import { formatBytes, millis } from "../../base/index.ts";
 import { type OomKills, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { hasFailed, isJob, isOomError, publicError, stateOf, statusAtMs } from "../../model/index.ts";
 import { type Happening, nodeNameById, revisionId, type View } from "../../store/index.ts";
 import { aboutService } from "./objects.ts";
-import { type State, sizeText, subject } from "./subject.ts";
+import { type State, subject } from "./subject.ts";
 
 export const taskSubjects = {
   crash: subject({
@@ -63,7 +63,7 @@ function eventOf(view: View, task: Task, times: Times, words: (facts: Facts) => 
   const limitBytes = spec?.task?.resources?.limits?.memoryBytes;
   const facts = {
     name: `${service.name} (revision ${task.revision})${node && ` on ${node}`}`,
-    limit: limitBytes ? `with a memory limit of ${sizeText(limitBytes)}` : "without a memory limit",
+    limit: limitBytes ? `with a memory limit of ${formatBytes(limitBytes)}` : "without a memory limit",
     isOfJob: spec !== undefined && isJob(spec),
   };
   return [{ ...aboutService(view, service), node, ...times, ...words(facts) }];

@@ -28,7 +28,7 @@ export async function savePaths(
     const survey = await files?.survey(path, apart, step.signal).catch(messageOf);
     if (typeof survey !== "object") leftPaths[path] = survey ?? "its node cannot access the directory";
     else if (survey.content === "too much")
-      leftPaths[path] = `it has more than ${pathEntriesMax} files or ${formatBytes(pathBytesMax, Math.round)}`;
+      leftPaths[path] = `it has more than ${pathEntriesMax} files or ${formatBytes(pathBytesMax)}`;
     else if (survey.content === "files") {
       donePaths.push(path);
       if (![...packed].some(([outer, each]) => covers(outer, each, path, survey))) packed.set(path, survey);

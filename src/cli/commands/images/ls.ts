@@ -43,7 +43,7 @@ function listing(nowMs: number): Listing<StoredImage> {
       Tag: () => Tags.join(",") || "<none>",
       ID: () => ID.slice(-64, -52),
       CreatedSince: () => `${humanDuration(nowMs - parseTimeMs(CreatedAt))} ago`,
-      Size: () => formatBytes(Size, (value) => Math.round(value * 10) / 10),
+      Size: () => formatBytes(Size),
       Platforms: () => Platforms.map(({ OS, Architecture }) => `${OS}/${Architecture}`).join(","),
       Copies: () => `${Copies.filter(({ Complete }) => Complete).length}/${Copies.length}`,
       Services: () => Services.join(","),

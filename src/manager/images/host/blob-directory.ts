@@ -240,7 +240,7 @@ export class BlobDirectory implements Blobs {
   async #requireSpace(bytes = 0): Promise<void> {
     const { bavail, bsize } = await statfs(this.#directory);
     if (bavail * bsize >= freeBytesMin + bytes) return;
-    const kept = formatBytes(freeBytesMin, Math.round);
+    const kept = formatBytes(freeBytesMin);
     throw new SwarmError(
       "FailedPrecondition",
       `the manager's disk would have less than ${kept} free, which is reserved for the swarm state: free some space, for example with 'skep image prune'`,

@@ -3,6 +3,7 @@
 
 import { createHash, hash as hashOnce } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
+import { formatBytes } from "../../../base/index.ts";
 import { type FileChunk, filesInPack, type IndexedFile, type IndexedLayers } from "../../../model/index.ts";
 import {
   addIndex,
@@ -13,7 +14,6 @@ import {
   layersName,
   listLayers,
   nameInCopy,
-  sizeText,
 } from "./layers.ts";
 import { entriesPerBatch, type NewCopy, safeModeOf } from "./new-copy.ts";
 import type { Write } from "./operations.ts";
@@ -40,7 +40,7 @@ export async function assemble(
   for (const [pack, wanted] of Map.groupBy(missing, (file) => file.pack))
     await extractPack(image.pack(packs[pack] ?? ""), wanted, copy, (bytes) => {
       done += bytes;
-      onProgress(`${sizeText(done)} of ${sizeText(total)}`);
+      onProgress(`${formatBytes(done)} of ${formatBytes(total)}`);
     });
   await listLayers(copy, image);
   return [...copy.names, ...indexes, layersName];

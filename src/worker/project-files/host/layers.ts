@@ -4,7 +4,7 @@
 import { createReadStream } from "node:fs";
 import { link, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { formatBytes, tryParseJson } from "../../../base/index.ts";
+import { tryParseJson } from "../../../base/index.ts";
 import {
   type IndexEntry,
   type IndexedFile,
@@ -84,5 +84,3 @@ export async function indexIn(directory: string, layers: IndexedLayers): Promise
 }
 
 export const nameInCopy = ({ name }: IndexEntry): string => (name === "" ? sentRootName : `${sentRootName}/${name}`);
-
-export const sizeText = (bytes: number): string => formatBytes(bytes, (value) => Math.round(value * 10) / 10);

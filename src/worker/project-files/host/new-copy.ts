@@ -60,7 +60,7 @@ export const safeModeOf = (type: Header["type"], mode: number): number =>
 
 function boundsError(entries: number, bytes: number): string | undefined {
   if (entries > sentEntriesMax) return `exceeds the limit of ${sentEntriesMax} entries`;
-  return bytes <= sentBytesMax ? undefined : `exceeds the limit of ${formatBytes(sentBytesMax, Math.round)}`;
+  return bytes <= sentBytesMax ? undefined : `exceeds the limit of ${formatBytes(sentBytesMax)}`;
 }
 
 /** Each entry is in a directory that an earlier entry has created, so no path goes through a symlink. */

@@ -3,8 +3,9 @@
 
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
+import { formatBytes } from "../../../base/index.ts";
 import { type IndexedFile, sentBytesMax } from "../../../model/index.ts";
-import { addIndex, addLayer, closestCopy, type IndexedImage, layersName, listLayers, sizeText } from "./layers.ts";
+import { addIndex, addLayer, closestCopy, type IndexedImage, layersName, listLayers } from "./layers.ts";
 import type { NewCopy } from "./new-copy.ts";
 
 /** The CLI repacks an image whose packs have twice the size of its files. */
@@ -25,8 +26,8 @@ export async function keepPacks(
   async function* download(digest: string): AsyncGenerator<Uint8Array> {
     for await (const chunk of image.pack(digest)) {
       done += chunk.length;
-      if (done > packBytesMax) throw new Error(`the packs have more than ${sizeText(packBytesMax)}`);
-      onProgress(`${sizeText(done)} of ${sizeText(Math.max(done, total))}`);
+      if (done > packBytesMax) throw new Error(`the packs have more than ${formatBytes(packBytesMax)}`);
+      onProgress(`${formatBytes(done)} of ${formatBytes(Math.max(done, total))}`);
       yield chunk;
     }
   }

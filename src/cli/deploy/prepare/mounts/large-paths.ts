@@ -5,7 +5,7 @@ import { formatBytes, shellQuote } from "../../../../base/index.ts";
 import { archiveBytesMax, archiveEntriesMax } from "../../../../model/index.ts";
 import type { PathState } from "./resolve.ts";
 
-const largeText = `it has more than ${archiveEntriesMax} files or ${formatBytes(archiveBytesMax, Math.round)}`;
+const largeText = `it has more than ${archiveEntriesMax} files or ${formatBytes(archiveBytesMax)}`;
 
 /** Tasks that mount a large path from their node keep that mount until the user asks for a copy. */
 export function requireRequestIfBound({ path, isRequested }: PathState): void {
