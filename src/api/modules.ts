@@ -308,7 +308,11 @@ interface UsageSource {
 
 interface PastUsageSource {
   keys(kind: "service" | "site" | "node"): Promise<readonly string[]>;
-  gaps(range: PastRange): Promise<readonly PastRange[]>;
+  gaps(
+    range: PastRange,
+    type: "service" | "site" | "node",
+    keys?: readonly string[],
+  ): Promise<readonly (PastRange & { isPartial: boolean })[]>;
   service(name: string, range: PastRange): Promise<PastUsage>;
   node(id: string, range: PastRange): Promise<PastNodeUsage>;
   requests(serviceName: string, range: PastRange): Promise<PastRequests>;

@@ -18,35 +18,35 @@ const gapsMax = 10;
 const finders = { node: findNode, service: findService, task: findTask };
 
 export const usageRoutes: readonly Route[] = [
-  atLeader("GET", "/skep/v1/usage", ["read", "task", "view"], current),
-  atLeader("GET", "/skep/v1/usage/history", ["read", "task", "view"], list),
-  atLeader("GET", "/skep/v1/nodes/{id}/usage", ["read", "node", "view"], (call) => history("node", call)),
-  atLeader("GET", "/skep/v1/services/{id}/usage", ["read", "service", "view"], (call) => history("service", call)),
-  atLeader("GET", "/skep/v1/tasks/{id}/usage", ["read", "task", "view"], (call) => history("task", call)),
+  atLeader("GET", "/skep/v1/usage", ["read", "task", "view"], (call) => json(current(call))),
+  atLeader("GET", "/skep/v1/usage/history", ["read", "task", "view"], (call) => list(call).then(json)),
+  ...(["node", "service", "task"] as const).map((table) =>
+    atLeader("GET", `/skep/v1/${table}s/{id}/usage`, ["read", table, "view"], (call) =>
+      history(table, call).then(json),
+    ),
+  ),
 ];
 
-function current(call: LeaderCall): ApiResponse {
+const json = (answer: object): ApiResponse => jsonText(JSON.stringify(answer));
+
+function current(call: LeaderCall) {
   const idOf = (table: "node" | "service"): string | undefined => {
     const name = call.query.get(table);
     return name === "" ? undefined : finders[table](call.control.view, name).id;
   };
-  return jsonText(
-    JSON.stringify(leaderPart(call, "usage").current({ serviceId: idOf("service"), nodeId: idOf("node") })),
-  );
+  return leaderPart(call, "usage").current({ serviceId: idOf("service"), nodeId: idOf("node") });
 }
 
-async function history(table: keyof typeof finders, call: LeaderCall): Promise<ApiResponse> {
+async function history(table: keyof typeof finders, call: LeaderCall) {
   const range = table === "task" ? undefined : pastRangeOf(call.query);
   const findId = () => finders[table](call.control.view, call.id).id;
-  if (range === undefined) return jsonText(JSON.stringify(leaderPart(call, "usage").history(table, findId())));
+  if (range === undefined) return leaderPart(call, "usage").history(table, findId());
   const past = leaderPart(call, "pastUsage");
-  if (table === "service") return jsonText(JSON.stringify(await past.service((await pastService(call)).name, range)));
-  return jsonText(
-    JSON.stringify(await past.node((await past.keys("node")).includes(call.id) ? call.id : findId(), range)),
-  );
+  if (table === "service") return past.service((await pastService(call)).name, range);
+  return past.node((await past.keys("node")).includes(call.id) ? call.id : findId(), range);
 }
 
-async function list(call: LeaderCall): Promise<ApiResponse> {
+async function list(call: LeaderCall): Promise<PastObjects> {
   const { control, query } = call;
   const type = query.get("type");
   if (type !== "service" && type !== "site" && type !== "node") throw invalid("type must be service, site or node");
@@ -54,23 +54,21 @@ async function list(call: LeaderCall): Promise<ApiResponse> {
   const { sinceMs, untilMs } = periodOf(query);
   const past = leaderPart(call, "pastUsage");
   const foundedMs = millis(control.view.cluster?.meta?.createdAt) + foundingMs;
-  const [keys, gaps] = await Promise.all([
-    past.keys(type),
-    past.gaps({ sinceMs: Math.max(sinceMs, foundedMs), untilMs }),
-  ]);
-  const all = objectsOf(control.view, type, keys);
+  const all = objectsOf(control.view, type, await past.keys(type));
   const named = names?.flatMap((name) => {
     const found = all.filter(({ ID, Name }) => name === ID || name === Name);
     if (found.length > 0) return found;
     const id = type === "node" ? findNode(control.view, name).id : findService(control.view, name).name;
     return all.filter(({ ID }) => ID === id);
   });
-  const texts = gaps.map(
-    (gap) => `The history has no usage from ${secondText(gap.sinceMs)} to ${secondText(gap.untilMs)}.`,
-  );
+  const keys = named?.map(({ ID }) => ID);
+  const gaps = await past.gaps({ sinceMs: Math.max(sinceMs, foundedMs), untilMs }, type, keys);
+  const texts = gaps.map((gap) => {
+    const what = gap.isPartial ? `lost the usage of some ${type}s` : "no usage";
+    return `The history has ${what} from ${secondText(gap.sinceMs)} to ${secondText(gap.untilMs)}.`;
+  });
   if (texts.length > gapsMax) texts.splice(gapsMax, Infinity, `It has further gaps, ${gaps.length} in all.`);
-  const answer: PastObjects = { Objects: named ?? all, ...coverageOf(control, sinceMs, texts) };
-  return jsonText(JSON.stringify(answer));
+  return { Objects: named ?? all, ...coverageOf(control, sinceMs, texts) };
 }
 
 /** What exists now, and what has only a history. The journal knows the name of a removed node. */

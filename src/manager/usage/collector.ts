@@ -1,31 +1,24 @@
 // Holds the newest usage report of each node, and adds the totals to the history at each tick.
 
 import { type Clock, type Log, sleep, Wake } from "../../base/index.ts";
-import {
-  type DiskUsage,
-  type HostShares,
-  type Usage,
-  type UsageHistory,
-  type UsageSample,
-} from "../../docker/index.ts";
+import type { DiskUsage, HostShares, Usage, UsageHistory, UsageSample } from "../../docker/index.ts";
 import type { DiskSpace, TaskUsage, UsageReport } from "../../gen/skep/v1/dispatcher.ts";
 import { NodeState, TaskState } from "../../gen/skep/v1/objects.ts";
 import { usagePeriodMs, usageTasksMax } from "../../model/index.ts";
 import type { Store } from "../../store/index.ts";
 import { Histories } from "./histories.ts";
 import { diskUseOf } from "./past/series.ts";
-import { noHistory } from "./series.ts";
 import { noUsage, Totals } from "./totals.ts";
 
 /** A report counts for this many of its periods. */
 const periodsValid = 3;
 /**
- * The maximum number of nodes with a history. The same limit applies to services. Each history takes 6 kB.
+ * The maximum number of nodes with a history. The same limit applies to services. Each history takes 16 kB.
  * @limit Logs and dashboards: nodes, or services, with a usage history
  */
 const sumHistoriesMax = 1_000;
 /**
- * The maximum number of tasks with a history. Each history has one point a minute, and takes 1.2 kB.
+ * The maximum number of tasks with a history. Each history has one point a minute, and takes 2.6 kB.
  * @limit Logs and dashboards: tasks with a usage history
  */
 const taskHistoriesMax = 10_000;
@@ -59,9 +52,9 @@ export class UsageCollector {
   readonly #wakeup = new Wake();
   readonly #reports = new Map<string, Report>();
   readonly #histories = {
-    node: this.#newHistories("node", sumHistoriesMax, 1),
-    service: this.#newHistories("service", sumHistoriesMax, 1),
-    task: this.#newHistories("task", taskHistoriesMax, 60_000 / usagePeriodMs),
+    node: new Histories(sumHistoriesMax, 1, (count) => this.#warnOfLimit("node", count)),
+    service: new Histories(sumHistoriesMax, 1, (count) => this.#warnOfLimit("service", count)),
+    task: new Histories(taskHistoriesMax, 60_000 / usagePeriodMs, (count) => this.#warnOfLimit("task", count)),
   };
   /** The last recorded tick: the monotonic time in periods. */
   #tick = 0;
@@ -86,47 +79,41 @@ export class UsageCollector {
   current(filter: Filter): Usage {
     const totals = new Totals();
     for (const _ of this.#count(totals, filter)) continue;
-    const disks = filter.serviceId === undefined ? this.#disksOf(filter.nodeId) : [];
     // The count has dropped the reports that are no longer valid.
-    const hosts = filter.serviceId === undefined ? this.#hostsOf(filter.nodeId) : [];
+    const { Hosts = {}, Disks = {} } = filter.serviceId === undefined ? this.#machines(filter.nodeId) : {};
     return {
       Nodes: Object.fromEntries(totals.node),
       Services: Object.fromEntries(totals.service),
       Tasks: Object.fromEntries(totals.task),
-      ...(hosts.length > 0 && { Hosts: Object.fromEntries(hosts) }),
-      ...(disks.length > 0 && { Disks: Object.fromEntries(disks) }),
+      ...(Object.keys(Hosts).length > 0 && { Hosts }),
+      ...(Object.keys(Disks).length > 0 && { Disks }),
     };
   }
 
-  #hostsOf(nodeId: string | undefined): readonly (readonly [string, HostShares])[] {
-    const share = (value: number): number => Math.round(1000 * Math.min(1, Math.max(0, value || 0))) / 1000;
-    return [...this.#reports].flatMap(([id, { host }]) =>
-      host && (nodeId ?? id) === id
-        ? [[id, { CPUShare: share(host.cpuShare), MemoryShare: share(host.memoryShare) }] as const]
-        : [],
-    );
-  }
-
-  #disksOf(nodeId: string | undefined): readonly (readonly [string, readonly DiskUsage[]])[] {
+  #machines(nodeId?: string) {
     const { store, disksOf } = this.#modules;
-    return [...store.table("node").all()].flatMap(({ id, status }) => {
-      const disks = (nodeId ?? id) === id && status?.state === NodeState.READY ? (disksOf?.(id) ?? []) : [];
-      return disks.length > 0 ? [[id, disks.map(encodeDisk)] as const] : [];
-    });
+    const share = (value: number): number => Math.round(1000 * Math.min(1, Math.max(0, value || 0))) / 1000;
+    const Hosts: Record<string, HostShares> = {};
+    const Disks: Record<string, readonly DiskUsage[]> = {};
+    for (const { id, status } of store.table("node").all()) {
+      if ((nodeId ?? id) !== id || status?.state !== NodeState.READY) continue;
+      const host = this.#reports.get(id)?.host;
+      if (host) Hosts[id] = { CPUShare: share(host.cpuShare), MemoryShare: share(host.memoryShare) };
+      const disks = disksOf?.(id) ?? [];
+      if (disks.length > 0) Disks[id] = disks.map(encodeDisk);
+    }
+    return { Hosts, Disks };
   }
 
   /** The samples of all tasks by their id. It yields to other work meanwhile. */
   async samples(signal: AbortSignal): Promise<ReadonlyMap<string, UsageSample>> {
-    const totals = new Totals();
-    await this.#modules.store.turns.run(this.#count(totals, {}), signal);
-    return totals.task;
+    return (await this.#totals(signal)).task;
   }
 
   /** As `current`, without the sums that lack a node which has yet to report to a new leader. It yields meanwhile. */
   async completeSums(signal: AbortSignal): Promise<Omit<Usage, "Tasks">> {
     const { store, clock } = this.#modules;
-    const totals = new Totals();
-    await store.turns.run(this.#count(totals, {}), signal);
+    const totals = await this.#totals(signal);
     const isNew = clock.monotonic() - this.#startedMs < periodsValid * usagePeriodMs;
     for (const { id, status } of isNew ? store.table("node").all() : []) {
       if (status?.state === NodeState.DOWN || this.#reports.has(id)) continue;
@@ -136,8 +123,7 @@ export class UsageCollector {
     return {
       Nodes: Object.fromEntries([...this.#reports.keys()].map((id) => [id, totals.node.get(id) ?? noUsage])),
       Services: Object.fromEntries(totals.service),
-      Hosts: Object.fromEntries(this.#hostsOf(undefined)),
-      Disks: Object.fromEntries(this.#disksOf(undefined)),
+      ...this.#machines(),
     };
   }
 
@@ -148,8 +134,7 @@ export class UsageCollector {
 
   history(table: (typeof tables)[number], id: string): UsageHistory {
     const { clock } = this.#modules;
-    const series = this.#histories[table].of(id);
-    return series?.read(Math.max(this.#tick, series.lastTick), clock.now() - clock.monotonic()) ?? noHistory;
+    return this.#histories[table].read(id, this.#tick, clock.now() - clock.monotonic());
   }
 
   /** Rejects with the signal's reason. */
@@ -160,25 +145,24 @@ export class UsageCollector {
         await this.#wakeup.wait(signal);
       const tick = Math.max(this.#tick + 1, Math.ceil(clock.monotonic() / usagePeriodMs));
       await sleep(clock, Math.max(0, tick * usagePeriodMs - clock.monotonic()), signal);
-      await store.turns.run(this.#record(tick), signal);
+      const totals = await this.#totals(signal);
+      for (const table of tables) {
+        const exists = (id: string) => store.table(table).get(id) !== undefined;
+        await store.turns.run(this.#histories[table].record(tick, totals[table], exists), signal);
+      }
       this.#tick = tick;
     }
   }
 
-  #newHistories(type: string, seriesMax: number, ticksPerPoint: number): Histories {
-    const onFull = (count: number): void =>
-      // @log The swarm has too many objects of this `type`. The current usage of `count` of them has no chart of the last hour.
-      this.#modules.log.warn("no room for more usage histories", { type, count });
-    return new Histories({ seriesMax, ticksPerPoint, onFull });
+  #warnOfLimit(type: string, count: number): void {
+    // @log The swarm has too many objects of this `type`. The current usage of `count` of them has no chart of the last hour.
+    this.#modules.log.warn("no room for more usage histories", { type, count });
   }
 
-  *#record(tick: number): Iterable<void> {
-    const { store } = this.#modules;
+  async #totals(signal: AbortSignal): Promise<Totals> {
     const totals = new Totals();
-    yield* this.#count(totals, {});
-    for (const table of tables) {
-      yield* this.#histories[table].record(tick, totals[table], (id) => store.table(table).get(id) !== undefined);
-    }
+    await this.#modules.store.turns.run(this.#count(totals, {}), signal);
+    return totals;
   }
 
   /** Adds one task to the totals in each step. */

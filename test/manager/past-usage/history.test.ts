@@ -27,7 +27,7 @@ const isBusy = process.env["SIM_BUSY"] !== undefined;
 test("forty days have no wrong value, and lose nothing that a manager had", { timeout: 1_800_000 }, async () => {
   const { checked, files, messageBytesMax } = await runFortyDays(freshSeed(1), isBusy ? 120 : 30, isBusy);
   expect(checked).toBeGreaterThan(isBusy ? 600_000 : 1_000);
-  expect(files).toEqual(Array(3).fill(["usage/service.web"]));
+  expect(files).toEqual(Array(3).fill(["usage/node.swarm", "usage/service.web"]));
   expect(messageBytesMax).toBeLessThan(64_000);
 });
 
@@ -111,7 +111,7 @@ test("a disk that hangs holds back no sample of the other managers", async () =>
 });
 
 test("usage is deleted only if a shortage lasts and the deletion ends it, and then the gap is reported", async () => {
-  const { swarm, clock, manager } = await alone(() => ({ Nodes: { swarm: sum(0) }, Services: { web: sum(1) } }));
+  const { swarm, clock, manager } = await alone(() => ({ Services: { web: sum(1) } }));
   const range = { sinceMs: clock.now(), untilMs: clock.now() + hourMs, stepMs: hourMs };
   await clock.advance(hourMs + minuteMs);
   await swarm.depose();
@@ -123,14 +123,14 @@ test("usage is deleted only if a shortage lasts and the deletion ends it, and th
     await manager.setFree(512 * 2 ** 20 - bytes, isBorrowed);
     await clock.advance(forMs);
     const isDeleted = await manager.setFree(512 * 2 ** 20 - bytes, isBorrowed);
-    return [isDeleted, (await history.service("web", range)).MemoryBytes, await history.gaps(range)];
+    return [isDeleted, (await history.service("web", range)).MemoryBytes, await history.gaps(range, "service")];
   };
   const kept = [false, [1], []];
   expect(await lacking(1_000, 29 * minuteMs), "too short").toEqual(kept);
   expect(await lacking(1_000, hourMs, true), "a scratch copy").toEqual(kept);
   expect(await lacking(112 * 2 ** 20, hourMs), "no relief").toEqual(kept);
   expect(await lacking(100_000, hourMs), "no relief, because the files are sparse").toEqual(kept);
-  const gap = { sinceMs: range.sinceMs, untilMs: range.untilMs };
+  const gap = { sinceMs: range.sinceMs, untilMs: range.untilMs, isPartial: false };
   expect(await lacking(100, hourMs), "a part is enough").toEqual([true, [1], [gap]]);
   expect(await lacking(500, hourMs)).toEqual([true, [null], [gap]]);
   expect(manager.disk.counts.sync).toBe(0);
@@ -146,8 +146,9 @@ test("a history without a pulse has the gaps that all its nodes have", async () 
   node = "n2";
   const history = await swarm.elect(manager);
   await clock.advance(5 * minuteMs);
-  expect(await history.gaps({ sinceMs: startMs, untilMs: Infinity })).toEqual([
-    { sinceMs: startMs + 5 * minuteMs, untilMs: startMs + 10 * minuteMs },
+  await manager.disk.remove("usage/node.swarm");
+  expect(await history.gaps({ sinceMs: startMs, untilMs: Infinity }, "node")).toEqual([
+    { sinceMs: startMs + 5 * minuteMs, untilMs: startMs + 10 * minuteMs, isPartial: false },
   ]);
 });
 
@@ -158,7 +159,10 @@ test("a node's odd figures and paths reach no file", async () => {
     Disks: { n1: [disk, { ...disk, Path: "/negative", FreeBytes: 11 }] },
   }));
   await clock.advance(minuteMs);
-  expect(manager.disk.files()).toEqual([expect.stringMatching(/^usage\/disk\.n1\.data\.[\w-]{1,200}$/)]);
+  expect(manager.disk.files()).toEqual([
+    expect.stringMatching(/^usage\/disk\.n1\.data\.[\w-]{1,200}$/),
+    "usage/node.swarm",
+  ]);
   const { Disks } = await history.disks("n1", lastHour(clock.now()));
   expect(Disks).toMatchObject([{ Path: expect.stringMatching(/ü\/db$/), UsedBytes: expect.arrayContaining([6]) }]);
 });
@@ -170,7 +174,7 @@ test("arbitrary bytes are gaps, in a file and from another manager", async () =>
     fc.property(bytes, fc.nat(50), (content, index) => {
       const file = new Slots("site.web", "site", fileSlots, content);
       expect(file.merge([{ index, slots: Buffer.from(content) }], nowMs / 10_000)).toEqual([]);
-      const { figures } = figuresIn(file, "site", periodsOf({ sinceMs: 0, untilMs: nowMs }, nowMs), nowMs);
+      const { figures } = figuresIn(file, [], periodsOf({ sinceMs: 0, untilMs: nowMs }, nowMs), nowMs);
       expect(figures.MeasuredSeconds.filter(Boolean)).toEqual([]);
     }),
     { numRuns: 20 },

@@ -23,9 +23,6 @@ export class RequestHistory {
 
   /** The step that `sumsIn` was last asked for. */
   #readStep = -Infinity;
-  /** What was reported afterwards for that step, and for the one before it, by service. */
-  #late = new Map<string, RequestSums>();
-  #carried = new Map<string, RequestSums>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -37,30 +34,22 @@ export class RequestHistory {
     const startMs = endMs - Math.min(periodMs, historyMs);
     for (let step = Math.floor(startMs / stepMs); step * stepMs < endMs; step++) {
       const share = (Math.min(endMs, (step + 1) * stepMs) - Math.max(startMs, step * stepMs)) / periodMs;
-      const services = this.#steps.getOrInsertComputed(step, () => new Map<string, RequestSums>());
+      // What a slow node reports too late counts in the next step.
+      const services = this.#steps.getOrInsertComputed(step + Number(step === this.#readStep), () => new Map());
       for (const { serviceId, requests, errors, times } of counts) {
-        const count = {
-          requests,
-          errors: Math.min(errors, requests),
-          timed: times?.count ?? 0,
-          totalMs: times?.totalMs ?? 0,
-        };
-        for (const each of step === this.#readStep ? [services, this.#late] : [services])
-          each.set(serviceId, plusRequests(count, each.get(serviceId), share));
+        const { count: timed = 0, totalMs = 0 } = times ?? {};
+        const count = { requests, errors: Math.min(errors, requests), timed, totalMs };
+        services.set(serviceId, plusRequests(count, services.get(serviceId), share));
       }
     }
     for (const step of this.#steps.keys()) if ((step + 2) * stepMs < endMs - historyMs) this.#steps.delete(step);
   }
 
-  /** A step after one without reports is incomplete. What a slow node reports too late counts in the next step. */
+  /** A step after one without reports is incomplete. */
   sumsIn(step: number, serviceId: string): RequestSums | undefined {
-    if (step !== this.#readStep) {
-      this.#carried = step === this.#readStep + 1 ? this.#late : new Map();
-      this.#late = new Map();
-      this.#readStep = step;
-    }
+    this.#readStep = step;
     const services = this.#steps.has(step - 1) ? this.#steps.get(step) : undefined;
-    return services && plusRequests(services.get(serviceId) ?? noSums, this.#carried.get(serviceId));
+    return services && (services.get(serviceId) ?? noSums);
   }
 
   /** Leaves out the first and the last step, which are incomplete. */

@@ -1,19 +1,23 @@
 // The last 30 days of all services, nodes and sites, as the leader records and reads them. No read rejects.
 
-import type {
-  PastDisk,
-  PastFigures,
-  PastNodeUsage,
-  PastPeriods,
-  PastRequests,
-  PastUsage,
-} from "../../../docker/index.ts";
+import type { PastDisk, PastNodeUsage, PastPeriods, PastRequests, PastUsage } from "../../../docker/index.ts";
 import { type PastRange, usagePeriodMs } from "../../../model/index.ts";
 import { Copies, type CopiesModules } from "./copies.ts";
 import { figuresIn, periodsOf, shortened, slotsFor } from "./periods.ts";
 import { type RecorderModules, record } from "./recorder.ts";
 import { keptMs } from "./rings.ts";
-import { diskKey, diskOf, type FigureOf, type Kind, pulseKey, seriesName } from "./series.ts";
+import {
+  diskKey,
+  diskOf,
+  figuresOf,
+  type Kind,
+  kindOf,
+  type ObjectType,
+  pulseFigureOf,
+  pulseKey,
+  seriesName,
+  typeOf,
+} from "./series.ts";
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
@@ -46,71 +50,92 @@ export class PastUsageReader {
   }
 
   /** The names of the services or the IDs of the nodes that have a history, also if they were removed. */
-  async keys(kind: "service" | "site" | "node"): Promise<readonly string[]> {
+  async keys(kind: ObjectType): Promise<readonly string[]> {
     const names = await this.copies.names();
     const prefix = seriesName(kind, "");
     return names.flatMap((name) => (name.startsWith(prefix) && name !== pulse ? name.slice(prefix.length) : []));
   }
 
-  /** The parts of the range that are older than the history, or in which a whole minute or slot has no sample at all. */
-  async gaps(range: PastRange): Promise<readonly PastRange[]> {
+  /**
+   * The parts of the range that are older than the history, or in which a whole minute or slot has no sample at all.
+   * `isPartial`: the objects with these keys, or any of the type, may have lost samples.
+   */
+  async gaps(range: PastRange, type: ObjectType, keys?: readonly string[]) {
     const { nowMs } = this.#modules.time;
     const sinceMs = Math.max(range.sinceMs, nowMs - keptMs + edgeMs);
     const periods = this.#periodsOf({ sinceMs, untilMs: Math.min(range.untilMs, nowMs - settleMs), stepMs: 60_000 });
-    const read = async (key: string) => (await this.#read("node", key, periods, range)).MeasuredSeconds;
-    const measured = [await read(pulseKey)];
+    const beats = await this.#read("node", pulseKey, range, periods);
+    const led = beats.MeasuredSeconds;
     // A history below format 11 has no pulse, so its nodes stand in.
-    const others = measured[0]?.includes(0) ? (await this.keys("node")).slice(0, witnessesMax) : [];
-    measured.push(...(await Promise.all(others.map(read))));
+    const witnesses = (led.includes(0) ? await this.keys("node") : []).slice(0, witnessesMax);
+    const witnessed = await this.#secondsOf(
+      witnesses.map((id) => seriesName("node", id)),
+      periods,
+      false,
+    );
+    const damaged = await this.#damagedPeriods(beats, type, keys);
     const isTooOld = range.sinceMs < Math.min(range.untilMs, nowMs - keptMs - edgeMs);
-    const gaps = isTooOld ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs) }] : [];
+    const gaps = isTooOld ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs), isPartial: false }] : [];
     for (const [at, time] of periods.Times.entries()) {
-      if (measured.some((seconds) => seconds[at])) continue;
-      const continued = (gaps.at(-1)?.untilMs ?? 0) >= time * 1000 ? gaps.pop() : undefined;
-      gaps.push({ sinceMs: continued?.sinceMs ?? time * 1000, untilMs: (time + periods.StepSeconds) * 1000 });
+      const isPartial = damaged.has(at);
+      if (!isPartial && (led[at] || witnessed[at])) continue;
+      const last = gaps.at(-1);
+      const untilMs = (time + periods.StepSeconds) * 1000;
+      if (last?.isPartial === isPartial && last.untilMs >= time * 1000) last.untilMs = untilMs;
+      else gaps.push({ sinceMs: time * 1000, untilMs, isPartial });
     }
     return gaps;
   }
 
-  async service(name: string, range: PastRange, periods = this.#periodsOf(range)): Promise<PastUsage> {
-    return { ...periods, ...(await this.#read("service", name, periods, range)) };
+  /** A period is whole if the objects' own series have all of it, or if all series have what the pulse has counted. */
+  async #damagedPeriods(beats: PastUsage, type: ObjectType, keys?: readonly string[]): Promise<ReadonlySet<number>> {
+    const { MeasuredSeconds: led, [pulseFigureOf[type]]: counts } = beats;
+    const all = (await this.copies.names()).filter((name) => name !== pulse && typeOf(kindOf(name)) === type);
+    const own = all.filter((name) => keys?.includes(name.split(".")[1] ?? ""));
+    let open = [...led.keys()].filter((at) => led[at]);
+    const prove = async (names: readonly string[], isLocal: boolean, countAt: (at: number) => number) => {
+      const seconds = await this.#secondsOf(open.length > 0 ? names : [], beats, isLocal);
+      // A mean is rounded, so half a sample may lack.
+      open = open.filter((at) => (seconds[at] ?? 0) + usagePeriodMs / 2000 < countAt(at) * (led[at] ?? 0));
+    };
+    if (keys) await prove(own, false, () => Math.max(own.length, keys.length));
+    for (const isLocal of [true, false]) await prove(all, isLocal, (at) => counts[at] ?? 0);
+    return new Set(open);
   }
 
-  async host(nodeId: string, range: PastRange, periods = this.#periodsOf(range)) {
-    return { ...periods, ...(await this.#read("host", nodeId, periods, range)) };
+  service(name: string, range: PastRange): Promise<PastUsage> {
+    return this.#read("service", name, range);
+  }
+
+  host(nodeId: string, range: PastRange) {
+    return this.#read("host", nodeId, range);
   }
 
   async disks(nodeId: string, range: PastRange, periods = this.#periodsOf(range)) {
     const names = await (range.isLocal ? this.#modules.own.names() : this.copies.names());
     // The series that were written last come last.
     const stored = names.filter((name) => name.startsWith(seriesName("disk", `${nodeId}.`))).slice(-disksMax);
-    const all: readonly PastDisk[] = await Promise.all(
-      stored
-        .map(diskOf)
-        .sort((a, b) => diskOrder.indexOf(a.Use) - diskOrder.indexOf(b.Use))
-        .map(async (disk) => ({ ...disk, ...(await this.#read("disk", diskKey(nodeId, disk), periods, range)) })),
-    );
-    return { ...periods, Disks: all.filter(({ MeasuredSeconds }) => MeasuredSeconds.some(Boolean)) };
+    const Disks: PastDisk[] = [];
+    for (const disk of stored.map(diskOf).sort((a, b) => diskOrder.indexOf(a.Use) - diskOrder.indexOf(b.Use))) {
+      const figures = await this.#figures("disk", seriesName("disk", diskKey(nodeId, disk)), periods, range.isLocal);
+      if (figures.MeasuredSeconds.some(Boolean)) Disks.push({ ...disk, ...figures });
+    }
+    return { ...periods, Disks };
   }
 
-  async node(nodeId: string, range: PastRange, periods = this.#periodsOf(range)): Promise<PastNodeUsage> {
+  async node(nodeId: string, range: PastRange): Promise<PastNodeUsage> {
+    const periods = this.#periodsOf(range);
     const [tasks, Host, { Disks }] = await Promise.all([
-      this.#read("node", nodeId, periods, range),
-      this.#read("host", nodeId, periods, range),
+      this.#read("node", nodeId, range, periods),
+      this.#figures("host", seriesName("host", nodeId), periods, range.isLocal),
       this.disks(nodeId, range, periods),
     ]);
-    return { ...periods, ...tasks, Host, Disks };
+    return { ...tasks, Host, Disks };
   }
 
-  async requests(serviceName: string, range: PastRange, periods = this.#periodsOf(range)): Promise<PastRequests> {
-    const { TimedPerSecond, WaitedMsPerSecond, Peaks, ...rates } = await this.#read(
-      "site",
-      serviceName,
-      periods,
-      range,
-    );
+  async requests(serviceName: string, range: PastRange): Promise<PastRequests> {
+    const { TimedPerSecond, WaitedMsPerSecond, Peaks, ...rates } = await this.#read("site", serviceName, range);
     return {
-      ...periods,
       ...rates,
       ResponseMs: TimedPerSecond.map((timed, at) => (timed ? shortened((WaitedMsPerSecond[at] ?? 0) / timed) : null)),
       Peaks: {
@@ -128,19 +153,28 @@ export class PastUsageReader {
     return periodsOf({ ...range, untilMs: Math.min(range.untilMs, endMs) }, nowMs);
   }
 
-  async #read<K extends Kind>(
-    kind: K,
-    key: string,
-    periods: PastPeriods,
-    { isLocal = false }: PastRange,
-  ): Promise<PastFigures<FigureOf<K>>> {
-    const name = seriesName(kind, key);
+  async #read<K extends Kind>(kind: K, key: string, range: PastRange, periods = this.#periodsOf(range)) {
+    return { ...periods, ...(await this.#figures(kind, seriesName(kind, key), periods, range.isLocal)) };
+  }
+
+  /** The seconds of each period that these series have together. */
+  async #secondsOf(names: readonly string[], periods: PastPeriods, isLocal: boolean): Promise<readonly number[]> {
+    let sums = periods.Times.map(() => 0);
+    for (const name of names) {
+      const { MeasuredSeconds } = await this.#figures(kindOf(name) ?? "node", name, periods, isLocal, []);
+      sums = sums.map((sum, at) => sum + (MeasuredSeconds[at] ?? 0));
+    }
+    return sums;
+  }
+
+  async #figures<K extends Kind>(kind: K, name: string, periods: PastPeriods, isLocal = false, wanted?: readonly []) {
     const { nowMs } = this.#modules.time;
     // A comparison with the other copies needs the whole file.
     const file = await this.#modules.own.read(name, kind, isLocal ? slotsFor(periods, nowMs) : undefined);
-    const { figures, hasGap } = figuresIn(file, kind, periods, nowMs);
+    const read = () => figuresIn<K>(file, wanted ?? figuresOf[kind], periods, nowMs);
+    const { figures, hasGap } = read();
     if (isLocal || !hasGap) return figures;
     await this.copies.fill(name, file);
-    return figuresIn(file, kind, periods, nowMs).figures;
+    return read().figures;
   }
 }

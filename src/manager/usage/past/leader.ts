@@ -6,10 +6,8 @@ import { NodeRole } from "../../../gen/skep/v1/specs.ts";
 import { plusRequests, type RequestFacts } from "../../../model/index.ts";
 import { anyManager, type Store } from "../../../store/index.ts";
 import type { UsageCollector } from "../collector.ts";
-import { noUsage } from "../totals.ts";
 import { type PastUsageModules, PastUsageReader } from "./history.ts";
 import type { Measured } from "./recorder.ts";
-import { pulseKey } from "./series.ts";
 import { SwarmTime } from "./time.ts";
 
 interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "calls" | "time" | "nodeId"> {
@@ -65,5 +63,5 @@ async function measure(
     const sums = requests.sumsIn(step, id);
     if (sums && (site.step === step || sums.requests > 0)) Sites[site.name] = plusRequests(sums, Sites[site.name]);
   }
-  return { ...measured, Nodes: { ...measured.Nodes, [pulseKey]: noUsage }, Services, Sites };
+  return { ...measured, Services, Sites };
 }

@@ -3,7 +3,7 @@
 import type { PastFigures, PastPeriods } from "../../../docker/index.ts";
 import { type PastRange, usagePeriodMs } from "../../../model/index.ts";
 import { fileSlots, keptMs, minuteRing, minutesKeptMs, monthRing, positionOf, type Slots } from "./rings.ts";
-import { type FigureOf, figuresOf, type Kind } from "./series.ts";
+import type { FigureOf, Kind } from "./series.ts";
 
 const stepsMs = [1, 2, 5, 10, 15, 30, 60, 120, 180, 240, 360, 720, 1440].map((minutes) => minutes * 60_000);
 const monthSlotMs = monthRing.ticksPerSlot * usagePeriodMs;
@@ -24,14 +24,13 @@ export function periodsOf({ sinceMs, untilMs, stepMs, points = 1 }: PastRange, n
   };
 }
 
-/** `hasGap`: a slot before the last minute is missing or incomplete. */
+/** `names`: all figures of the kind, or none. `hasGap`: a slot before the last minute is missing or incomplete. */
 export function figuresIn<K extends Kind>(
   file: Slots,
-  kind: K,
+  names: readonly FigureOf<K>[],
   { Times, StepSeconds }: PastPeriods,
   nowMs: number,
 ): { readonly figures: PastFigures<FigureOf<K>>; readonly hasGap: boolean } {
-  const names = figuresOf[kind];
   const nowTick = nowMs / usagePeriodMs;
   const firstTick = (nowMs - keptMs) / usagePeriodMs;
   const minutesTick = minutesSinceMs(nowMs) / usagePeriodMs;

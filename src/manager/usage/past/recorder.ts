@@ -3,8 +3,19 @@
 import { type Clock, sleep } from "../../../base/index.ts";
 import type { Usage } from "../../../docker/index.ts";
 import { type RequestSums, requestsSettleMs, usagePeriodMs } from "../../../model/index.ts";
+import { noUsage } from "../totals.ts";
 import type { Copies } from "./copies.ts";
-import { diskKey, type FigureOf, figuresOf, type Kind, seriesName } from "./series.ts";
+import {
+  diskKey,
+  type FigureOf,
+  figuresOf,
+  type Kind,
+  kindOf,
+  pulseFigureOf,
+  pulseKey,
+  seriesName,
+  typeOf,
+} from "./series.ts";
 import type { SwarmTime } from "./time.ts";
 
 /** With more series, the samples of several ticks are written together, so that the cost stops growing. */
@@ -29,6 +40,7 @@ export async function record({ clock, time, copies, measure }: RecorderModules, 
   const pending = new Map<string, { series: string; ticks: number[]; values: number[] }>();
   let tick = 0;
   let ticksPending = 0;
+  let pulse = { ...noUsage };
   const write = (): void => {
     copies.add(tick, [...pending.values()]);
     pending.clear();
@@ -41,6 +53,8 @@ export async function record({ clock, time, copies, measure }: RecorderModules, 
     const samples = pending.getOrInsertComputed(series, () => ({ series, ticks: [], values: [] }));
     samples.ticks.push(tick);
     samples.values.push(...values);
+    const type = typeOf(kindOf(series));
+    if (type) pulse[pulseFigureOf[type]] += 1;
   };
   try {
     for (let step = -Infinity; ;) {
@@ -59,6 +73,8 @@ export async function record({ clock, time, copies, measure }: RecorderModules, 
       for (const [id, sum] of Object.entries(Nodes)) add("node", id, sum);
       for (const [name, sum] of Object.entries(Services)) add("service", name, sum);
       for (const [name, sums] of Object.entries(Sites)) add("site", name, siteSample(sums));
+      add("node", pulseKey, pulse);
+      pulse = { ...noUsage };
       if (++ticksPending >= Math.min(ticksPerWriteMax, pending.size / seriesPerTick)) write();
     }
   } finally {

@@ -94,18 +94,22 @@ export class Slots {
     return this.#floats[at * this.#width + 3 + 2 * figure] ?? 0;
   }
 
-  /** Adds a sample to the first slot. If the clock was set back, the present replaces what the slot had. */
-  add({ ticksPerSlot }: Ring, tick: number, values: readonly number[]): void {
+  /** Adds a sample to a slot. If the clock was set back, the present replaces what the slot had. */
+  add({ ticksPerSlot }: Ring, tick: number, values: readonly number[], at = 0): void {
     const number = Math.floor(tick / ticksPerSlot);
     const bit = tick % ticksPerSlot;
-    const bits = this.ticksAt(0, number) > 0 ? this.#word(0, 1) : 0;
+    const bits = this.ticksAt(at, number) > 0 ? this.#word(at, 1) : 0;
     const isRepeat = (bits & (1 << bit)) !== 0;
     if (isRepeat && bits >>> bit < 2 << overlapTicks) return;
-    if (isRepeat || bits === 0) this.#words.fill(0);
-    this.#words.set([number, this.#word(0, 1) | (1 << bit)]);
-    for (const [figure, value] of values.entries())
-      this.#floats.set([this.sumAt(0, figure) + value, Math.max(this.peakAt(0, figure), value)], 2 + 2 * figure);
-    this.#words[this.#width - 1] = this.#checksum(0);
+    const first = at * this.#width;
+    if (isRepeat || bits === 0) this.#words.fill(0, first, first + this.#width);
+    this.#words.set([number, this.#word(at, 1) | (1 << bit)], first);
+    const figures = values.flatMap((value, each) => [
+      this.sumAt(at, each) + value,
+      Math.max(this.peakAt(at, each), value),
+    ]);
+    this.#floats.set(figures, first + 2);
+    this.#words[first + this.#width - 1] = this.#checksum(at);
   }
 
   /** The slots of a ring that have been written. */

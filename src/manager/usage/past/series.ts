@@ -2,7 +2,7 @@
 
 import type { DiskUsage } from "../../../docker/index.ts";
 
-const taskFigures = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
+export const taskFigures = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
 
 /** The figures of each kind, in the order of the stored format. */
 export const figuresOf = {
@@ -17,8 +17,16 @@ export const figuresOf = {
 export type Kind = keyof typeof figuresOf;
 export type FigureOf<K extends Kind> = (typeof figuresOf)[K][number];
 
-/** The key of a series of the kind `node` that has a sample whenever a leader records. Its gaps are the history's. */
+/**
+ * The key of a series of the kind `node` that has a sample whenever a leader records. Its gaps are the history's. Its
+ * figures count the other samples of that tick, so a series that has lost some is told from one that never had them.
+ */
 export const pulseKey = "swarm";
+export const pulseFigureOf = { service: "NanoCPUs", site: "MemoryBytes", node: "RxBytesPerSecond" } as const;
+
+/** A node's figures are in the series of three kinds. */
+export type ObjectType = keyof typeof pulseFigureOf;
+export const typeOf = (kind: Kind | undefined) => (kind === "host" || kind === "disk" ? "node" : kind);
 
 /** Keeps a file's name below 255 bytes. */
 const pathBytesMax = 140;
