@@ -65,8 +65,8 @@ describe("service logs", () => {
     expect(asked).toEqual([
       "/services/web?insertDefaults=false",
       "/services/web/logs?details=1&stderr=1&stdout=1&tail=all",
-      "/nodes/node1",
       "/tasks/task1",
+      "/nodes/node1",
     ]);
   });
 

@@ -111,6 +111,54 @@ test("a read fills the leader's damaged file from another manager", async () => 
   expect(secondsIn(before)).toBeGreaterThan(150);
 });
 
+test("a sole manager names the time that a damaged, cut or deleted series has lost, and no idle time", async () => {
+  const { cluster, skep, rows } = await withWeb({ managers: 1, areManagersHosts: true });
+  const since = cluster.clock.now() / 1000;
+  await cluster.do(cluster.user.create({ name: "api", sim: "use=0.1,1m" }));
+  await skep("service update -d --label-add skep.http=http://api.test:80 api");
+  await cluster.do(cluster.user.create({ name: "idle", replicas: 0 }));
+  await cluster.advance(4 * minuteMs);
+  const period = `--since ${since} --until ${since + 180}`;
+  for (const command of ["service stats", "node stats", "site ls"]) await rows(`${command} ${period}`);
+  const { disk } = cluster.manager;
+  const lost = (type: string, from: number, to: number) =>
+    new RegExp(
+      `^WARNING: The history has lost the usage of some ${type}s from \\S+:0${from}:00Z to \\S+:0${to}:00Z.\\n$`,
+    );
+  // The second minute of the period. A slot has 44 bytes, and the ring of minutes 1,500 slots.
+  disk.flipBit("usage/service.web", 8 * (44 * ((since / 60 + 1) % 1_500) + 9));
+  await rows(`service stats ${period} web`, lost("service", 3, 4));
+  await rows(`service stats ${period}`, lost("service", 3, 4));
+  for (const line of [`service stats ${period} api`, `node stats ${period}`, `site ls ${period}`]) await rows(line);
+  await (await disk.open("usage/site.api")).truncate(0);
+  await rows(`site ls ${period}`, lost("site", 2, 5));
+  await disk.remove(`usage/host.${cluster.node("m1").id}`);
+  await cluster.advance(minuteMs);
+  await rows(`node stats ${period} m1`, lost("node", 2, 5));
+});
+
+test("a leader of 0.10, which lists no past objects, gives the same tables", async () => {
+  const { cluster, skep } = await withWeb({ managers: 1, areManagersHosts: true });
+  await skep("service update -d --label-add skep.http=http://shop.test:80 web");
+  await cluster.advance(2 * minuteMs);
+  const older = commandLineOf(cluster, { lacks: /usage\/history$/ });
+  const expectSame = async (line: string) => {
+    const { out } = await skep(`${line} --since 2m`);
+    expect([out, await older(`${line} --since 2m`)], line).toEqual([
+      expect.stringContaining("1m"),
+      { exit: 0, out, err: "" },
+    ]);
+  };
+  for (const line of ["service stats", "service stats web", "node stats", "node stats m1", "site ls"])
+    await expectSame(line);
+  await skep("service rm web");
+  await expectSame("service stats web");
+  expect(await older("service stats --since 2m wbe")).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("not found"),
+  });
+});
+
 test("a demotion right after a promotion hands the history over, or is refused", async () => {
   const { cluster, skep, measured } = await withWeb({ managers: 1, areManagersHosts: true, hosts: 1 });
   const line = `node stats --since 10m --until ${cluster.clock.now() / 1000 - 60} w1`;

@@ -1,33 +1,28 @@
-// Reads the last 30 days of a service, a node or a site.
+// Lists the services, sites or nodes that have a history, and the gaps of a period.
 
-import type { PastNodeUsage, PastPeriods, PastSiteHistory, PastUsage } from "../../docker/index.ts";
-import type { Client } from "../client.ts";
+import type { Node, PastObjects, Service, SiteRoute } from "../../docker/index.ts";
+import { type Client, filtersParam, type Query } from "../client.ts";
+import { hasCode } from "../errors.ts";
 
-/** Times are seconds since 1970. */
-export interface PastQuery {
-  readonly since: number | string;
-  /** Absent: now. */
-  readonly until?: number | string | undefined;
-  /** The most periods. Absent: 360. */
-  readonly points?: number | undefined;
+/** Without names, it lists all. */
+export async function pastObjects(client: Client, type: string, period: Query, names: readonly string[]) {
+  const filters = filtersParam(names.length > 0 ? { name: names } : {});
+  try {
+    return await client.get<PastObjects>("/skep/v1/usage/history", { query: { type, ...period, filters } });
+  } catch (error) {
+    if (!hasCode(error, "unknown-route")) throw error;
+    // @compat 0.10: its managers lack the route. They know no gaps, and a removed service only by its name.
+    const all = new Map(await presentObjects(client, type));
+    const idOf = (name: string) => [...all].find((each) => each.includes(name))?.[0] ?? name;
+    const ids = names.length > 0 ? names.map(idOf) : [...all.keys()];
+    return { Objects: ids.map((ID) => ({ ID, Name: all.get(ID) ?? ID, Removed: false })), Incomplete: [] };
+  }
 }
 
-/** `service` may be the name of a removed service. */
-export function readPastService(client: Client, service: string, query: PastQuery): Promise<PastUsage> {
-  return read(client, `services/${encodeURIComponent(service)}/usage`, query);
-}
-
-export function readPastNode(client: Client, node: string, query: PastQuery): Promise<PastNodeUsage> {
-  return read(client, `nodes/${encodeURIComponent(node)}/usage`, query);
-}
-
-export function readPastSite(client: Client, service: string, query: PastQuery): Promise<PastSiteHistory> {
-  return read(client, `services/${encodeURIComponent(service)}/requests`, query);
-}
-
-function read<T extends PastPeriods>(client: Client, path: string, past: PastQuery): Promise<T> {
-  const query = Object.fromEntries(
-    Object.entries(past).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])),
-  );
-  return client.get<T>(`/skep/v1/${path}`, { query });
+async function presentObjects(client: Client, type: string): Promise<readonly (readonly [id: string, name: string])[]> {
+  if (type === "node")
+    return (await client.get<Node[]>("/nodes")).map((each) => [each.ID, each.Description.Hostname ?? each.ID]);
+  if (type === "site")
+    return (await client.get<SiteRoute[]>("/skep/v1/sites")).map((each) => [each.ServiceID, each.ServiceName]);
+  return (await client.get<Service[]>("/services")).map(({ ID, Spec }) => [ID, Spec.Name ?? ID]);
 }

@@ -1,15 +1,8 @@
 // The tables of `service stats`, `node stats` and `site ls` with `--since`: a row for each period of each object.
 import { mapAtMost } from "../../base/index.ts";
-import type {
-  PastFigures,
-  PastNodeUsage,
-  PastObjects,
-  PastPeriods,
-  PastRequests,
-  PastUsage,
-} from "../../docker/index.ts";
-import { type PastQuery, readPastNode, readPastService, readPastSite } from "../board/past-usage.ts";
-import { type Client, filtersParam } from "../client.ts";
+import type { PastFigures, PastNodeUsage, PastPeriods, PastRequests, PastUsage } from "../../docker/index.ts";
+import { pastObjects } from "../board/past-usage.ts";
+import { type Client, type Query, segment } from "../client.ts";
 import { CliError } from "../errors.ts";
 import { text } from "../flags/basic.ts";
 import { showBytes } from "../flags/quantities.ts";
@@ -17,7 +10,7 @@ import { renderListing } from "../format.ts";
 import type { Io } from "../io.ts";
 import { compareNatural } from "../words.ts";
 import { reportCoverage } from "./coverage.ts";
-import { sinceStamp } from "./service/logs.ts";
+import { type PeriodFlags, periodQuery } from "./service/logs.ts";
 
 /** @limit History: periods of each object that `--since` prints */
 const periodsMax = 48;
@@ -30,24 +23,19 @@ export const pastFlags = {
 };
 
 /** Undefined: the command shows the present. */
-export function pastQueryOf(
-  { since, until }: { readonly since?: string | undefined; readonly until?: string | undefined },
-  nowMs: number,
-): PastQuery | undefined {
-  if (since === undefined && until !== undefined) throw new CliError("--until needs --since");
-  if (since === undefined) return undefined;
-  const query = { since: sinceStamp(since, nowMs), until: until && sinceStamp(until, nowMs, "until") };
+export function pastQueryOf(flags: PeriodFlags, nowMs: number): Query | undefined {
+  if (flags.since === undefined && flags.until !== undefined) throw new CliError("--until needs --since");
+  const query = periodQuery(flags, nowMs);
   if (Number(query.since) >= Number(query.until || Infinity)) throw new CliError("--since must be before --until");
-  return { ...query, points: periodsMax };
+  return query.since === undefined ? undefined : query;
 }
 
 type Value = number | null | undefined;
 
 interface Table<Past extends PastPeriods> {
   readonly type: "service" | "site" | "node";
-  readonly read: (client: Client, id: string, query: PastQuery) => Promise<Past>;
-  /** The seconds of a period that were measured. */
-  readonly measured: (past: Past, at: number) => number;
+  /** The series whose samples count as measured, besides the main one. */
+  readonly others?: (past: Past) => readonly PastFigures<never>[];
   /** The default columns: their headers, and their texts. */
   readonly shown: Readonly<Record<string, readonly [string, (past: Past, at: number) => string]>>;
   /** Numbers for `--format`. */
@@ -60,8 +48,6 @@ const taskFigures = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerS
 
 export const serviceTable: Table<PastUsage> = {
   type: "service",
-  read: readPastService,
-  measured: (past, at) => past.MeasuredSeconds[at] ?? 0,
   shown: {
     CPUPerc: ["CPU % / PEAK", (past, at) => meanAndPeak(past, "NanoCPUs", at, cores)],
     MemUsage: ["MEM USAGE / PEAK", (past, at) => meanAndPeak(past, "MemoryBytes", at, showBytes)],
@@ -75,8 +61,7 @@ export const serviceTable: Table<PastUsage> = {
 
 export const nodeTable: Table<PastNodeUsage> = {
   type: "node",
-  read: readPastNode,
-  measured: (past, at) => Math.max(...[past, past.Host, ...past.Disks].map((each) => each.MeasuredSeconds[at] ?? 0)),
+  others: ({ Host, Disks }) => [Host, ...Disks],
   shown: {
     HostCPU: ["HOST CPU / PEAK", ({ Host }, at) => meanAndPeak(Host, "CPUShare", at, share)],
     HostMem: ["HOST MEM / PEAK", ({ Host }, at) => meanAndPeak(Host, "MemoryShare", at, share)],
@@ -93,8 +78,6 @@ export const nodeTable: Table<PastNodeUsage> = {
 
 export const siteTable: Table<PastRequests> = {
   type: "site",
-  read: readPastSite,
-  measured: (past, at) => past.MeasuredSeconds[at] ?? 0,
   shown: {
     Requests: ["REQUESTS", (past, at) => String(countOf(past, "RequestsPerSecond", at) ?? unknown)],
     Rate: ["PER SECOND / PEAK", (past, at) => meanAndPeak(past, "RequestsPerSecond", at, (rate) => rate.toFixed(1))],
@@ -111,7 +94,7 @@ export const siteTable: Table<PastRequests> = {
 interface Request {
   readonly client: Client;
   readonly io: Io;
-  readonly query: PastQuery;
+  readonly query: Query;
   readonly format: string | undefined;
   /** Empty: all that exist now, or were measured in the period. */
   readonly names?: readonly string[];
@@ -119,18 +102,18 @@ interface Request {
   readonly labels?: ReadonlyMap<string, string>;
 }
 
-export async function printPast<Past extends PastPeriods>(
-  { type, read, measured, shown, numbers }: Table<Past>,
+export async function printPast<Past extends PastPeriods & PastFigures<never>>(
+  { type, others, shown, numbers }: Table<Past>,
   { client, io, query, format, names = [], labels }: Request,
 ): Promise<void> {
-  const filters = filtersParam(names.length > 0 ? { name: names } : {});
-  const { Objects, ...coverage } = await client.get<PastObjects>("/skep/v1/usage/history", {
-    query: { type, since: query.since, until: query.until, filters },
-  });
+  const { Objects, ...coverage } = await pastObjects(client, type, query, names);
+  const measured = (past: Past, at: number) =>
+    Math.max(...[past, ...(others?.(past) ?? [])].map(({ MeasuredSeconds }) => MeasuredSeconds[at] ?? 0));
   const objects = Objects.map((each) => ({ ...each, name: labels?.get(each.Name) ?? each.Name }));
   objects.sort((a, b) => compareNatural(a.name, b.name));
   const rows = await mapAtMost(objects, readsAtOnce, async ({ ID, Removed, name }) => {
-    const past = await read(client, ID, query);
+    const path = `/skep/v1/${type === "node" ? "nodes" : "services"}/${segment(ID)}/${type === "site" ? "requests" : "usage"}`;
+    const past = await client.get<Past>(path, { query: { ...query, points: periodsMax } });
     if (Removed && names.length === 0 && past.Times.every((_, at) => measured(past, at) === 0)) return [];
     // Consecutive periods without samples share a row.
     const starts = [...past.Times.keys()].filter((at) => at === 0 || measured(past, at) + measured(past, at - 1) > 0);

@@ -2,7 +2,6 @@
 
 import {
   type Journal,
-  type PastObjects,
   type SiteLog,
   type SiteLogEntry,
   type StackHistory,
@@ -54,17 +53,6 @@ function merged(a: Journal, b: Journal): Timeline<unknown>["journal"] {
     Truncated: a.Truncated || b.Truncated,
     Incomplete: [...new Set([...a.Incomplete, ...b.Incomplete])],
   };
-}
-
-/** The services, sites or nodes that have a history, and the gaps that all of them have in the period. */
-export async function pastObjects(client: Client, type: string, period: Period): Promise<PastObjects> {
-  try {
-    return await client.get<PastObjects>("/skep/v1/usage/history", { query: { type, ...period } });
-  } catch (error) {
-    // @compat 0.10: its managers lack the route.
-    if (hasCode(error, "unknown-route")) return { Objects: [], Incomplete: [] };
-    throw error;
-  }
 }
 
 /** Without names, it reads all stacks. */

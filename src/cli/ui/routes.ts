@@ -6,13 +6,14 @@ import { messageOf } from "../../base/index.ts";
 import { differences, type PayloadKind, type ServiceHistory, type ServiceOverview } from "../../docker/index.ts";
 import { type Change, changeKinds, type PreparedChange, prepareChange } from "../board/changes.ts";
 import type { BoardFeed } from "../board/feed.ts";
+import { pastObjects } from "../board/past-usage.ts";
 import type { CommandContext } from "../command.ts";
 import { readHistory } from "../commands/jobs/history.ts";
 import { CliError, DaemonError } from "../errors.ts";
 import { changedValues } from "../explain/change-lines.ts";
 import { firstMessage, nextMessage, taskUsageOf } from "./board-messages.ts";
 import type { Files } from "./files.ts";
-import { failedRequests, journalOf, parsePeriod, pastObjects, releasesOf, timelineOf } from "./history.ts";
+import { failedRequests, journalOf, parsePeriod, releasesOf, timelineOf } from "./history.ts";
 import { openEvents, readJson, sendJson, sendText } from "./http.ts";
 import { LogStreams } from "./log-stream.ts";
 import type { Access, BoardMessage, PlanMessage, ServiceDetails } from "./messages.ts";
@@ -82,7 +83,7 @@ export class Routes {
         return sendJson(response, await timelineOf(client, `services/${id}/requests`, period(), filters));
       }
       case "GET past/{id}/objects":
-        return sendJson(response, await pastObjects(client, id, period()));
+        return sendJson(response, await pastObjects(client, id, { ...period() }, params.getAll("name")));
       case "GET journal":
         return sendJson(response, await journalOf(client, period()));
       case "GET failures":

@@ -82,7 +82,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
   test("a change shows its plan first, and works with the keyboard alone", async () => {
     await page.getByRole("button", { name: "Scale" }).press("Enter");
     await page.keyboard.type("4x\n");
-    await shows("invalid replicas value 4x");
+    await shows("Invalid replicas value 4x: enter a whole number");
     expect(errors.splice(0)).toEqual([expect.stringContaining("400")]);
     expect(await page.getByRole("button", { name: "Apply" }).isDisabled()).toBe(true);
     for (const key of ["Backspace", "Enter"]) await page.keyboard.press(key);

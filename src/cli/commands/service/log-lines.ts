@@ -8,14 +8,13 @@ import { nodeName, serviceName } from "../tasks.ts";
 
 export type LogSource = Pick<Service, "ID" | "Spec">;
 
+type LineFlags = Partial<
+  Record<"timestamps" | "details" | "no-resolve" | "no-task-ids" | "no-trunc", boolean | undefined>
+>;
+
 export interface LineOptions {
-  readonly resolves: boolean;
-  readonly truncates: boolean;
-  readonly taskIds: boolean;
-  readonly timestamps: boolean;
-  readonly details: boolean;
   /** The number of digits in the highest slot. */
-  readonly slotDigits: number;
+  readonly slotDigits?: number;
   /** A removed service cannot be looked up. */
   readonly services: readonly LogSource[];
   /** Replaces the usual prefix, and comes before the timestamp. */
@@ -30,18 +29,20 @@ const labels = {
 };
 
 export class LogLines {
+  private readonly flags: LineFlags;
   private readonly options: LineOptions;
   private readonly client: Client;
   private readonly prefixes = new Map<string, Promise<string>>();
 
-  constructor(options: LineOptions, client: Client) {
+  constructor(flags: LineFlags, options: LineOptions, client: Client) {
+    this.flags = flags;
     this.options = options;
     this.client = client;
   }
 
   /** `text` is `[timestamp ]details line`. */
   async format(text: string): Promise<string> {
-    const { timestamps, details } = this.options;
+    const { timestamps, details } = this.flags;
     const parts = text.split(" ");
     const timestamp = timestamps ? `${parts.shift() ?? ""} ` : "";
     const context = new Map(new URLSearchParams(parts.shift()?.replaceAll(",", "&")));
@@ -53,22 +54,21 @@ export class LogLines {
 
   private prefix(context: ReadonlyMap<string, string>): Promise<string> {
     const ids = [labels.node, labels.service, labels.task].map((label) => context.get(label));
-    const [node, service, task] = ids;
-    if (node === undefined || service === undefined || task === undefined) {
-      throw new CliError("missing context in log line: node, service and task ids");
-    }
+    const [node = "", service = "", task = ""] = ids;
+    if (ids.includes(undefined)) throw new CliError("missing context in log line: node, service and task ids");
     const slot = context.get(labels.slot);
     return this.prefixes.getOrInsertComputed(ids.join(" "), () => this.makePrefix(node, service, task, slot));
   }
 
   private async makePrefix(nodeId: string, serviceId: string, taskId: string, keptSlot?: string): Promise<string> {
-    const { resolves, truncates, taskIds, slotDigits, services, prefixOf } = this.options;
-    if (prefixOf) return prefixOf(serviceId, keptSlot ?? (await this.slotOf(taskId)));
+    const { slotDigits = 1, services, prefixOf } = this.options;
+    const slot = keptSlot ?? (await this.slotOf(taskId));
+    if (prefixOf) return prefixOf(serviceId, slot);
+    const resolves = !this.flags["no-resolve"];
     const node = resolves ? await nodeName(this.client, nodeId) : nodeId;
     const name = services.find(({ ID }) => ID === serviceId)?.Spec.Name;
     const service = resolves ? (name ?? (await serviceName(this.client, serviceId))) : serviceId;
-    const slot = keptSlot ?? (await this.slotOf(taskId));
-    const id = taskIds ? `.${truncates ? shortId(taskId) : taskId}` : "";
+    const id = this.flags["no-task-ids"] ? "" : `.${this.flags["no-trunc"] ? taskId : shortId(taskId)}`;
     const padding = " ".repeat(Math.max(0, slotDigits - slot.length));
     return `${service}.${slot}${id}@${node}${padding}`;
   }

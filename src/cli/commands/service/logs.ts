@@ -8,9 +8,9 @@ import { CliError } from "../../errors.ts";
 import { list, text, toggle } from "../../flags/basic.ts";
 import type { FlagValues } from "../../flags/flag.ts";
 import { untilInterrupted } from "../../interrupt.ts";
-import type { HttpResponse, Io } from "../../io.ts";
+import type { Io } from "../../io.ts";
 import { logFrames, terminalFrames } from "./log-frames.ts";
-import { LogLines, type LogSource } from "./log-lines.ts";
+import { LogLines } from "./log-lines.ts";
 
 export const logFlags = {
   details: toggle("Show extra details provided to logs"),
@@ -47,10 +47,9 @@ export const logs = verb({
     if (source.isTty && !isRaw) throw new CliError("tty service logs only supported with --raw");
     warnOfPatterns(given, io);
     await untilInterrupted(io, async (signal) => {
-      const query = logQuery(given, io.now());
-      const { body } = await openLogs(source.path, { query, signal }, client);
-      const lines = new LogLines(lineOptions(given, source.slotDigits, source.services), client);
-      for await (const { stream, payload } of source.isTty ? terminalFrames(body) : logFrames(body)) {
+      const lines = new LogLines(given, source, client);
+      const call = { query: logQuery(given, io.now()), signal };
+      for await (const { stream, payload } of readLogs(source.path, source.isTty, call, client)) {
         if (isRaw) io[stream].write(payload);
         else
           for (const line of Buffer.from(payload).toString("utf8").replace(/\n$/, "").split("\n"))
@@ -89,9 +88,10 @@ export async function removedServices(flags: LogFlags, client: Client): Promise<
 }
 
 /** Requests a log. A search may be silent for long, and the leader ends it if a node stops answering. */
-export function openLogs(path: string, call: CallOptions, client: Client): Promise<HttpResponse> {
+export async function* readLogs(path: string, isTty: boolean, call: CallOptions, client: Client) {
   const { query = {} } = call;
-  return client.stream(path, { ...call, isEndless: isSearch(query) || query["follow"] === 1 });
+  const { body } = await client.stream(path, { ...call, isEndless: isSearch(query) || query["follow"] === 1 });
+  yield* isTty ? terminalFrames(body) : logFrames(body);
 }
 
 export function isSearch({ grep, until, failed }: Query): boolean {
@@ -106,8 +106,7 @@ export function warnOfPatterns({ grep = [] }: LogFlags, { stderr }: Io): void {
 
 export function logQuery(given: LogFlags, nowMs: number): Query {
   const on = (flag: boolean | undefined): 1 | undefined => (flag === true ? 1 : undefined);
-  const since = given.since === undefined ? undefined : sinceStamp(given.since, nowMs);
-  const until = given.until === undefined ? undefined : sinceStamp(given.until, nowMs, "until");
+  const { since, until } = periodQuery(given, nowMs);
   if (until !== undefined && given.follow === true) throw new CliError("--until and --follow cannot be used together");
   if (Number(until) > 0 && Number(until) < Number(since)) throw new CliError("--until must not be before --since");
   return {
@@ -125,16 +124,12 @@ export function logQuery(given: LogFlags, nowMs: number): Query {
   };
 }
 
-export function lineOptions(given: LogFlags, slotDigits: number, services: readonly LogSource[]) {
-  return {
-    resolves: given["no-resolve"] !== true,
-    truncates: given["no-trunc"] !== true,
-    taskIds: given["no-task-ids"] !== true,
-    timestamps: given.timestamps ?? false,
-    details: given.details ?? false,
-    slotDigits,
-    services,
-  };
+export type PeriodFlags = Pick<LogFlags, "since" | "until">;
+
+export function periodQuery(flags: PeriodFlags, nowMs: number) {
+  const stamp = (name: keyof PeriodFlags) =>
+    flags[name] === undefined ? undefined : sinceStamp(flags[name], nowMs, name);
+  return { since: stamp("since"), until: stamp("until") };
 }
 
 /** Unix seconds with a fraction, from a time or a duration. A number stays as it is. */

@@ -1,17 +1,11 @@
 // Recognizes the logs that a service has chosen not to keep on its nodes, as with the log driver `none`.
 
-import { type Io, warn } from "../../io.ts";
-
 /** Docker Engine's text. The error of a log stream has no code. */
-const unreadableText = "configured logging driver does not support reading";
+export const unreadableText = "configured logging driver does not support reading";
 
 /** Whether a log stream is incomplete for no other reason. */
 export function isOnlyUnreadable(message: string): boolean {
   const [, reasons] = message.split("for the following reasons: ", 2);
   const named = reasons?.replace(/, and \d+ more$/, "").split(", ");
   return named?.every((reason) => reason.endsWith(unreadableText)) ?? false;
-}
-
-export function warnOfUnreadable(service: string, io: Io): void {
-  warn([`cannot read the logs of ${service}: ${unreadableText}`], io);
 }

@@ -1,26 +1,25 @@
 // `skep stack logs`: the logs of all services, in the order of time.
 
-import { type Clock, MergedStream } from "../../../base/index.ts";
+import { type Clock, MergedStream, messageOf } from "../../../base/index.ts";
 import { stackLabel } from "../../../docker/index.ts";
 import type { CallOptions, Client } from "../../client.ts";
 import { type CommandContext, someArguments, verb } from "../../command.ts";
 import { listStackObjects } from "../../deploy/read/members.ts";
 import { CliError, isNotFound } from "../../errors.ts";
 import { untilInterrupted } from "../../interrupt.ts";
-import type { Io } from "../../io.ts";
-import { type LogFrame, logFrames, terminalFrames } from "../service/log-frames.ts";
+import { type Io, warn } from "../../io.ts";
+import type { LogFrame } from "../service/log-frames.ts";
 import { type LineOptions, LogLines, type LogSource } from "../service/log-lines.ts";
 import {
   isSearch,
   type LogFlags,
-  lineOptions,
   logFlags,
   logQuery,
-  openLogs,
+  readLogs,
   removedServices,
   warnOfPatterns,
 } from "../service/logs.ts";
-import { isOnlyUnreadable, warnOfUnreadable } from "../service/unreadable-logs.ts";
+import { isOnlyUnreadable, unreadableText } from "../service/unreadable-logs.ts";
 
 interface Line {
   readonly stream: LogFrame["stream"];
@@ -88,26 +87,24 @@ export async function printLogs(
     { windowMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf: ({ text }) => text.length },
     ioClock(io),
   );
-  let exitCode = 0;
+  let failures = 0;
   await untilInterrupted(io, async (signal) => {
     // The logs of a large stack would take all shared connections, and leave none to look up names.
     const call = { query, signal, headers: { Connection: "close" } };
     const ended = new AbortController();
     const broken = new AbortController();
-    let failures = 0;
-    const read = (service: LogSource, asked = call): Promise<void> =>
-      merged
-        .attach(
-          service.ID,
-          style.during ? linesUntil(ended.signal, service, asked, client) : serviceLogLines(service, asked, client),
-        )
-        .catch(({ message }: Error) => {
-          if (signal.aborted) return;
-          if (isOnlyUnreadable(message)) return warnOfUnreadable(service.Spec.Name ?? "", io);
-          io.stderr.write(`${service.Spec.Name}: ${message}\n`);
-          exitCode = 1;
-          if (++failures === readings.length) broken.abort();
-        });
+    const read = async (service: LogSource, asked = call): Promise<void> => {
+      const linesOf = (changes: CallOptions) => serviceLogLines(service, { ...asked, ...changes }, client);
+      try {
+        await merged.attach(service.ID, style.during ? linesUntil(ended.signal, service, asked, linesOf) : linesOf({}));
+      } catch (error) {
+        if (signal.aborted) return;
+        const { Name } = service.Spec;
+        if (isOnlyUnreadable(messageOf(error))) return warn([`cannot read the logs of ${Name}: ${unreadableText}`], io);
+        io.stderr.write(`${Name}: ${messageOf(error)}\n`);
+        if (++failures === readings.length) broken.abort();
+      }
+    };
     const readings = services.map((service) => read(service));
     // The earlier services of a new one's name have been printed already.
     const onlyNew = { ...call, query: { ...query, retained: "false" } };
@@ -116,7 +113,7 @@ export async function printLogs(
       ended.abort();
       merged.finish();
     });
-    const lines = new LogLines({ ...lineOptions(flags, 1, services), prefixOf: style.prefixOf }, client);
+    const lines = new LogLines(flags, { services, prefixOf: style.prefixOf }, client);
     for await (const batch of merged.read(signal)) {
       for (const { stream, timestamp, text } of batch) {
         if (style.showsTask && !(await style.showsTask(taskIdIn(text), slotIn(text)))) continue;
@@ -126,7 +123,7 @@ export async function printLogs(
     }
     await Promise.all([adding, ...readings]);
   });
-  return exitCode;
+  return Number(failures > 0);
 }
 
 /** The last service of each name that the stack no longer has. Without `names`, only those of the period. */
@@ -162,16 +159,12 @@ async function* linesUntil(
   ended: AbortSignal,
   service: LogSource,
   call: CallOptions & { readonly signal: AbortSignal },
-  client: Client,
+  linesOf: (changes: CallOptions) => AsyncIterable<readonly Line[]>,
 ): AsyncGenerator<readonly Line[]> {
   const newest = new Map<string, string>();
   const sourceOf = ({ stream, text }: Line): string => stream + taskIdIn(text);
   try {
-    for await (const lines of serviceLogLines(
-      service,
-      { ...call, signal: AbortSignal.any([call.signal, ended]) },
-      client,
-    )) {
+    for await (const lines of linesOf({ signal: AbortSignal.any([call.signal, ended]) })) {
       for (const line of lines) newest.set(sourceOf(line), line.timestamp);
       yield lines;
     }
@@ -183,34 +176,21 @@ async function* linesUntil(
   const [oldest] = service.Spec.Mode.Replicated?.Replicas === 1 ? [...newest.values()].sort() : [];
   const since = oldest && { since: (Date.parse(oldest) / 1000).toFixed(3) };
   try {
-    for await (const lines of serviceLogLines(
-      service,
-      { ...call, query: { ...call.query, ...since, follow: false } },
-      client,
-    ))
+    for await (const lines of linesOf({ query: { ...call.query, ...since, follow: false } }))
       yield lines.filter((line) => line.timestamp > (newest.get(sourceOf(line)) ?? ""));
   } catch (error) {
     if (!isNotFound(error)) throw error;
   }
 }
 
-async function* serviceLogLines(
-  { ID, Spec }: LogSource,
-  call: CallOptions,
-  client: Client,
-): AsyncGenerator<readonly Line[]> {
-  const { body } = await openLogs(`/services/${ID}/logs`, call, client);
-  for await (const { stream, payload } of Spec.TaskTemplate.ContainerSpec?.TTY
-    ? terminalFrames(body)
-    : logFrames(body)) {
-    yield Buffer.from(payload)
-      .toString("utf8")
-      .split("\n")
-      .filter(Boolean)
-      .map((line) => {
-        const [timestamp = "", text = ""] = line.split(/ (.*)/s);
-        return { stream, timestamp, text };
-      });
+async function* serviceLogLines({ ID, Spec }: LogSource, call: CallOptions, client: Client) {
+  const isTty = Spec.TaskTemplate.ContainerSpec?.TTY ?? false;
+  for await (const { stream, payload } of readLogs(`/services/${ID}/logs`, isTty, call, client)) {
+    const lines = Buffer.from(payload).toString("utf8").split("\n").filter(Boolean);
+    yield lines.map((line): Line => {
+      const [timestamp = "", text = ""] = line.split(/ (.*)/s);
+      return { stream, timestamp, text };
+    });
   }
 }
 

@@ -9,7 +9,7 @@ import { filter } from "../../flags/filter.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
 import { reportCoverage } from "../coverage.ts";
-import { sinceStamp } from "../service/logs.ts";
+import { periodQuery } from "../service/logs.ts";
 
 export const history = verb({
   name: "history",
@@ -33,8 +33,7 @@ export const history = verb({
     until: text('Show entries until a timestamp (e.g. "2026-01-02T13:23:37Z") or relative (e.g. "12h")'),
   },
   async run({ flags, client, io }) {
-    const stamp = (name: "since" | "until") => flags[name] && sinceStamp(flags[name], io.now(), name);
-    const query = { since: stamp("since"), until: stamp("until"), filters: flags.filter ?? {} };
+    const query = { ...periodQuery(flags, io.now()), filters: flags.filter ?? {} };
     const { Entries, ...coverage } = await readJournal(client, query);
     const { format } = flags;
     if (format === "json") io.stdout.write(Entries.map((entry) => `${JSON.stringify(entry)}\n`).join(""));

@@ -12,11 +12,10 @@ export type PastType = "service" | "site" | "node";
 
 /** Undefined: the leader has not answered yet. */
 export function useRemoved(board: Board, type: PastType) {
-  // The list does not depend on the period, and a short one is cheap.
-  const minute = 60 * Math.floor(board.atMs / 60_000);
+  // The list does not depend on the period, and one before the history costs no read.
   const count = { service: board.services.size, site: board.sites?.length, node: board.nodes.size }[type];
-  const path = board.stale ? undefined : `past/${type}/objects?since=${minute - 1}&until=${minute}`;
-  const { value, error } = useFetch<PastObjects>(path, count);
+  const path = board.stale ? undefined : `past/${type}/objects?since=1&until=2`;
+  const { value, error } = useFetch<PastObjects>(path, `${count} ${Math.floor(board.atMs / 60_000)}`);
   return { removed: value && byName(value.Objects.filter(({ Removed }) => Removed)), error };
 }
 

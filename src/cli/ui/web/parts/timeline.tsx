@@ -40,7 +40,8 @@ export function Timeline<History extends PastPeriods>(props: Props<History>) {
   const { since, until } = view.zoom ?? recent;
   const { value, error } = useFetch<Answer<History>>(`${path}/timeline?since=${since}&until=${until}`, recent);
   // The charts do not wait for this answer, for which the leader looks at each minute.
-  const coverage = useFetch<Coverage>(`past/node/objects?since=${since}&until=${until}`, recent).value;
+  const [type, name] = path.split(/s\/(.*)/);
+  const coverage = useFetch<Coverage>(`past/${type}/objects?since=${since}&until=${until}&name=${name}`, recent).value;
   const shown = useMemo(() => value && { ...frameOf(value), groups: groups(value.history) }, [value]);
   const frame: Frame | undefined = shown && { ...shown, cursor, point, selected: view.selected, select };
   const aside = (
