@@ -187,7 +187,7 @@ export interface Container {
   readonly volumes?: readonly string[];
   /** The ID of the container whose namespaces it joins. */
   readonly ownerId?: string | undefined;
-  /** The least that its log holds once rotation has deleted a file. Absent: unknown, or nothing is deleted. */
+  /** The least that its log holds once rotation has deleted lines. 0: unknown, or nothing. Absent: it keeps all lines. */
   readonly fullLogBytes?: number;
 }
 

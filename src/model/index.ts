@@ -152,7 +152,7 @@ export * from "./tasks/errors.ts";
 export * from "./tasks/exec.ts";
 export { crashesEngine, validateHealthTest } from "./tasks/health.ts";
 export * from "./tasks/identity.ts";
-export { byTimestamp, LogSearch, timestampOf, withoutFilter } from "./tasks/log-search.ts";
+export { byTimestamp, inLogBatches, searchLogs, timestampOf, withoutFilter } from "./tasks/log-search.ts";
 export * from "./tasks/logs.ts";
 export * from "./tasks/names.ts";
 export * from "./tasks/network-errors.ts";

@@ -138,7 +138,7 @@ export { type Closure, type RoutesOfName, signInRouteOf } from "./sites/sign-in.
 export { claimsOfRevision, type ServiceClaim, type Site, siteNamed, sitesAround, sitesOf } from "./sites/sites.ts";
 export { Store, type Writer } from "./store.ts";
 export { lacksNode, type PullState, pullingNodeFor, pullStateOf, successorToPullFor } from "./successors.ts";
-export { bury, nodeTombstone, removalGaps } from "./tombstones.ts";
+export * from "./tombstones.ts";
 export { atOnce, mapInSteps, Turns } from "./turns.ts";
 export type { View } from "./view.ts";
 export { isVisitor, taskTakenOverBy, visitorsCutOffFrom } from "./visitors.ts";

@@ -1,24 +1,31 @@
 // Remembers removed services and nodes, because a node keeps logs and requests under the ID of their service.
 //
 // After `compose down` and `up`, `shop_web` has a new ID, and a tombstone has the old one under the same name. Its stack
-// decides who may read the old logs. The tombstone of a node says which period may be missing.
+// decides who may read the old logs. The tombstone of a node says which period may be missing, and the mark `ran/<ID>`
+// of a service says on which nodes its deleted tasks ran.
 
 import { millis } from "../base/index.ts";
+import { JournalMark } from "../gen/skep/v1/journal.ts";
 import { type Node, NodeState } from "../gen/skep/v1/objects.ts";
 import { Tombstone } from "../gen/skep/v1/tombstone.ts";
-import { logTimeText, nodeName } from "../model/index.ts";
+import { nodeName } from "../model/index.ts";
 import type { Transaction } from "./draft.ts";
 import { mayWrite } from "./format.ts";
 import type { View } from "./view.ts";
 
 /** @limit Logs and dashboards: removed services and nodes that the log commands know of */
 const tombstonesMax = 5_000;
+/** @limit Logs and dashboards: nodes that are noted for a service's deleted tasks; beyond it, any node may have their logs */
+const notedNodesMax = 50;
+/** A mark names a node by the start of its ID, so that those of many deletions fit one transaction. */
+const keyLength = 8;
 
 /** Call it in the transaction that deletes the service or the node. */
 export function bury(tx: Transaction, tombstone: Tombstone): void {
   if (!mayWrite(tx, "tombstone")) return;
   const oldest = oldestOfFullTable(tx);
   if (oldest) tx.delete("tombstone", oldest.id);
+  if (oldest && nodesOf(tx, oldest.id).length > 0) tx.delete("journalMark", `ran/${oldest.id}`);
   tx.put("tombstone", tombstone);
 }
 
@@ -28,18 +35,42 @@ export function nodeTombstone(node: Node): Tombstone {
   return Tombstone.fromPartial({ id, isNode: true, name: nodeName(node), createdMs: millis(meta?.createdAt), downMs });
 }
 
-/** Says what may be missing between two times because of removals. `createdMs`: since when the services existed. */
-export function removalGaps(view: View, sinceMs: number, untilMs: number, createdMs: number) {
-  const gaps = [...view.table("tombstone").all()]
-    .filter((each) => each.isNode && each.createdMs <= untilMs && endOf(each) >= Math.max(sinceMs, createdMs))
-    .map((node) => ({ node, text: `it was removed from the swarm with its logs up to ${logTimeText(endOf(node))}` }));
-  const oldest = oldestOfFullTable(view);
-  if (!oldest || endOf(oldest) < sinceMs) return gaps;
-  const text = `the swarm has forgotten the services and nodes that were removed before ${logTimeText(endOf(oldest))}`;
-  return [...gaps, { node: { id: "unknown", name: "unknown" }, text }];
+/** Deletes a task, and notes its node, which may keep its lines. */
+export function deleteTask(tx: Transaction, id: string): void {
+  const { serviceId = "", nodeId = "" } = tx.table("task").get(id) ?? {};
+  tx.delete("task", id);
+  const service = tx.table("service").get(serviceId);
+  const hasPast = service ? !service.oneOffOf : tx.table("tombstone").get(serviceId) !== undefined;
+  if (!hasPast || nodeId === "" || !mayWrite(tx, "tombstone") || isNoted(tx, serviceId, nodeId)) return;
+  const state = [...nodesOf(tx, serviceId), nodeId.slice(0, keyLength)].join(" ");
+  tx.put("journalMark", JournalMark.fromPartial({ id: `ran/${serviceId}`, state }));
 }
 
-const endOf = ({ downMs, meta }: Tombstone): number => downMs ?? millis(meta?.createdAt);
+/** Stores that tasks have been deleted without a note until now, as before an upgrade or a restore. */
+export function beginNotingNodes(tx: Transaction): void {
+  if (mayWrite(tx, "tombstone")) tx.put("journalMark", JournalMark.fromPartial({ id: "ran/" }));
+}
+
+/** Since when each removal has left a tombstone or a note. */
+export function notedSinceMs(view: View): number {
+  return mayWrite(view, "tombstone") ? millis(view.table("journalMark").get("ran/")?.meta?.updatedAt) : Infinity;
+}
+
+/** False only if no task of the services has been on the node since that time. */
+export function mayHaveRunOn(view: View, serviceIds: readonly string[], nodeId: string, sinceMs: number): boolean {
+  const hasTask = (id: string) => [...view.table("task").by("service", id)].some((task) => task.nodeId === nodeId);
+  return sinceMs < notedSinceMs(view) || serviceIds.some((id) => isNoted(view, id, nodeId) || hasTask(id));
+}
+
+/** 0: no tombstone has been dropped. */
+export const forgottenUntilMs = (view: View): number => millis(oldestOfFullTable(view)?.meta?.createdAt);
+
+function isNoted(view: View, serviceId: string, nodeId: string): boolean {
+  const keys = nodesOf(view, serviceId);
+  return keys.length > notedNodesMax || keys.includes(nodeId.slice(0, keyLength));
+}
+
+const nodesOf = (view: View, id: string) => view.table("journalMark").get(`ran/${id}`)?.state.split(" ") ?? [];
 
 const oldestOfFullTable = (view: View): Tombstone | undefined =>
   view.table("tombstone").size >= tombstonesMax ? view.table("tombstone").oldest() : undefined;

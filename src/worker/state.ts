@@ -1,7 +1,10 @@
 // What a node remembers of its tasks: assignments, the last status of each, and the boot in which they ran.
 
 import type { MigrationState, NetworkHead, TaskAssignment } from "../gen/skep/v1/dispatcher.ts";
-import type { TaskStatus } from "../gen/skep/v1/objects.ts";
+import type { NodeDescription, TaskStatus } from "../gen/skep/v1/objects.ts";
+
+/** When the node last deleted history to free disk space. */
+export type Deletions = Pick<NodeDescription, "logsDeletedAt" | "usageDeletedAt">;
 
 export type LocalChange =
   | { readonly kind: "assignment"; readonly assignment: TaskAssignment }
@@ -10,6 +13,7 @@ export type LocalChange =
   | { readonly kind: "memo"; readonly taskId: string; readonly memo: ContainerMemo }
   | { readonly kind: "forget"; readonly taskId: string; readonly mustSync?: boolean }
   | { readonly kind: "boot"; readonly bootId: string }
+  | { readonly kind: "deletions"; readonly deletions: Deletions }
   | { readonly kind: "migration"; readonly migration: MigrationState | undefined }
   | {
       readonly kind: "network";
@@ -77,6 +81,7 @@ export interface LocalContent {
   readonly networks: readonly LocalNetwork[];
   /** The migration from Docker's swarm mode, as a leader last described it. */
   readonly migration?: MigrationState;
+  readonly deletions?: Deletions;
   /** A leader may know of an end that is missing in `tasks`. */
   readonly isOutdated?: boolean;
 }
@@ -102,6 +107,7 @@ export class MemoryState implements LocalState {
   #bootId: string | undefined;
   #isOutdated = false;
   #migration: MigrationState | undefined;
+  #deletions: Deletions | undefined;
 
   load(): Promise<LocalContent> {
     const tasks = [...this.#assignments.values()].map((assignment) => ({
@@ -116,6 +122,7 @@ export class MemoryState implements LocalState {
       tasks,
       networks,
       ...(this.#migration && { migration: this.#migration }),
+      ...(this.#deletions && { deletions: this.#deletions }),
       ...(this.#isOutdated && { isOutdated: true }),
     });
   }
@@ -155,6 +162,9 @@ export class MemoryState implements LocalState {
         return;
       case "boot":
         this.#bootId = change.bootId;
+        return;
+      case "deletions":
+        this.#deletions = change.deletions;
         return;
       case "migration":
         this.#migration = change.migration;

@@ -1,6 +1,6 @@
 // Puts the worker of one node together: agent, tasks, engine watch and reporter.
 
-import { firstMessages, millis, type WallTime, wallTime } from "../base/index.ts";
+import { firstMessages, millis, wallTime } from "../base/index.ts";
 import { type DiskSpace, GoodbyeReason, type MigrationState } from "../gen/skep/v1/dispatcher.ts";
 import { type NodeDescription, TaskState } from "../gen/skep/v1/objects.ts";
 import { DockerSwarmGuard } from "../migration/worker/index.ts";
@@ -32,6 +32,7 @@ import { RebootWatch } from "./reboot-watch.ts";
 import { SiteFirewall } from "./sites/firewall.ts";
 import { HalfClosed } from "./sites/half-closed.ts";
 import { Sites } from "./sites/sites.ts";
+import type { Deletions } from "./state.ts";
 import type { Leftover } from "./tasks/other-containers.ts";
 import { setHold } from "./tasks/requests.ts";
 import type { TaskSummary } from "./tasks/summary.ts";
@@ -73,7 +74,7 @@ export class Worker {
   readonly #awaitingClient: AwaitingClient = new Map();
   readonly #duplicateError: string | undefined;
   readonly #start: Pick<DaemonFacts, "bootId" | "instanceId">;
-  readonly #deletions: { logsDeletedAt?: WallTime; usageDeletedAt?: WallTime } = {};
+  #deletions: Deletions = {};
   #runSignal: AbortSignal | undefined;
   #removal: Promise<void> = Promise.resolve();
 
@@ -113,7 +114,9 @@ export class Worker {
       new RetainedLogs(modules.retainedLogDirectory, {
         ...modules,
         hasScratchCopy: () => this.#transfers.hasScratchCopy,
-        onDeleted: () => this.historyDeleted("logs"),
+        beforeDeletion: () => this.announceDeletion("logs"),
+        bootId: options.bootId ?? "",
+        isServing: () => this.#sites.isServing,
       });
     this.#retainedLogs = retainedLogs;
     const node = () => this.#tasks.nodeFacts();
@@ -378,6 +381,7 @@ export class Worker {
     await this.#sites.recall();
     const content = await this.#modules.state.load();
     this.#dockerGuard.setMigration(content.migration);
+    this.#deletions = content.deletions ?? {};
     this.#networks.recall(content.networks);
     this.#tasks.restore(content);
     this.#networks.setTasks(this.#tasks.currentAssignments);
@@ -481,14 +485,17 @@ export class Worker {
   }
 
   async #diskMeasured(space: DiskSpace): Promise<void> {
-    const isDeleted = await this.#modules.usageCopy?.()?.diskMeasured(space, this.#transfers.hasScratchCopy);
-    if (isDeleted) this.historyDeleted("usage");
+    const announce = () => this.announceDeletion("usage");
+    await this.#modules.usageCopy?.()?.diskMeasured(space, this.#transfers.hasScratchCopy, announce);
   }
 
-  /** Has the leader record in the journal that this node has deleted history to free disk space. */
-  historyDeleted(what: "logs" | "usage"): void {
-    this.#deletions[`${what}DeletedAt`] = wallTime(this.#modules.clock.now());
+  /** Has the leader record in the journal that this node deletes history to free disk space. It stores that first. */
+  async announceDeletion(what: "logs" | "usage"): Promise<void> {
+    const { clock } = this.#modules;
+    this.#deletions = { ...this.#deletions, [`${what}DeletedAt`]: wallTime(clock.now()) };
+    this.#tasks.journal.write({ kind: "deletions", deletions: this.#deletions });
     this.factsChanged();
+    await this.#tasks.flushed();
   }
 
   /** Stores the migration, so that the node guards its volumes after a restart without a leader. */

@@ -76,7 +76,7 @@ describe("log requests", () => {
     ],
   ])("%s", async (query, read) => {
     expect((await get(`/services/web/logs?${query}`)).status).toBe(200);
-    expect(subscriptions).toEqual([{ selector: { kind: "service", id: webId, namesakeIds: [] }, read }]);
+    expect(subscriptions).toEqual([{ selector: expect.objectContaining({ kind: "service", id: webId }), read }]);
   });
 
   test.each([

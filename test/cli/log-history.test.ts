@@ -73,6 +73,13 @@ class Story {
       await this.cluster.advance(this.#random.int(40_000));
       host.startDaemon();
     },
+    "power cut": async (host) => {
+      this.mayLose = true;
+      host.powerOff();
+      host.logDisk?.crash("torn", this.#random);
+      await this.cluster.advance(this.#random.int(40_000));
+      host.powerOn();
+    },
     crash: async (host) => {
       for (const { id, phase } of host.engine.containers) if (phase.kind === "running") host.engine.killProcess(id);
     },

@@ -44,6 +44,15 @@ async function start(options: SimClusterOptions = {}) {
   return { cluster, skep, deploy, restart, disks, retained };
 }
 
+/** That of the deployer of a stack, or of a viewer. */
+async function commandLineAs(cluster: SimCluster, stack?: string) {
+  const { control } = cluster.leading ?? expect.unreachable();
+  const rights = { role: stack ? AccessRole.DEPLOYER : AccessRole.VIEWER, stacks: stack ? [stack] : [], grants: [] };
+  const request = { name: stack ?? "guest", rights, publicKey: stack ?? "guest", validMs: 1e9, serverNames: [] };
+  const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
+  return commandLineOf(cluster, { caller: { kind: "remote", address: "10.0.0.9", credentialId: credential.id } });
+}
+
 const linesOf = (...versions: number[]) => versions.flatMap((version) => [`start ${version}`, `order ${version}`]);
 const texts = ({ out }: { out: string }) => out.match(/(start|order) \d+/g) ?? [];
 const merged = { isMerged: true };
@@ -172,6 +181,59 @@ describe("the logs of replaced containers", () => {
     }
   });
 
+  test("are whole without a node on which the service has never run [moby#37336]", async () => {
+    const { cluster, skep, deploy } = await start({ hosts: 3 });
+    const on = (host: string) => ({ placement: { constraints: [`node.hostname==${host}`] } });
+    await deploy([1], { ...on("w2"), labels: {} }, "blog");
+    await deploy([1, 2, 3], on("w1"));
+    await deploy([2, 3, 4], { ...on("w1"), labels: {} }, "blog");
+    await cluster.do(cluster.leave(cluster.host("w2")));
+    cluster.host("w3").powerOff();
+    await cluster.advance(120_000);
+    await skep("compose -p shop down");
+    const read = await skep("stack logs --since 1h shop", merged);
+    expect([read.exit, texts(read)], read.out).toEqual([0, linesOf(1, 2, 3)]);
+    expect((await skep("service logs --since 1h blog_web")).err).toMatch(/reasons: node w2: it was removed[^,]*$/);
+  });
+
+  test("of a service that was removed before the upgrade are found, or named to its deployer", async () => {
+    const { cluster, skep, deploy, restart } = await start({ level: 10 });
+    await deploy([1, 2]);
+    await skep("stack rm shop");
+    await skep("node rm --force w2");
+    const read = async (run: typeof skep, line: string) => {
+      const { exit, out } = await run(line, merged);
+      return { exit, lines: texts({ out }), gaps: out.match(/it was removed|only an admin/g) };
+    };
+    const before = await read(skep, "stack logs --since 1h shop");
+    expect([before.gaps, before.lines.length > 0]).toEqual([["it was removed"], true]);
+    cluster.host("m1").level = 11;
+    await restart();
+    expect(cluster.store.cluster?.level).toBe(11);
+    const deployer = await commandLineAs(cluster, "shop");
+    expect(await read(skep, "stack logs --since 1h shop")).toEqual(before);
+    expect(await read(deployer, "stack logs --since 1h shop")).toEqual({ exit: 1, lines: [], gaps: ["only an admin"] });
+    await deploy([3]);
+    const all = { ...before, lines: [...before.lines, ...linesOf(3)] };
+    expect(await read(skep, "service logs --since 1h shop_web")).toEqual(all);
+    const own = { exit: 1, lines: linesOf(3), gaps: ["only an admin"] };
+    expect(await read(deployer, "service logs --since 1h shop_web")).toEqual(own);
+    expect(await read(deployer, "site logs --since 1h --status 5xx a.test")).toMatchObject({ gaps: ["only an admin"] });
+    expect(await read(deployer, "service logs --since 10s shop_web")).toMatchObject({ exit: 0 });
+  });
+
+  test("survive a removal on a node that is slow to begin their copy", async () => {
+    const { cluster, skep, deploy, disks } = await start({ hosts: 1 });
+    await deploy([1]);
+    for (const disk of disks) disk.delayMs.open = 8_000;
+    await skep("compose -p shop down");
+    await cluster.advance(60_000);
+    for (const disk of disks) disk.delayMs.open = 0;
+    await deploy([2]);
+    const read = await skep("service logs --since 1h shop_web", merged);
+    expect([read.exit, texts(read)], read.out).toEqual([0, linesOf(1, 2)]);
+  });
+
   test("of a removed service are reported as missing by a node of 0.10", async () => {
     const { cluster, skep, deploy, restart } = await start({ hosts: 1 });
     await deploy([1]);
@@ -192,6 +254,8 @@ describe("the logs of replaced containers", () => {
       const beganMs = cluster.clock.monotonic();
       await deploy([2, 3, 4]);
       durations.push(Math.round((cluster.clock.monotonic() - beganMs) / 1000));
+      // A removal waits a minute for the copy to begin.
+      await cluster.advance(60_000);
       expect(cluster.containers().length).toBeLessThan(3);
     }
     expect(durations[1]).toBe(durations[0]);
@@ -219,7 +283,8 @@ describe("the logs of replaced containers", () => {
 
   test("need no node that was down before the period, and name one that went down in it", async () => {
     const { cluster, skep, deploy } = await start();
-    await deploy([1], { placement: { constraints: ["node.hostname==w1"] } });
+    await deploy([1], { placement: { constraints: ["node.hostname==w2"] } });
+    await deploy([2, 3, 4], { placement: { constraints: ["node.hostname==w1"] } });
     cluster.host("w2").powerOff();
     await cluster.advance(120_000);
     expect((await skep("service logs --since 1h shop_web")).err).toContain(`${cluster.node("w2").id} is not available`);
@@ -267,6 +332,7 @@ describe("the requests of a site", () => {
     expect((await paths("--since 27s --until 12s")).paths).toBe("/order /order /slow /missing");
     // The proxy gives a restarted daemon its requests again.
     await restart();
+    await cluster.do(Promise.all(cluster.hosts.map((host) => host.stopDaemon("leaving"))));
     for (const host of cluster.hosts) host.powerOff();
     for (const host of cluster.hosts) host.powerOn();
     await cluster.advance(30_000);
@@ -282,6 +348,34 @@ describe("the requests of a site", () => {
     const followed = await skep("site logs -f --since 1h --status 5xx --format {{.Path}}", { interruptAtMs: 6_000 });
     expect(followed.out).toBe("/order\n/order\n/new\n");
     expect((await paths("--status 6xx")).err).toContain("status must be a code such as 404, a class such as 5xx");
+  });
+
+  test("that a power cut may have cost are named, and those of a killed daemon are not lost", async () => {
+    const { cluster, restart, request, paths } = await startSite();
+    request("w1", "/early", 500);
+    await cluster.advance(180_000);
+    request("w1", "/killed", 500);
+    await restart();
+    expect(await paths("--since 1h --status 5xx")).toEqual({ exit: 0, paths: "/early /killed", err: "" });
+    const w1 = cluster.host("w1");
+    const lostMs = cluster.clock.now();
+    request("w1", "/lost", 500);
+    w1.powerOff();
+    await cluster.advance(30_000);
+    w1.powerOn();
+    await cluster.advance(30_000);
+    const cut = await paths("--since 1h --status 5xx");
+    const gap =
+      /^The access log of node w1 is incomplete: some requests between (\S+) and (\S+) are missing, because the host stopped while they were only in memory\n$/;
+    const [, from = "", to = ""] = gap.exec(cut.err) ?? expect.fail(cut.err);
+    expect(cut).toMatchObject({ exit: 1, paths: "/early /killed" });
+    expect([Date.parse(from) <= lostMs, Date.parse(from) > lostMs - 70_000, Date.parse(to) > lostMs]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+    for (const period of ["--since 20s", "--since 1h --until 3m"])
+      expect(await paths(`${period} --status 5xx`), period).toMatchObject({ exit: 0, err: "" });
   });
 
   test("follow the site through down and up, a rename and a removal", async () => {
@@ -329,20 +423,9 @@ describe("the requests of a site", () => {
 
   test("and the logs are closed to a viewer and to other stacks' deployers, also after a name is reused", async () => {
     const { cluster, skep, deploy, request } = await startSite();
-    const as = async (stack?: string) => {
-      const { control } = cluster.leading ?? expect.unreachable();
-      const rights = {
-        role: stack ? AccessRole.DEPLOYER : AccessRole.VIEWER,
-        stacks: stack ? [stack] : [],
-        grants: [],
-      };
-      const request = { name: stack ?? "guest", rights, publicKey: stack ?? "guest", validMs: 1e9, serverNames: [] };
-      const { credential } = await cluster.do(control.credentials.create(control.requestId(), request));
-      return commandLineOf(cluster, { caller: { kind: "remote", address: "10.0.0.9", credentialId: credential.id } });
-    };
-    const viewer = await as();
-    const shop = await as("shop");
-    const blog = await as("blog");
+    const viewer = await commandLineAs(cluster);
+    const shop = await commandLineAs(cluster, "shop");
+    const blog = await commandLineAs(cluster, "blog");
     await deploy([2, 3]);
     request("w1", "/secret", 500);
     await cluster.advance(2_000);

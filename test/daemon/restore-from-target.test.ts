@@ -66,6 +66,21 @@ test("the end of a drill takes nothing from an original that still runs", async 
   expect(viewOf(first).cluster?.backups?.isSuspended).toBeFalsy();
 });
 
+test("the journal names the time between the backup and the restore as a gap, and no later one", async () => {
+  await must(first, "service create -d --name kept --replicas 0 --no-resolve-image a");
+  await backUp();
+  await must(first, "service create -d --name lost --replicas 0 --no-resolve-image a");
+  await first.stop();
+  const { next } = await restore();
+  const { exit, out, err } = await skep(next, "system history --since 1h");
+  expect([exit, out.match(/Service \w+ was created|restored from a backup/g)]).toEqual([
+    1,
+    ["Service kept was created", "restored from a backup"],
+  ]);
+  expect(err).toMatch(/WARNING: The swarm was restored at \S+, and lacks the entries since its backup/);
+  expect(await skep(next, `system history --since ${Date.now() / 1000}`)).toMatchObject({ exit: 0, err: "" });
+});
+
 describe("revoked access", () => {
   const accessOf = async (at: TestNode) =>
     (await must(at, "access ls --format {{.Name}}:{{.Stacks}}:{{.Expires}}")).replace(/in \d.*/g, "valid");

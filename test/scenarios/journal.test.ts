@@ -329,19 +329,23 @@ test.each([2, -2])("entries have the swarm's time if the leader's clock is off b
   expect(entries[0]?.Message).toContain("shop_web (created)");
 });
 
-test("a node's deletion of history has an entry, also if no manager led at the time", async () => {
+test("a node's deletion of history has an entry, also if no manager led, and its daemon died meanwhile", async () => {
   const { cluster, messages } = await start();
   const w1 = cluster.host("w1");
   cluster.manager.crash();
-  w1.worker?.historyDeleted("logs");
+  await cluster.do(w1.worker?.announceDeletion("logs") ?? expect.unreachable());
+  w1.killDaemon();
+  w1.startDaemon();
   await cluster.startManager();
   await cluster.advance(10_000);
-  w1.worker?.historyDeleted("logs");
+  await cluster.do(w1.worker?.announceDeletion("logs") ?? expect.unreachable());
   await cluster.advance(2_000);
   await cluster.do(w1.stopDaemon());
   w1.startDaemon();
   await cluster.advance(5_000);
+  const deleted = "Node w1 deleted retained logs or requests, because its disk stayed nearly full.";
   expect(await messages("--filter node=w1 --filter severity=warning")).toEqual([
-    "Node w1 deleted retained logs or requests, because its disk stayed nearly full. ×2",
+    `${deleted} ×2`,
+    expect.stringContaining("stopped without notice"),
   ]);
 });

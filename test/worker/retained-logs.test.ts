@@ -4,14 +4,14 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Clock } from "../../src/base/index.ts";
 import { SwarmError, silentLog, silentMetrics } from "../../src/base/index.ts";
-import type { Engine } from "../../src/engine/index.ts";
+import type { Container, Engine } from "../../src/engine/index.ts";
 import { LogLine } from "../../src/gen/skep/v1/logs.ts";
 import { AccessLogRequest } from "../../src/gen/skep/v1/sites.ts";
 import { logTimestamp } from "../../src/model/index.ts";
 import { RetainedLogs } from "../../src/worker/logs/index.ts";
 import { withinBounds } from "../../src/worker/logs/retained/bounds.ts";
 import { RetainedLines } from "../../src/worker/logs/retained/lines.ts";
-import { linesAndRotation } from "../../src/worker/logs/retained/rotation.ts";
+import { beganMsOf, linesAndRotation } from "../../src/worker/logs/retained/rotation.ts";
 import { decodeBlocks, encodeBlock, nameOf, parseName, type Segment } from "../../src/worker/logs/retained/segment.ts";
 import { MemoryProxy } from "../../src/worker/sites/memory.ts";
 import { SimDisk } from "../simulator/disk.ts";
@@ -47,6 +47,8 @@ class Node {
   hasScratchCopy = false;
   /** Those that the journal gets. */
   deletions = 0;
+  /** Replaces the engine of the next daemon. */
+  engine: Engine | undefined;
   proxy = new MemoryProxy();
   logs: RetainedLogs;
   readonly #containers = new Map<string, readonly Written[]>();
@@ -106,11 +108,7 @@ class Node {
       return { lines, gaps: gaps.map(({ message }) => message) };
     }
     const options = { follow: false, since: `${sinceMs / 1000}`, stdout: true, stderr: true, tail };
-    const retained = new RetainedLines(
-      this.logs.files,
-      { id: "", serviceId, taskId: "", namesakeIds: [], options },
-      undefined,
-    );
+    const retained = new RetainedLines(this.logs.files, { id: "", serviceId, taskId: "", namesakeIds: [] }, options);
     const items = [...retained.beginning()];
     for (const source of await retained.sources(() => true)) for await (const some of source) items.push(...some);
     return {
@@ -148,8 +146,24 @@ class Node {
     };
     const { clock, random, proxy } = this;
     const disks = { dataDir: "", seesEngine: false, measure };
-    const hooks = { hasScratchCopy: () => this.hasScratchCopy, onDeleted: () => this.deletions++ };
-    const modules = { clock, random, log: silentLog, metrics: silentMetrics, engine, disks, proxy, ...hooks };
+    const hooks = {
+      hasScratchCopy: () => this.hasScratchCopy,
+      beforeDeletion: async () => {
+        this.deletions += 1;
+      },
+      bootId: "boot",
+      isServing: () => true,
+    };
+    const modules = {
+      clock,
+      random,
+      log: silentLog,
+      metrics: silentMetrics,
+      engine: this.engine ?? engine,
+      disks,
+      proxy,
+      ...hooks,
+    };
     return new RetainedLogs({ disk: this.disk.mount(), path: "logs" }, modules);
   }
 }
@@ -244,6 +258,56 @@ test("a log that is corrupt in the engine keeps its lines before the damage, and
   node.readableLines = 5;
   await node.replaceContainer("busy", 5);
   expect((await node.read("busy", node.clock.now() - 2 * hourMs)).gaps).toEqual([expect.stringContaining("rotated")]);
+});
+
+test("a log without a known size is incomplete once its first line has gone, also after a restart and in its copy", async () => {
+  const rotates = fc.asyncProperty(
+    fc.constantFrom(1, 3_600_000),
+    fc.nat(3),
+    fc.boolean(),
+    async (silentMs, gone, isCopied) => {
+      const node = new Node(1);
+      await node.logs.files.sweep();
+      const createdMs = node.clock.now() + 1;
+      const times = [0, 1, 2, 3].map((at) => createdMs + silentMs + 1_000 * at);
+      const container = { id: "c", name: "c", labels: { "com.docker.swarm.task.id": "c" }, createdMs, fullLogBytes: 0 };
+      let kept = times;
+      node.engine = {
+        inspect: async () => ({ ...container, state: { kind: "exited" } }),
+        async *logs() {
+          for (const atMs of kept) yield { stream: "stdout", timestamp: logTimestamp(atMs), line: Buffer.from("x") };
+        },
+      } as unknown as Engine;
+      await node.restart();
+      const origin = { serviceId: "web", source: "c", taskId: "c", slot: 1 };
+      await node.logs.copier.started(origin, container as unknown as Container, signal);
+      node.elapsedMs += 2 * hourMs;
+      kept = times.slice(gone);
+      await node.restart();
+      expect(await node.read("web", createdMs)).toEqual({ lines: [], gaps: [] });
+      if (isCopied) await node.logs.copier.beforeRemoval({ ...origin, endedMs: node.clock.now() }, signal);
+      const log = { ...container, beganMs: await beganMsOf(node.logs.files, "c") };
+      const read = await Array.fromAsync(
+        linesAndRotation(node.engine, log, { follow: false }, node.clock.now(), signal),
+      );
+      expect(read.filter((each) => "loss" in each)).toMatchObject(gone ? [{ fromMs: times[0], toMs: kept[0] }] : []);
+      const { lines, gaps } = await node.read("web", createdMs);
+      expect([lines.length, gaps.length]).toEqual(isCopied ? [kept.length, Number(gone > 0)] : [0, 0]);
+    },
+  );
+  await fc.assert(rotates, { seed: freshSeed(1), numRuns: 30 });
+});
+
+test("a queued copy has its gap after a power cut", async () => {
+  const node = new Node(1);
+  await node.logs.files.sweep();
+  node.elapsedMs += dayMs;
+  await node.replaceContainer("web", 3);
+  node.disk.crash("nothing", node.random);
+  await node.restart();
+  expect((await node.read("web", node.clock.now() - 2 * hourMs)).gaps).toEqual([
+    expect.stringContaining("are missing"),
+  ]);
 });
 
 test("a shortage deletes lines only if it lasts, is no scratch copy, and ends with the deletion", async () => {

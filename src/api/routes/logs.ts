@@ -1,17 +1,27 @@
 // /services/{id}/logs and /tasks/{id}/logs
 
-import { type Clock, millis } from "../../base/index.ts";
+import type { Clock } from "../../base/index.ts";
 import { isBelow, type RemovedService, stackLabel, toJson } from "../../docker/index.ts";
 import type { LogReadOptions } from "../../gen/skep/v1/logs.ts";
-import type { Tombstone } from "../../gen/skep/v1/tombstone.ts";
-import { findService, findTask, nameKey, revisionId, specOf } from "../../manager/control/index.ts";
+import {
+  agentCan,
+  findService,
+  findTask,
+  mayHaveRunOn,
+  nameKey,
+  serviceTombstone,
+  specOf,
+  taskSpecOf,
+} from "../../manager/control/index.ts";
 import {
   composeServiceLabel,
   type LogPart,
   type LogSelector,
   logFiltersHeader,
+  logPeriodOf,
   logTimestamp,
-  managesStack,
+  nodeName,
+  permissionDenied,
   type SwarmLine,
   settingOf,
 } from "../../model/index.ts";
@@ -20,6 +30,7 @@ import type { LeaderCall } from "../call.ts";
 import { decodeLogQuery } from "../decode/log-query.ts";
 import { encodeErrorFrame, encodeLogLine, type LogFormat } from "../encode/log-lines.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
+import { type Removed, removalGaps, removals, removedMs, withheldText } from "../journal/removals.ts";
 import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
 
@@ -28,8 +39,12 @@ export const logRoutes: readonly Route[] = [
   logRoute("task", (call) => {
     const { view } = call.control;
     const task = findTask(view, call.id);
-    const revisionSpec = view.table("revision").get(revisionId(task.serviceId, task.revision))?.spec;
-    return logs(call, { kind: "task", id: task.id }, readOf(call), revisionSpec?.task?.container?.tty ?? false);
+    return logs(
+      call,
+      { kind: "task", id: task.id },
+      readOf(call),
+      taskSpecOf(view, task).task?.container?.tty ?? false,
+    );
   }),
   atLeader("GET", "/skep/v1/services/removed", ["read", "service", "logs", filteredByHandler], listRemoved),
 ];
@@ -38,24 +53,41 @@ export const logRoutes: readonly Route[] = [
 function serviceLogs(call: LeaderCall): ApiResponse {
   const { view } = call.control;
   const read = readOf(call);
-  const removed = read.retained || read.filter?.failed ? removedServices(call) : [];
+  const removed = read.retained || read.filter?.failed ? removals(call) : undefined;
   const isPresent = [...view.table("service").by("name", nameKey(call.id))].some(({ name }) => name === call.id);
-  const gone = isPresent ? undefined : removed.findLast(({ id, name }) => [id, name].includes(call.id));
-  const service = gone ? undefined : findService(view, call.id);
-  const { id = "", name } = service ?? gone ?? {};
-  const namesakeIds = removed.filter((each) => each.name === name && each.id !== id).map((each) => each.id);
-  const isTty = Boolean(service && specOf(view, service).task?.container?.tty);
-  return logs(call, { kind: "service", id, namesakeIds }, { ...read, follow: read.follow && !gone }, isTty);
+  const gone = removed?.findLast(({ id, name, isNode }) => !isPresent && !isNode && [id, name].includes(call.id));
+  if (gone?.isWithheld) throw permissionDenied(withheldText(gone), "outside-stacks");
+  if (gone) return logs(call, pastSelector(call, gone, removed ?? [], read), { ...read, follow: false }, false);
+  const service = findService(view, call.id);
+  const past = removed && pastSelector(call, serviceTombstone(view, service), removed, read);
+  return logs(call, past ?? { kind: "service", id: service.id }, read, !!specOf(view, service).task?.container?.tty);
 }
 
-/** Those whose logs the caller may read. */
-export function removedServices({ control, rights }: LeaderCall): readonly Tombstone[] {
-  return [...control.view.table("tombstone").all()].filter((each) => !each.isNode && managesStack(rights, each.stack));
+function pastSelector(call: LeaderCall, last: Removed, removed: readonly Removed[], read: LogReadOptions): LogSelector {
+  const { view } = call.control;
+  const period = logPeriodOf(read);
+  const earlier = removed.filter(({ id, name, isNode }) => !isNode && name === last.name && id !== last.id);
+  const readable = earlier.filter(({ isWithheld }) => !isWithheld);
+  const namesakeIds = readable.map(({ id }) => id);
+  const createdMs = Math.min(last.createdMs, ...readable.map((each) => each.createdMs));
+  const hasRunOn = (id: string) =>
+    mayHaveRunOn(view, [last.id, ...namesakeIds], id, Math.max(period.sinceMs, createdMs));
+  const nodes = removed.filter(({ id, isNode }) => isNode && hasRunOn(id));
+  const gaps = read.since ? removalGaps(call, [...nodes, ...earlier], period, createdMs) : [];
+  const text = "its version of Skep cannot read the logs of removed services";
+  for (const node of readable.some((each) => removedMs(each) >= period.sinceMs) ? view.table("node").all() : [])
+    if (!agentCan(node, "readsNamesakes") && hasRunOn(node.id))
+      gaps.push({ node: { id: node.id, name: nodeName(node) }, text });
+  return { kind: "service", id: last.id, namesakeIds, createdMs, gaps };
 }
 
 function listRemoved(call: LeaderCall): ApiResponse {
-  const removed = settingOf("log-retention", call.control.view.cluster) === "off" ? [] : removedServices(call);
-  const listed = removed.map(({ id, name, stack, composeKey, meta }): RemovedService => {
+  const removed =
+    settingOf("log-retention", call.control.view.cluster) === "off"
+      ? []
+      : removals(call).filter(({ isNode }) => !isNode);
+  const listed = removed.map((each): RemovedService => {
+    const { id, name, stack, composeKey } = each;
     const ContainerSpec = { Labels: composeKey ? { [composeServiceLabel]: composeKey } : {} };
     const Spec = {
       Name: name,
@@ -63,7 +95,7 @@ function listRemoved(call: LeaderCall): ApiResponse {
       Mode: {},
       TaskTemplate: { ContainerSpec, ForceUpdate: 0 },
     };
-    return { ID: id, Spec, RemovedAt: new Date(millis(meta?.createdAt)).toISOString() };
+    return { ID: id, Spec, RemovedAt: new Date(removedMs(each)).toISOString() };
   });
   return jsonText(toJson(listed));
 }
@@ -90,13 +122,13 @@ function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiR
 
 /** If another manager serves the stream and disconnects, the stream still ends with an error for the client. */
 function endingWithError(answer: ApiResponse): ApiResponse {
-  const { body, headers } = answer;
-  if (body.kind !== "stream") return answer;
-  const { stream } = body;
-  const isFramed = Object.entries(headers).some(
-    ([name, value]) => name.toLowerCase() === framedHeader.toLowerCase() && value === "true",
-  );
-  const format = { framed: isFramed, timestamps: false, details: false };
+  if (answer.body.kind !== "stream") return answer;
+  const { stream } = answer.body;
+  const format = {
+    framed: new Headers(answer.headers).get(framedHeader) === "true",
+    timestamps: false,
+    details: false,
+  };
   async function* wholeFrames(): AsyncGenerator<Uint8Array, void, void> {
     try {
       yield* stream;

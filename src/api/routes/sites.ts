@@ -9,10 +9,10 @@ import { checkedInWrite, filteredByHandler } from "../access/deployer-rules.ts";
 import type { LeaderCall } from "../call.ts";
 import { decodeRequestFilter } from "../decode/log-query.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
+import { removalGaps, removals } from "../journal/removals.ts";
 import { pastRangeOf, pastService } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
-import { removedServices } from "./logs.ts";
 
 const maintenancePath = "/skep/v1/sites/{id}/maintenance";
 
@@ -52,10 +52,8 @@ function setMaintenance(isOn: boolean) {
 }
 
 async function readLogs(call: LeaderCall): Promise<ApiResponse> {
-  const {
-    query,
-    control: { view },
-  } = call;
+  const { query, control } = call;
+  const { view } = control;
   const tail = query.get("tail") || "100";
   if (!/^\d+$/.test(tail) || Number(tail) > siteLogLinesMax)
     throw new SwarmError("InvalidArgument", `tail must be a whole number from 0 to ${siteLogLinesMax}`);
@@ -63,12 +61,13 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   const isOwn = (service: Service): boolean => managesStack(call.rights, stackOf(specOf(view, service)));
   const cursor = query.get("cursor");
   // A request stays with the service that answered it, when its site passes to another service or is removed.
-  const removed = cursor === "" ? removedServices(call) : [];
+  const removed = cursor === "" ? removals(call) : [];
+  const earlier = removed.filter(({ isNode, isWithheld }) => !isNode && !isWithheld);
   const asked = query.get("service");
-  const named = asked && !removed.some(({ name }) => name === asked) ? findService(view, asked) : undefined;
+  const named = asked && !earlier.some(({ name }) => name === asked) ? findService(view, asked) : undefined;
   if (named && !isOwn(named)) throw permissionDenied(`service ${named.name} is not in your stacks`, "outside-stacks");
   const present = [...view.table("service").all()].filter(isOwn).map((each) => serviceTombstone(view, each));
-  const all = [...present, ...removed].filter(({ name }) => !asked || name === (named?.name ?? asked));
+  const all = [...present, ...earlier].filter(({ name }) => !asked || name === (named?.name ?? asked));
   const input = query.get("site");
   const site = input && (siteName(input) ?? findSite(view, input).name);
   const serving = all.filter(({ sites }) => (site ? sites.includes(site) : sites.length > 0));
@@ -77,13 +76,17 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
       throw permissionDenied(`the site ${site} is not in your stacks`, "outside-stacks");
   };
   if (!filter) requireSite();
+  const createdMs = Math.min(...serving.map((each) => each.createdMs));
   const log = await leaderPart(call, "accessLogs").read({
     services: new Map((filter ? all : serving).map(({ id, name }) => [id, name])),
     site,
     tail: Number(tail),
     cursor,
     filter,
-    createdMs: Math.min(...serving.map(({ createdMs }) => createdMs)),
+    createdMs,
+    gaps: filter?.sinceMs
+      ? removalGaps(call, removed, { ...filter, untilMs: filter.untilMs || Infinity }, createdMs)
+      : [],
   });
   // Only its requests may still show that a service has had the site.
   if (log.Entries.length === 0) requireSite();

@@ -44,7 +44,9 @@ function parseRotation(config: ReturnType<typeof object>): Pick<Container, "full
   // The driver's units are decimal.
   const [, size, unit = ""] = /^([\d.]+) ?([kmg]?)/.exec(options["max-size"]?.toLowerCase() ?? "") ?? [];
   const fullLogBytes = Number(size) * 1000 ** ["", "k", "m", "g"].indexOf(unit) * (Number(options["max-file"]) - 1);
-  return config["Type"] === "json-file" && fullLogBytes > 0 ? { fullLogBytes } : {};
+  const driver = text(config["Type"]) || "none";
+  if (driver === "json-file") return size === undefined ? {} : { fullLogBytes: fullLogBytes || 0 };
+  return driver === "none" ? {} : { fullLogBytes: 0 };
 }
 
 /** Returns the container that a HostConfig names in a mode such as `container:ID`. */

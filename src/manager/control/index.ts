@@ -17,10 +17,12 @@
  */
 export type { Happening, RowChange, Transaction, View } from "../../store/index.ts";
 export {
+  agentCan,
   allSpecsOf,
   atOnce,
   copiesRowOf,
   findImage,
+  forgottenUntilMs,
   heldSpecOf,
   isExternalVolume,
   isRepeat,
@@ -30,9 +32,11 @@ export {
   journalHeadOf,
   mapInSteps,
   mappedView,
+  mayHaveRunOn,
   nameKey,
   nestedVolumes,
   networkLackingNodeAddress,
+  notedSinceMs,
   pinned,
   predecessorOf,
   previewOf,

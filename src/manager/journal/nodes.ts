@@ -16,21 +16,24 @@ export const nodeSubject = subject({
   describe: nodeChanges,
 });
 
-/** The node tells only the time of its last deletion of each kind, and forgets it when its daemon restarts. */
+/** The node tells only the time of its last deletion of each kind, by its own clock. */
 export const deletionSubject = subject({
   table: "node",
-  stateOf({ description }) {
-    const times = [millis(description?.logsDeletedAt), millis(description?.usageDeletedAt)];
-    return times.some(Boolean) ? times : undefined;
-  },
+  stateOf: (row) => (deletionTimesOf(row).some(Boolean) ? deletionTimesOf(row) : undefined),
   *describe(row, before) {
-    const [logsMs, usageMs] = this.stateOf(row) ?? [];
-    const deleted = (action: string, what: string) =>
-      eventOf(row, action, "warning", `deleted ${what}, because its disk stayed nearly full`);
-    if (logsMs && logsMs !== before[0]) yield deleted("deleted-logs", "retained logs or requests");
-    if (usageMs && usageMs !== before[1]) yield deleted("deleted-usage", "its copy of the usage before the last day");
+    const [logsMs, usageMs] = deletionTimesOf(row);
+    const deleted = (action: string, what: string, atMs: number) => {
+      const firstMs = Math.min(writtenMs(row), atMs - (row.status?.clockSkew?.offsetMs ?? 0));
+      return eventOf(row, action, "warning", `deleted ${what}, because its disk stayed nearly full`, firstMs);
+    };
+    if (logsMs && logsMs !== before[0]) yield deleted("deleted-logs", "retained logs or requests", logsMs);
+    if (usageMs && usageMs !== before[1])
+      yield deleted("deleted-usage", "its copy of the usage before the last day", usageMs);
   },
 });
+
+const deletionTimesOf = ({ description }: Node) =>
+  [millis(description?.logsDeletedAt), millis(description?.usageDeletedAt)] as const;
 
 function eventOf(row: Node, action: string, severity: Happening["severity"], text: string, firstMs = writtenMs(row)) {
   const node = nodeName(row);

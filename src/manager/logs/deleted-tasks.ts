@@ -1,5 +1,5 @@
-// Remembers the deleted tasks whose retained lines a client got. The Docker CLI looks up the task of each line, and
-// ends with an error if it finds none.
+// Remembers the tasks whose retained lines a client got, for the time after their deletion. The Docker CLI looks up the
+// task of each line, and ends with an error if it finds none.
 
 import type { Clock } from "../../base/index.ts";
 import { Task, TaskState } from "../../gen/skep/v1/objects.ts";

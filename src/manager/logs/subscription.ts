@@ -1,21 +1,12 @@
 // One request for logs: the nodes that are asked, how far each has come, their lines in one order, and what is missing.
 
-import { type Clock, MergedStream, millis, SwarmError, secondsAfter, type Timer } from "../../base/index.ts";
-import type { LogBatch, LogFailure, LogSubscription } from "../../gen/skep/v1/logs.ts";
-import { NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
-import { type LogPart, nodeName, type SwarmLine, slotDetail } from "../../model/index.ts";
-import { agentCan, removalGaps, type Store } from "../../store/index.ts";
+import { type Clock, MergedStream, orAborted, SwarmError, secondsAfter, type Timer, within } from "../../base/index.ts";
+import type { LogBatch, LogFailure, LogLine, LogSubscription } from "../../gen/skep/v1/logs.ts";
+import { NodeState } from "../../gen/skep/v1/objects.ts";
+import { type LogPart, logLineBytes, nodeName, type SwarmLine, slotDetail } from "../../model/index.ts";
+import type { RowChange, Store } from "../../store/index.ts";
 import type { DeletedTasks } from "./deleted-tasks.ts";
-import { type PublishedOptions, publishedLines } from "./lines.ts";
-import {
-  createdMsOf,
-  isSelected,
-  type LogOwner,
-  type LogSubject,
-  mayLackLines,
-  readsPast,
-  targetsOf,
-} from "./targets.ts";
+import { isSelected, type LogSubject, mayLackLines, mayPublish, targetsOf } from "./targets.ts";
 import { incomplete, texts } from "./texts.ts";
 
 /**
@@ -38,8 +29,6 @@ const idleTimeoutMs = 5_000;
 const bufferedBytesMax = 2 * 1024 * 1024;
 /** The maximum number of reasons for missing lines that are kept. */
 const reasonsMax = 1_000;
-/** Memory that a line takes besides its bytes. */
-const lineOverheadBytes = 200;
 const slotPattern = new RegExp(`(?:^|,)${slotDetail}=(\\d{1,9})$`);
 
 export interface SubscriptionOptions extends LogSubject {
@@ -58,21 +47,21 @@ export interface SubscriptionModules {
 /** A node that was asked for lines. */
 interface NodeStream {
   /** One of the node's tasks: a warning about the node is shown as a line of this task. */
-  readonly task: LogOwner;
-  state: "asked" | "reading" | "done";
+  readonly taskId: string;
+  /** `missing`: the client was told so, and the node has not come back since. */
+  state: "open" | "done" | "missing";
   /** Runs until the node answers. */
   readonly responseTimer: Timer;
   /** The number of streams the node has opened: only the newest counts. */
   streams: number;
-  /** Whether the client was told that the node is missing, and it has not come back since. */
-  isReportedMissing: boolean;
   /** The time of the node's last line. */
-  last: string | undefined;
+  last?: string;
 }
 
 export class Subscription {
   readonly #options: SubscriptionOptions;
   readonly #modules: SubscriptionModules;
+  readonly #serviceId: string;
   readonly #stream: MergedStream<SwarmLine>;
   readonly #nodes = new Map<string, NodeStream>();
   readonly #reasons = new Set<string>();
@@ -82,45 +71,47 @@ export class Subscription {
   constructor(options: SubscriptionOptions, modules: SubscriptionModules) {
     this.#options = options;
     this.#modules = modules;
+    const { id } = options.selector;
+    this.#serviceId = modules.store.table("task").get(id)?.serviceId ?? id;
     const { follow, filter, retained } = options.read;
     const windowMs = follow ? followWindowMs : filter || retained ? searchWindowMs : historyWindowMs;
-    this.#stream = new MergedStream<SwarmLine>(
-      { windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf },
-      modules.clock,
-    );
+    const bytesOf = ({ content }: SwarmLine) => logLineBytes(content.$case === "line" ? content.line : undefined);
+    this.#stream = new MergedStream({ windowMs, expectMs, bytesMax: bufferedBytesMax, bytesOf }, modules.clock);
   }
 
   get follows(): boolean {
     return this.#options.read.follow;
   }
 
-  concerns(task: Task): boolean {
-    return isSelected(task, this.#options.selector);
+  /** Whether a change may have added or removed a node that this request follows. */
+  dependsOn({ table, id, row, previous }: RowChange): boolean {
+    if (table === "node") return this.#nodes.has(id) && !this.#isNodeUp(id);
+    if (table !== "task" || row?.nodeId === previous?.nodeId) return false;
+    return [row, previous].some((task) => task && isSelected(task, this.#options.selector));
   }
 
   /** Asks all nodes that have lines. */
   begin(): void {
-    const { nodes, unscheduled } = this.#targets();
+    const { nodes, unscheduled } = targetsOf(this.#modules.store, this.#options);
     for (const nodeId of nodes.keys()) this.#stream.expect(nodeId);
-    if (readsPast(this.#options)) this.#reportRemovals([...nodes.keys()]);
-    for (const [nodeId, task] of nodes) this.#requestFrom(nodeId, task);
+    for (const { node, text } of this.#options.selector.gaps ?? [])
+      this.#reportMissing(node ? `node ${node.name}: ${text}` : text, node?.id ?? "unknown");
+    for (const [nodeId, taskId] of nodes) this.#requestFrom(nodeId, taskId);
     if (this.follows) return;
     for (const taskId of unscheduled) this.#addReason(texts.unscheduled(taskId));
     this.#finishIfDone();
   }
 
-  /** Asks other nodes if the tasks of a followed request have changed. */
+  /** Gives up the nodes of a followed request that are down, and asks others if its tasks have moved. */
   retarget(): void {
     if (!this.follows || this.#closed.signal.aborted) return;
-    const { nodes, isGone } = this.#targets();
-    for (const [nodeId, task] of nodes) if (!this.#nodes.has(nodeId)) this.#requestFrom(nodeId, task);
-    for (const nodeId of [...this.#nodes.keys()]) if (!nodes.has(nodeId)) this.#drop(nodeId);
+    const { nodes, isGone } = targetsOf(this.#modules.store, this.#options);
+    for (const [nodeId, taskId] of nodes) if (!this.#nodes.has(nodeId)) this.#requestFrom(nodeId, taskId);
+    for (const nodeId of this.#nodes.keys()) {
+      if (!this.#isNodeUp(nodeId)) this.#giveUp(nodeId, texts.unavailable(nodeId));
+      if (!nodes.has(nodeId)) this.#drop(nodeId);
+    }
     if (isGone) this.#stream.finish();
-  }
-
-  /** The node's row changed: it may be down. */
-  nodeChanged(nodeId: string): void {
-    if (this.follows && !this.#isNodeUp(nodeId)) this.#giveUp(nodeId, texts.unavailable(nodeId));
   }
 
   /**
@@ -129,7 +120,7 @@ export class Subscription {
    */
   requestTo(nodeId: string): LogSubscription | undefined {
     const node = this.#nodes.get(nodeId);
-    if (!node || (node.state === "done" && !this.follows)) return undefined;
+    if (!node || this.#isDone(node)) return undefined;
     const { id, selector, read } = this.#options;
     const [serviceId, taskId] = selector.kind === "service" ? [selector.id, ""] : ["", selector.id];
     const options = node.last === undefined ? read : { ...read, tail: undefined, since: secondsAfter(node.last) };
@@ -140,16 +131,19 @@ export class Subscription {
    * Takes what a node publishes. Resolves when the node sent everything, or no more is wanted. Rejects when the stream
    * broke, or the node sent what it must not.
    */
-  async publish(nodeId: string, batches: AsyncIterableIterator<LogBatch>, signal: AbortSignal): Promise<void> {
+  async publish(nodeId: string, first: LogBatch | undefined, rest: AsyncIterator<LogBatch>, signal: AbortSignal) {
     const node = this.#nodes.get(nodeId);
     if (!node) throw new SwarmError("PermissionDenied", `node ${nodeId} was not asked for these logs`);
-    if (node.state === "done" && !this.follows) return;
-    const number = this.#read(node);
+    if (this.#isDone(node)) return;
+    node.responseTimer.cancel();
+    node.state = "open";
+    const number = ++node.streams;
     const isCurrent = (): boolean => this.#nodes.get(nodeId) === node && node.streams === number;
     const either = AbortSignal.any([signal, this.#closed.signal]);
+    const next = () => nextBatch(rest, either, this.follows ? undefined : this.#modules.clock);
     try {
-      await this.#stream.attach(nodeId, this.#linesOf(nodeId, node, batches, either));
-      if (isCurrent()) node.state = "done";
+      await this.#stream.attach(nodeId, this.#linesOf(nodeId, node, first, next));
+      if (isCurrent() && node.state === "open") node.state = "done";
     } catch (error) {
       if (this.#closed.signal.aborted || !isCurrent()) return;
       this.#giveUp(nodeId, texts.disconnected(nodeId));
@@ -190,8 +184,9 @@ export class Subscription {
     this.#stream.finish();
   }
 
-  #targets() {
-    return targetsOf(this.#modules.store, this.#options.selector, this.#options.read);
+  /** A request that follows takes a node back whenever it publishes again. */
+  #isDone({ state }: NodeStream): boolean {
+    return state !== "open" && !this.follows;
   }
 
   #isNodeUp(nodeId: string): boolean {
@@ -199,42 +194,23 @@ export class Subscription {
     return node !== undefined && node.status?.state !== NodeState.DOWN;
   }
 
-  /** nothing → asked. A node that is known to be down is not waited for. */
-  #requestFrom(nodeId: string, task: LogOwner): void {
+  /** A node that is known to be down is not waited for. */
+  #requestFrom(nodeId: string, taskId: string): void {
     const giveUp = (): void => this.#giveUp(nodeId, texts.unavailable(nodeId));
     const responseTimer = this.#modules.clock.after(firstResponseMs, giveUp);
-    this.#nodes.set(nodeId, {
-      task,
-      responseTimer,
-      state: "asked",
-      streams: 0,
-      isReportedMissing: false,
-      last: undefined,
-    });
+    this.#nodes.set(nodeId, { taskId, responseTimer, state: "open", streams: 0 });
     if (!this.#isNodeUp(nodeId)) giveUp();
     else this.#modules.touched(nodeId);
   }
 
-  /** asked, done → reading. Returns the number of its stream. */
-  #read(node: NodeStream): number {
-    node.responseTimer.cancel();
-    node.state = "reading";
-    node.isReportedMissing = false;
-    node.streams += 1;
-    return node.streams;
-  }
-
-  /**
-   * asked, reading → done, and the client is told. A request that follows takes the node back when it publishes again.
-   */
+  /** Tells the client, once. */
   #giveUp(nodeId: string, reason: string): void {
     const node = this.#nodes.get(nodeId);
-    if (!node || node.isReportedMissing) return;
+    if (!node || node.state === "missing") return;
     node.responseTimer.cancel();
-    node.state = "done";
-    node.isReportedMissing = true;
+    node.state = "missing";
     this.#stream.end(nodeId);
-    this.#reportMissing(reason, nodeId, node.task);
+    this.#reportMissing(reason, nodeId, node.taskId);
     this.#modules.touched(nodeId);
     this.#finishIfDone();
   }
@@ -246,82 +222,51 @@ export class Subscription {
     this.#modules.touched(nodeId);
   }
 
-  async *#linesOf(
-    nodeId: string,
-    node: NodeStream,
-    batches: AsyncIterableIterator<LogBatch>,
-    signal: AbortSignal,
-  ): AsyncGenerator<readonly SwarmLine[], void, void> {
-    const { clock } = this.#modules;
-    const lines = publishedLines(batches, {
-      nodeId,
-      clock,
-      signal,
-      silentMs: this.follows ? undefined : idleTimeoutMs,
-      taskOf: (taskId) => this.#taskOf(taskId, nodeId),
-      failed: (failure) => this.#reportFailure(failure, nodeId, node.task),
-    });
-    const seen = new Set<string>();
-    for await (const some of lines) {
-      if (this.#options.read.retained) for (const line of some) this.#noteTask(line, seen);
-      for (const { timestamp } of some) if (node.last === undefined || timestamp > node.last) node.last = timestamp;
-      yield some;
+  /** Ends when the node has sent everything. Throws when the node is silent, or sends what it must not (L1, L2). */
+  async *#linesOf(nodeId: string, node: NodeStream, first: LogBatch | undefined, next: () => Promise<typeof first>) {
+    const verdicts = new Map<string, boolean>();
+    const passes = (line: LogLine) => verdicts.getOrInsertComputed(line.taskId, () => this.#admit(line, nodeId));
+    for (let batch = first; batch; batch = await next()) {
+      for (const failure of batch.failures) this.#reportFailure(failure, nodeId, node);
+      yield batch.lines.filter(passes).map((line): SwarmLine => {
+        const { timestamp, taskId } = line;
+        if (node.last === undefined || timestamp > node.last) node.last = timestamp;
+        return { timestamp, nodeId, serviceId: this.#serviceId, taskId, content: { $case: "line", line } };
+      });
     }
   }
 
-  #taskOf(taskId: string, nodeId: string): ReturnType<PublishedOptions["taskOf"]> {
-    const task = this.#modules.store.table("task").get(taskId);
-    if (task && !this.concerns(task)) return undefined;
-    if (!readsPast(this.#options)) return task;
-    if (!/^[\w-]{1,64}$/.test(taskId)) return undefined;
-    return { nodeId: task?.nodeId ?? nodeId, serviceId: this.#options.selector.id, desiredState: TaskState.SHUTDOWN };
+  /** Decides about a task by its first line. */
+  #admit({ taskId, details }: LogLine, nodeId: string): boolean {
+    if (!mayPublish(this.#modules.store, this.#options, nodeId, taskId)) return false;
+    this.#keepKnown(taskId, nodeId, Number(slotPattern.exec(details)?.[1] ?? 0));
+    return true;
   }
 
-  /** Keeps a deleted task known for the client's lookup. */
-  #noteTask({ taskId: id, serviceId, nodeId, content }: SwarmLine, seen: Set<string>): void {
-    if (seen.has(id) || content.$case !== "line") return;
-    seen.add(id);
-    const task = this.#modules.store.table("task").get(id);
-    if (task && task.desiredState !== TaskState.REMOVE) return;
-    const slot = task?.slot ?? Number(slotPattern.exec(content.line.details)?.[1] ?? 0);
-    this.#modules.deletedTasks.add({ id, serviceId, nodeId, slot });
+  /** The task of a retained line may be deleted by the time that the client looks it up. */
+  #keepKnown(id: string, nodeId: string, storedSlot: number): void {
+    const { store, deletedTasks } = this.#modules;
+    const slot = store.table("task").get(id)?.slot ?? storedSlot;
+    if (this.#options.read.retained) deletedTasks.add({ id, serviceId: this.#serviceId, nodeId, slot });
   }
 
-  /** Reports the lines that went with a removed node, and those of a removed service that a node cannot read. */
-  #reportRemovals(nodeIds: readonly string[]): void {
+  #reportFailure({ taskId, message, retainedSinceMs }: LogFailure, nodeId: string, stream: NodeStream): void {
     const { store } = this.#modules;
-    const { selector, read } = this.#options;
-    const owner = { id: "", serviceId: selector.id };
-    const sinceMs = Number(read.since) * 1000;
-    const untilMs = Number(read.filter?.until || Infinity) * 1000;
-    for (const { node, text } of read.since ? removalGaps(store, sinceMs, untilMs, createdMsOf(store, selector)) : [])
-      this.#reportMissing(`node ${node.name}: ${text}`, node.id, owner);
-    if (!selector.namesakeIds?.some((id) => millis(store.table("tombstone").get(id)?.meta?.createdAt) >= sinceMs))
-      return;
-    for (const node of nodeIds.flatMap((id) => store.table("node").get(id) ?? []))
-      if (!agentCan(node, "readsNamesakes")) this.#reportMissing(texts.olderNode(nodeName(node)), node.id, owner);
-  }
-
-  #reportFailure(failure: LogFailure, nodeId: string, task: LogOwner): void {
-    const { store } = this.#modules;
-    const { taskId, message, retainedSinceMs } = failure;
     const node = this.#options.read.retained ? store.table("node").get(nodeId) : undefined;
     if (retainedSinceMs !== undefined && !(node && mayLackLines(store, this.#options, node, retainedSinceMs))) return;
-    const reason = node && taskId === "" ? `node ${nodeName(node)}: ${message}` : reasonOf(failure);
-    this.#reportMissing(reason, nodeId, task, taskId);
+    const subject = taskId ? `task ${taskId}: ` : node ? `node ${nodeName(node)}: ` : "";
+    this.#reportMissing(subject + message, nodeId, taskId || stream.taskId);
   }
 
   /** Tells the client that lines are missing: among the lines while following, otherwise at the end. */
-  #reportMissing(reason: string, nodeId: string, task: LogOwner, taskId = task.id): void {
+  #reportMissing(reason: string, nodeId: string, ownerId = ""): void {
     if (!this.follows) return this.#addReason(reason);
-    this.#warnings += 1;
-    const content = { $case: "warning", text: incomplete([reason]) } as const;
-    const { serviceId } = task;
-    const warning = { timestamp: "", nodeId, serviceId, taskId: taskId || task.id || serviceId, content };
+    const serviceId = this.#serviceId;
     // A service without tasks lends its ID to the warning.
-    if (this.#options.read.retained && !this.#modules.store.table("task").get(warning.taskId))
-      this.#modules.deletedTasks.add({ id: warning.taskId, serviceId, nodeId, slot: 0 });
-    void this.#stream.attach(`warning ${this.#warnings}`, [[warning]]);
+    const taskId = ownerId || serviceId;
+    this.#keepKnown(taskId, nodeId, 0);
+    const content = { $case: "warning", text: incomplete([reason]) } as const;
+    void this.#stream.attach(`warning ${++this.#warnings}`, [[{ timestamp: "", nodeId, serviceId, taskId, content }]]);
   }
 
   #addReason(reason: string): void {
@@ -329,16 +274,13 @@ export class Subscription {
   }
 
   #finishIfDone(): void {
-    if (this.follows) return;
-    for (const { state } of this.#nodes.values()) if (state !== "done") return;
-    this.#stream.finish();
+    if (!this.follows && this.#nodes.values().every((node) => this.#isDone(node))) this.#stream.finish();
   }
 }
 
-function reasonOf({ taskId, message }: LogFailure): string {
-  return taskId === "" ? message : `task ${taskId}: ${message}`;
-}
-
-function bytesOf({ content }: SwarmLine): number {
-  return lineOverheadBytes + (content.$case === "line" ? content.line.data.length + content.line.details.length : 0);
+/** Undefined: the node has sent everything. With a clock, it rejects if the node is silent for too long. */
+export async function nextBatch(batches: AsyncIterator<LogBatch>, signal: AbortSignal, clock: Clock | undefined) {
+  const next = () => orAborted(batches.next(), signal);
+  const step = await (clock ? within(clock, idleTimeoutMs, next) : next());
+  return step.done ? undefined : step.value;
 }

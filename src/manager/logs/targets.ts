@@ -1,12 +1,10 @@
 // Decides which nodes are asked for which logs. Pure.
 
-import { millis } from "../../base/index.ts";
+import { millis, SwarmError } from "../../base/index.ts";
 import type { LogReadOptions } from "../../gen/skep/v1/logs.ts";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import { firstSessionMs, type LogSelector, stateOf } from "../../model/index.ts";
-import type { View } from "../../store/index.ts";
-
-export type LogOwner = Pick<Task, "id" | "serviceId">;
+import { mayHaveRunOn, type View } from "../../store/index.ts";
 
 export interface LogSubject {
   readonly selector: LogSelector;
@@ -15,7 +13,7 @@ export interface LogSubject {
 
 export interface Targets {
   /** Node ids, each with one of its requested tasks: a warning about the node is shown as a line of this task. */
-  readonly nodes: ReadonlyMap<string, LogOwner>;
+  readonly nodes: ReadonlyMap<string, string>;
   /** Tasks that have no node yet. */
   readonly unscheduled: readonly string[];
   /** Whether the requested service or task is gone, so that no more lines can come. */
@@ -23,31 +21,35 @@ export interface Targets {
 }
 
 /** The nodes to ask. Without `follow`, tasks that never ran or are about to be deleted do not count (R-901). */
-export function targetsOf(view: View, selector: LogSelector, read: LogReadOptions): Targets {
+export function targetsOf(view: View, { selector, read }: LogSubject): Targets {
   const tasks = matching(view, selector).filter((task) => mayHaveLogs(view, task, selector, read.follow));
-  const nodes = new Map<string, LogOwner>();
-  for (const task of tasks) if (task.nodeId !== "" && !nodes.has(task.nodeId)) nodes.set(task.nodeId, task);
+  const nodes = new Map<string, string>();
+  for (const { id, nodeId } of tasks) if (nodeId !== "") nodes.getOrInsert(nodeId, id);
   const isGone = tasks.length === 0 && !view.table("service").get(selector.id);
-  // No row says where deleted tasks ran, so every node that was up within the period is asked.
+  const { id, namesakeIds = [], createdMs = 0 } = selector;
   if (readsPast({ selector, read }) && !(isGone && read.follow)) {
-    const fromMs = Math.max(Number(read.since) * 1000, createdMsOf(view, selector));
-    for (const { id, description, status } of view.table("node").all())
-      if (description && (status?.state !== NodeState.DOWN || millis(status.since) >= fromMs))
-        nodes.getOrInsert(id, { id: tasks[0]?.id ?? "", serviceId: selector.id });
+    const fromMs = Math.max(Number(read.since) * 1000, createdMs);
+    // A node that is up knows best whether it has lines of deleted tasks.
+    const mayHaveLines = ({ id: nodeId, status }: Node) =>
+      status?.state !== NodeState.DOWN ||
+      (millis(status.since) >= fromMs && mayHaveRunOn(view, [id, ...namesakeIds], nodeId, fromMs));
+    for (const node of view.table("node").all())
+      if (node.description && mayHaveLines(node)) nodes.getOrInsert(node.id, tasks[0]?.id ?? "");
   }
-  return { nodes, unscheduled: tasks.filter((task) => task.nodeId === "").map(({ id }) => id), isGone };
+  return { nodes, unscheduled: tasks.filter((task) => task.nodeId === "").map((task) => task.id), isGone };
 }
 
-/** Whether the request includes the lines of tasks that are deleted. */
-export function readsPast({ selector, read }: LogSubject): boolean {
-  return selector.kind === "service" && Boolean(read.retained || read.filter?.failed);
-}
-
-/** When the first service of this name was created. */
-export function createdMsOf(view: View, { id, namesakeIds = [] }: LogSelector): number {
-  const createdMs = (each: string): number =>
-    view.table("tombstone").get(each)?.createdMs ?? millis(view.table("service").get(each)?.meta?.createdAt);
-  return Math.min(...[id, ...namesakeIds].map(createdMs));
+/** Whether a node's lines of a task go to the client. Throws if the task is another node's (L1). */
+export function mayPublish(view: View, { selector, read }: LogSubject, nodeId: string, taskId: string): boolean {
+  const task = view.table("task").get(taskId);
+  if (task && !isSelected(task, selector)) return false;
+  if (task && task.nodeId !== nodeId) {
+    const message = `task ${taskId} is not assigned to node ${nodeId}: the node may not publish its logs`;
+    throw new SwarmError("PermissionDenied", message);
+  }
+  if (readsPast({ selector, read })) return /^[\w-]{1,64}$/.test(taskId);
+  // A client that looks up a task which is deleted, or about to be, would find nothing.
+  return task !== undefined && task.desiredState !== TaskState.REMOVE;
 }
 
 export function isSelected(task: Task, { kind, id, namesakeIds = [] }: LogSelector): boolean {
@@ -62,8 +64,13 @@ export function mayLackLines(view: View, { selector, read }: LogSubject, node: N
   const slots = Map.groupBy(matching(view, selector), ({ slot, nodeId }) => slot || nodeId);
   const firsts = [...slots.values()].map((tasks) => Math.min(...tasks.map(({ meta }) => millis(meta?.createdAt))));
   const untilMs = Math.min(beganMs, slots.size > 0 ? Math.max(...firsts) : beganMs);
-  const existedMs = Math.max(createdMsOf(view, selector), millis(node.meta?.createdAt)) + firstSessionMs;
-  return selector.kind === "service" && Math.max(Number(read.since) * 1000, existedMs) < untilMs;
+  const existedMs = Math.max(selector.createdMs ?? Infinity, millis(node.meta?.createdAt)) + firstSessionMs;
+  return Math.max(Number(read.since) * 1000, existedMs) < untilMs;
+}
+
+/** Whether the request includes the lines of tasks that are deleted. */
+function readsPast({ selector, read }: LogSubject): boolean {
+  return selector.kind === "service" && Boolean(read.retained || read.filter?.failed);
 }
 
 function matching(view: View, { kind, id }: LogSelector): readonly Task[] {

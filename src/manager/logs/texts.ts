@@ -7,7 +7,6 @@ export const texts = {
   unavailable: (nodeId: string) => `node ${nodeId} is not available`,
   disconnected: (nodeId: string) => `node ${nodeId} disconnected unexpectedly`,
   unscheduled: (taskId: string) => `task ${taskId} has not been scheduled`,
-  olderNode: (name: string) => `node ${name}: its version of Skep cannot read the logs of removed services`,
   leaderChanged: "the swarm changed or lost its leader: request the logs again to get newer lines",
 } as const;
 

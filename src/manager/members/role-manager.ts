@@ -8,9 +8,11 @@ import { NodeRole } from "../../gen/skep/v1/specs.ts";
 import { isOrBecomesManager } from "../../model/index.ts";
 import {
   anyManager,
+  beginNotingNodes,
   clusterLevel,
   LeaderLoop,
   type LoopModules,
+  mayWrite,
   type RowChange,
   type Transaction,
 } from "../../store/index.ts";
@@ -178,10 +180,12 @@ export function raiseLevel(
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
   const hadOverlays = clusterLevel(tx.cluster) >= 2;
   const hadProtection = clusterLevel(tx.cluster) >= 6;
+  const hadTombstones = mayWrite(tx, "tombstone");
   const raised = withLevel(tx, tx.cluster, level);
   // The store keeps the fields of a level only if the row already has that level.
   tx.put("cluster", { ...tx.cluster, level });
   tx.put("cluster", raised);
+  if (!hadTombstones) beginNotingNodes(tx);
   if (!hadProtection && level >= 6) tx.put("cluster", { ...raised, isFillingProtection: true });
   // The swarm gets its ingress network only once, so a network that a user removed does not come back.
   if (!hadOverlays) tx.put("network", defaultIngress(ingressId));

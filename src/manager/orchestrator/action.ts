@@ -21,7 +21,13 @@ import {
   withNote,
   withoutNote,
 } from "../../model/index.ts";
-import { autoscaledReplicasAfterRollback, keptHostnameOf, revisionOf, type Transaction } from "../../store/index.ts";
+import {
+  autoscaledReplicasAfterRollback,
+  deleteTask,
+  keptHostnameOf,
+  revisionOf,
+  type Transaction,
+} from "../../store/index.ts";
 import { withIdentity } from "./restart/identity.ts";
 
 export type Action =
@@ -120,7 +126,7 @@ function applyAction(tx: Transaction, action: Action): void {
         withIdentity(tx, action.task, () => keptHostnameOf(tx, action.task)),
       );
     case "delete":
-      return tx.delete("task", action.taskId);
+      return deleteTask(tx, action.taskId);
     case "desire": {
       const task = withDesired(existing(tx, action.taskId), action.desired);
       return tx.put("task", { ...task, ...(action.reason && { stopReason: action.reason }) });

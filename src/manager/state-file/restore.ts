@@ -8,7 +8,7 @@ import { NodeRole } from "../../gen/skep/v1/specs.ts";
 import { SnapshotChunk } from "../../gen/skep/v1/store.ts";
 import { isOrBecomesManager } from "../../model/index.ts";
 import type { Sealer } from "../../raft/index.ts";
-import { addToJournal, Store, type Transaction, type View, type Writer } from "../../store/index.ts";
+import { addToJournal, beginNotingNodes, Store, type Transaction, type View, type Writer } from "../../store/index.ts";
 import { retireRaftIds } from "../members/index.ts";
 import { beginDrill } from "./drill.ts";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.ts";
@@ -113,6 +113,7 @@ export async function restoredSnapshot(
   await writer.update((tx) => {
     makeOnlyManager(tx, manager);
     suspendBackups(tx);
+    beginNotingNodes(tx);
     if (tx.cluster?.rootCa)
       tx.put("cluster", { ...tx.cluster, rootCa: { ...tx.cluster.rootCa, joinTokens: manager.joinTokens } });
     recordRestore(tx, header, manager.nodeId);

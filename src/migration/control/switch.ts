@@ -15,7 +15,7 @@ import {
 } from "../../gen/skep/v1/objects.ts";
 import { findService } from "../../manager/control/requests/find.ts";
 import { createdAtMs, isOnNode, isTerminal, isWanted, stateOf } from "../../model/index.ts";
-import { slotKeyOf, type Transaction } from "../../store/index.ts";
+import { deleteTask, slotKeyOf, type Transaction } from "../../store/index.ts";
 
 /** Further tasks keep their restart delay, so that the switch fits into one entry of the store. */
 const retriedTasksMax = 500;
@@ -62,7 +62,7 @@ function presentHomes(homes: readonly SlotHome[], tasks: readonly Task[]): reado
 function retry(tx: Transaction, slot: readonly Task[]): number {
   const wanted = slot.filter(isWanted);
   if (wanted.length === 0 && hasFailedForGood(slot)) {
-    for (const { id } of slot) tx.delete("task", id);
+    for (const { id } of slot) deleteTask(tx, id);
     return slot.length;
   }
   let written = 0;

@@ -27,6 +27,6 @@ export interface PastRange {
 export interface LocalUsageCopy {
   /** Never rejects. */
   answer(request: Omit<UsageCopyRequest, "number">): Promise<Omit<UsageCopyAnswer, "number">>;
-  /** Takes each measurement of the disk with Skep's directory. Never rejects. True: it has deleted usage for space. */
-  diskMeasured(space: DiskSpace, hasScratchCopy: boolean): Promise<boolean>;
+  /** Takes each measurement of the disk with Skep's directory. Never rejects. */
+  diskMeasured(space: DiskSpace, hasScratchCopy: boolean, beforeDeletion: () => Promise<void>): Promise<void>;
 }

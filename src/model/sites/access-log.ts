@@ -1,6 +1,7 @@
 // One line of a proxy's access log. worker/sites/access-log.ts has the format that HAProxy writes.
 
 import type { AccessLogFilter } from "../../gen/skep/v1/sites.ts";
+import type { LogGap } from "../tasks/logs.ts";
 
 export interface AccessLine {
   readonly serviceId: string;
@@ -47,4 +48,6 @@ export interface AccessLogQuery {
   readonly filter?: AccessLogFilter | undefined;
   /** When the oldest of the services was created. No request can be missing before that. */
   readonly createdMs?: number;
+  /** What is known to be missing before any node is asked. */
+  readonly gaps?: readonly LogGap[];
 }

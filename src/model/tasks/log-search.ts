@@ -3,9 +3,11 @@
 
 import { type Clock } from "../../base/index.ts";
 import type { LogBatch, LogLine, LogReadOptions } from "../../gen/skep/v1/logs.ts";
+import { logLineBytes } from "./logs.ts";
 
 /** @limit Logs and dashboards: lines that a node holds for `--tail` with a filter */
 const heldBytesMax = 8 * 1024 * 1024;
+/** The size of a message; a single longer line travels alone. */
 const batchBytes = 32 * 1024;
 /** A search that finds nothing still shows this often that it is alive. */
 const keepaliveMs = 500;
@@ -18,42 +20,37 @@ interface Tail {
   seen: number;
 }
 
-export class LogSearch {
-  readonly #read: LogReadOptions;
-  readonly #clock: Clock;
-  #heldBytes = 0;
-
-  constructor(read: LogReadOptions, clock: Clock) {
-    this.#read = read;
-    this.#clock = clock;
+/** Filters batches that were read with the options of `withoutFilter`. The first batch always passes. */
+export async function* searchLogs(
+  batches: AsyncIterable<LogBatch>,
+  read: LogReadOptions,
+  clock: Clock,
+): AsyncGenerator<LogBatch, void, void> {
+  const matches = matcherOf(read);
+  const length = read.follow ? undefined : read.tail;
+  const tails = new Map<string, Tail>();
+  let heldBytes = 0;
+  let sentMs = Number.NEGATIVE_INFINITY;
+  for await (const batch of batches) {
+    const found = batch.lines.filter(matches);
+    const lines = length === undefined ? found : [];
+    if (length) for (const line of found) heldBytes += hold(line, tails, length);
+    if (heldBytes > heldBytesMax) return yield { ...batch, lines, failures: [tooLong] };
+    if (lines.length + batch.failures.length === 0 && clock.monotonic() - sentMs < keepaliveMs) continue;
+    sentMs = clock.monotonic();
+    yield { ...batch, lines };
   }
+  yield* inLogBatches([...tails.values()].flatMap(oldestFirst).sort(byTimestamp));
+}
 
-  /** Filters batches that were read with the options of `withoutFilter`. The first batch always passes. */
-  async *filter(batches: AsyncIterable<LogBatch>): AsyncGenerator<LogBatch, void, void> {
-    const matches = matcherOf(this.#read);
-    const tail = this.#read.follow ? undefined : this.#read.tail;
-    const tails = new Map<string, Tail>();
-    let sentMs = Number.NEGATIVE_INFINITY;
-    for await (const batch of batches) {
-      const lines = batch.lines.filter(matches);
-      if (tail !== undefined) this.#hold(lines.splice(0), tails, tail);
-      if (this.#heldBytes > heldBytesMax) return yield { ...batch, lines, failures: [tooLong] };
-      if (lines.length + batch.failures.length === 0 && this.#clock.monotonic() - sentMs < keepaliveMs) continue;
-      sentMs = this.#clock.monotonic();
-      yield { ...batch, lines };
-    }
-    yield* inBatches([...tails.values()].flatMap(oldestFirst).sort(byTimestamp));
-  }
-
-  #hold(lines: readonly LogLine[], tails: Map<string, Tail>, length: number): void {
-    for (const line of length === 0 ? [] : lines) {
-      const tail = tails.getOrInsertComputed(line.taskId, () => ({ lines: [], seen: 0 }));
-      const at = tail.seen++ % length;
-      this.#heldBytes += bytesOf(line) - bytesOf(tail.lines[at]);
-      // The data may be a view that keeps a whole message in memory.
-      tail.lines[at] = { ...line, data: Buffer.from(Uint8Array.from(line.data).buffer) };
-    }
-  }
+/** Returns by how many bytes the tails have grown. */
+function hold(line: LogLine, tails: Map<string, Tail>, length: number): number {
+  const tail = tails.getOrInsertComputed(line.taskId, () => ({ lines: [], seen: 0 }));
+  const at = tail.seen++ % length;
+  const replaced = tail.lines[at];
+  // The data may be a view that keeps a whole message in memory.
+  tail.lines[at] = { ...line, data: Buffer.from(Uint8Array.from(line.data).buffer) };
+  return logLineBytes(line) - (replaced ? logLineBytes(replaced) : 0);
 }
 
 /** Returns the options that read every line which the filter must see. */
@@ -94,15 +91,11 @@ function oldestFirst({ lines, seen }: Tail): readonly LogLine[] {
   return [...lines.slice(seen % lines.length), ...lines.slice(0, seen % lines.length)];
 }
 
-function* inBatches(lines: readonly LogLine[]): Generator<LogBatch, void, void> {
+export function* inLogBatches(lines: readonly LogLine[]): Generator<LogBatch, void, void> {
   for (let end = 0; end < lines.length;) {
     const start = end;
-    let bytes = bytesOf(lines[end++]);
-    while (end < lines.length && bytes + bytesOf(lines[end]) <= batchBytes) bytes += bytesOf(lines[end++]);
+    let bytes = logLineBytes(lines[end++]);
+    while (end < lines.length && (bytes += logLineBytes(lines[end])) <= batchBytes) end++;
     yield { subscriptionId: "", lines: lines.slice(start, end), failures: [] };
   }
-}
-
-function bytesOf(line: LogLine | undefined): number {
-  return line ? 200 + line.data.length + line.details.length : 0;
 }

@@ -1,12 +1,27 @@
 // The logs of a swarm, read from all its nodes: the request and the answer.
 
-import type { LogLine, LogSubscription } from "../../gen/skep/v1/logs.ts";
+import type { LogLine, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.ts";
+import type { PastRange } from "../nodes/usage.ts";
 
 export interface LogSelector {
   readonly kind: "service" | "task";
   readonly id: string;
   /** Other services, most of them removed, that have had the name of this service. Their logs count as its own. */
   readonly namesakeIds?: readonly string[];
+  /** When the first service of the name was created. */
+  readonly createdMs?: number;
+  /** What is known to be missing before any node is asked. */
+  readonly gaps?: readonly LogGap[];
+}
+
+/** Says why lines or requests are missing. */
+export interface LogGap {
+  readonly node?: { readonly id: string; readonly name: string };
+  readonly text: string;
+}
+
+export function logPeriodOf({ since, filter }: LogReadOptions): PastRange {
+  return { sinceMs: Number(since) * 1000, untilMs: Number(filter?.until || Infinity) * 1000 };
 }
 
 /** Tests whether a subscription includes a task. */
@@ -37,6 +52,11 @@ export const logFiltersHeader = "skep-log-filters";
 
 /** The kept lines of a failed task or a removed container have the slot in this detail, because the task may be deleted. */
 export const slotDetail = "skep.slot";
+
+/** The memory that a line takes, with its IDs and its time. */
+export function logLineBytes(line: LogLine | undefined): number {
+  return 200 + (line ? line.data.length + line.details.length : 0);
+}
 
 /** Writes a wall time as the timestamp of a line. */
 export function logTimestamp(atMs: number): string {

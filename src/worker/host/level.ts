@@ -8,7 +8,14 @@ import { Level } from "level";
 import { isRecord, type Log, messageOf, SwarmError } from "../../base/index.ts";
 import { MigrationState, NetworkHead, TaskAssignment } from "../../gen/skep/v1/dispatcher.ts";
 import { TaskState, TaskStatus } from "../../gen/skep/v1/objects.ts";
-import type { ContainerMemo, LocalChange, LocalContent, LocalState, LocalTask } from "../state.ts";
+import {
+  type ContainerMemo,
+  type Deletions,
+  type LocalChange,
+  type LocalContent,
+  type LocalState,
+  type LocalTask,
+} from "../state.ts";
 import { OutdatedMark } from "./outdated-mark.ts";
 
 /** Format of the keys and values below. */
@@ -73,6 +80,7 @@ export class LevelState implements LocalState {
     }
     const boot = await this.#db.get("boot");
     const migration = await this.#db.get("move");
+    const deletions = await this.#db.get("deletions");
     const tasks = assignments.map((assignment) => ({
       assignment,
       status: statuses.get(assignment.id),
@@ -88,6 +96,7 @@ export class LevelState implements LocalState {
       tasks: tasks.filter((task) => !incomplete.has(task)),
       networks,
       ...(migration && { migration: MigrationState.decode(migration) }),
+      ...(deletions && { deletions: JSON.parse(decodeText(deletions)) as Deletions }),
       ...((await this.#mark.isSet()) && { isOutdated: true }),
     };
   }
@@ -183,6 +192,8 @@ function toOperations(change: LocalChange): Operation[] {
       }));
     case "boot":
       return [put("boot", encodeText(change.bootId))];
+    case "deletions":
+      return [put("deletions", encodeText(JSON.stringify(change.deletions)))];
     case "migration":
       return [
         change.migration ? put("move", MigrationState.encode(change.migration).finish()) : { type: "del", key: "move" },

@@ -2,10 +2,9 @@
 // empty messages as keepalives.
 
 import { atMost, type Clock, sleep } from "../../base/index.ts";
-import type { LogBatch, LogFailure, LogLine } from "../../gen/skep/v1/logs.ts";
+import type { LogBatch, LogFailure, LogLine, LogSubscription } from "../../gen/skep/v1/logs.ts";
+import { inLogBatches, logLineBytes } from "../../model/index.ts";
 
-/** The size of a message; a single longer line travels alone. */
-const batchBytesMax = 32 * 1024;
 /**
  * The speed at which an agent reads for one subscription. It is Docker's own bound.
  * @limit Logs and dashboards: logs per second, node and request
@@ -17,8 +16,6 @@ const pauseMinMs = 50;
 const keepaliveMs = 1_000;
 /** If the engine sends nothing for this long, no more lines are expected. */
 const engineIdleTimeoutMs = 10_000;
-/** Memory that a line takes besides its bytes: ids, time, the object. */
-const lineOverheadBytes = 128;
 
 /** A line, or the reason why there is none. */
 export interface LogItem {
@@ -31,29 +28,22 @@ export function failureItem(message: string, taskId = ""): LogItem {
   return { timestamp: "", failure: { taskId, message } };
 }
 
-export interface BatchesOptions {
-  readonly subscriptionId: string;
-  /** Whether the subscription follows, so that silence of the engine means nothing. */
-  readonly isFollowing: boolean;
-  readonly clock: Clock;
-  readonly signal: AbortSignal;
-}
-
-export function itemBytes({ line }: LogItem): number {
-  return lineOverheadBytes + (line === undefined ? 0 : line.data.length + line.details.length);
-}
-
+/** While the subscription follows, silence of the engine means nothing. */
 export async function* toBatches(
   items: AsyncGenerator<readonly LogItem[], void, void>,
-  { subscriptionId, isFollowing, clock, signal }: BatchesOptions,
+  { id, options }: LogSubscription,
+  clock: Clock,
+  signal: AbortSignal,
 ): AsyncGenerator<LogBatch, void, void> {
   let freeAtMs = 0;
   try {
-    yield { subscriptionId, lines: [], failures: [] };
-    for await (const some of isFollowing ? items : withKeepalives(items, clock)) {
-      for (const batch of packBatches(some)) {
+    yield { subscriptionId: id, lines: [], failures: [] };
+    for await (const some of options?.follow ? items : withKeepalives(items, clock)) {
+      const failures = some.flatMap(({ failure }) => failure ?? []);
+      if (failures.length > 0 || some.length === 0) yield { subscriptionId: "", lines: [], failures };
+      for (const batch of inLogBatches(some.flatMap(({ line }) => line ?? []))) {
         yield batch;
-        const bytes = batch.lines.reduce((sum, line) => sum + itemBytes({ timestamp: "", line }), 0);
+        const bytes = batch.lines.reduce((sum, line) => sum + logLineBytes(line), 0);
         const nowMs = clock.monotonic();
         freeAtMs = Math.max(freeAtMs, nowMs) + (bytes / bytesPerSecondMax) * 1000;
         if (freeAtMs - nowMs >= pauseMinMs) await sleep(clock, freeAtMs - nowMs, signal);
@@ -66,42 +56,14 @@ export async function* toBatches(
 }
 
 /** Adds an empty item from time to time while no line comes. If the engine stays silent, the last item says so. */
-async function* withKeepalives(
-  items: AsyncIterator<readonly LogItem[], void, void>,
-  clock: Clock,
-): AsyncGenerator<readonly LogItem[], void, void> {
-  let silentMs = 0;
+async function* withKeepalives(items: AsyncIterator<readonly LogItem[], void, void>, clock: Clock) {
   let next = items.next();
-  for (;;) {
+  for (let silentMs = 0; silentMs < engineIdleTimeoutMs;) {
     const step = await atMost(clock, keepaliveMs, next);
-    if (step === undefined) {
-      silentMs += keepaliveMs;
-      if (silentMs >= engineIdleTimeoutMs)
-        return yield [failureItem(`the engine sent no log lines for ${engineIdleTimeoutMs / 1000} s`)];
-      yield [];
-      continue;
-    }
-    if (step.done) return;
-    silentMs = 0;
-    yield step.value;
-    next = items.next();
+    if (step?.done) return;
+    yield step?.value ?? [];
+    silentMs = step ? 0 : silentMs + keepaliveMs;
+    if (step) next = items.next();
   }
-}
-
-/** Yields at least one message. */
-function* packBatches(items: readonly LogItem[]): Generator<LogBatch, void, void> {
-  let lines: LogLine[] = [];
-  let failures: LogFailure[] = [];
-  let bytes = 0;
-  for (const item of items) {
-    const size = itemBytes(item);
-    if (bytes > 0 && bytes + size > batchBytesMax) {
-      yield { subscriptionId: "", lines, failures };
-      [lines, failures, bytes] = [[], [], 0];
-    }
-    bytes += size;
-    if (item.line) lines.push(item.line);
-    if (item.failure) failures.push(item.failure);
-  }
-  yield { subscriptionId: "", lines, failures };
+  yield [failureItem(`the engine sent no log lines for ${engineIdleTimeoutMs / 1000} s`)];
 }

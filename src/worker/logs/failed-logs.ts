@@ -26,9 +26,7 @@ export class FailedLogs {
   /** By the id of the task. */
   readonly #entries = new Map<string, Entry>();
   readonly #added = new Wake();
-  /** The names of the files to remove. */
-  readonly #unwanted = new Set<string>();
-  #loading: Promise<void> | undefined;
+  #isLoaded = false;
 
   constructor(directory: LogDirectory, modules: Environment) {
     this.#directory = directory;
@@ -49,7 +47,7 @@ export class FailedLogs {
 
   /** Returns the kept lines of a service or a task in the order of time. A damaged file costs only its own lines. */
   async read(subscription: LogSubscription): Promise<readonly LogItem[]> {
-    await this.#load();
+    if (!this.#isLoaded) await this.#list();
     const lines: LogLine[] = [];
     const failures: LogItem[] = [];
     for (const entry of [...this.#entries.values()].filter(logOwnerTest(subscription))) {
@@ -74,60 +72,44 @@ export class FailedLogs {
     };
     const problemLog = new ProblemLog(texts, log);
     for (;;) {
-      let waitMs = sweepMs;
-      try {
-        await this.#store(signal);
-        problemLog.recovered();
-      } catch (error) {
-        signal.throwIfAborted();
-        problemLog.failed({ error: messageOf(error) });
-        waitMs = retryMs;
-      }
+      const [stored] = await Promise.allSettled([this.#store(signal)]);
+      signal.throwIfAborted();
+      if (stored.status === "rejected") problemLog.failed({ error: messageOf(stored.reason) });
+      else problemLog.recovered();
       kept.set(this.#entries.size);
-      await this.#added.waitAtMost(clock, waitMs, signal);
+      await this.#added.waitAtMost(clock, stored.status === "rejected" ? retryMs : sweepMs, signal);
     }
   }
 
   async #store(signal: AbortSignal): Promise<void> {
     const { disk, path } = this.#directory;
-    await this.#load();
+    const names = await this.#list();
     this.#dropSurplus();
-    for (const name of this.#unwanted) {
-      await disk.remove(this.#pathOf(name));
-      this.#unwanted.delete(name);
-    }
+    const wanted = new Set(this.#entries.values().map(nameOf));
+    for (const name of names) if (!wanted.has(name)) await disk.remove(this.#pathOf(name));
     for (const entry of [...this.#entries.values()]) {
       if (!entry.unwritten) continue;
       signal.throwIfAborted();
       await disk.makeDirectory(path);
       await disk.replaceFile(this.#pathOf(nameOf(entry)), entry.unwritten);
       entry.unwritten = undefined;
-      if (!this.has(entry.taskId)) this.#unwanted.add(nameOf(entry));
     }
   }
 
   #dropSurplus(): void {
-    for (const entry of surplusOf([...this.#entries.values()], this.#modules.clock.now())) {
-      this.#entries.delete(entry.taskId);
-      if (!entry.unwritten) this.#unwanted.add(nameOf(entry));
-    }
+    for (const { taskId } of surplusOf([...this.#entries.values()], this.#modules.clock.now()))
+      this.#entries.delete(taskId);
   }
 
-  /** Lists the files of earlier daemons, until that has succeeded once. */
-  #load(): Promise<void> {
-    this.#loading ??= this.#list().catch((error: unknown) => {
-      this.#loading = undefined;
-      throw error;
-    });
-    return this.#loading;
-  }
-
-  async #list(): Promise<void> {
-    for (const name of await this.#directory.disk.list(this.#directory.path)) {
+  /** The first list adds the files of earlier daemons to the entries. */
+  async #list(): Promise<readonly string[]> {
+    const names = await this.#directory.disk.list(this.#directory.path);
+    for (const name of this.#isLoaded ? [] : names) {
       const [, time, serviceId = "", taskId = ""] = /^(\d+)\.(\w+)\.(\w+)$/.exec(name) ?? [];
-      if (time === undefined) this.#unwanted.add(name);
-      else this.#entries.set(taskId, { atMs: Number(time), serviceId, taskId });
+      if (time) this.#entries.set(taskId, { atMs: Number(time), serviceId, taskId });
     }
+    this.#isLoaded = true;
+    return names;
   }
 
   #pathOf(name: string): string {

@@ -3,12 +3,12 @@
 import { asBuffer, MergedStream, messageOf, type Random, SwarmError, secondsAfter } from "../../base/index.ts";
 import type { ContainerSummary, LogOptions } from "../../engine/index.ts";
 import type { LogBatch, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.ts";
-import { LogSearch, logOwnerTest, logTimestamp, withoutFilter } from "../../model/index.ts";
+import { logLineBytes, logOwnerTest, logTimestamp, searchLogs, withoutFilter } from "../../model/index.ts";
 import { taskFromLabels, taskIdOf, taskLabel } from "../container/names.ts";
 import type { EngineModules } from "../engine-modules.ts";
 import type { Adoption } from "../state.ts";
 import { ContainerWatch } from "../tasks/container-watch.ts";
-import { failureItem, itemBytes, type LogItem, toBatches } from "./batches.ts";
+import { failureItem, type LogItem, toBatches } from "./batches.ts";
 import type { FailedLogs } from "./failed-logs.ts";
 import { RetainedLines } from "./retained/lines.ts";
 import type { RetainedLogs } from "./retained/retained.ts";
@@ -25,18 +25,14 @@ const bufferedBytesMax = 1024 * 1024;
 /** The maximum number of containers read at once, for all subscriptions. Other work needs the engine too. */
 const containersMax = 256;
 
-/** The number of containers being read, for all subscriptions. */
-export interface Readers {
-  count: number;
-}
-
 export interface LogReaderModules extends EngineModules {
   readonly random: Random;
   readonly failedLogs?: FailedLogs | undefined;
   readonly retainedLogs?: RetainedLogs | undefined;
   /** The labels of this node's containers. */
   readonly labels: Readonly<Record<string, string>>;
-  readonly readers: Readers;
+  /** The number of containers being read, for all subscriptions. */
+  readonly readers: { count: number };
   /** All tasks of a container share its log, and the labels of the first. */
   readonly adoptionOf?: (taskId: string) => Adoption | undefined;
 }
@@ -50,6 +46,7 @@ interface Container {
 
 export class LogReader {
   readonly #subscription: LogSubscription;
+  readonly #options: LogReadOptions;
   readonly #modules: LogReaderModules;
   readonly #stream: MergedStream<LogItem>;
   readonly #containers = new Map<string, Container>();
@@ -60,17 +57,17 @@ export class LogReader {
   constructor(subscription: LogSubscription, modules: LogReaderModules) {
     this.#subscription = subscription;
     this.#modules = modules;
-    const { retained, follow, filter } = this.#options;
-    const files = retained ? modules.retainedLogs?.files : undefined;
-    const options = { ...withoutFilter(this.#options), since: this.#since };
-    this.#retained = files && new RetainedLines(files, { ...subscription, options }, filter?.until);
-    this.#stream = new MergedStream<LogItem>(
-      {
-        windowMs: files && !follow ? retainedWindowMs : windowMs,
-        expectMs: 0,
-        bytesMax: bufferedBytesMax,
-        bytesOf: itemBytes,
-      },
+    const read = subscription.options ?? { follow: false, since: "", stdout: true, stderr: true };
+    // A task that has adopted its container owns only the later lines.
+    const adoptedAt = (modules.adoptionOf?.(subscription.taskId)?.atMs ?? 0) / 1_000;
+    this.#options =
+      adoptedAt > Number(read.since) && !read.filter?.failed ? { ...read, since: adoptedAt.toFixed(3) } : read;
+    const files = read.retained ? modules.retainedLogs?.files : undefined;
+    this.#retained = files && new RetainedLines(files, subscription, this.#options);
+    const waitMs = files && !read.follow ? retainedWindowMs : windowMs;
+    const bytesOf = ({ line }: LogItem) => logLineBytes(line);
+    this.#stream = new MergedStream(
+      { windowMs: waitMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf },
       modules.clock,
     );
   }
@@ -80,24 +77,13 @@ export class LogReader {
    * subscription follows.
    */
   async *batches(signal: AbortSignal): AsyncGenerator<LogBatch, void, void> {
-    void this.#find(signal).catch((error: unknown) => this.#emitError(error));
-    const { id: subscriptionId } = this.#subscription;
-    const isFollowing = this.#options.follow;
+    void this.#find(signal)
+      .catch((error: unknown) => signal.aborted || this.#emitError(error))
+      .finally(() => this.#options.follow || this.#stream.finish());
     const { clock } = this.#modules;
-    const all = toBatches(this.#stream.read(signal), { subscriptionId, isFollowing, clock, signal });
+    const all = toBatches(this.#stream.read(signal), this.#subscription, clock, signal);
     // The filter comes after the bound on the speed, so that the bound also holds for a search.
-    yield* this.#options.filter ? new LogSearch(this.#options, clock).filter(all) : all;
-  }
-
-  get #options(): LogReadOptions {
-    return this.#subscription.options ?? { follow: false, since: "", stdout: true, stderr: true };
-  }
-
-  /** A task that has adopted its container owns only the later lines. */
-  get #since(): string {
-    const { since } = this.#options;
-    const adoptedAt = (this.#modules.adoptionOf?.(this.#subscription.taskId)?.atMs ?? 0) / 1_000;
-    return adoptedAt > Number(since) ? adoptedAt.toFixed(3) : since;
+    yield* this.#options.filter ? searchLogs(all, this.#options, clock) : all;
   }
 
   async #find(signal: AbortSignal): Promise<void> {
@@ -108,14 +94,9 @@ export class LogReader {
         : namesakeIds.length === 0 && { "com.docker.swarm.service.id": serviceId };
     const labels = { ...this.#modules.labels, ...which };
     if (this.#options.follow) return this.#follow(labels, signal);
-    try {
-      if (this.#options.filter?.failed)
-        await this.#stream.attach("failed", [(await this.#modules.failedLogs?.read(this.#subscription)) ?? []]);
-      else this.#scanContainers(await this.#modules.engine.list(labels, signal), signal);
-    } catch (error) {
-      this.#emitError(error);
-    }
-    this.#stream.finish();
+    if (this.#options.filter?.failed)
+      await this.#stream.attach("failed", [(await this.#modules.failedLogs?.read(this.#subscription)) ?? []]);
+    else this.#scanContainers(await this.#modules.engine.list(labels, signal), signal);
   }
 
   async #follow(labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void> {
@@ -128,9 +109,7 @@ export class LogReader {
       onUnresponsive: () => undefined,
       isUnresponsive: () => false,
     });
-    await watch.run(signal).catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-    });
+    await watch.run(signal);
   }
 
   /** Starts reading every container that has lines or may get more. */
@@ -167,8 +146,8 @@ export class LogReader {
 
   /** Never rejects. For a container that came later, all lines are sent: `tail` does not cut them. */
   async #read(id: string, taskId: string, container: Container, isFirst: boolean, signal: AbortSignal): Promise<void> {
-    const { follow, tail } = withoutFilter(this.#options);
-    const from = container.last === undefined ? this.#since : secondsAfter(container.last);
+    const { follow, tail, since } = withoutFilter(this.#options);
+    const from = container.last === undefined ? since : secondsAfter(container.last);
     const options: LogOptions = {
       follow,
       details: true,
@@ -200,7 +179,8 @@ export class LogReader {
         const line = { taskId, timestamp: "", isStderr: true, data: Buffer.from(check.output), details: "" };
         yield [{ timestamp: "", line: { ...line, healthcheckExitCode: check.exitCode } }];
       }
-      for await (const read of linesAndRotation(engine, inspected ?? { id }, options, clock.now(), signal)) {
+      const log = { id, ...inspected, beganMs: await this.#retained?.beganMsOf(id) };
+      for await (const read of linesAndRotation(engine, log, options, clock.now(), signal)) {
         if ("fromMs" in read) {
           yield this.#retained?.gaps([read]) ?? [];
           continue;

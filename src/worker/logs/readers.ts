@@ -1,11 +1,9 @@
 // Keeps the log subscriptions that are read equal to those that the leader wants: starts new ones, and ends the others.
 
-import { childController, messageOf, ProblemLog, type Random, sleep } from "../../base/index.ts";
+import { childController, messageOf, ProblemLog, sleep } from "../../base/index.ts";
 import type { LogBatch, LogSubscription } from "../../gen/skep/v1/logs.ts";
 import { ownLabels } from "../container/names.ts";
-import type { EngineModules } from "../engine-modules.ts";
-import type { FailedLogs } from "./failed-logs.ts";
-import { LogReader, type LogReaderModules, type Readers } from "./reader.ts";
+import { LogReader, type LogReaderModules } from "./reader.ts";
 
 /** The maximum number of subscriptions read at once. A leader asks for no more, either. */
 const readingsMax = 100;
@@ -15,16 +13,6 @@ const retryMs = 1_000;
 /** Sends batches to the leader. Resolves when the leader has them all, or wants no more. */
 export type Publish = (batches: AsyncIterable<LogBatch>, signal: AbortSignal) => Promise<void>;
 
-export interface LogReadersOptions {
-  readonly nodeId: string;
-  readonly clusterId: string;
-}
-
-export interface LogReadersModules extends EngineModules, Pick<LogReaderModules, "adoptionOf" | "retainedLogs"> {
-  readonly random: Random;
-  readonly failedLogs?: FailedLogs | undefined;
-}
-
 interface ActiveReader {
   readonly controller: AbortController;
   /** The subscription as the leader last sent it. It says where to continue. */
@@ -32,41 +20,32 @@ interface ActiveReader {
 }
 
 export class LogReaders {
-  readonly #modules: LogReadersModules;
-  readonly #labels: Readonly<Record<string, string>>;
+  readonly #modules: LogReaderModules;
   readonly #running = new Map<string, ActiveReader>();
-  readonly #readers: Readers = { count: 0 };
 
-  constructor(options: LogReadersOptions, modules: LogReadersModules) {
-    this.#modules = modules;
-    this.#labels = ownLabels(options);
+  constructor(node: Parameters<typeof ownLabels>[0], modules: Omit<LogReaderModules, "labels" | "readers">) {
+    this.#modules = { ...modules, labels: ownLabels(node), readers: { count: 0 } };
   }
 
   /** Reads exactly these subscriptions from now on. */
   setSubscriptions(subscriptions: readonly LogSubscription[], publish: Publish): void {
-    const wanted = new Map(subscriptions.slice(0, readingsMax).map((each) => [each.id, each]));
-    for (const id of [...this.#running.keys()]) if (!wanted.has(id)) this.#end(id);
-    for (const subscription of wanted.values()) {
-      const running = this.#running.get(subscription.id);
-      if (running) running.subscription = subscription;
-      else this.#begin(subscription, publish);
+    const wanted = subscriptions.slice(0, readingsMax);
+    this.endAll(wanted);
+    for (const subscription of wanted) {
+      const isNew = !this.#running.has(subscription.id);
+      const running = this.#running.getOrInsert(subscription.id, { controller: new AbortController(), subscription });
+      running.subscription = subscription;
+      if (isNew) void this.#run(running, publish);
     }
   }
 
-  /** Ends all readers. The session is over. */
-  endAll(): void {
-    for (const id of [...this.#running.keys()]) this.#end(id);
-  }
-
-  #begin(subscription: LogSubscription, publish: Publish): void {
-    const running = { controller: new AbortController(), subscription };
-    this.#running.set(subscription.id, running);
-    void this.#run(running, publish);
-  }
-
-  #end(id: string): void {
-    this.#running.get(id)?.controller.abort(new Error("the log subscription has ended"));
-    this.#running.delete(id);
+  /** Ends all other readers. Without any to keep, the session is over. */
+  endAll(kept: readonly LogSubscription[] = []): void {
+    for (const [id, { controller }] of this.#running) {
+      if (kept.some((each) => each.id === id)) continue;
+      controller.abort(new Error("the log subscription has ended"));
+      this.#running.delete(id);
+    }
   }
 
   /** Never rejects. A subscription that was read to its end is remembered, so that it does not begin again. */
@@ -82,9 +61,7 @@ export class LogReaders {
     while (!signal.aborted) {
       const attempt = childController(signal);
       try {
-        const own = { labels: this.#labels, readers: this.#readers };
-        const reading = new LogReader(running.subscription, { ...this.#modules, ...own });
-        await publish(reading.batches(attempt.signal), attempt.signal);
+        await publish(new LogReader(running.subscription, this.#modules).batches(attempt.signal), attempt.signal);
         return problemLog.recovered();
       } catch (error) {
         if (signal.aborted) return;

@@ -132,6 +132,11 @@ export class Sites {
     }
   }
 
+  /** Whether the proxy may answer requests. */
+  get isServing(): boolean {
+    return this.#isStarted && !this.#isClosed;
+  }
+
   /** Ends the proxy because the node left the swarm. */
   async removeAll(signal: AbortSignal): Promise<void> {
     this.#isRemoved = true;

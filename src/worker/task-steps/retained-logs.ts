@@ -3,6 +3,7 @@
 import { millis } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { isTerminal } from "../../model/index.ts";
+import { isRunning } from "../tasks/step.ts";
 import type { MakeTaskStep } from "./task-step.ts";
 
 /** The time in which the replacement of a failed task decides whether it takes over the container. */
@@ -14,13 +15,17 @@ export const retainedLogsStep: MakeTaskStep = (task, { retainedLogs, neighbours,
   if (!retainedLogs || spec?.isOneOff || (spec?.logDriver ?? logDriver)?.name === "none") return undefined;
   const { copier } = retainedLogs;
   let isQueued = false;
+  let watch: Promise<void> | undefined;
   const endedTask = (source: string) => {
     const endedMs = (isTerminal(task.status.state) && millis(task.status.timestamp)) || clock.now();
     return { serviceId, source, taskId, slot, endedMs };
   };
   return {
-    follow() {
+    follow(signal) {
       const { state, container } = task.status;
+      const { observed } = task.container;
+      if ("id" in observed && observed.fullLogBytes === 0 && isRunning(observed))
+        watch ??= copier.started(endedTask(observed.id), observed, signal).finally(() => (watch = undefined));
       if (isQueued || !isTerminal(state) || state === TaskState.REJECTED || !container?.containerId) return undefined;
       isQueued = true;
       const dueMs = clock.monotonic() + (state === TaskState.FAILED ? adoptionMs : 0);

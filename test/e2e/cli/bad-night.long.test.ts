@@ -11,9 +11,9 @@ const minuteMs = 60_000;
 let hosts: Hosts;
 let night: Night;
 
-/** The usage of a period that includes the outage is incomplete. */
+/** The usage and the requests of a period that includes the power cut are incomplete. */
 const skep = async (line: string) =>
-  (await hosts.host(3).skep(line.split(" "), { mayFail: /^(site ls|service stats)/.test(line) })).stdout.trim();
+  (await hosts.host(3).skep(line.split(" "), { mayFail: /^(site l|service stats)/.test(line) })).stdout.trim();
 const rowsOf = async (line: string) => (await skep(`${line} --format json`)).split("\n").map((row) => JSON.parse(row));
 const journal = (kind: string) => rowsOf(`system history --since 3h --filter kind=${kind}`);
 const isNear = (time: string, date: Date) => Math.abs(Date.parse(time) - date.getTime()) < minuteMs / 2;

@@ -96,6 +96,7 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
       await expect.poll(async () => (await failed()).stdout, slowly).toBe(all);
       await Promise.all([h1.reboot("orderly"), h2.reboot("power cut")]);
       await expect.poll(async () => (await failed()).stdout, slowly).toBe(all);
+      expect((await failed()).stderr).toMatch(/^The access log of node h2 is incomplete: .* only in memory\n$/);
       expect((await skep("site logs shop.test")).stdout).not.toContain("PUT");
       const read = async () => orders(await skep("service logs --since 1h shop_web"));
       await expect.poll(read, slowly).toBe("order 1, order 2, order 3, order 4, order 4");
@@ -139,6 +140,35 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
       await expect.poll(() => skep("service logs --raw --since 1h tagged"), slowly).toMatchObject(rotated);
       await skep("service rm tagged");
       await expect.poll(() => skep("service logs --raw --since 1h tagged"), slowly).toMatchObject(rotated);
+    });
+
+    test("a log with one file or another driver is incomplete once it has rotated, and not before", async () => {
+      const drivers = { one: "json-file --log-opt max-file=1", local: "local --log-opt max-file=2" };
+      const script = "trap 'seq 20000' USR1; sleep 31; echo first; while sleep 0.2; do :; done";
+      for (const [name, driver] of Object.entries(drivers))
+        await create(
+          `--name ${name} --constraint node.role==worker --log-driver ${driver} --log-opt max-size=50k`,
+          script,
+        );
+      for (const name of Object.keys(drivers)) {
+        const read = () => skep(`service logs --raw --since 1h --grep first --grep 20000 ${name}`);
+        await expect.poll(read, slowly).toMatchObject({ code: 0, stdout: "first\n", stderr: "" });
+        const { stdout: id } = await h2.docker(["ps", "-q", "-f", `name=^${name}`], { to: "engine" });
+        await h2.docker(["kill", "-s", "USR1", id.trim()], { to: "engine" });
+        const rotated = { code: 1, stdout: "20000\n", stderr: expect.stringContaining("has probably rotated them") };
+        await expect.poll(read, slowly).toMatchObject(rotated);
+        await skep(`service rm ${name}`);
+        await expect
+          .poll(
+            () =>
+              files(h2)
+                .filter((file) => file.includes(id.trim()))
+                .join(),
+            slowly,
+          )
+          .toMatch(/gz/);
+        await expect.poll(read, slowly).toMatchObject(rotated);
+      }
     });
 
     test.each(["--tty=false", "--tty"])("long lines and last words keep their form and place, with %s", async (tty) => {

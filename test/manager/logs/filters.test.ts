@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type LogBatch, LogFilter, LogLine, LogReadOptions } from "../../../src/gen/skep/v1/logs.ts";
-import { LogSearch, logTimestamp } from "../../../src/model/index.ts";
+import { logTimestamp, searchLogs } from "../../../src/model/index.ts";
 import { aTask, memoryStore } from "../../support/memory.ts";
 import { LogSwarm } from "./support.ts";
 
@@ -56,7 +56,7 @@ async function search(texts: readonly string[], wanted: string, tail: number): P
   const read = LogReadOptions.fromPartial({ stdout: true, tail, filter: { texts: [wanted] as readonly string[] } });
   const clock = Object.assign(memoryStore().clock, { monotonic: () => 1000 * at });
   const batches: LogBatch[] = [];
-  for await (const batch of new LogSearch(read, clock).filter(source())) batches.push(batch);
+  for await (const batch of searchLogs(source(), read, clock)) batches.push(batch);
   return batches;
 }
 

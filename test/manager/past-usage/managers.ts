@@ -41,8 +41,11 @@ export class HistoryManager {
   }
 
   /** True: the copy has deleted usage. */
-  async setFree(freeBytes: number, isBorrowed = false): Promise<boolean | undefined> {
-    return this.copy?.diskMeasured({ use: "skep", path: "/var/lib/skep", totalBytes: 100e9, freeBytes }, isBorrowed);
+  async setFree(freeBytes: number, isBorrowed = false): Promise<boolean> {
+    let isDeleted = false;
+    const space = { use: "skep", path: "/var/lib/skep", totalBytes: 100e9, freeBytes };
+    await this.copy?.diskMeasured(space, isBorrowed, async () => void (isDeleted = true));
+    return isDeleted;
   }
 }
 

@@ -11,7 +11,7 @@ import {
   parseAccessLine,
   serviceOfAlias,
 } from "../../../model/index.ts";
-import { removalGaps, type View } from "../../../store/index.ts";
+import type { View } from "../../../store/index.ts";
 
 const timeoutMs = 3_000;
 /** With a filter, a node also reads its retained requests. */
@@ -34,7 +34,7 @@ export class AccessLogs {
     this.#proxies = proxies;
   }
 
-  async read({ services, site, tail, cursor, filter, createdMs = 0 }: AccessLogQuery): Promise<SiteLog> {
+  async read({ services, site, tail, cursor, filter, createdMs = 0, gaps = [] }: AccessLogQuery): Promise<SiteLog> {
     const silent = this.#proxies.absentNodes().filter(({ cause }) => cause === "silent");
     const serving = [...this.#proxies.proxyNodes(), ...silent.map(({ node }) => node)];
     // Only the first request of a client reads the retained lines. They outlive a proxy, so any node may have some.
@@ -45,11 +45,7 @@ export class AccessLogs {
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));
     const aliases = this.#proxies.aliases().filter((id) => services.has(serviceOfAlias(id)));
     const asked = { serviceIds: [...services.keys(), ...aliases], site, bytesMax: share, filter };
-    const removals =
-      isFirstSearch && filter.sinceMs
-        ? removalGaps(this.#view, filter.sinceMs, filter.untilMs || Infinity, createdMs)
-        : [];
-    const Incomplete = removals.map(({ node, text }) => ({ Node: node.name, Reason: text }));
+    const Incomplete = gaps.map(({ node, text }) => ({ Node: node?.name ?? "unknown", Reason: text }));
     const entries: SiteLogEntry[] = [];
     const Missing: SiteLog["Missing"][number][] = [];
     let isCut = false;

@@ -3,6 +3,7 @@
 import { type Revision, type Task, TaskState } from "../../../gen/skep/v1/objects.ts";
 import { isOnNode, isTerminal, isWanted, keepsContainers, stateOf, tasksMax } from "../../../model/index.ts";
 import {
+  deleteTask,
   isReleased,
   LeaderLoop,
   type RowChange,
@@ -16,8 +17,8 @@ import { take, takeEntries } from "../take.ts";
 import { excessHistory, excessRunHistory, historyLimit, isHistory } from "./history.ts";
 import { unusedRevisions } from "./revisions.ts";
 
-/** The maximum number of deletions in one transaction. */
-const deletionsMax = 1_000;
+/** The maximum number of deletions in one transaction. That of a task may write a second row. */
+const deletionsMax = 750;
 /** The maximum number of rows read in one transaction. */
 const rowsMax = 1_000;
 /**
@@ -144,7 +145,8 @@ class ReapBatch {
   }
 
   #delete(table: "task" | "revision", id: string): void {
-    this.#tx.delete(table, id);
+    if (table === "task") deleteTask(this.#tx, id);
+    else this.#tx.delete(table, id);
     this.#deleted += 1;
   }
 

@@ -103,14 +103,14 @@ export class UsageCopy implements LocalUsageCopy {
     return answer;
   }
 
-  async diskMeasured({ freeBytes, totalBytes }: DiskSpace, isBorrowed: boolean): Promise<boolean> {
+  async diskMeasured({ freeBytes, totalBytes }: DiskSpace, isBorrowed: boolean, beforeDeletion: () => Promise<void>) {
     const neededBytes = Math.min(freeBytesMin, totalBytes * freeShareMin);
     if (freeBytes > 2 * neededBytes + this.#deletedBytes) this.#deletedBytes = 0;
     // The files are sparse. Only `#shrink` finds out how far below this bound they are.
     const deletableBytes = (this.#files?.size ?? 0) * monthRing.slots * slotBytesOf("site");
     const room = { lackingBytes: neededBytes - freeBytes, deletableBytes, isBorrowed };
     this.#shortage = shortageAfter(this.#shortage, room, this.#modules.clock.monotonic());
-    return this.#shortage.mustDelete === true && this.#shrink(room.lackingBytes);
+    if (this.#shortage.mustDelete) await this.#shrink(room.lackingBytes, beforeDeletion);
   }
 
   /** Writes the last samples, and resolves once no file is open. Later operations do nothing. */
@@ -205,7 +205,7 @@ export class UsageCopy implements LocalUsageCopy {
   }
 
   /** Cuts files down to their last day until they have freed this much, or none if all of them would free less. */
-  async #shrink(lackingBytes: number): Promise<boolean> {
+  async #shrink(lackingBytes: number, beforeDeletion: () => Promise<void>): Promise<void> {
     const chosen = new Map<string, Kind>();
     let bytes = 0;
     // The series of nodes show where the history has gaps, so they all go, and first.
@@ -219,7 +219,8 @@ export class UsageCopy implements LocalUsageCopy {
       file.release();
       chosen.set(name, kind);
     }
-    if (bytes < lackingBytes) return false;
+    if (bytes < lackingBytes) return;
+    await beforeDeletion();
     this.#deletedBytes += bytes;
     // @log Free some space. This manager keeps the last day, and then gets the rest back from the other managers.
     this.#modules.log.warn("disk nearly full, deleting usage history", { bytes });
@@ -227,7 +228,6 @@ export class UsageCopy implements LocalUsageCopy {
       await this.#inTurn(() =>
         this.#withFile(name, false, (file) => file.truncate(monthRing.first * slotBytesOf(kind))),
       );
-    return true;
   }
 
   async #remove(name: string, files: Map<string, number>): Promise<void> {

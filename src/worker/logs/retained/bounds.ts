@@ -3,9 +3,9 @@
 // - Whatever is deleted leaves a gap, so a read never looks complete when it is not.
 // - The largest service loses its oldest file first, so a noisy service displaces no other.
 
-import { diskBounds, logTimeText } from "../../../model/index.ts";
+import { diskBounds, logTimeText, type PastRange } from "../../../model/index.ts";
 import type { DiskFacts } from "../../disks.ts";
-import { type Loss, losses, requestsSource, type Segment } from "./segment.ts";
+import { isOpen, type Loss, losses, requestsSource, type Segment } from "./segment.ts";
 
 /** @limit Logs and dashboards: disk space for retained logs and requests on a node, or 2% of a smaller disk */
 const bytesMax = 1024 * 1024 * 1024;
@@ -69,14 +69,14 @@ export function withinBounds(all: readonly Segment[], space: number, isExpired: 
     if (each.loss === "queued") return isExpired(each) ? { ...each, loss: "age" as const } : each;
     return each.loss ? each : loss ? { ...each, lines: 0, bytes: 0, loss } : [];
   });
-  const joined = [...Map.groupBy(gaps, (gap) => `${ownerOf(gap)} ${gap.loss}`).values()].flatMap(fewerGaps);
+  // Whoever has opened a gap has yet to remove it.
+  const groupOf = (gap: Segment) => (isOpen(gap) ? gap : `${ownerOf(gap)} ${gap.loss}`);
+  const joined = [...Map.groupBy(gaps, groupOf).values()].flatMap(fewerGaps);
   return [...owners.flatMap(({ own }) => own), ...joined].sort((a, b) => a.number - b.number);
 }
 
 /** A container keeps one gap of its own while it can, because that gap does not count while the container exists. */
 function fewerGaps(gaps: readonly Segment[]): readonly Segment[] {
-  // Each copy has yet to remove its own.
-  if (gaps[0]?.loss === "queued") return gaps;
   const sources = Map.groupBy(gaps, ({ source, number }) => (source === requestsSource ? number : source));
   const each = [...sources.values()].map((own) => own.reduce(spanning));
   const oldest = each.splice(0, Math.max(0, each.length - serviceGapsMax + 1));
@@ -90,16 +90,11 @@ function spanning(a: Segment, b: Segment): Segment {
 
 export type Span = Pick<Segment, "fromMs" | "toMs" | "loss">;
 
-export interface Period {
-  readonly sinceMs: number;
-  readonly untilMs: number;
-}
-
-export const overlaps = ({ fromMs, toMs }: Span, { sinceMs, untilMs }: Period): boolean =>
-  toMs >= Math.floor(sinceMs) && fromMs <= untilMs;
+export const overlaps = ({ fromMs, toMs }: Span, { sinceMs, untilMs }: PastRange): boolean =>
+  toMs >= Math.max(fromMs, Math.floor(sinceMs)) && fromMs <= untilMs;
 
 /** One sentence for each cause of the gaps in the period. `what` names the lines. */
-export function gapTexts(segments: readonly Span[], period: Period, what: string): string[] {
+export function gapTexts(segments: readonly Span[], period: PastRange, what: string): string[] {
   const gaps = segments.filter((each) => each.loss && overlaps(each, period));
   return [...Map.groupBy(gaps, ({ loss = "corrupt" }) => loss)].map(([loss, own]) => {
     const from = logTimeText(Math.max(period.sinceMs, Math.min(...own.map(({ fromMs }) => fromMs))));

@@ -3,6 +3,7 @@
 // - A copy gets a gap when it is queued, and its last step removes that. So one that never ends shows as incomplete.
 // - A container that a later task takes over is copied when that task ends.
 // - A deploy removes only containers that stopped long ago. Any other removal waits for the copy, but not for long.
+//   An open stream outlives its container, so only a copy that has no line yet makes it wait longer.
 
 import { asBuffer, type Clock, isKind, settledWithin, sleep, Wake, within } from "../../../base/index.ts";
 import type { Container, Engine } from "../../../engine/index.ts";
@@ -11,11 +12,13 @@ import { taskIdOf } from "../../container/names.ts";
 import { Semaphore } from "../../tasks/semaphore.ts";
 import { isRunning } from "../../tasks/step.ts";
 import type { RetainedFiles } from "./files.ts";
-import { linesAndRotation } from "./rotation.ts";
-import { blockBytes, bytesOfLine, type Origin, type Segment } from "./segment.ts";
+import { beganMsOf, type ContainerLog, linesAndRotation, noteBeginning } from "./rotation.ts";
+import { blockBytes, bytesOfLine, isOpen, type Origin, type Segment } from "./segment.ts";
 
 /** @limit Logs and dashboards: time that the removal of a container waits for the copy of its log */
 const removalWaitMs = 5_000;
+/** @limit Logs and dashboards: time that the removal of a container waits for a busy node to begin that copy */
+const openWaitMs = 60_000;
 /** @limit Logs and dashboards: retained lines of one container */
 const linesMax = 1_000_000;
 const copyTimeoutMs = 600_000;
@@ -39,6 +42,8 @@ export class LogCopier {
   /** By the ID of the task. The times are monotonic. */
   readonly #pending = new Map<string, { readonly task: EndedTask; dueMs: number }>();
   readonly #copies = new Map<string, Promise<void>>();
+  /** The IDs of the tasks whose copy has no line yet. */
+  readonly #unopened = new Set<string>();
   readonly #slots = new Semaphore(() => copiesMax);
   readonly wake = new Wake();
   #waitingRemovals = 0;
@@ -47,6 +52,11 @@ export class LogCopier {
     this.#files = files;
     this.#engine = engine;
     this.#clock = clock;
+  }
+
+  /** Never rejects. */
+  async started(origin: Origin, { createdMs = 0 }: Container, signal: AbortSignal): Promise<void> {
+    await noteBeginning(this.#files, this.#engine, origin, createdMs, this.#clock.now(), signal).catch(() => undefined);
   }
 
   /** Queues a copy. It also waits while retention is off. */
@@ -65,7 +75,10 @@ export class LogCopier {
   async beforeRemoval(task: EndedTask, signal: AbortSignal): Promise<void> {
     if (!this.#files.isOn) return;
     this.#waitingRemovals += 1;
-    await settledWithin(this.#clock, removalWaitMs, this.#start(task, signal));
+    const copy = this.#start(task, signal);
+    const untilMs = this.#clock.monotonic() + openWaitMs;
+    do await settledWithin(this.#clock, removalWaitMs, copy);
+    while (this.#unopened.has(task.taskId) && this.#clock.monotonic() < untilMs);
     this.#waitingRemovals -= 1;
     this.wake.notify();
   }
@@ -86,6 +99,7 @@ export class LogCopier {
     const { taskId } = task;
     const copy = () => within(this.#clock, copyTimeoutMs, (limited) => this.#copy(task, limited), signal);
     return this.#copies.getOrInsertComputed(taskId, async () => {
+      this.#unopened.add(taskId);
       const isDone = await this.#markQueued(task)
         .then((isNeeded) => !isNeeded || this.#slots.run(0, copy, signal))
         // An engine that cannot read this log never will.
@@ -93,6 +107,7 @@ export class LogCopier {
           (error: unknown) => (isKind(error, "Unknown") || isKind(error, "DeadlineExceeded")) && this.#giveUp(task),
         );
       this.#copies.delete(taskId);
+      this.#unopened.delete(taskId);
       if (isDone) this.#pending.delete(taskId);
       else this.#pending.set(taskId, { task, dueMs: this.#clock.monotonic() + retryMs });
     });
@@ -109,8 +124,8 @@ export class LogCopier {
   }
 
   async #giveUp(task: EndedTask): Promise<true> {
-    await this.#files.addGap(task, 0, task.endedMs, "uncopied");
-    await this.#files.forget((each) => isQueued(each, task));
+    const gap = { ...task, fromMs: 0, toMs: task.endedMs, loss: "uncopied" } as const;
+    await this.#files.replace((each) => each.source === task.source && isOpen(each), gap);
     return true;
   }
 
@@ -121,21 +136,22 @@ export class LogCopier {
     const isOwn = taskIdOf(container) === task.taskId;
     if (isOwn && (isRunning(container) || !this.#files.hasSpace)) return false;
     if (isOwn) {
-      await this.#files.forget((each) => each.source === task.source && !isQueued(each, task));
-      await this.#copyLines(task, container, signal);
+      const beganMs = await beganMsOf(this.#files, task.source);
+      await this.#files.replace((each) => each.source === task.source && !isQueued(each, task));
+      await this.#copyLines(task, { ...container, beganMs }, signal);
     }
-    await this.#files.forget((each) => isQueued(each, task));
+    await this.#files.replace((each) => isQueued(each, task));
     return true;
   }
 
-  async #copyLines(task: EndedTask, container: Container, signal: AbortSignal): Promise<void> {
+  async #copyLines(task: EndedTask, log: ContainerLog, signal: AbortSignal): Promise<void> {
     const options = { follow: false, details: true, tail: linesMax };
     const block: LogLine[] = [];
     let bytes = 0;
     let count = 0;
     let firstMs = 0;
     try {
-      for await (const read of linesAndRotation(this.#engine, container, options, task.endedMs, signal)) {
+      for await (const read of linesAndRotation(this.#engine, log, options, task.endedMs, signal)) {
         if ("fromMs" in read) {
           await this.#files.addGap(task, read.fromMs, read.toMs, "rotated");
           continue;
@@ -143,6 +159,7 @@ export class LogCopier {
         const { stream, timestamp, line, details = "" } = read;
         const stored = { taskId: "", timestamp, isStderr: stream === "stderr", data: asBuffer(line), details };
         if (count++ === 0) firstMs = Date.parse(timestamp) || task.endedMs;
+        this.#unopened.delete(task.taskId);
         block.push(stored);
         bytes += bytesOfLine(stored);
         if (bytes < blockBytes) continue;

@@ -1,7 +1,7 @@
 // The directory with a node's retained lines. The list in memory is the truth, and `sweep` makes the directory match it.
 //
 // - Operations run one at a time, and no task or session waits for them.
-// - Nothing is synced, because Raft shares the disk. A name has the number of lines, so a reader notices what is lost.
+// - Only gaps are synced, because Raft shares the disk. A name has the number of lines, so a reader notices what is lost.
 // - An empty file records the setting, so that a node also retains requests after a reboot without a leader.
 // - Ages run on the monotonic clock, so a step of the wall clock deletes nothing.
 // - A disk that is short of space costs files only by the rule of model/nodes/shortage.ts.
@@ -11,7 +11,7 @@ import type { LogLine } from "../../../gen/skep/v1/logs.ts";
 import { type Shortage, shortageAfter } from "../../../model/index.ts";
 import type { HostDisks } from "../../disks.ts";
 import type { LogDirectory } from "../failed-logs.ts";
-import { costOf, gapsMax, requestBytesMax, roomOn, sum, withinBounds } from "./bounds.ts";
+import { costOf, gapsMax, requestBytesMax, roomOn, type Span, sum, withinBounds } from "./bounds.ts";
 import { decodeBlocks, encodeBlock, type Loss, nameOf, type Origin, parseName, type Segment } from "./segment.ts";
 
 /** A reader holds one segment of each replica in memory. */
@@ -29,8 +29,8 @@ export interface RetainedFilesModules {
   readonly clock: Clock;
   readonly disks?: HostDisks | undefined;
   readonly hasScratchCopy?: () => boolean;
-  /** Files were deleted, because the disk stayed nearly full. */
-  readonly onDeleted?: () => void;
+  /** Runs before files are deleted, because the disk stayed nearly full. */
+  readonly beforeDeletion?: () => Promise<void>;
 }
 
 const endlessDisk = { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER };
@@ -45,8 +45,7 @@ export class RetainedFiles {
   #beganMs: number | undefined;
   /** Ordered by number. */
   #segments: Segment[] = [];
-  /** The names in the directory. Undefined until it has been listed. */
-  #names: Set<string> | undefined;
+  /** 0 until the directory has been listed. */
   #firstOwnNumber = 0;
   #nextNumber = 0;
   #room = roomOn(endlessDisk, 100);
@@ -118,12 +117,16 @@ export class RetainedFiles {
 
   /** Records that lines are missing. If the disk is full, a later sweep stores the gap. */
   addGap(origin: Origin, fromMs: number, toMs: number, loss: Loss): Promise<void> {
-    return this.#change((all) => [...all, { ...this.#newSegment(origin, whole(fromMs), whole(toMs)), loss }]);
+    return this.replace(() => false, { ...origin, fromMs, toMs, loss });
   }
 
-  /** Deletes files and gaps, and leaves no gap for them. */
-  forget(isUnwanted: (each: Segment) => boolean): Promise<void> {
-    return this.#change((all) => all.filter((each) => !isUnwanted(each)));
+  /** Deletes files and gaps, and leaves only the given gap for them. Never rejects. */
+  replace(isUnwanted: (each: Segment) => boolean, gap?: Origin & Span): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#segments = this.#segments.filter((each) => !isUnwanted(each));
+      if (gap) this.#segments.push({ ...this.#newSegment(gap, whole(gap.fromMs), whole(gap.toMs)), loss: gap.loss });
+      await this.#sweep();
+    }).catch(() => undefined);
   }
 
   /** Yields the lines of a segment block by block, and then a gap if some are missing. Never throws. */
@@ -143,13 +146,6 @@ export class RetainedFiles {
     if (count !== segment.lines) yield { ...segment, loss };
   }
 
-  #change(edit: (all: readonly Segment[]) => Segment[]): Promise<void> {
-    return this.#inTurn(async () => {
-      this.#segments = edit(this.#segments);
-      await this.#sweep();
-    }).catch(() => undefined);
-  }
-
   #newSegment({ serviceId, source, taskId, slot }: Origin, fromMs: number, toMs: number): Segment {
     return { number: this.#nextNumber++, serviceId, source, taskId, slot, fromMs, toMs, lines: 0, bytes: 0 };
   }
@@ -166,7 +162,6 @@ export class RetainedFiles {
     const oldName = nameOf(before);
     const newName = nameOf(after);
     // If a step fails, the next sweep removes whichever name is not in the list.
-    this.#names?.add(oldName).add(newName);
     const file = await disk.open(this.#pathOf(oldName), { create: true });
     try {
       await file.write(block, before.bytes);
@@ -174,7 +169,6 @@ export class RetainedFiles {
       await file.close();
     }
     await disk.rename(this.#pathOf(oldName), this.#pathOf(newName));
-    this.#names?.delete(oldName);
     const at = this.#segments.indexOf(before);
     this.#segments.splice(at < 0 ? this.#segments.length : at, 1, after);
   }
@@ -206,32 +200,28 @@ export class RetainedFiles {
 
   /** The space that the files may take. */
   async #measureSpace(fillPercent: number): Promise<number> {
-    const { disks, hasScratchCopy, onDeleted } = this.#modules;
+    const { disks, hasScratchCopy, beforeDeletion } = this.#modules;
     this.#room = roomOn((await disks?.measure(disks.dataDir)) ?? endlessDisk, fillPercent);
     const { bytesMax, lackingBytes } = this.#room;
     const room = { lackingBytes, deletableBytes: this.bytes, isBorrowed: hasScratchCopy?.() ?? false };
     this.#shortage = shortageAfter(this.#shortage, room, this.#clock.monotonic());
     if (!this.#shortage.mustDelete) return bytesMax;
-    onDeleted?.();
+    await beforeDeletion?.();
     return Math.min(bytesMax, this.bytes - lackingBytes);
   }
 
   /** Creates the empty files first, so that a crash loses no gap. A failure of that must not keep space from being freed. */
   async #matchDirectory(wantedNames: readonly string[]): Promise<void> {
-    const wanted = new Set(wantedNames);
     const { disk, path } = this.#directory;
-    const names = this.#names ?? new Set();
+    const wanted = new Set(wantedNames);
+    const names = new Set(await disk.list(path));
+    const added = wanted.difference(names);
     try {
-      for (const name of wanted.difference(names)) {
-        await disk.makeDirectory(path);
-        await (await disk.open(this.#pathOf(name), { create: true })).close();
-        names.add(name);
-      }
+      if (added.size > 0) await disk.makeDirectory(path);
+      for (const name of added) await (await disk.open(this.#pathOf(name), { create: true })).close();
+      if (added.size > 0) await disk.syncDirectory(path);
     } finally {
-      for (const name of names.difference(wanted)) {
-        await disk.remove(this.#pathOf(name));
-        names.delete(name);
-      }
+      for (const name of names.difference(wanted)) await disk.remove(this.#pathOf(name));
     }
   }
 
@@ -247,12 +237,11 @@ export class RetainedFiles {
     // A file without bytes in its name is left from a first write that did not finish.
     this.#segments = all.filter(({ bytes, loss }) => bytes > 0 || loss);
     this.#nextNumber = this.#firstOwnNumber = (all.at(-1)?.number ?? 0) + 1;
-    this.#names = new Set(names);
   }
 
   #inTurn<T>(operation: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(async () => {
-      if (!this.#names) await this.#load();
+      if (this.#firstOwnNumber === 0) await this.#load();
       return operation();
     });
     this.#queue = result.catch(() => undefined);

@@ -2,31 +2,43 @@
 
 import { messageOf } from "../../../base/index.ts";
 import type { LogReadOptions, LogSubscription } from "../../../gen/skep/v1/logs.ts";
-import { logOwnerTest, logTimeText, slotDetail, timestampOf } from "../../../model/index.ts";
+import {
+  logOwnerTest,
+  logPeriodOf,
+  logTimeText,
+  type PastRange,
+  slotDetail,
+  timestampOf,
+  withoutFilter,
+} from "../../../model/index.ts";
 import { failureItem, type LogItem } from "../batches.ts";
-import { gapTexts, overlaps, type Period, type Span, sum } from "./bounds.ts";
+import { gapTexts, overlaps, type Span, sum } from "./bounds.ts";
 import type { RetainedFiles } from "./files.ts";
+import { beganMsOf } from "./rotation.ts";
 import { requestsSource, type Segment } from "./segment.ts";
 
 /** Sources that are read at once. Each holds one segment in memory. */
 const lanesMax = 32;
 
 type Items = AsyncIterable<readonly LogItem[]> | Iterable<readonly LogItem[]>;
-type Wanted = LogSubscription & { readonly options: LogReadOptions };
 
 export class RetainedLines {
   readonly #files: RetainedFiles;
   readonly #options: LogReadOptions;
-  readonly #period: Period;
+  readonly #period: PastRange;
   readonly #isWanted: (each: Segment) => boolean;
 
   /** `options.tail` counts for each container. */
-  constructor(files: RetainedFiles, { options, ...subscription }: Wanted, until: string | undefined) {
+  constructor(files: RetainedFiles, subscription: LogSubscription, options: LogReadOptions) {
     const isOwner = logOwnerTest(subscription);
     this.#isWanted = (each) => each.source !== requestsSource && isOwner(each);
     this.#files = files;
-    this.#options = options;
-    this.#period = { sinceMs: Number(options.since) * 1000, untilMs: Number(until || "Infinity") * 1000 };
+    this.#options = withoutFilter(options);
+    this.#period = logPeriodOf(options);
+  }
+
+  beganMsOf(containerId: string): Promise<number | undefined> {
+    return beganMsOf(this.#files, containerId);
   }
 
   /**
@@ -35,9 +47,8 @@ export class RetainedLines {
    */
   async sources(isChosen: (containerId: string) => boolean): Promise<readonly Items[]> {
     try {
-      return this.#sourcesOf(
-        (await this.#files.list()).filter((each) => this.#isWanted(each) && isChosen(each.source)),
-      );
+      const all = await this.#files.list();
+      return this.#sourcesOf(all.filter((each) => this.#isWanted(each) && isChosen(each.source)));
     } catch (error) {
       return [[[failureItem(`its retained logs cannot be read: ${messageOf(error)}`)]]];
     }

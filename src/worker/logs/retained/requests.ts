@@ -2,48 +2,66 @@
 //
 // The access log in memory has every recent request, and the files have only the failed and slow ones. A request can be
 // in both, and two requests can have equal lines. So the lists are combined by counting equal lines.
+//
+// While the proxy runs, an open gap has the boot, and the time up to which the files have all requests. If a later boot
+// finds it, the host has stopped before its proxy did, and the gap ends with that boot.
 
 import { type Clock } from "../../../base/index.ts";
 import type { LogLine } from "../../../gen/skep/v1/logs.ts";
 import type { AccessLogAnswer, AccessLogGap, AccessLogRequest } from "../../../gen/skep/v1/sites.ts";
 import {
   asksOnlyRetained,
+  firstSessionMs,
   isRetainedRequest,
   logTimestamp,
   logTimeText,
   outlineOf,
+  type PastRange,
   requestMatcher,
   serviceOfAlias,
 } from "../../../model/index.ts";
 import { type AccessLog, newestWithin } from "../../sites/access-log.ts";
-import { gapTexts, overlaps, type Period } from "./bounds.ts";
+import type { Proxy } from "../../sites/proxy.ts";
+import { gapTexts, overlaps } from "./bounds.ts";
 import type { RetainedFiles } from "./files.ts";
-import { type Origin, requestsSource, type Segment } from "./segment.ts";
+import { isOpen, type Origin, requestsSource, type Segment } from "./segment.ts";
 
 /** Lines in one block, so that it stays far below the size that a reader accepts. */
 const blockLines = 500;
 /** A gap without a period. It records that the node has served requests, of which most were only in memory. */
 const served: Origin = { serviceId: "", source: requestsSource, taskId: "", slot: 0 };
 
+/** The precision of the time from which a power cut may have cost requests */
+const renewMs = 60_000;
+
+export interface RetainedRequestsModules {
+  readonly clock: Clock;
+  readonly bootId: string;
+  readonly proxy?: Proxy | undefined;
+  readonly isServing: () => boolean;
+}
+
 export class RetainedRequests {
   readonly #files: RetainedFiles;
-  readonly #clock: Clock;
+  readonly #modules: RetainedRequestsModules;
   readonly #startedMs: number;
   /** How far the access log is stored, and the wall time of that. */
   #position = 0;
   #storedMs: number;
 
-  constructor(files: RetainedFiles, clock: Clock) {
+  constructor(files: RetainedFiles, modules: RetainedRequestsModules) {
     this.#files = files;
-    this.#clock = clock;
-    this.#startedMs = this.#storedMs = clock.now();
+    this.#modules = modules;
+    this.#startedMs = this.#storedMs = modules.clock.now();
   }
 
   /** Stores the new requests of the log. Never rejects: what cannot be stored becomes a gap. */
-  async store(log: AccessLog): Promise<void> {
-    const { shares, position } = log.after(this.#position);
+  async store(): Promise<void> {
+    const { proxy, clock, isServing } = this.#modules;
+    const mayGetMore = isServing();
+    const { shares = [], position = 0 } = proxy?.accessLog.after(this.#position) ?? {};
     const fromMs = this.#storedMs;
-    const toMs = this.#clock.now();
+    const toMs = clock.now();
     [this.#position, this.#storedMs] = [position, toMs];
     if (shares.length > 0 && !(await this.#hasServed())) await this.#files.addGap(served, 0, 0, "unwritten");
     for (const [serviceId, own] of Map.groupBy(shares, (share) => serviceOfAlias(share.serviceId))) {
@@ -57,6 +75,19 @@ export class RetainedRequests {
       const failed = () => this.#files.addGap(origin, period.sinceMs, period.untilMs, "unwritten");
       await this.#append(origin, lines, period).catch(failed);
     }
+    const open = await this.#openGap();
+    if (mayGetMore ? open && Math.abs(fromMs - open.fromMs) < renewMs : !open) return;
+    const gap = { ...served, taskId: this.#modules.bootId, fromMs, toMs: 0, loss: "unsaved" } as const;
+    await this.#files.replace(({ number }) => number === open?.number, mayGetMore ? gap : undefined);
+  }
+
+  /** Returns that of this boot, and ends that of an earlier one. */
+  async #openGap(): Promise<Segment | undefined> {
+    const open = (await this.#all()).find((each) => each.loss === "unsaved" && isOpen(each));
+    if (open === undefined || open.taskId === this.#modules.bootId) return open;
+    const toMs = Math.max(open.fromMs, this.#startedMs);
+    await this.#files.replace(({ number }) => number === open.number, { ...open, toMs });
+    return undefined;
   }
 
   /** Answers a request that has a filter. Never rejects. */
@@ -66,6 +97,7 @@ export class RetainedRequests {
     if (!filter || request.after > 0) return recent;
     const period = { sinceMs: filter.sinceMs, untilMs: filter.untilMs || Number.POSITIVE_INFINITY };
     const matches = requestMatcher(filter, site);
+    await this.#openGap();
     const segments = await this.#segmentsOf(serviceIds, period).catch(() => undefined);
     const gaps = segments?.filter(({ loss }) => loss) ?? [];
     const files = segments?.filter(({ loss }) => !loss).sort((a, b) => b.toMs - a.toMs) ?? [];
@@ -80,13 +112,26 @@ export class RetainedRequests {
       ...gapTexts(gaps, period, "some failed or slow requests"),
       ...(segments ? [] : ["its retained requests cannot be read"]),
     ];
-    const known = [...this.#beginning(log, request), ...texts.map((message) => ({ message, untilMs: 0 }))];
+    // The leader leaves out a gap that has ended within a minute of the services' start, as a beginning would.
+    const cuts = (await this.#all()).filter((each) => each.loss === "unsaved" && overlaps(each, period));
+    const known = [
+      ...this.#beginning(log, request),
+      ...texts.map((message) => ({ message, untilMs: 0 })),
+      ...gapTexts(cuts, period, "some requests").map((message) => ({
+        message,
+        untilMs: (cuts.at(-1)?.toMs ?? 0) + firstSessionMs,
+      })),
+    ];
     const hasServed = await this.#hasServed();
     return { ...recent, lines, isCut: isCut || recent.isCut, gaps: filter.sinceMs > 0 ? known : [], hasServed };
   }
 
+  #all(): Promise<readonly Segment[]> {
+    return this.#files.list().catch(() => []);
+  }
+
   async #hasServed(): Promise<boolean> {
-    return (await this.#files.list().catch(() => [])).some(({ source }) => source === requestsSource);
+    return (await this.#all()).some((each) => each.source === requestsSource && each.loss !== "unsaved");
   }
 
   /** Says since when the node has the requests that are asked for, if that is within the period. */
@@ -102,20 +147,18 @@ export class RetainedRequests {
     ];
   }
 
-  async #append(origin: Origin, lines: readonly string[], period: Period): Promise<void> {
+  async #append(origin: Origin, lines: readonly string[], period: PastRange): Promise<void> {
     // The proxy outlives a daemon, and gives the next one its recent requests again.
-    const earlier = (await this.#segmentsOf([origin.serviceId], period)).filter((each) =>
-      this.#files.isInherited(each),
-    );
+    const earlier = await this.#segmentsOf([origin.serviceId], period);
     const wanted = new Set(lines);
     const stored: string[] = [];
-    for (const segment of earlier.filter(({ loss }) => !loss))
+    for (const segment of earlier.filter((each) => !each.loss && this.#files.isInherited(each)))
       for (const line of await this.#linesOf(segment, [], (each) => wanted.has(each))) stored.push(line);
     const fresh = without(lines, stored);
     while (fresh.length > 0) await this.#files.append(origin, fresh.splice(0, blockLines).map(asLogLine));
   }
 
-  async #segmentsOf(serviceIds: readonly string[], period: Period): Promise<readonly Segment[]> {
+  async #segmentsOf(serviceIds: readonly string[], period: PastRange): Promise<readonly Segment[]> {
     const ids = new Set(serviceIds);
     const all = await this.#files.list();
     return all.filter((each) => each.source === requestsSource && ids.has(each.serviceId) && overlaps(each, period));

@@ -7,7 +7,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { asBuffer } from "../../../base/index.ts";
 import { LogBatch, type LogLine } from "../../../gen/skep/v1/logs.ts";
 
-/** Why lines are missing. Each completes "… are missing, because". `queued` ends with its copy. */
+/** Why lines are missing. Each completes "… are missing, because". */
 export const losses = {
   age: "they are older than --log-retention",
   space: "they were deleted to free disk space",
@@ -15,6 +15,7 @@ export const losses = {
   uncopied: "they could not be copied before their container was removed",
   length: "their container's log was too long to copy",
   rotated: "their container's log is full, and the engine has probably rotated them away",
+  unsaved: "the host stopped while they were only in memory",
   unwritten: "the disk was not writable",
   rate: "the request rate was too high",
   corrupt: "their file is corrupt",
@@ -44,6 +45,9 @@ export interface Segment extends Origin {
   /** Present: this is a gap. Its file is empty, and only records that lines are missing. */
   readonly loss?: Loss | undefined;
 }
+
+/** A gap that is stored before its lines can go. It ends with its copy, or has only a start so far and is empty. */
+export const isOpen = ({ loss, fromMs, toMs }: Segment): boolean => loss === "queued" || toMs < fromMs;
 
 export function nameOf({ number, serviceId, source, taskId, slot, fromMs, toMs, lines, bytes, loss }: Segment): string {
   return [number, serviceId, source, taskId, slot, fromMs, toMs, lines, bytes, loss ?? "gz"].join(".");

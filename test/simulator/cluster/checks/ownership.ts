@@ -350,10 +350,16 @@ const owners: Readonly<
     deletes: ["journal"],
     fields: { firstMs: ["journal"], lastMs: ["journal"], count: ["journal"] },
   },
+  // Whoever deletes a task notes its node, and control deletes the note with the service's tombstone.
   journalMark: {
-    creates: ["journal"],
-    deletes: ["journal"],
-    fields: { state: ["journal"], version: ["journal"], began: ["journal"], head: ["journal"] },
+    creates: ["journal", "roles", "control", ...orchestrators],
+    deletes: ["journal", "control"],
+    fields: {
+      state: ["journal", "control", ...orchestrators],
+      version: ["journal"],
+      began: ["journal"],
+      head: ["journal"],
+    },
   },
   request: { creates: [], deletes: [], fields: {} },
   address: {

@@ -1,0 +1,54 @@
+// Finds the removed services whose logs and requests belong to a period, and says which are gone.
+
+import { millis, wallTime } from "../../base/index.ts";
+import { Tombstone } from "../../gen/skep/v1/tombstone.ts";
+import { forgottenUntilMs, journalDaysMs, notedSinceMs, recordsAfter } from "../../manager/control/index.ts";
+import { type LogGap, logTimeText, managesStack, type PastRange } from "../../model/index.ts";
+import type { LeaderCall } from "../call.ts";
+
+export interface Removed extends Tombstone {
+  /** Its stack is only a guess, so a deployer of some stacks gets none of its lines. */
+  readonly isWithheld?: boolean;
+}
+
+/** The nodes, and the services of the caller's stacks, oldest first. Below format 11, only the audit trail has them. */
+export function removals({ control, rights }: LeaderCall): readonly Removed[] {
+  const { view } = control;
+  const all: Removed[] = [...view.table("tombstone").all()];
+  const deploys = [...view.table("journalEvent").by("kind", "deploy")];
+  const records = notedSinceMs(view) > control.swarmTime() - journalDaysMs ? recordsAfter(view, 0) : [];
+  for (const { object, action, result, objectId: id, name, timeMs } of records) {
+    if (!/^(service|node) remove ok$/.test(`${object} ${action} ${result}`) || view.table("tombstone").get(id))
+      continue;
+    const stack = deploys.find(({ services }) => services.includes(name))?.stack ?? /^(.+?)_/.exec(name)?.[1];
+    const isNode = object === "node";
+    const tombstone = Tombstone.fromPartial({ id, isNode, name, stack, meta: { createdAt: wallTime(timeMs) } });
+    all.unshift({ ...tombstone, isWithheld: !isNode && !managesStack(rights, undefined) });
+  }
+  return all.filter(({ isNode, stack }) => isNode || managesStack(rights, stack));
+}
+
+/** Says what these removals may have cost a period. `createdMs`: since when the services existed. */
+export function removalGaps(
+  { control }: LeaderCall,
+  removed: readonly Removed[],
+  period: PastRange,
+  createdMs: number,
+) {
+  const gaps: LogGap[] = [];
+  for (const each of removed) {
+    const endMs = each.downMs ?? removedMs(each);
+    if (endMs < period.sinceMs || each.createdMs > period.untilMs) continue;
+    if (each.isWithheld) gaps.push({ text: withheldText(each) });
+    const text = `it was removed from the swarm with its logs up to ${logTimeText(endMs)}`;
+    if (each.isNode && endMs >= createdMs) gaps.push({ node: each, text });
+  }
+  const forgottenMs = forgottenUntilMs(control.view);
+  const text = `the swarm has forgotten the services and nodes that were removed before ${logTimeText(forgottenMs)}`;
+  return forgottenMs > period.sinceMs ? [...gaps, { text }] : gaps;
+}
+
+export const withheldText = ({ name }: Removed): string =>
+  `only an admin can read the logs of the ${name} that was removed before the upgrade`;
+
+export const removedMs = ({ meta }: Removed): number => millis(meta?.createdAt);
