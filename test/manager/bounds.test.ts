@@ -311,7 +311,7 @@ test("a manager warns once of a reader of events that falls behind", async () =>
 
 test("usage histories report once that they are full", () => {
   const counts: number[] = [];
-  const histories = new Histories({ seriesMax: 2, ticksPerPoint: 1, onFull: (count) => counts.push(count) });
+  const histories = new Histories(2, 1, (count) => counts.push(count));
   const sample = { NanoCPUs: 0, MemoryBytes: 0, RxBytesPerSecond: 0, TxBytesPerSecond: 0 };
   for (const [tick, count] of [2, 5, 6, 1, 3].entries())
     Array.from(histories.record(tick, new Map(names(count, "s").map((id) => [id, sample])), () => true));

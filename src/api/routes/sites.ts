@@ -84,9 +84,10 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
     cursor,
     filter,
     createdMs,
-    gaps: filter?.sinceMs
-      ? removalGaps(call, removed, { ...filter, untilMs: filter.untilMs || Infinity }, createdMs)
-      : [],
+    gaps:
+      filter?.sinceMs && cursor === ""
+        ? removalGaps(call, removed, { ...filter, untilMs: filter.untilMs || Infinity }, createdMs)
+        : [],
   });
   // Only its requests may still show that a service has had the site.
   if (log.Entries.length === 0) requireSite();

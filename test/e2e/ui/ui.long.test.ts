@@ -154,7 +154,7 @@ onRealHosts(...needs(["chromium"], "skep ui"), () => {
     await other.getByRole("link", { name: "History" }).waitFor();
     expect(await other.locator("button:not(.ranges *)").count()).toBe(0);
     expect(await readOnly.stop()).toBe(0);
-    await other.getByText("This view may be out of date. 'skep ui' is not responding").waitFor();
+    await other.getByText("This view may be out of date. skep ui is not responding").waitFor();
     await other.close();
   });
 

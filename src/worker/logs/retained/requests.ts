@@ -31,7 +31,7 @@ const blockLines = 500;
 /** A gap without a period. It records that the node has served requests, of which most were only in memory. */
 const served: Origin = { serviceId: "", source: requestsSource, taskId: "", slot: 0 };
 
-/** The precision of the time from which a power cut may have cost requests */
+/** The precision of the time from which a power cut may have cost requests. */
 const renewMs = 60_000;
 
 export interface RetainedRequestsModules {
