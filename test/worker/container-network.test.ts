@@ -2,13 +2,13 @@
 import { spawn, spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { type AddressInfo, BoundSocket, createServer, type Socket } from "node:net";
 import { buffer, text } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { ExecProcess } from "../../src/engine/index.ts";
-import { inNamespace } from "../../src/worker/host/container-network.ts";
+import { ContainerNetwork, inNamespace } from "../../src/worker/host/container-network.ts";
 import { dialPort } from "../../src/worker/host/dial-port.ts";
 import { loadLibc } from "../../src/worker/host/libc.ts";
 import { exchangeDatagram } from "../../src/worker/network/host/tunnel-datagram.ts";
@@ -52,10 +52,11 @@ async function inContainer<T>(create: () => T): Promise<T> {
 const ends: (() => void)[] = [];
 
 /** Returns the port, and the server's side of the first connection. */
-async function serve(host = "127.0.0.1") {
+async function serve(host = "127.0.0.1", greeting = "") {
   const accepted = Promise.withResolvers<Socket>();
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     ends.push(() => socket.destroy());
+    if (greeting) socket.write(greeting);
     accepted.resolve(socket.on("error", () => undefined));
   });
   await once(server.listen(await inContainer(() => new BoundSocket({ host }))), "listening");
@@ -94,6 +95,7 @@ describe.runIf(process.getuid?.() === 0)(...needs(["unshare", "ip"], "a containe
     await expect.poll(() => descriptors().filter((each) => !before.includes(each)), patient).toEqual([]);
   });
 
+  // https://github.com/kubernetes/kubernetes/issues/99850: a server that listens only on IPv6 was not found.
   test.each(["127.0.0.1", "::1"])("carries a connection to %s, with a response after the input's end", async (host) => {
     const { client, server } = await forward(host);
     await client.write(Buffer.from("ask"));
@@ -126,6 +128,48 @@ describe.runIf(process.getuid?.() === 0)(...needs(["unshare", "ip"], "a containe
     if (bytes > 3) await setTimeout(100);
     const { stdout, stderr } = await outputOf(client);
     expect([stdout.length, stderr, await client.exitCode()]).toEqual([bytes, "", 1]);
+  });
+
+  test("a connection that the server resets at once ends with an error", async () => {
+    for (let round = 0; round < 20; round++) {
+      const { port, accepted } = await serve();
+      void accepted.then((socket) => setImmediate(() => socket.resetAndDestroy()));
+      const client = await dialPort({ ...container, port }, new AbortController().signal).catch(() => undefined);
+      if (client) expect([await outputOf(client), await client.exitCode()]).toEqual([{ stdout: "", stderr: "" }, 1]);
+    }
+  }, 20_000);
+
+  // https://github.com/moby/moby/issues/41136: a child process kept the namespaces of other containers alive.
+  test("a child process inherits neither the namespace nor a connection", async () => {
+    const inherited = () => spawnSync("sh", ["-c", "ls /proc/$$/fd; :"], { encoding: "utf8" }).stdout;
+    const usual = inherited();
+    await using _ = await ContainerNetwork.open(container);
+    const { stop } = await forward();
+    ends.push(() => stop.abort());
+    expect(inherited()).toBe(usual);
+  });
+
+  // https://github.com/moby/libnetwork/issues/1113: threads of the daemon stayed in a container's namespace.
+  // https://github.com/kubernetes/kubernetes/issues/17641: connections that the server never closed stayed for hours.
+  test("100 probes at once leave no thread in the namespace, and no connection that their server keeps", async () => {
+    const { port } = await serve(undefined, "HTTP/1.1 200 OK\r\n\r\n");
+    const probe = () => new Prober().run({ ...container, port, path: "/", timeoutMs: 20_000 });
+    expect(await Promise.all(Array.from({ length: 100 }, probe))).toEqual(Array(100).fill({ kind: "passed" }));
+    const threads = readdirSync("/proc/self/task").map((id) => readlinkSync(`/proc/self/task/${id}/ns/net`));
+    expect(new Set(threads)).toEqual(new Set([home]));
+    const kept = () => readFileSync(`/proc/${container.pid}/net/tcp`, "utf8").match(/:\w{4} 01 /g);
+    await expect.poll(kept, patient).toBeNull();
+  });
+
+  // https://github.com/kubernetes/kubernetes/issues/89898: healthy tasks failed when the local ports ran out.
+  test("without a free local port a probe has no result, and it never connects to itself", async () => {
+    const setRange = (range: string) =>
+      inContainer(() => writeFileSync("/proc/sys/net/ipv4/ip_local_port_range", range));
+    const probe = (port: number) => new Prober().run({ ...container, port, timeoutMs: 20_000 });
+    await setRange("20000 20000");
+    onTestFinished(() => setRange("32768 60999"));
+    expect(await probe(20_000)).toMatchObject({ kind: "failed" });
+    expect(await probe((await serve()).port)).toMatchObject({ kind: "unknown" });
   });
 
   test("the server gets a reset when the client is gone", async () => {

@@ -17,7 +17,6 @@ const connectMs = 10_000;
 
 export const dialPort: DialPort = async (target, signal) => {
   const socket = await connect(target, signal);
-  const exitCode = new Promise<number>((resolve) => socket.once("close", () => resolve(socket.isWhole ? 0 : 1)));
   const chunks = gathered(socket);
   onAbort(signal, () => socket.destroy());
   async function* output(): ExecProcess["output"] {
@@ -35,7 +34,7 @@ export const dialPort: DialPort = async (target, signal) => {
     write: (bytes) => new Promise((resolve) => writeAndFree(socket, bytes, resolve)),
     endInput: () => void socket.end(),
     resize: () => Promise.resolve(),
-    exitCode: () => exitCode,
+    exitCode: () => socket.exitCode,
   };
 };
 
@@ -51,6 +50,7 @@ async function connect(...[target, signal]: Parameters<DialPort>): Promise<Forwa
 type Done = (error?: Error | null) => void;
 
 class ForwardedSocket extends Socket {
+  readonly exitCode = new Promise<number>((resolve) => this.once("close", () => resolve(this.#isWhole ? 0 : 1)));
   hasLostInput = false;
   readonly #resetAtClose: (isOn: boolean) => void;
 
@@ -64,7 +64,7 @@ class ForwardedSocket extends Socket {
     this.#resetAtClose = resetAtClose;
   }
 
-  get isWhole(): boolean {
+  get #isWhole(): boolean {
     return this.readableEnded && this.writableFinished && !this.hasLostInput;
   }
 
@@ -82,7 +82,7 @@ class ForwardedSocket extends Socket {
 
   override _destroy(error: Error | null, done: Done): void {
     // The kernel may still be sending the end of the input.
-    if (this.isWhole) this.#resetAtClose(false);
+    if (this.#isWhole) this.#resetAtClose(false);
     super._destroy(error, done);
   }
 
