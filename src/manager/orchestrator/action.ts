@@ -1,5 +1,5 @@
-// The actions that decisions consist of, and how they are written. The store is consistent after each whole step, so a
-// transaction takes only whole steps.
+// The actions that the orchestrator's rules can return, such as creating or stopping a task, and the code that writes
+// them to the store. A *step* is a list of actions that must be written in the same transaction.
 
 import { invariant, type WallTime } from "../../base/index.ts";
 import {
