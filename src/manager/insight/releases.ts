@@ -1,4 +1,5 @@
-// Evaluates the services of a release as a deploy does: by their tasks, and then by their sites.
+// Tells the leader whether each service of a release has converged, by the same criteria as a deploy: first its tasks,
+// and then its sites.
 
 import { type Convergence, type SiteRoute, stallLimitMs } from "../../docker/index.ts";
 import type { Control, ServiceEvaluator, ServiceProgress } from "../control/index.ts";

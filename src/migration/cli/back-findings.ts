@@ -1,4 +1,6 @@
-// What the user has changed since the migration. Docker gets the old specs back, so these changes stay behind. Pure.
+// Lists what a user has changed in Skep since the migration, for the warnings of `skep move back`. Docker gets its old
+// specs back, so these changes are lost. Pure.
+
 import { listSome } from "../../base/index.ts";
 import { differences, type Network, type Service, type ServiceSpec, stackLabel } from "../../docker/index.ts";
 import type { GroupRecord, Journal, ServiceRecord } from "./journal.ts";

@@ -1,4 +1,5 @@
-// Turns the chosen groups of a plan into records for the journal, and finds what only the journal can tell. Pure.
+// Builds the entries of the migration's journal for the chosen groups of services, and checks the plan against the
+// entries that the journal already has. Pure.
 
 import { listSome } from "../../base/index.ts";
 import type { Task } from "../../docker/index.ts";

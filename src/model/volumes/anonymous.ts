@@ -1,5 +1,5 @@
-// The volumes without a name that Skep does not keep. Each task gets new ones, so
-// a named mount above one lacks the files that its user expects there.
+// Finds the anonymous volumes that Skep does not retain from task to task. If one lies below a named mount, that mount
+// lacks the files that its user expects there.
 
 import { type Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { cleanPath } from "../access/task-socket.ts";

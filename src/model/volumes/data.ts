@@ -1,4 +1,5 @@
-// The local data of a task: which mounts stay on one node, and which of them are a slot's only copy.
+// Lists the mounts that tie a task to one node, and reads the label `skep.data`, which says what happens when the task
+// cannot run there.
 
 import { rpcError } from "../../base/index.ts";
 import type { Cluster } from "../../gen/skep/v1/objects.ts";

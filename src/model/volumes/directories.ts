@@ -1,4 +1,5 @@
-// The paths of bind-mounted directories, and the names that stand for them where a path cannot.
+// Helpers for the paths of bind-mounted directories: which are valid, whether two overlap, and the name that stands for
+// a path where one cannot be used.
 
 import { type VolumeCopy } from "../../gen/skep/v1/copies.ts";
 import { networkRowHash } from "../networks/rows.ts";

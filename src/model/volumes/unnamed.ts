@@ -1,5 +1,6 @@
-// The volumes that a spec does not name: an image's VOLUME, or a mount without a source. Skep names them for a single
-// replica, at once or after its first write. All others are anonymous, and go with their container.
+// Decides which anonymous volumes survive a task. Such a volume comes from an image's VOLUME, or from a mount without a
+// source. For a single replica, Skep *retains* it by giving it a name, at once or after its first write. All others are
+// deleted with their container.
 
 import { keptPathLabel } from "../../base/index.ts";
 import { Mount, MountType, type ServiceSpec } from "../../gen/skep/v1/specs.ts";

@@ -1,5 +1,8 @@
-// Remembers the latest disk stamp of each home, so that a clone from an earlier snapshot cannot take its place. A stamp
-// changes every minute, so the rows get it only when the home is lost, and once an hour in case the leader is lost too.
+// Keeps a clone from an earlier disk snapshot from taking over a node's volumes. Each node reports a counter that only
+// grows, its *disk stamp* (worker/host/disk-stamp.ts), and this file remembers the latest.
+//
+// A stamp changes every minute, so it is stored only when the node is lost, and once an hour in case the leader is lost
+// too.
 
 import { type Transaction } from "../../store/index.ts";
 

@@ -1,4 +1,5 @@
-// Finds the node on which a slot last was, and the node that is about to become a home.
+// Finds the node on which a slot's previous task ran, where its data probably is, and the node that is about to take
+// over a volume.
 
 import { type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";

@@ -1,5 +1,5 @@
-// Asks nodes for all their volumes, to follow the diverged copies. A node chooses the name of a copy that it sets aside,
-// and a host that joins again has its copies under another node ID.
+// Asks nodes to list all their volumes, so that the leader can track old copies with writes of their own. It cannot
+// derive them: a node chooses the name of a copy that it sets aside, and a host that joins again has a new node ID.
 
 import { wallTime } from "../../base/index.ts";
 import type { VolumeCopy } from "../../gen/skep/v1/copies.ts";

@@ -1,5 +1,5 @@
-// The waiting tasks that have local mounts or a group. Each is decided by itself, and again only when something changes that its
-// last decision read.
+// The scheduler's queue of pending tasks that have local mounts or belong to a group. Each is placed separately, and is
+// tried again only when a node, service or volume changes that its last attempt depended on.
 
 import { anyNode, type DataPlacement, type DecisionInputs } from "./decision.ts";
 

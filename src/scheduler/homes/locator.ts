@@ -1,5 +1,5 @@
-// Keeps the rows of the table `volume` in line with the nodes. It asks them about data without a row and about
-// unverified rows, writes the result, and moves a home after a task that has started elsewhere.
+// Finds out which node has a volume, its *home*, and stores that in the table `volume`. It asks the nodes about data
+// that has no row or an unverified one. It also moves the home after a task has started on another node.
 
 import { type Log, wallTime } from "../../base/index.ts";
 import { type Node, type Task, TaskState } from "../../gen/skep/v1/objects.ts";

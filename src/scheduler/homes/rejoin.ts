@@ -1,4 +1,5 @@
-// Finds the node that a lost home has become. A host that joins again gets a new id, and keeps its hostname. Pure.
+// Recognizes the host of a volume when it leaves the swarm and joins again. It then has a new node ID, but the same
+// hostname. Pure.
 
 import { millis } from "../../base/index.ts";
 import { type VolumeCopy } from "../../gen/skep/v1/copies.ts";

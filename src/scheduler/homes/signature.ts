@@ -1,4 +1,5 @@
-// Detects whether the homes have changed between a placement decision and its write. Pure.
+// Detects whether a task's volumes have changed nodes between the scheduler's decision and its write, which makes the
+// decision invalid. Pure.
 
 import { type Task } from "../../gen/skep/v1/objects.ts";
 import { MovePhase, type Volume } from "../../gen/skep/v1/volume.ts";

@@ -1,4 +1,5 @@
-// Records where replicas write copies of their own, so that nobody takes those copies for old data.
+// Records that a replica writes its own copy of a volume on another node than the volume's home, so that a prune does
+// not delete that copy as stale.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";

@@ -1,5 +1,5 @@
-// Finds UDP flows that lead to the wrong place. The kernel translates only the first packet of a flow, and a UDP flow
-// lasts while its client sends. So such a flow must be deleted.
+// Finds the conntrack entries of UDP flows that are still routed to a task that is gone. The kernel applies NAT only to
+// the first packet of a flow, and a UDP flow lasts while its client sends, so such an entry must be deleted.
 //
 // The flows of a backend end when it leaves an address in the set `udp_seen`. A new daemon checks all flows.
 

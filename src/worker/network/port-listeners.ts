@@ -1,6 +1,7 @@
-// Listens on the published ports of the routing mesh, and so decides which of them lead to the balancer. The kernel's
-// rule for a port would take the clients of every program that listens there. So a port gets its rule only with its
-// sockets. The IPv4 socket only holds the port. The socket on [::] relays IPv6 clients, which the kernel cannot balance.
+// Binds the published ports of the routing mesh on this node. A port's NAT rule would take the clients of any other
+// program that listens there, so a port gets its rule only once Skep holds its sockets.
+//
+// The IPv4 socket only reserves the port. The socket on [::] relays IPv6 clients, which the kernel cannot balance.
 
 import { type Clock, messageOf, sleep, Wake } from "../../base/index.ts";
 import type { WarningCause } from "../../gen/skep/v1/objects.ts";

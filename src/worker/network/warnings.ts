@@ -1,4 +1,4 @@
-// Faults of this node's networks that only a person can repair. They go to the log, a metric and the node's
+// Collects the network errors of this node that only a person can fix. They go to the log, a metric and the node's
 // description, which `node ls`, `service explain` and `top` show.
 
 import { type Gauge, type Log, type Metrics, truncate } from "../../base/index.ts";

@@ -1,5 +1,6 @@
-// Completes `network connect` inside a running container. An engine takes name servers only when it creates a
-// container, and newer engines ignore the MAC address of a later endpoint.
+// Finishes `docker network connect` inside a running container, by correcting its resolv.conf and its MAC address. An
+// engine sets name servers only when it creates a container, and newer engines ignore the MAC address of a later
+// endpoint.
 
 import type { AttachedContainer } from "../../../engine/index.ts";
 import { macOf } from "../../../model/index.ts";

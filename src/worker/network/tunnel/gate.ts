@@ -1,5 +1,6 @@
-// Keeps the tunnel without peers after a boot, until it is clear that this host is the node. WireGuard follows a key to
-// its latest address, so one packet from a clone would draw the original's traffic to the clone.
+// Keeps a host from configuring its WireGuard peers after a boot, until it is clear that the host is not a clone of
+// another node. WireGuard sends to the address from which it last heard a key, so one packet from a clone would divert
+// the original's traffic.
 
 import { type Clock, sleep } from "../../../base/index.ts";
 import type { Tunnel } from "./tables.ts";
