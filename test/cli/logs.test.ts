@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { sinceStamp } from "../../src/cli/commands/service/logs.ts";
 import { runCli } from "../../src/cli/index.ts";
 import { answer, chunks, daemon, fakeIo } from "./support/io.ts";
@@ -132,7 +132,21 @@ describe("service logs", () => {
 it.each([
   ["1763640000", "1763640000"],
   ["10m", "1795175400.000000000"],
+  ["1d12h", "1795046400.000000000"],
   ["2026-11-20T12:00:00Z", "1795176000.000000000"],
+  ["2026-11-20T14+02:00", "1795176000.000000000"],
+  ["2026-11-20+01:00", "1795129200.000000000"],
+  ["2026-11-20 12:00:00.25 +0000 UTC", "1795176000.250000000"],
 ])("--since %s is asked as %s", (since, stamp) => {
   expect(sinceStamp(since, Date.UTC(2026, 10, 20, 12))).toBe(stamp);
+});
+
+it.each(["2026-02-30", "monday 1", "11/12/2026", "1 2"])("--since %s is refused", (since) => {
+  expect(() => sinceStamp(since, 0)).toThrow("failed to parse value as time or duration");
+});
+
+it("--since takes a date for local midnight, as Docker does", () => {
+  vi.stubEnv("TZ", "Asia/Tokyo");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(sinceStamp("2026-11-20", 0)).toBe(sinceStamp("2026-11-19T15:00:00Z", 0));
 });

@@ -40,8 +40,9 @@ test.each([
   ["7d", "2026-03-03T12:00:00Z"],
 ])("--at %s is %s", (text, time) => expect(parseAt(text, nowMs)).toBe(Date.parse(time)));
 
-test.each(["", "7", "-1h", "monday 1", "2026-02-30", "2026-01-02T25:00:00Z", "99999d"])("--at %j is refused", (text) =>
-  expect(() => parseAt(text, nowMs)).toThrow("invalid --at"),
+test.each(["", "0", "7", "-1h", "monday 1", "2026-02-30", "2026-01-02T25:00:00Z", "99999d"])(
+  "--at %j is refused",
+  (text) => expect(() => parseAt(text, nowMs)).toThrow("invalid --at"),
 );
 
 test("any text for --at gives a time or the one error", () => {

@@ -1,11 +1,12 @@
 // The flags that choose a snapshot, and the words for one.
 
-import { humanDuration, parseDuration } from "../../../base/index.ts";
+import { humanDuration } from "../../../base/index.ts";
 import type { SnapshotInfo } from "../../../docker/index.ts";
 import { shortSnapshotId, snapshotTime } from "../../../model/index.ts";
 import type { Query } from "../../client.ts";
 import { CliError } from "../../errors.ts";
 import { text } from "../../flags/basic.ts";
+import { parseTime } from "../../flags/time.ts";
 
 export const snapshotFlags = {
   at: text(
@@ -24,27 +25,13 @@ export function snapshotQuery({ at, snapshot }: Given, nowMs: number): Query {
   return { snapshot, at: at === undefined ? undefined : (parseAt(at, nowMs) / 1_000).toFixed(3) };
 }
 
-/** Parses `--at`. A time without a zone is local, as in Docker. A day means its end, so that its backup counts. */
+/** Parses `--at`. A day means its end, so that its backup counts. */
 export function parseAt(text: string, nowMs: number): number {
-  const atMs = ageBefore(text, nowMs) ?? timeIn(text);
-  if (atMs >= 0) return atMs;
+  const atMs = parseTime(text, nowMs, "23:59:59");
+  // A sign, or a number without a unit, is a mistake that would choose the latest snapshot.
+  if (atMs >= 0 && !/^[+-]|^\d+$/.test(text)) return atMs;
   const forms = 'a time such as "2026-01-02T13:23:37Z" or "2026-01-02", or an age such as "36h" or "7d"';
   throw new CliError(`invalid --at ${JSON.stringify(text.slice(0, 80))}: use ${forms}`);
-}
-
-function ageBefore(text: string, nowMs: number): number | undefined {
-  const days = /^(\d{1,5})d$/.exec(text)?.[1];
-  if (days !== undefined) return nowMs - Number(days) * 86_400_000;
-  return /^(\d{1,5}[hms]){1,3}$/.test(text) ? nowMs - parseDuration(text) / 1e6 : undefined;
-}
-
-/** Parses a time, or gives NaN. `Date.parse` alone accepts almost any text, and takes February 30 for March. */
-function timeIn(text: string): number {
-  const form = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?)(Z|[+-]\d\d:\d\d)?)?$/;
-  const [, day, time = "23:59:59", zone = ""] = form.exec(text) ?? [];
-  const dayMs = Date.parse(`${day}T00:00:00Z`);
-  if (day === undefined || Number.isNaN(dayMs) || !new Date(dayMs).toISOString().startsWith(day)) return Number.NaN;
-  return Date.parse(`${day}T${time}${zone}`);
 }
 
 /** `snapshot 1a2b3c4d from 2026-01-02T00:00:00Z (3 hours ago)` */

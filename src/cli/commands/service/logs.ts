@@ -1,12 +1,12 @@
 // `skep service logs`
 
-import { parseDuration } from "../../../base/index.ts";
 import type { RemovedService, Service, Task } from "../../../docker/index.ts";
 import { type CallOptions, type Client, type Query, segment, unlessNotFound } from "../../client.ts";
 import { oneArgument, verb } from "../../command.ts";
 import { CliError } from "../../errors.ts";
 import { list, text, toggle } from "../../flags/basic.ts";
 import type { FlagValues } from "../../flags/flag.ts";
+import { parseTime } from "../../flags/time.ts";
 import { untilInterrupted } from "../../interrupt.ts";
 import type { Io } from "../../io.ts";
 import { logFrames, terminalFrames } from "./log-frames.ts";
@@ -135,7 +135,7 @@ export function periodQuery(flags: PeriodFlags, nowMs: number) {
 /** Unix seconds with a fraction, from a time or a duration. A number stays as it is. */
 export function sinceStamp(since: string, nowMs: number, flag = "since"): string {
   if (/^\d+(\.\d+)?$/.test(since)) return since;
-  const at = durationBefore(since, nowMs) ?? Date.parse(since);
+  const at = parseTime(since, nowMs);
   if (Number.isNaN(at)) {
     throw new CliError(
       `invalid value for "${flag}": failed to parse value as time or duration: ${JSON.stringify(since)}`,
@@ -143,14 +143,4 @@ export function sinceStamp(since: string, nowMs: number, flag = "since"): string
   }
   // Further digits would be rounding errors, and could exclude the line from which the time was copied.
   return `${(at / 1000).toFixed(6)}000`;
-}
-
-/** Go's durations have no days, so these come first: `7d`, `1d12h`. */
-function durationBefore(text: string, nowMs: number): number | undefined {
-  const [, days = "0", rest = text] = /^(\d{1,4}(?:\.\d+)?)d(|\d.*)$/.exec(text) ?? [];
-  try {
-    return nowMs - Number(days) * 86_400_000 - (rest === "" && text !== "" ? 0 : parseDuration(rest) / 1e6);
-  } catch {
-    return undefined;
-  }
 }
