@@ -1,4 +1,4 @@
-// Reads durations, sizes and fractions of a CPU, in the forms of Go and Docker.
+// Reads and writes durations and sizes, and reads fractions of a CPU, in the forms of Go and Docker.
 import { goQuote } from "./go-quote.ts";
 
 const nanosecondsByUnit: Readonly<Record<string, number>> = {
@@ -83,6 +83,13 @@ function invalidSizeMessage(value: string): string {
 export function plainDurationMs(text: string): number | undefined {
   const parts = /^(\d{1,12}(\.\d{1,9})?(ms|s|m|h))+$/.test(text) ? [...text.matchAll(/([\d.]+)(\D+)/g)] : undefined;
   return parts?.reduce((sum, [, count, unit = ""]) => sum + Number(count) * ((nanosecondsByUnit[unit] ?? 0) / 1e6), 0);
+}
+
+/** A duration in Skep's own texts, in whole seconds: `1d12h`, `1m30s`, `0s`. */
+export function formatSeconds(seconds: number): string {
+  const counts = { d: seconds / 86_400, h: (seconds / 3_600) % 24, m: (seconds / 60) % 60, s: seconds % 60 };
+  const parts = Object.entries(counts).map(([unit, count]) => (count >= 1 ? `${Math.floor(count)}${unit}` : ""));
+  return parts.join("") || "0s";
 }
 
 const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];

@@ -73,7 +73,7 @@ test("a bad night: deploys, OOM kills, a drain, a killed leader and a reboot of 
     2026-01-01T00:00:52Z   node       drained      m2         Node m2 was drained.
     2026-01-01T00:00:52Z   election   elected      swarm      m3 became the leader instead of m1. No manager led for less than a second.
     2026-01-01T00:00:53Z   node       restarted    m1         Node m1 is back after its daemon stopped without notice, as in a crash or a kill.
-    2026-01-01T00:01:02Z   election   leaderless   swarm      No manager led the swarm for about 60 min. At least the daemon on m3 was down. (until 01:01:07Z)
+    2026-01-01T00:01:02Z   election   leaderless   swarm      No manager led the swarm for about 1h5s. At least the daemon on m3 was down. (until 01:01:07Z)
     2026-01-01T01:01:07Z   election   elected      swarm      m3 became the leader after its daemon had started.
     2026-01-01T01:01:07Z   node       rebooted     m3         Node m3 is back after a reboot.
     2026-01-01T01:01:07Z   node       rebooted     m2         Node m2 is back after a reboot.

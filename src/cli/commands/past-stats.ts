@@ -1,5 +1,5 @@
 // The tables of `service stats`, `node stats` and `site ls` with `--since`: a row for each period of each object.
-import { mapAtMost } from "../../base/index.ts";
+import { formatSeconds, mapAtMost } from "../../base/index.ts";
 import type { PastFigures, PastNodeUsage, PastPeriods, PastRequests, PastUsage } from "../../docker/index.ts";
 import { pastObjects } from "../board/past-usage.ts";
 import { type Client, type Query, segment } from "../client.ts";
@@ -122,8 +122,8 @@ export async function printPast<Past extends PastPeriods & PastFigures<never>>(
       return {
         Name: name,
         Time: new Date((past.Times[at] ?? 0) * 1000).toISOString().replace(".000", ""),
-        Period: durationText(seconds),
-        Measured: measured(past, at) > 0 ? durationText(measured(past, at)) : unknown,
+        Period: formatSeconds(seconds),
+        Measured: measured(past, at) > 0 ? formatSeconds(measured(past, at)) : unknown,
         ...Object.fromEntries(Object.entries(shown).map(([field, [, textOf]]) => [field, textOf(past, at)])),
         Seconds: seconds,
         MeasuredSeconds: measured(past, at),
@@ -187,11 +187,4 @@ function errorsText(past: PastRequests, at: number): string {
   if (!errors) return String(errors ?? unknown);
   const percent = (100 * errors) / (countOf(past, "RequestsPerSecond", at) ?? errors);
   return `${errors} (${percent < 0.1 ? "<0.1" : percent.toFixed(1)}%)`;
-}
-
-function durationText(seconds: number): string {
-  const parts = { d: seconds / 86_400, h: (seconds / 3_600) % 24, m: (seconds / 60) % 60, s: seconds % 60 };
-  return Object.entries(parts)
-    .map(([unit, count]) => (count >= 1 ? `${Math.floor(count)}${unit}` : ""))
-    .join("");
 }

@@ -1,6 +1,6 @@
 // Records an election, and the time without a leader before it.
 
-import { millis } from "../../base/index.ts";
+import { formatSeconds, millis } from "../../base/index.ts";
 import { JournalMark } from "../../gen/skep/v1/journal.ts";
 import { changeJournalHead, journalHeadId, nodeNameById, type View } from "../../store/index.ts";
 import type { Election } from "./leader-watch.ts";
@@ -24,7 +24,7 @@ export function electionWrite(nodeId: string, term: number, election: Election):
     const node = nodeNameById(tx, nodeId);
     const about = { ...aboutSwarm(tx), kind: "election", node } as const;
     const isLong = gapMs !== undefined && gapMs >= leaderlessMinMs;
-    const gap = gapMs === undefined ? "an unknown time" : durationText(gapMs);
+    const gap = gapText(gapMs);
     const cause = wasDown ? `At least the daemon on ${node} was down.` : "Too few managers could reach each other.";
     if (isLong) {
       const sinceMs = atMs - gapMs;
@@ -44,11 +44,7 @@ function gapBefore(view: View, { atMs, gapMs, wasDown }: Election): number | und
   return gapMs !== undefined && wasDown && writtenMs < atMs ? Math.min(gapMs, atMs - writtenMs) : gapMs;
 }
 
-function durationText(ms: number): string {
-  const seconds = Math.round(ms / 1_000);
-  const minutes = Math.round(seconds / 60);
-  if (seconds < 1) return "less than a second";
-  if (seconds < 120) return `about ${seconds} s`;
-  if (seconds < 600) return `about ${Math.floor(seconds / 60)} min ${seconds % 60} s`;
-  return minutes < 120 ? `about ${minutes} min` : `about ${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+function gapText(ms: number | undefined): string {
+  if (ms === undefined) return "an unknown time";
+  return ms < 500 ? "less than a second" : `about ${formatSeconds(Math.round(ms / 1_000))}`;
 }

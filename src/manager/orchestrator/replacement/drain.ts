@@ -9,7 +9,7 @@
 // A task that is not running stops at once, and so does a global service's task. The only writer of a bind-mounted
 // directory has no timeout, because it needs another node with that directory.
 
-import { millis } from "../../../base/index.ts";
+import { formatSeconds, millis } from "../../../base/index.ts";
 import { type Task, TaskState } from "../../../gen/skep/v1/objects.ts";
 import { createdAtMs, hasFailed, isLive, isWanted, replicasOf, stateOf } from "../../../model/index.ts";
 import { isDraining, isLost, isYounger, needsDirectory, remainingMs, type ServiceContext } from "../service-context.ts";
@@ -49,7 +49,7 @@ export function decideDrain(context: ServiceContext, task: Task, slot: readonly 
   const cause = isDraining(node) ? `node ${name} is drained` : `its group has left node ${name}`;
   return {
     kind: "replace",
-    reason: `${cause}, and no replacement was running within ${durationText(timeoutMs)}`,
+    reason: `${cause}, and no replacement was running within ${formatSeconds(timeoutMs / 1_000)}`,
   };
 }
 
@@ -69,9 +69,4 @@ function isReplacedFirst(context: ServiceContext, task: Task, slot: readonly Tas
 function isRunningReplacement(context: ServiceContext, task: Task, other: Task): boolean {
   const runs = isWanted(other) && stateOf(other) === TaskState.RUNNING;
   return other.id !== task.id && runs && !isLost(context.node(other.nodeId));
-}
-
-/** `10m`, `90s`. */
-function durationText(ms: number): string {
-  return ms % 60_000 === 0 && ms > 0 ? `${ms / 60_000}m` : `${Math.round(ms / 1000)}s`;
 }
