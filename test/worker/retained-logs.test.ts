@@ -11,7 +11,7 @@ import { logTimestamp } from "../../src/model/index.ts";
 import { RetainedLogs } from "../../src/worker/logs/index.ts";
 import { withinBounds } from "../../src/worker/logs/retained/bounds.ts";
 import { RetainedLines } from "../../src/worker/logs/retained/lines.ts";
-import { beganMsOf, linesAndRotation } from "../../src/worker/logs/retained/rotation.ts";
+import { linesAndRotation } from "../../src/worker/logs/retained/rotation.ts";
 import { decodeBlocks, encodeBlock, nameOf, parseName, type Segment } from "../../src/worker/logs/retained/segment.ts";
 import { MemoryProxy } from "../../src/worker/sites/memory.ts";
 import { SimDisk } from "../simulator/disk.ts";
@@ -286,7 +286,7 @@ test("a log without a known size is incomplete once its first line has gone, als
       await node.restart();
       expect(await node.read("web", createdMs)).toEqual({ lines: [], gaps: [] });
       if (isCopied) await node.logs.copier.beforeRemoval({ ...origin, endedMs: node.clock.now() }, signal);
-      const log = { ...container, beganMs: await beganMsOf(node.logs.files, "c") };
+      const log = { ...container, beganMs: await node.logs.files.beganMsOf("c") };
       const read = await Array.fromAsync(
         linesAndRotation(node.engine, log, { follow: false }, node.clock.now(), signal),
       );

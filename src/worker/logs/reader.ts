@@ -41,7 +41,7 @@ interface Container {
   /** Whether the container is being read, or turned out to be unreadable. */
   isRead: boolean;
   /** The time of the container's last line. */
-  last: string | undefined;
+  last?: string;
 }
 
 export class LogReader {
@@ -60,16 +60,12 @@ export class LogReader {
     const read = subscription.options ?? { follow: false, since: "", stdout: true, stderr: true };
     // A task that has adopted its container owns only the later lines.
     const adoptedAt = (modules.adoptionOf?.(subscription.taskId)?.atMs ?? 0) / 1_000;
-    this.#options =
-      adoptedAt > Number(read.since) && !read.filter?.failed ? { ...read, since: adoptedAt.toFixed(3) } : read;
+    this.#options = adoptedAt > Number(read.since) ? { ...read, since: adoptedAt.toFixed(3) } : read;
     const files = read.retained ? modules.retainedLogs?.files : undefined;
     this.#retained = files && new RetainedLines(files, subscription, this.#options);
-    const waitMs = files && !read.follow ? retainedWindowMs : windowMs;
+    const order = { windowMs: files && !read.follow ? retainedWindowMs : windowMs, expectMs: 0 };
     const bytesOf = ({ line }: LogItem) => logLineBytes(line);
-    this.#stream = new MergedStream(
-      { windowMs: waitMs, expectMs: 0, bytesMax: bufferedBytesMax, bytesOf },
-      modules.clock,
-    );
+    this.#stream = new MergedStream({ ...order, bytesMax: bufferedBytesMax, bytesOf }, modules.clock);
   }
 
   /**
@@ -126,9 +122,8 @@ export class LogReader {
       if (state === "created" || known?.isRead || (known && state !== "running")) continue;
       if (this.#modules.readers.count >= containersMax)
         return this.#emitError(`the node is already reading the logs of ${containersMax} containers`);
-      const container = known ?? { isRead: true, last: undefined };
+      const container = this.#containers.getOrInsert(id, { isRead: true });
       container.isRead = true;
-      this.#containers.set(id, container);
       void this.#read(id, taskId, container, isFirst, signal);
     }
   }
@@ -179,7 +174,8 @@ export class LogReader {
         const line = { taskId, timestamp: "", isStderr: true, data: Buffer.from(check.output), details: "" };
         yield [{ timestamp: "", line: { ...line, healthcheckExitCode: check.exitCode } }];
       }
-      const log = { id, ...inspected, beganMs: await this.#retained?.beganMsOf(id) };
+      const files = this.#retained && this.#modules.retainedLogs?.files;
+      const log = files ? { id, ...inspected, beganMs: await files.beganMsOf(id) } : { id };
       for await (const read of linesAndRotation(engine, log, options, clock.now(), signal)) {
         if ("fromMs" in read) {
           yield this.#retained?.gaps([read]) ?? [];

@@ -12,7 +12,7 @@ import { taskIdOf } from "../../container/names.ts";
 import { Semaphore } from "../../tasks/semaphore.ts";
 import { isRunning } from "../../tasks/step.ts";
 import type { RetainedFiles } from "./files.ts";
-import { beganMsOf, type ContainerLog, linesAndRotation, noteBeginning } from "./rotation.ts";
+import { beginningOf, type ContainerLog, linesAndRotation } from "./rotation.ts";
 import { blockBytes, bytesOfLine, isOpen, type Origin, type Segment } from "./segment.ts";
 
 /** @limit Logs and dashboards: time that the removal of a container waits for the copy of its log */
@@ -54,9 +54,11 @@ export class LogCopier {
     this.#clock = clock;
   }
 
-  /** Never rejects. */
-  async started(origin: Origin, { createdMs = 0 }: Container, signal: AbortSignal): Promise<void> {
-    await noteBeginning(this.#files, this.#engine, origin, createdMs, this.#clock.now(), signal).catch(() => undefined);
+  /** Stores when a running container's log began, as an open gap. Never rejects. */
+  async started(origin: Origin, container: Container, signal: AbortSignal): Promise<void> {
+    if (!this.#files.isOn || (await this.#files.beganMsOf(container.id))) return;
+    const fromMs = await beginningOf(this.#engine, container, this.#clock.now(), signal).catch(() => undefined);
+    if (fromMs) await this.#files.addGap({ ...origin, taskId: "" }, fromMs, 0, "rotated");
   }
 
   /** Queues a copy. It also waits while retention is off. */
@@ -136,7 +138,7 @@ export class LogCopier {
     const isOwn = taskIdOf(container) === task.taskId;
     if (isOwn && (isRunning(container) || !this.#files.hasSpace)) return false;
     if (isOwn) {
-      const beganMs = await beganMsOf(this.#files, task.source);
+      const beganMs = await this.#files.beganMsOf(task.source);
       await this.#files.replace((each) => each.source === task.source && !isQueued(each, task));
       await this.#copyLines(task, { ...container, beganMs }, signal);
     }

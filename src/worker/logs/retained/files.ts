@@ -88,6 +88,12 @@ export class RetainedFiles {
     return this.#inTurn(async () => [...this.#segments]);
   }
 
+  /** The earliest time that the files know of a container's lines. Never rejects. */
+  async beganMsOf(id: string): Promise<number | undefined> {
+    const own = (await this.list().catch(() => [])).filter(({ source }) => source === id);
+    return own.flatMap(({ fromMs, lines, loss }) => (fromMs && (loss || lines) ? fromMs : [])).sort((a, b) => a - b)[0];
+  }
+
   /** Applies the setting and the bounds. */
   async sweep(): Promise<void> {
     await this.#inTurn(() => this.#sweep());

@@ -14,7 +14,6 @@ import {
 import { failureItem, type LogItem } from "../batches.ts";
 import { gapTexts, overlaps, type Span, sum } from "./bounds.ts";
 import type { RetainedFiles } from "./files.ts";
-import { beganMsOf } from "./rotation.ts";
 import { requestsSource, type Segment } from "./segment.ts";
 
 /** Sources that are read at once. Each holds one segment in memory. */
@@ -37,24 +36,14 @@ export class RetainedLines {
     this.#period = logPeriodOf(options);
   }
 
-  beganMsOf(containerId: string): Promise<number | undefined> {
-    return beganMsOf(this.#files, containerId);
-  }
-
   /**
    * Returns sources that are each in the order of time. Containers that ran one after another share a source, so
    * thousands of files need little memory. Never rejects.
    */
   async sources(isChosen: (containerId: string) => boolean): Promise<readonly Items[]> {
-    try {
-      const all = await this.#files.list();
-      return this.#sourcesOf(all.filter((each) => this.#isWanted(each) && isChosen(each.source)));
-    } catch (error) {
-      return [[[failureItem(`its retained logs cannot be read: ${messageOf(error)}`)]]];
-    }
-  }
-
-  #sourcesOf(segments: readonly Segment[]): readonly Items[] {
+    const all = await this.#files.list().catch(messageOf);
+    if (typeof all === "string") return [[[failureItem(`its retained logs cannot be read: ${all}`)]]];
+    const segments = all.filter((each) => this.#isWanted(each) && isChosen(each.source));
     const stored = segments.filter(({ loss }) => !loss);
     const containers = [...Map.groupBy(stored, ({ source }) => source).values()]
       .filter((own) => own.some((each) => overlaps(each, this.#period)))

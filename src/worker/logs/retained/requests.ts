@@ -108,19 +108,14 @@ export class RetainedRequests {
       stored = inOrder([...stored, ...(await this.#linesOf(segment, gaps, matches))]).slice(-linesMax - 1);
     }
     const { lines, isCut } = newestWithin(inOrder([...recent.lines, ...without(stored, recent.lines)]), request);
-    const texts = [
-      ...gapTexts(gaps, period, "some failed or slow requests"),
-      ...(segments ? [] : ["its retained requests cannot be read"]),
-    ];
-    // The leader leaves out a gap that has ended within a minute of the services' start, as a beginning would.
     const cuts = (await this.#all()).filter((each) => each.loss === "unsaved" && overlaps(each, period));
+    // The leader leaves out a gap that has ended within a minute of the services' start, as a beginning would.
+    const cutMs = (cuts.at(-1)?.toMs ?? 0) + firstSessionMs;
     const known = [
       ...this.#beginning(log, request),
-      ...texts.map((message) => ({ message, untilMs: 0 })),
-      ...gapTexts(cuts, period, "some requests").map((message) => ({
-        message,
-        untilMs: (cuts.at(-1)?.toMs ?? 0) + firstSessionMs,
-      })),
+      ...gapTexts(gaps, period, "some failed or slow requests").map((message) => ({ message, untilMs: 0 })),
+      ...(segments ? [] : [{ message: "its retained requests cannot be read", untilMs: 0 }]),
+      ...gapTexts(cuts, period, "some requests").map((message) => ({ message, untilMs: cutMs })),
     ];
     const hasServed = await this.#hasServed();
     return { ...recent, lines, isCut: isCut || recent.isCut, gaps: filter.sinceMs > 0 ? known : [], hasServed };

@@ -5,12 +5,9 @@
 
 import type { Container, Engine, LogLine, LogOptions } from "../../../engine/index.ts";
 import type { Span } from "./bounds.ts";
-import type { RetainedFiles } from "./files.ts";
-import type { Origin } from "./segment.ts";
 
-export type ContainerLog = Pick<Container, "id" | "createdMs" | "fullLogBytes"> & {
-  readonly beganMs?: number | undefined;
-};
+/** `beganMs`: the earliest time that the node has stored of the container's lines. */
+export type ContainerLog = Pick<Container, "id" | "createdMs" | "fullLogBytes"> & { beganMs?: number | undefined };
 
 /** What the driver json-file adds to each line, and to one with the options `tag`, `labels` or `env`. */
 const overheadBytes = { line: 71, details: 15 };
@@ -32,10 +29,9 @@ export async function* linesAndRotation(
   nowMs: number,
   signal: AbortSignal,
 ): AsyncGenerator<LogLine | Span, void, void> {
-  if (fullLogBytes === 0 && beganMs !== undefined) {
-    const toMs = (await firstMsOf(engine, id, false, signal)) ?? nowMs;
-    if (toMs > beganMs) yield { fromMs: beganMs, toMs, loss: "rotated" };
-  }
+  // This comes first, because a container may be removed while its log is read.
+  const toMs = (fullLogBytes === undefined ? 0 : await firstMsOf(engine, id, false, signal)) ?? nowMs;
+  if (fullLogBytes === 0 && toMs > (beganMs ?? Infinity)) yield { fromMs: beganMs ?? 0, toMs, loss: "rotated" };
   let lackingBytes = (fullLogBytes || Number.POSITIVE_INFINITY) * countedShare;
   for await (const read of engine.logs(id, options, signal)) {
     yield read;
@@ -44,35 +40,22 @@ export async function* linesAndRotation(
     if (lackingBytes > 0) continue;
     lackingBytes = Number.POSITIVE_INFINITY;
     const fullMs = Date.parse(read.timestamp);
+    const isLate = toMs - createdMs > Math.min(start.ms, (fullMs - createdMs) * start.share);
     // A follower has seen the lines that were written since it began.
-    const toMs = options.follow && fullMs > nowMs ? 0 : ((await firstMsOf(engine, id, false, signal)) ?? 0);
-    if (toMs - createdMs > Math.min(start.ms, (fullMs - createdMs) * start.share))
-      yield { fromMs: createdMs, toMs, loss: "rotated" };
+    if (isLate && !(options.follow && fullMs > nowMs)) yield { fromMs: createdMs, toMs, loss: "rotated" };
   }
 }
 
-/** Waits for the first line of a running container, and stores its time. */
-export async function noteBeginning(
-  files: RetainedFiles,
+/** Waits for the first line of a running container, and returns the time from which its log may have had lines. */
+export async function beginningOf(
   engine: Engine,
-  origin: Origin,
-  createdMs: number,
+  { id, createdMs = 0 }: Container,
   nowMs: number,
   signal: AbortSignal,
-): Promise<void> {
-  if (!files.isOn || (await beganMsOf(files, origin.source)) !== undefined) return;
-  const firstMs = await firstMsOf(engine, origin.source, true, signal);
-  if (firstMs === undefined) return;
+) {
+  const firstMs = await firstMsOf(engine, id, true, signal);
   // A late line that was written while nobody watched may not be the first.
-  const isFirst = firstMs >= nowMs || firstMs - createdMs <= start.ms;
-  await files.addGap({ ...origin, taskId: "" }, isFirst ? firstMs : createdMs, 0, "rotated");
-}
-
-/** The earliest time that the files know of a container's lines. Never rejects. */
-export async function beganMsOf(files: RetainedFiles, id: string): Promise<number | undefined> {
-  const all = await files.list().catch(() => []);
-  const known = all.filter(({ source, fromMs, lines, loss }) => source === id && fromMs > 0 && (loss || lines > 0));
-  return known.length > 0 ? Math.min(...known.map(({ fromMs }) => fromMs)) : undefined;
+  return firstMs && firstMs < nowMs && firstMs - createdMs > start.ms ? createdMs : firstMs;
 }
 
 function storedBytesOf({ line, details }: LogLine): number {
