@@ -171,6 +171,23 @@ onRealHosts(...needs(["haproxy", "curl"], "retained logs"), () => {
       }
     });
 
+    test.each([1, 3])(
+      "a followed log goes on when it rotates, with max-file=%i [moby#39235, moby#37646]",
+      async (count) => {
+        const script = "while sleep 0.1; do echo $((i += 1)); done";
+        await create(`--name followed${count} --log-opt max-size=1k --log-opt max-file=${count}`, script);
+        const newest = async () => Number((await skep(`service logs --raw -n 1 followed${count}`)).stdout);
+        await expect.poll(newest, slowly).toBeGreaterThan(0);
+        const following = skep(`service logs --raw -f followed${count}`);
+        const first = await newest();
+        await expect.poll(newest, slowly).toBeGreaterThan(first + 150);
+        await skep(`service rm followed${count}`);
+        const numbers = (await following).stdout.trim().split("\n").map(Number);
+        expect(numbers.slice(-100)).toEqual(Array.from({ length: 100 }, (_, at) => (numbers.at(-100) ?? 0) + at));
+        expect(numbers.at(-1)).toBeGreaterThan(first + 150);
+      },
+    );
+
     test.each(["--tty=false", "--tty"])("long lines and last words keep their form and place, with %s", async (tty) => {
       const name = tty === "--tty" ? "terminal" : "plain";
       const script =

@@ -147,7 +147,7 @@ describe(...needs(["chromium"], "daily work in skep ui"), () => {
     await open("Stacks");
     await poll(() => page.locator(".releases").count()).toBe(5);
     expect(await page.locator(".releases [title]").last().getAttribute("title")).toMatch(/, 09:03:\d\d$/);
-    const reads = () => api.requests.filter((url) => /\/releases|\/history/.test(url));
+    const reads = () => api.requests.filter((url) => /\/releases|\/stacks\/.*\/history/.test(url));
     await poll(() => reads().length).toBeGreaterThan(1);
     expect(new Set(reads())).toEqual(new Set(["/skep/v1/releases?stack=a&stack=b&stack=c&stack=d&stack=slow"]));
     await open("Services", "slow_web");

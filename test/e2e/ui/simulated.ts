@@ -24,6 +24,10 @@ export async function openDashboard(browser: Browser, cluster: SimCluster, optio
   const api = await serveSimulated(cluster, transport);
   const ui = startUi(api.socketPath, ["--allow-changes"]);
   const { page, errors } = await newPage(browser, context);
+  // The browser's own message names neither the request nor the reason.
+  page.on("response", async (response) => {
+    if (response.status() === 400) console.info(response.url(), await response.text().catch(() => ""));
+  });
   onTestFinished(async ({ task }) => {
     const pictures = process.env["SKEP_PICTURES"];
     if (pictures)
