@@ -3,8 +3,7 @@
 
 import { millis } from "../base/index.ts";
 import type { Coverage } from "../docker/index.ts";
-import type { Service } from "../gen/skep/v1/objects.ts";
-import { type Control, findService, nameKey } from "../manager/control/index.ts";
+import { type Control, findNode, findService } from "../manager/control/index.ts";
 import type { PastRange } from "../model/index.ts";
 import type { LeaderCall } from "./call.ts";
 import type { Query } from "./decode/query.ts";
@@ -22,9 +21,7 @@ export const skewMaxMs = 60_000;
 /** A new swarm has begun its history within this time. */
 export const foundingMs = 60_000;
 
-/** Undefined: the request asks for the last hour. */
-export function pastRangeOf(query: Query): PastRange | undefined {
-  if (query.get("since") === "") return undefined;
+export function pastRangeOf(query: Query): PastRange {
   const text = query.get("points") || String(pointsDefault);
   const points = /^\d{1,4}$/.test(text) ? Number(text) : 0;
   if (points < pointsMin || points > pointsMax)
@@ -37,15 +34,12 @@ export function periodOf(query: Query): PastRange {
   return { sinceMs: Number(since / 1_000_000n), untilMs: until ? Number(until / 1_000_000n) : Infinity };
 }
 
-/** The history of a name comes first, also if its service was removed. */
-export async function pastService(call: LeaderCall): Promise<{ readonly name: string; readonly service?: Service }> {
-  const { view } = call.control;
+/** The key of a node's or a service's history. A key that the history has comes first, because its object may be gone. */
+export async function pastKey(call: LeaderCall, table: "node" | "service"): Promise<string> {
   const past = leaderPart(call, "pastUsage");
-  const [service] = view.table("service").by("name", nameKey(call.id));
-  if (service?.name === call.id) return { name: call.id, service };
-  if ([...(await past.keys("service")), ...(await past.keys("site"))].includes(call.id)) return { name: call.id };
-  const found = findService(view, call.id);
-  return { name: found.name, service: found };
+  const keys = [...(await past.keys(table)), ...(table === "service" ? await past.keys("site") : [])];
+  if (keys.includes(call.id)) return call.id;
+  return table === "node" ? findNode(call.control.view, call.id).id : findService(call.control.view, call.id).name;
 }
 
 /** The time before the swarm was created does not count as a gap. */

@@ -419,6 +419,7 @@ describe("the requests of a site", () => {
     await cluster.advance(60_000);
     expect(await paths("--since 1h --status 5xx")).toMatchObject({ exit: 1, err: expect.stringContaining("w1") });
     expect((await paths("-n 9")).err).toBe("");
+    expect(await paths("--since 5s --status 5xx")).toEqual({ exit: 0, paths: "", err: "" });
   });
 
   test("and the logs are closed to a viewer and to other stacks' deployers, also after a name is reused", async () => {

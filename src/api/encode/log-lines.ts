@@ -32,11 +32,16 @@ export function encodeLogLine(
 }
 
 /** An error of the daemon, sent as a frame of its own. */
-export function encodeErrorFrame(text: string, format: LogFormat): Uint8Array {
+export function encodeErrorFrame(text: string, format: Pick<LogFormat, "framed">): Uint8Array {
   return encodeText(3, `Error grabbing logs: ${text}`, new Uint8Array(0), format);
 }
 
-function encodeText(stream: LogStream, before: string, data: Uint8Array, { framed }: LogFormat): Uint8Array {
+function encodeText(
+  stream: LogStream,
+  before: string,
+  data: Uint8Array,
+  { framed }: Pick<LogFormat, "framed">,
+): Uint8Array {
   const line = Buffer.concat([Buffer.from(before), data, Buffer.from(framed ? "\n" : "\r\n")]);
   return framed ? frameOf(stream, line) : line;
 }

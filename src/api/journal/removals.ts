@@ -12,7 +12,7 @@ export interface Removed extends Tombstone {
 }
 
 /** The nodes, and the services of the caller's stacks, oldest first. Below format 11, only the audit trail has them. */
-export function removals({ control, rights }: LeaderCall): readonly Removed[] {
+export function removals({ control, rights }: LeaderCall) {
   const { view } = control;
   const all: Removed[] = [...view.table("tombstone").all()];
   const deploys = [...view.table("journalEvent").by("kind", "deploy")];
@@ -25,7 +25,8 @@ export function removals({ control, rights }: LeaderCall): readonly Removed[] {
     const tombstone = Tombstone.fromPartial({ id, isNode, name, stack, meta: { createdAt: wallTime(timeMs) } });
     all.unshift({ ...tombstone, isWithheld: !isNode && !managesStack(rights, undefined) });
   }
-  return all.filter(({ isNode, stack }) => isNode || managesStack(rights, stack));
+  const services = all.filter(({ isNode, stack }) => !isNode && managesStack(rights, stack));
+  return { services, nodes: all.filter(({ isNode }) => isNode) };
 }
 
 /** Says what these removals may have cost a period. `createdMs`: since when the services existed. */

@@ -3,6 +3,7 @@
 import type { Clock } from "../../base/index.ts";
 import { isBelow, type RemovedService, stackLabel, toJson } from "../../docker/index.ts";
 import type { LogReadOptions } from "../../gen/skep/v1/logs.ts";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
   agentCan,
   findService,
@@ -37,14 +38,8 @@ import { leaderPart } from "../to-leader.ts";
 export const logRoutes: readonly Route[] = [
   logRoute("service", serviceLogs),
   logRoute("task", (call) => {
-    const { view } = call.control;
-    const task = findTask(view, call.id);
-    return logs(
-      call,
-      { kind: "task", id: task.id },
-      readOf(call),
-      taskSpecOf(view, task).task?.container?.tty ?? false,
-    );
+    const task = findTask(call.control.view, call.id);
+    return logs(call, { kind: "task", id: task.id }, readOf(call), taskSpecOf(call.control.view, task));
   }),
   atLeader("GET", "/skep/v1/services/removed", ["read", "service", "logs", filteredByHandler], listRemoved),
 ];
@@ -55,46 +50,39 @@ function serviceLogs(call: LeaderCall): ApiResponse {
   const read = readOf(call);
   const removed = read.retained || read.filter?.failed ? removals(call) : undefined;
   const isPresent = [...view.table("service").by("name", nameKey(call.id))].some(({ name }) => name === call.id);
-  const gone = removed?.findLast(({ id, name, isNode }) => !isPresent && !isNode && [id, name].includes(call.id));
+  const gone = isPresent ? undefined : removed?.services.findLast(({ id, name }) => [id, name].includes(call.id));
   if (gone?.isWithheld) throw permissionDenied(withheldText(gone), "outside-stacks");
-  if (gone) return logs(call, pastSelector(call, gone, removed ?? [], read), { ...read, follow: false }, false);
+  if (removed && gone) return logs(call, pastSelector(call, gone, removed, read), { ...read, follow: false });
   const service = findService(view, call.id);
   const past = removed && pastSelector(call, serviceTombstone(view, service), removed, read);
-  return logs(call, past ?? { kind: "service", id: service.id }, read, !!specOf(view, service).task?.container?.tty);
+  return logs(call, past ?? { kind: "service", id: service.id }, read, specOf(view, service));
 }
 
-function pastSelector(call: LeaderCall, last: Removed, removed: readonly Removed[], read: LogReadOptions): LogSelector {
+function pastSelector(call: LeaderCall, last: Removed, removed: ReturnType<typeof removals>, read: LogReadOptions) {
   const { view } = call.control;
   const period = logPeriodOf(read);
-  const earlier = removed.filter(({ id, name, isNode }) => !isNode && name === last.name && id !== last.id);
+  const earlier = removed.services.filter(({ id, name }) => name === last.name && id !== last.id);
   const readable = earlier.filter(({ isWithheld }) => !isWithheld);
   const namesakeIds = readable.map(({ id }) => id);
   const createdMs = Math.min(last.createdMs, ...readable.map((each) => each.createdMs));
-  const hasRunOn = (id: string) =>
-    mayHaveRunOn(view, [last.id, ...namesakeIds], id, Math.max(period.sinceMs, createdMs));
-  const nodes = removed.filter(({ id, isNode }) => isNode && hasRunOn(id));
-  const gaps = read.since ? removalGaps(call, [...nodes, ...earlier], period, createdMs) : [];
+  const fromMs = Math.max(period.sinceMs, createdMs);
+  const hasRun = ({ id }: { id: string }) => mayHaveRunOn(view, [last.id, ...namesakeIds], id, fromMs);
+  const gaps = read.since ? removalGaps(call, [...removed.nodes.filter(hasRun), ...earlier], period, createdMs) : [];
+  // @compat 0.10: its agents read only the present service.
   const text = "its version of Skep cannot read the logs of removed services";
-  for (const node of readable.some((each) => removedMs(each) >= period.sinceMs) ? view.table("node").all() : [])
-    if (!agentCan(node, "readsNamesakes") && hasRunOn(node.id))
-      gaps.push({ node: { id: node.id, name: nodeName(node) }, text });
-  return { kind: "service", id: last.id, namesakeIds, createdMs, gaps };
+  const nodes = readable.some((each) => removedMs(each) >= period.sinceMs) ? [...view.table("node").all()] : [];
+  for (const node of nodes.filter((each) => !agentCan(each, "readsNamesakes") && hasRun(each)))
+    gaps.push({ node: { id: node.id, name: nodeName(node) }, text });
+  return { kind: "service", id: last.id, namesakeIds, createdMs, gaps } as const;
 }
 
 function listRemoved(call: LeaderCall): ApiResponse {
-  const removed =
-    settingOf("log-retention", call.control.view.cluster) === "off"
-      ? []
-      : removals(call).filter(({ isNode }) => !isNode);
+  const removed = settingOf("log-retention", call.control.view.cluster) === "off" ? [] : removals(call).services;
   const listed = removed.map((each): RemovedService => {
     const { id, name, stack, composeKey } = each;
     const ContainerSpec = { Labels: composeKey ? { [composeServiceLabel]: composeKey } : {} };
-    const Spec = {
-      Name: name,
-      Labels: stack ? { [stackLabel]: stack } : {},
-      Mode: {},
-      TaskTemplate: { ContainerSpec, ForceUpdate: 0 },
-    };
+    const Labels = stack ? { [stackLabel]: stack } : {};
+    const Spec = { Name: name, Labels, Mode: {}, TaskTemplate: { ContainerSpec, ForceUpdate: 0 } };
     return { ID: id, Spec, RemovedAt: new Date(removedMs(each)).toISOString() };
   });
   return jsonText(toJson(listed));
@@ -124,16 +112,12 @@ function logRoute(object: "service" | "task", handle: (call: LeaderCall) => ApiR
 function endingWithError(answer: ApiResponse): ApiResponse {
   if (answer.body.kind !== "stream") return answer;
   const { stream } = answer.body;
-  const format = {
-    framed: new Headers(answer.headers).get(framedHeader) === "true",
-    timestamps: false,
-    details: false,
-  };
+  const framed = new Headers(answer.headers).get(framedHeader) === "true";
   async function* wholeFrames(): AsyncGenerator<Uint8Array, void, void> {
     try {
       yield* stream;
     } catch {
-      yield encodeErrorFrame(`rpc error: code = Unavailable desc = ${interruptedText}`, format);
+      yield encodeErrorFrame(`rpc error: code = Unavailable desc = ${interruptedText}`, { framed });
     }
   }
   return { ...answer, body: { kind: "stream", stream: wholeFrames() } };
@@ -142,12 +126,11 @@ function endingWithError(answer: ApiResponse): ApiResponse {
 /** Up to 1.41, streams with frames had the raw content type, too. */
 const framesSince = "1.42";
 
-function logs(call: LeaderCall, selector: LogSelector, read: LogReadOptions, isTty: boolean): ApiResponse {
+function logs(call: LeaderCall, selector: LogSelector, read: LogReadOptions, spec?: ServiceSpec): ApiResponse {
   const { request, query, shared, version } = call;
   const { timestamps, details } = decodeLogQuery(query);
-  const logBroker = leaderPart({ shared }, "logs");
-  const format = { framed: !isTty, timestamps, details };
-  const parts = logBroker.subscribe(selector, read, request.closed());
+  const format = { framed: !spec?.task?.container?.tty, timestamps, details };
+  const parts = leaderPart(call, "logs").subscribe(selector, read, request.closed());
   const kind = format.framed && !isBelow(version, framesSince) ? "multiplexed" : "raw";
   return {
     status: 200,

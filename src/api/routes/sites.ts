@@ -3,14 +3,14 @@
 import { SwarmError } from "../../base/index.ts";
 import { siteLogLinesMax, toJson } from "../../docker/index.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
-import { findService, findSite, serviceTombstone, specOf } from "../../manager/control/index.ts";
+import { findService, findSite, nameKey, serviceTombstone, specOf } from "../../manager/control/index.ts";
 import { managesStack, permissionDenied, siteName, stackOf } from "../../model/index.ts";
 import { checkedInWrite, filteredByHandler } from "../access/deployer-rules.ts";
 import type { LeaderCall } from "../call.ts";
 import { decodeRequestFilter } from "../decode/log-query.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
 import { removalGaps, removals } from "../journal/removals.ts";
-import { pastRangeOf, pastService } from "../past-usage.ts";
+import { pastKey, pastRangeOf } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { leaderPart } from "../to-leader.ts";
 
@@ -31,12 +31,11 @@ export const siteRoutes: readonly Route[] = [
 async function readRequests(call: LeaderCall): Promise<ApiResponse> {
   const { control, shared, id, query } = call;
   const insight = await shared.modules.insight();
+  const hour = () => insight.siteHistory(control, findService(control.view, id), shared.modules.clock.now());
+  if (query.get("since") === "") return jsonText(JSON.stringify(hour()));
   const range = pastRangeOf(query);
-  if (range === undefined)
-    return jsonText(
-      JSON.stringify(insight.siteHistory(control, findService(control.view, id), shared.modules.clock.now())),
-    );
-  const { name, service } = await pastService(call);
+  const name = await pastKey(call, "service");
+  const [service] = control.view.table("service").by("name", nameKey(name));
   const past = await leaderPart(call, "pastUsage").requests(name, range);
   const [first = Infinity] = past.Times;
   const isShown = (time: number) => time >= first && time <= first + past.Times.length * past.StepSeconds;
@@ -61,8 +60,8 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   const isOwn = (service: Service): boolean => managesStack(call.rights, stackOf(specOf(view, service)));
   const cursor = query.get("cursor");
   // A request stays with the service that answered it, when its site passes to another service or is removed.
-  const removed = cursor === "" ? removals(call) : [];
-  const earlier = removed.filter(({ isNode, isWithheld }) => !isNode && !isWithheld);
+  const { services: removed = [], nodes = [] } = cursor === "" ? removals(call) : {};
+  const earlier = removed.filter(({ isWithheld }) => !isWithheld);
   const asked = query.get("service");
   const named = asked && !earlier.some(({ name }) => name === asked) ? findService(view, asked) : undefined;
   if (named && !isOwn(named)) throw permissionDenied(`service ${named.name} is not in your stacks`, "outside-stacks");
@@ -77,6 +76,7 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
   };
   if (!filter) requireSite();
   const createdMs = Math.min(...serving.map((each) => each.createdMs));
+  const period = { sinceMs: filter?.sinceMs ?? 0, untilMs: filter?.untilMs || Infinity };
   const log = await leaderPart(call, "accessLogs").read({
     services: new Map((filter ? all : serving).map(({ id, name }) => [id, name])),
     site,
@@ -84,10 +84,7 @@ async function readLogs(call: LeaderCall): Promise<ApiResponse> {
     cursor,
     filter,
     createdMs,
-    gaps:
-      filter?.sinceMs && cursor === ""
-        ? removalGaps(call, removed, { ...filter, untilMs: filter.untilMs || Infinity }, createdMs)
-        : [],
+    gaps: period.sinceMs && cursor === "" ? removalGaps(call, [...nodes, ...removed], period, createdMs) : [],
   });
   // Only its requests may still show that a service has had the site.
   if (log.Entries.length === 0) requireSite();

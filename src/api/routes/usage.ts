@@ -7,7 +7,7 @@ import { nodeName } from "../../model/index.ts";
 import type { LeaderCall } from "../call.ts";
 import { Filters } from "../filters.ts";
 import { type ApiResponse, jsonText } from "../http.ts";
-import { coverageOf, foundingMs, pastRangeOf, pastService, periodOf, secondText } from "../past-usage.ts";
+import { coverageOf, foundingMs, pastKey, pastRangeOf, periodOf, secondText } from "../past-usage.ts";
 import { atLeader, type Route } from "../route.ts";
 import { invalid } from "../texts.ts";
 import { leaderPart } from "../to-leader.ts";
@@ -20,11 +20,7 @@ const finders = { node: findNode, service: findService, task: findTask };
 export const usageRoutes: readonly Route[] = [
   atLeader("GET", "/skep/v1/usage", ["read", "task", "view"], (call) => json(current(call))),
   atLeader("GET", "/skep/v1/usage/history", ["read", "task", "view"], (call) => list(call).then(json)),
-  ...(["node", "service", "task"] as const).map((table) =>
-    atLeader("GET", `/skep/v1/${table}s/{id}/usage`, ["read", table, "view"], (call) =>
-      history(table, call).then(json),
-    ),
-  ),
+  ...(["node", "service", "task"] as const).map(historyRoute),
 ];
 
 const json = (answer: object): ApiResponse => jsonText(JSON.stringify(answer));
@@ -37,13 +33,13 @@ function current(call: LeaderCall) {
   return leaderPart(call, "usage").current({ serviceId: idOf("service"), nodeId: idOf("node") });
 }
 
-async function history(table: keyof typeof finders, call: LeaderCall) {
-  const range = table === "task" ? undefined : pastRangeOf(call.query);
-  const findId = () => finders[table](call.control.view, call.id).id;
-  if (range === undefined) return leaderPart(call, "usage").history(table, findId());
-  const past = leaderPart(call, "pastUsage");
-  if (table === "service") return past.service((await pastService(call)).name, range);
-  return past.node((await past.keys("node")).includes(call.id) ? call.id : findId(), range);
+function historyRoute(table: keyof typeof finders): Route {
+  return atLeader("GET", `/skep/v1/${table}s/{id}/usage`, ["read", table, "view"], async (call) => {
+    if (table === "task" || call.query.get("since") === "")
+      return json(leaderPart(call, "usage").history(table, finders[table](call.control.view, call.id).id));
+    const range = pastRangeOf(call.query);
+    return json(await leaderPart(call, "pastUsage")[table](await pastKey(call, table), range));
+  });
 }
 
 async function list(call: LeaderCall): Promise<PastObjects> {

@@ -9,7 +9,7 @@ import { showBytes } from "../flags/quantities.ts";
 import { renderListing } from "../format.ts";
 import type { Io } from "../io.ts";
 import { compareNatural } from "../words.ts";
-import { reportCoverage } from "./coverage.ts";
+import { listingOf, reportCoverage } from "./coverage.ts";
 import { type PeriodFlags, periodQuery } from "./service/logs.ts";
 
 /** @limit History: periods of each object that `--since` prints */
@@ -38,25 +38,21 @@ interface Table<Past extends PastPeriods> {
   readonly others?: (past: Past) => readonly PastFigures<never>[];
   /** The default columns: their headers, and their texts. */
   readonly shown: Readonly<Record<string, readonly [string, (past: Past, at: number) => string]>>;
-  /** Numbers for `--format`. */
-  readonly numbers: (past: Past, at: number) => Readonly<Record<string, Value>>;
+  /** Numbers for `--format`, besides the mean and the peak of each main figure. */
+  readonly numbers?: (past: Past, at: number) => Readonly<Record<string, Value>>;
 }
 
 const cores = (nanoCpus: number) => `${(nanoCpus / 1e7).toFixed(1)}%`;
+const speed = (bytes: number) => `${showBytes(bytes)}/s`;
 const share = (value: number) => `${(100 * value).toFixed(0)}%`;
-const taskFigures = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
 
 export const serviceTable: Table<PastUsage> = {
   type: "service",
   shown: {
     CPUPerc: ["CPU % / PEAK", (past, at) => meanAndPeak(past, "NanoCPUs", at, cores)],
     MemUsage: ["MEM USAGE / PEAK", (past, at) => meanAndPeak(past, "MemoryBytes", at, showBytes)],
-    NetIO: [
-      "NET IN / OUT",
-      (past, at) => pair(past.RxBytesPerSecond[at], past.TxBytesPerSecond[at], (rate) => `${showBytes(rate)}/s`),
-    ],
+    NetIO: ["NET IN / OUT", (past, at) => pair(past.RxBytesPerSecond[at], past.TxBytesPerSecond[at], speed)],
   },
-  numbers: (past, at) => numbersOf(past, taskFigures, at),
 };
 
 export const nodeTable: Table<PastNodeUsage> = {
@@ -71,8 +67,7 @@ export const nodeTable: Table<PastNodeUsage> = {
   },
   numbers(past, at) {
     const [DiskShare, PeakDiskShare] = fullestDisk(past, at);
-    const host = numbersOf(past.Host, ["CPUShare", "MemoryShare"], at);
-    return { ...numbersOf(past, taskFigures, at), ...host, DiskShare, PeakDiskShare };
+    return { ...numbersOf(past.Host, at), DiskShare, PeakDiskShare };
   },
 };
 
@@ -85,7 +80,6 @@ export const siteTable: Table<PastRequests> = {
     Latency: ["LATENCY / PEAK", (past, at) => meanAndPeak(past, "ResponseMs", at, (ms) => `${Math.ceil(ms)}ms`)],
   },
   numbers: (past, at) => ({
-    ...numbersOf(past, ["RequestsPerSecond", "ErrorsPerSecond", "ResponseMs"], at),
     RequestCount: countOf(past, "RequestsPerSecond", at),
     ErrorCount: countOf(past, "ErrorsPerSecond", at),
   }),
@@ -127,23 +121,19 @@ export async function printPast<Past extends PastPeriods & PastFigures<never>>(
         ...Object.fromEntries(Object.entries(shown).map(([field, [, textOf]]) => [field, textOf(past, at)])),
         Seconds: seconds,
         MeasuredSeconds: measured(past, at),
-        ...numbers(past, at),
+        ...numbersOf(past, at),
+        ...numbers?.(past, at),
       };
     });
   });
   const fields = ["Name", "Time", "Period", "Measured", ...Object.keys(shown)];
-  const headers = [...fields, ...Object.keys(rows.flat()[0] ?? {})].map((field) => [
-    field,
-    shown[field]?.[0] ?? field.replace(/([a-z])([A-Z])/g, "$1 $2").toUpperCase(),
-  ]);
-  const listing = {
-    typeName: "*formatter.periodContext",
-    headers: Object.fromEntries(headers),
-    table: fields.map((field) => `{{.${field}}}`).join("\t"),
-    quiet: "{{.Name}}",
-    columns: (row: object) =>
-      Object.fromEntries(Object.entries(row).map(([field, value]) => [field, () => value ?? null])),
-  };
+  const headers = Object.fromEntries(Object.entries(shown).map(([field, [header]]) => [field, header]));
+  const listing = listingOf(
+    "*formatter.periodContext",
+    [...fields, ...Object.keys(rows.flat()[0] ?? {})],
+    fields,
+    headers,
+  );
   io.stdout.write(renderListing(listing, rows.flat(), { format, quiet: false }));
   reportCoverage(coverage, io);
 }
@@ -156,13 +146,10 @@ function pair(first: Value, second: Value, show: (value: number) => string): str
   return typeof first === "number" && typeof second === "number" ? `${show(first)} / ${show(second)}` : unknown;
 }
 
-function numbersOf<F extends string>(past: PastFigures<F>, figures: readonly F[], at: number): Record<string, Value> {
-  return Object.fromEntries(
-    figures.flatMap((figure) => [
-      [figure, past[figure][at]],
-      [`Peak${figure}`, past.Peaks[figure][at]],
-    ]),
-  );
+function numbersOf<F extends string>(past: PastFigures<F>, at: number): Record<string, Value> {
+  const figures = Object.keys(past.Peaks) as F[];
+  const means = figures.map((figure) => [figure, past[figure][at]]);
+  return Object.fromEntries([...means, ...figures.map((figure) => [`Peak${figure}`, past.Peaks[figure][at]])]);
 }
 
 /** The mean and the highest used share of the disk that was fullest. */

@@ -13,7 +13,7 @@ export const taskSubjects = {
     stateOf: (task) => (hasFailed(task) ? ["failed"] : undefined),
     describe(task, _, view) {
       // A node reports late if there was no leader.
-      const reportedMs = hasClockSkew(view, task) ? 0 : millis(task.status?.timestamp);
+      const reportedMs = skewOf(view, task) ? 0 : millis(task.status?.timestamp);
       const firstMs = Math.min(statusAtMs(task), reportedMs || Number.POSITIVE_INFINITY);
       return eventOf(view, task, { firstMs }, (facts) => failure(task, facts, task.status?.err ?? ""));
     },
@@ -84,12 +84,10 @@ function failure(task: Task, { name, limit, isOfJob }: Facts, fullError: string)
 
 /** What a node has counted since the mark. It tells only the times of the first and the last of all. */
 function repeatsOf(view: View, task: Task, counter: OomKills | undefined, [known = 0]: State): Times {
-  const offsetMs = view.table("node").get(task.nodeId)?.status?.clockSkew?.offsetMs ?? 0;
+  const offsetMs = skewOf(view, task)?.offsetMs ?? 0;
   const lastMs = millis(counter?.lastAt) - offsetMs;
   const firstMs = known === 0 ? millis(counter?.firstAt) - offsetMs : lastMs;
   return { firstMs, lastMs, count: Math.max(0, (counter?.count ?? 0) - Number(known)) };
 }
 
-function hasClockSkew(view: View, { nodeId }: Task): boolean {
-  return view.table("node").get(nodeId)?.status?.clockSkew !== undefined;
-}
+const skewOf = (view: View, { nodeId }: Task) => view.table("node").get(nodeId)?.status?.clockSkew;

@@ -19,6 +19,7 @@ export const subscriptionsMax = 100;
 /** Time between two checks of which nodes have the tasks that are followed. */
 const retargetIntervalMs = 100;
 
+const tooManyText = `the leader is already serving the maximum of ${subscriptionsMax} log requests: close a request first`;
 const nothing: LogSubscriptions = { subscriptions: [] };
 
 export class LogBroker extends LeaderLoop<WriterModules & Environment> {
@@ -37,22 +38,11 @@ export class LogBroker extends LeaderLoop<WriterModules & Environment> {
    */
   subscribe(selector: LogSelector, read: LogReadOptions, signal: AbortSignal): AsyncIterable<LogPart> {
     if (this.#isStopped) throw new SwarmError("Unavailable", texts.leaderChanged);
-    if (this.#subscriptions.size >= subscriptionsMax) {
-      throw new SwarmError(
-        "ResourceExhausted",
-        `the leader is already serving the maximum of ${subscriptionsMax} log requests: close a request first`,
-      );
-    }
+    if (this.#subscriptions.size >= subscriptionsMax) throw new SwarmError("ResourceExhausted", tooManyText);
     const id = newId(this.modules.random);
-    const subscription = new Subscription(
-      { id, selector, read },
-      {
-        ...this.modules,
-        deletedTasks: this.deletedTasks,
-        touched: (nodeId) => this.#touched(nodeId),
-        onEnd: () => this.#ended(id),
-      },
-    );
+    const hooks = { touched: (nodeId: string) => this.#touched(nodeId), onEnd: () => this.#ended(id) };
+    const modules = { ...this.modules, ...hooks, deletedTasks: this.deletedTasks };
+    const subscription = new Subscription({ id, selector, read }, modules);
     this.#subscriptions.set(id, subscription);
     this.#count.set(this.#subscriptions.size);
     signal.addEventListener("abort", () => subscription.end(), { once: true });
@@ -101,7 +91,7 @@ export class LogBroker extends LeaderLoop<WriterModules & Environment> {
       await super.run(signal);
     } finally {
       this.#isStopped = true;
-      for (const subscription of this.#subscriptions.values()) subscription.fail(texts.leaderChanged);
+      for (const subscription of this.#subscriptions.values()) subscription.end(texts.leaderChanged);
     }
   }
 

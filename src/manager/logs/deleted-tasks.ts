@@ -21,13 +21,9 @@ export class DeletedTasks {
   }
 
   add(task: DeletedTask): void {
-    const nowMs = this.#clock.monotonic();
     this.#tasks.delete(task.id);
-    for (const { id, untilMs } of this.#tasks.values()) {
-      if (untilMs > nowMs && this.#tasks.size < tasksMax) break;
-      this.#tasks.delete(id);
-    }
-    this.#tasks.set(task.id, { ...task, untilMs: nowMs + keptMs });
+    if (this.#tasks.size >= tasksMax) this.#tasks.delete(this.#tasks.keys().next().value ?? "");
+    this.#tasks.set(task.id, { ...task, untilMs: this.#clock.monotonic() + keptMs });
   }
 
   get(id: string): Task | undefined {

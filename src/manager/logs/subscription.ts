@@ -31,9 +31,7 @@ const bufferedBytesMax = 2 * 1024 * 1024;
 const reasonsMax = 1_000;
 const slotPattern = new RegExp(`(?:^|,)${slotDetail}=(\\d{1,9})$`);
 
-export interface SubscriptionOptions extends LogSubject {
-  readonly id: string;
-}
+type SubscriptionOptions = LogSubject & { readonly id: string };
 
 export interface SubscriptionModules {
   readonly store: Store;
@@ -166,22 +164,14 @@ export class Subscription {
     }
   }
 
-  /** Ends the request with this reason as its last line. Lines that are here already still go out. */
-  fail(reason: string): void {
-    this.#addReason(reason);
-    this.#stop();
-  }
-
-  end(): void {
-    this.#stop();
-    this.#modules.onEnd();
-  }
-
-  #stop(): void {
+  /** Ends the request, with this reason as its last line. Lines that are here already still go out. */
+  end(reason?: string): void {
+    if (reason) this.#addReason(reason);
     if (this.#closed.signal.aborted) return;
     this.#closed.abort(new SwarmError("Aborted", "the log subscription has ended"));
     for (const nodeId of [...this.#nodes.keys()]) this.#drop(nodeId);
     this.#stream.finish();
+    this.#modules.onEnd();
   }
 
   /** A request that follows takes a node back whenever it publishes again. */
@@ -224,8 +214,9 @@ export class Subscription {
 
   /** Ends when the node has sent everything. Throws when the node is silent, or sends what it must not (L1, L2). */
   async *#linesOf(nodeId: string, node: NodeStream, first: LogBatch | undefined, next: () => Promise<typeof first>) {
-    const verdicts = new Map<string, boolean>();
-    const passes = (line: LogLine) => verdicts.getOrInsertComputed(line.taskId, () => this.#admit(line, nodeId));
+    const admitted = new Set<string>();
+    const passes = (line: LogLine) =>
+      admitted.has(line.taskId) || (this.#admit(line, nodeId) && admitted.add(line.taskId));
     for (let batch = first; batch; batch = await next()) {
       for (const failure of batch.failures) this.#reportFailure(failure, nodeId, node);
       yield batch.lines.filter(passes).map((line): SwarmLine => {

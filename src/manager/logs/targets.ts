@@ -3,7 +3,7 @@
 import { millis, SwarmError } from "../../base/index.ts";
 import type { LogReadOptions } from "../../gen/skep/v1/logs.ts";
 import { type Node, NodeState, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
-import { firstSessionMs, type LogSelector, stateOf } from "../../model/index.ts";
+import { firstSessionMs, type LogSelector, stateOf, wasUpAfter } from "../../model/index.ts";
 import { mayHaveRunOn, type View } from "../../store/index.ts";
 
 export interface LogSubject {
@@ -26,14 +26,13 @@ export function targetsOf(view: View, { selector, read }: LogSubject): Targets {
   const nodes = new Map<string, string>();
   for (const { id, nodeId } of tasks) if (nodeId !== "") nodes.getOrInsert(nodeId, id);
   const isGone = tasks.length === 0 && !view.table("service").get(selector.id);
-  const { id, namesakeIds = [], createdMs = 0 } = selector;
   if (readsPast({ selector, read }) && !(isGone && read.follow)) {
-    const fromMs = Math.max(Number(read.since) * 1000, createdMs);
+    const fromMs = Math.max(Number(read.since) * 1000, selector.createdMs ?? 0);
+    const ids = [selector.id, ...(selector.namesakeIds ?? [])];
     // A node that is up knows best whether it has lines of deleted tasks.
-    const mayHaveLines = ({ id: nodeId, status }: Node) =>
-      status?.state !== NodeState.DOWN ||
-      (millis(status.since) >= fromMs && mayHaveRunOn(view, [id, ...namesakeIds], nodeId, fromMs));
-    for (const node of view.table("node").all())
+    const mayHaveLines = (node: Node) =>
+      node.status?.state !== NodeState.DOWN || mayHaveRunOn(view, ids, node.id, fromMs);
+    for (const node of [...view.table("node").all()].filter(wasUpAfter(fromMs)))
       if (node.description && mayHaveLines(node)) nodes.getOrInsert(node.id, tasks[0]?.id ?? "");
   }
   return { nodes, unscheduled: tasks.filter((task) => task.nodeId === "").map((task) => task.id), isGone };

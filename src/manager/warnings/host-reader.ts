@@ -9,7 +9,7 @@ import { sizeText } from "../insight/index.ts";
 import type { PastUsageReader, SwarmTime } from "../usage/index.ts";
 import { diskDays, diskVerdict, type Forecast } from "./disk.ts";
 import { cpuVerdict, fullShare, memoryVerdict } from "./host.ts";
-import { longStepMs, mean, periodsPerDay, rangeOf, type Series, type Verdict, windowOf, written } from "./series.ts";
+import { longStepMs, mean, periodsPerDay, rangeOf, type Series, type Verdict, windowOf } from "./series.ts";
 
 const servicesMax = 3;
 
@@ -30,9 +30,7 @@ export async function hostFindings(
 ): Promise<Partial<Record<"memory" | "cpu" | "disk", Finding>>> {
   if (node.status?.state !== NodeState.READY) return {};
   const { pastUsage, time } = sources;
-  const hour = await pastUsage.host(node.id, rangeOf(time.nowMs, 60_000, 61));
-  const memory = written(hour.MemoryShare);
-  const cpu = written(hour.CPUShare);
+  const { MemoryShare: memory, CPUShare: cpu } = await pastUsage.host(node.id, rangeOf(time.nowMs, 60_000, 61));
   // The week matters only to a busy host.
   const needsWeek = node.warnings.length > 0 || (cpu.at(-1) ?? 0) >= fullShare;
   const week = needsWeek
@@ -47,7 +45,7 @@ export async function hostFindings(
       const largest = largestText(node, "MemoryBytes", sizeText, sources);
       return `The memory of ${name} has stayed nearly full: ${percentOf(memory, 5)} of ${total} is in use. ${largest}`;
     }),
-    cpu: worded(cpuVerdict(written(week?.CPUShare ?? [])), () => {
+    cpu: worded(cpuVerdict(week?.CPUShare ?? []), () => {
       const largest = largestText(node, "NanoCPUs", (nanos) => `${(nanos / 1e9).toFixed(1)} CPUs`, sources);
       return `The CPU of ${name} has stayed nearly full: ${percentOf(cpu, 60)} in the last hour. ${largest}`;
     }),
@@ -77,7 +75,7 @@ function largestText(
 async function diskFinding(node: Node, { pastUsage, time }: HostSources): Promise<Finding> {
   const { Disks } = await pastUsage.disks(node.id, rangeOf(time.nowMs, longStepMs, diskDays * periodsPerDay + 1));
   const verdicts = Disks.flatMap((disk) => {
-    const free = written(disk.UsedBytes.map((used, at) => (used === null ? null : (disk.TotalBytes[at] ?? 0) - used)));
+    const free = disk.UsedBytes.map((used, at) => (used === null ? null : (disk.TotalBytes[at] ?? 0) - used));
     const left = free.at(-1);
     const total = disk.TotalBytes[free.length - 1];
     return typeof left === "number" && total ? { disk, left, total, verdict: diskVerdict(free, total) } : [];

@@ -33,13 +33,8 @@ export function mean(values: readonly number[]): number {
 /** The history has a period this long after its end. */
 export const settledMs = 25_000;
 
-/** The last `count` whole periods, from this manager's own copy of the history. */
+/** The last `count` whole periods, from this manager's own copy of the history. It omits one that is not written yet. */
 export function rangeOf(nowMs: number, stepMs: number, count: number): PastRange {
   const untilMs = Math.floor((nowMs - settledMs) / stepMs) * stepMs;
   return { sinceMs: untilMs - count * stepMs, untilMs, stepMs, isLocal: true };
-}
-
-/** The history of a large swarm is written later, so its newest period may still be missing. */
-export function written(series: Series): Series {
-  return series.at(-1) === null ? series.slice(0, -1) : series;
 }

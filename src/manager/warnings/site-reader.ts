@@ -9,7 +9,7 @@ import { isTaskRunning } from "../control/index.ts";
 import type { AccessLogs } from "../insight/index.ts";
 import type { PastUsageReader, SwarmTime } from "../usage/index.ts";
 import { failingPaths } from "./paths.ts";
-import { longStepMs, periodsPerDay, rangeOf, type Series, written } from "./series.ts";
+import { longStepMs, periodsPerDay, rangeOf, type Series } from "./series.ts";
 import { type Counts, recentShareOf, siteVerdict, thresholdOf, usualShareOf } from "./site.ts";
 
 const hourMs = 3_600_000;
@@ -51,7 +51,7 @@ export async function siteFinding(
 }
 
 function countsOf({ RequestsPerSecond, ErrorsPerSecond, MeasuredSeconds }: PastRequests): Counts {
-  const counts = (rates: Series) => written(rates.map((rate, at) => rate && rate * (MeasuredSeconds[at] ?? 0)));
+  const counts = (rates: Series) => rates.map((rate, at) => rate && rate * (MeasuredSeconds[at] ?? 0));
   return { requests: counts(RequestsPerSecond), errors: counts(ErrorsPerSecond) };
 }
 

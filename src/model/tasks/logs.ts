@@ -1,6 +1,8 @@
 // The logs of a swarm, read from all its nodes: the request and the answer.
 
+import { millis } from "../../base/index.ts";
 import type { LogLine, LogReadOptions, LogSubscription } from "../../gen/skep/v1/logs.ts";
+import { type Node, NodeState } from "../../gen/skep/v1/objects.ts";
 import type { PastRange } from "../nodes/usage.ts";
 
 export interface LogSelector {
@@ -18,6 +20,11 @@ export interface LogSelector {
 export interface LogGap {
   readonly node?: { readonly id: string; readonly name: string };
   readonly text: string;
+}
+
+/** Tests whether a node may have written anything since that time. */
+export function wasUpAfter(ms: number) {
+  return ({ status }: Node): boolean => status?.state !== NodeState.DOWN || millis(status.since) >= ms;
 }
 
 export function logPeriodOf({ since, filter }: LogReadOptions): PastRange {

@@ -8,9 +8,7 @@ import { nodeName, serviceName } from "../tasks.ts";
 
 export type LogSource = Pick<Service, "ID" | "Spec">;
 
-type LineFlags = Partial<
-  Record<"timestamps" | "details" | "no-resolve" | "no-task-ids" | "no-trunc", boolean | undefined>
->;
+type LineFlag = "timestamps" | "details" | "no-resolve" | "no-task-ids" | "no-trunc";
 
 export interface LineOptions {
   /** The number of digits in the highest slot. */
@@ -28,56 +26,38 @@ const labels = {
   slot: slotDetail,
 };
 
-export class LogLines {
-  private readonly flags: LineFlags;
-  private readonly options: LineOptions;
-  private readonly client: Client;
-  private readonly prefixes = new Map<string, Promise<string>>();
+/** The returned function takes `[timestamp ]details line`. */
+export function lineFormatter(flags: { [flag in LineFlag]?: boolean }, options: LineOptions, client: Client) {
+  const { slotDigits = 1, services, prefixOf } = options;
+  const prefixes = new Map<string, Promise<string>>();
 
-  constructor(flags: LineFlags, options: LineOptions, client: Client) {
-    this.flags = flags;
-    this.options = options;
-    this.client = client;
-  }
-
-  /** `text` is `[timestamp ]details line`. */
-  async format(text: string): Promise<string> {
-    const { timestamps, details } = this.flags;
-    const parts = text.split(" ");
-    const timestamp = timestamps ? `${parts.shift() ?? ""} ` : "";
-    const context = new Map(new URLSearchParams(parts.shift()?.replaceAll(",", "&")));
-    const line = parts.join(" ");
-    if (this.options.prefixOf) return `${await this.prefix(context)}${timestamp}${line}`;
-    const shown = details ? `${otherDetails(context)} ` : "";
-    return `${timestamp}${await this.prefix(context)}    | ${shown}${line}`;
-  }
-
-  private prefix(context: ReadonlyMap<string, string>): Promise<string> {
-    const ids = [labels.node, labels.service, labels.task].map((label) => context.get(label));
-    const [node = "", service = "", task = ""] = ids;
-    if (ids.includes(undefined)) throw new CliError("missing context in log line: node, service and task ids");
-    const slot = context.get(labels.slot);
-    return this.prefixes.getOrInsertComputed(ids.join(" "), () => this.makePrefix(node, service, task, slot));
-  }
-
-  private async makePrefix(nodeId: string, serviceId: string, taskId: string, keptSlot?: string): Promise<string> {
-    const { slotDigits = 1, services, prefixOf } = this.options;
-    const slot = keptSlot ?? (await this.slotOf(taskId));
+  async function makePrefix(nodeId: string, serviceId: string, taskId: string, keptSlot?: string): Promise<string> {
+    const slot = keptSlot ?? (await slotOf(taskId, client));
     if (prefixOf) return prefixOf(serviceId, slot);
-    const resolves = !this.flags["no-resolve"];
-    const node = resolves ? await nodeName(this.client, nodeId) : nodeId;
+    const node = flags["no-resolve"] ? nodeId : await nodeName(client, nodeId);
     const name = services.find(({ ID }) => ID === serviceId)?.Spec.Name;
-    const service = resolves ? (name ?? (await serviceName(this.client, serviceId))) : serviceId;
-    const id = this.flags["no-task-ids"] ? "" : `.${this.flags["no-trunc"] ? taskId : shortId(taskId)}`;
+    const service = flags["no-resolve"] ? serviceId : (name ?? (await serviceName(client, serviceId)));
+    const id = flags["no-task-ids"] ? "" : `.${flags["no-trunc"] ? taskId : shortId(taskId)}`;
     const padding = " ".repeat(Math.max(0, slotDigits - slot.length));
     return `${service}.${slot}${id}@${node}${padding}`;
   }
 
-  /** A task may be deleted before its line is formatted. That is no reason to stop. */
-  private async slotOf(taskId: string): Promise<string> {
-    const task = await unlessNotFound(this.client.get<Task>(`/tasks/${segment(taskId)}`));
-    return task ? String(task.Slot ?? 0) : "?";
-  }
+  return async (text: string): Promise<string> => {
+    const parts = text.split(" ");
+    const timestamp = flags.timestamps ? `${parts.shift() ?? ""} ` : "";
+    const context = new Map(new URLSearchParams(parts.shift()?.replaceAll(",", "&")));
+    const [node, service, task, slot] = Object.values(labels).map((label) => context.get(label));
+    if (!node || !service || !task) throw new CliError("missing context in log line: node, service and task ids");
+    const prefix = await prefixes.getOrInsertComputed(node + task, () => makePrefix(node, service, task, slot));
+    if (prefixOf) return `${prefix}${timestamp}${parts.join(" ")}`;
+    return `${timestamp}${prefix}    | ${flags.details ? `${otherDetails(context)} ` : ""}${parts.join(" ")}`;
+  };
+}
+
+/** A task may be deleted before its line is formatted. That is no reason to stop. */
+async function slotOf(taskId: string, client: Client): Promise<string> {
+  const task = await unlessNotFound(client.get<Task>(`/tasks/${segment(taskId)}`));
+  return task ? String(task.Slot ?? 0) : "?";
 }
 
 /** The logger's details, without those that name the task. */

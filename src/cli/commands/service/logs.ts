@@ -10,7 +10,7 @@ import { parseTime } from "../../flags/time.ts";
 import { untilInterrupted } from "../../interrupt.ts";
 import type { Io } from "../../io.ts";
 import { logFrames, terminalFrames } from "./log-frames.ts";
-import { LogLines } from "./log-lines.ts";
+import { lineFormatter } from "./log-lines.ts";
 
 export const logFlags = {
   details: toggle("Show extra details provided to logs"),
@@ -47,13 +47,13 @@ export const logs = verb({
     if (source.isTty && !isRaw) throw new CliError("tty service logs only supported with --raw");
     warnOfPatterns(given, io);
     await untilInterrupted(io, async (signal) => {
-      const lines = new LogLines(given, source, client);
+      const format = lineFormatter(given, source, client);
       const call = { query: logQuery(given, io.now()), signal };
       for await (const { stream, payload } of readLogs(source.path, source.isTty, call, client)) {
         if (isRaw) io[stream].write(payload);
         else
           for (const line of Buffer.from(payload).toString("utf8").replace(/\n$/, "").split("\n"))
-            io[stream].write(`${await lines.format(line)}\n`);
+            io[stream].write(`${await format(line)}\n`);
       }
     });
   },
@@ -63,21 +63,13 @@ async function findSource(name: string, flags: LogFlags, client: Client) {
   const service =
     (await unlessNotFound(client.get<Service>(`/services/${segment(name)}`, { query: { insertDefaults: false } }))) ??
     (await removedServices(flags, client)).findLast(({ ID, Spec }) => name === ID || name === Spec.Name);
-  if (service !== undefined) {
-    return {
-      path: `/services/${segment(name)}/logs`,
-      isTty: service.Spec.TaskTemplate.ContainerSpec?.TTY ?? false,
-      slotDigits: String(service.Spec.Mode.Replicated?.Replicas ?? 1).length,
-      services: [service],
-    };
-  }
-  const task = await unlessNotFound(client.get<Task>(`/tasks/${segment(name)}`));
-  if (task === undefined) throw new CliError(`no such task or service: ${name}`);
+  const task = service ? undefined : await unlessNotFound(client.get<Task>(`/tasks/${segment(name)}`));
+  if (!service && !task) throw new CliError(`no such task or service: ${name}`);
   return {
-    path: `/tasks/${segment(name)}/logs`,
-    isTty: task.Spec.ContainerSpec?.TTY ?? false,
-    slotDigits: String(task.Slot ?? 0).length,
-    services: [],
+    path: `/${task ? "tasks" : "services"}/${segment(name)}/logs`,
+    isTty: (task?.Spec ?? service?.Spec.TaskTemplate)?.ContainerSpec?.TTY ?? false,
+    slotDigits: String(task?.Slot ?? service?.Spec.Mode.Replicated?.Replicas ?? 0).length,
+    services: service ? [service] : [],
   };
 }
 

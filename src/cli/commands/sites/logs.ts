@@ -1,26 +1,18 @@
 // `skep site logs`
 import { escapeControls } from "../../../base/index.ts";
-import { type SiteLog, type SiteLogEntry, siteLogLinesMax } from "../../../docker/index.ts";
+import { type SiteLog, siteLogLinesMax } from "../../../docker/index.ts";
 import { verb } from "../../command.ts";
 import { list, oneOf, toggle, uint } from "../../flags/basic.ts";
-import { type Listing, renderListing } from "../../format.ts";
+import { renderListing } from "../../format.ts";
 import { untilInterrupted } from "../../interrupt.ts";
+import { listingOf } from "../coverage.ts";
 import { logFlags, logQuery } from "../service/logs.ts";
 
 const pollMs = 1_000;
 const line =
   '{{.Time}} {{.Node}} {{.Client}} {{.Status}} {{.Method}} {{.Host}}{{.Path}} {{.Bytes}}B {{.Milliseconds}}ms "{{.UserAgent}}"';
 
-const listing: Listing<SiteLogEntry> = {
-  typeName: "*site.logContext",
-  headers: {},
-  table: line,
-  quiet: line,
-  columns: (entry) => ({
-    ...Object.fromEntries(Object.entries(entry).map(([name, value]) => [name, (): unknown => value])),
-    Node: () => escapeControls(entry.Node),
-  }),
-};
+const listing = { ...listingOf("*site.logContext", [], [], {}), table: line };
 
 export const logs = verb({
   name: "logs",
@@ -49,7 +41,8 @@ export const logs = verb({
       for (let last: SiteLog | undefined; ; await io.sleep(pollMs, signal)) {
         const query = { ...filter, site, cursor: last?.Cursor, tail: last || wantsAll ? siteLogLinesMax : tail };
         const log: SiteLog = await client.get<SiteLog>("/skep/v1/sites/logs", { query, signal });
-        io.stdout.write(renderListing(listing, log.Entries, { format, quiet: false }));
+        const rows = log.Entries.map((entry) => ({ ...entry, Node: escapeControls(entry.Node) }));
+        io.stdout.write(renderListing(listing, rows, { format, quiet: false }));
         const gaps = gapsOf(log, last, wantsAll);
         for (const gap of gaps) io.stderr.write(`${escapeControls(gap)}\n`);
         isIncomplete = gaps.length > 0 && since !== undefined && !follow;

@@ -9,7 +9,7 @@ import { CliError, isNotFound } from "../../errors.ts";
 import { untilInterrupted } from "../../interrupt.ts";
 import { type Io, warn } from "../../io.ts";
 import type { LogFrame } from "../service/log-frames.ts";
-import { type LineOptions, LogLines, type LogSource } from "../service/log-lines.ts";
+import { type LineOptions, type LogSource, lineFormatter } from "../service/log-lines.ts";
 import {
   isSearch,
   type LogFlags,
@@ -113,12 +113,12 @@ export async function printLogs(
       ended.abort();
       merged.finish();
     });
-    const lines = new LogLines(flags, { services, prefixOf: style.prefixOf }, client);
+    const format = lineFormatter(flags, { services, prefixOf: style.prefixOf }, client);
     for await (const batch of merged.read(signal)) {
       for (const { stream, timestamp, text } of batch) {
         if (style.showsTask && !(await style.showsTask(taskIdIn(text), slotIn(text)))) continue;
         const line = flags.timestamps === true ? `${timestamp} ${text}` : text;
-        io[style.stream ?? stream].write(`${flags.raw === true ? line : await lines.format(line)}\n`);
+        io[style.stream ?? stream].write(`${flags.raw === true ? line : await format(line)}\n`);
       }
     }
     await Promise.all([adding, ...readings]);

@@ -7,8 +7,8 @@ import { noArguments, verb } from "../../command.ts";
 import { text } from "../../flags/basic.ts";
 import { filter } from "../../flags/filter.ts";
 import { listFormat } from "../../flags/shared.ts";
-import { type Listing, renderListing } from "../../format.ts";
-import { reportCoverage } from "../coverage.ts";
+import { renderListing } from "../../format.ts";
+import { listingOf, reportCoverage } from "../coverage.ts";
 import { periodQuery } from "../service/logs.ts";
 
 export const history = verb({
@@ -37,43 +37,27 @@ export const history = verb({
     const { Entries, ...coverage } = await readJournal(client, query);
     const { format } = flags;
     if (format === "json") io.stdout.write(Entries.map((entry) => `${JSON.stringify(entry)}\n`).join(""));
-    else io.stdout.write(renderListing(listing, Entries, { format, quiet: false }));
+    else io.stdout.write(renderListing(listing, Entries.map(rowOf), { format, quiet: false }));
     reportCoverage(coverage, io);
   },
 });
 
 const toSecond = (time: string): string => time.replace(/\.\d+/, "");
 
-const listing: Listing<JournalEntry> = {
-  typeName: "*system.historyContext",
-  headers: {
-    ID: "ID",
-    Time: "TIME",
-    LastTime: "LAST TIME",
-    Count: "COUNT",
-    Kind: "KIND",
-    Action: "ACTION",
-    Severity: "SEVERITY",
-    Type: "TYPE",
-    Name: "OBJECT",
-    Stack: "STACK",
-    Node: "NODE",
-    Message: "MESSAGE",
-    Details: "DETAILS",
-  },
-  table: "{{.Time}}\t{{.Kind}}\t{{.Action}}\t{{.Name}}\t{{.Details}}",
-  quiet: "{{.ID}}",
-  columns: (entry) => ({
-    ...Object.fromEntries(Object.entries(entry).map(([name, value]) => [name, (): unknown => value])),
-    Time: () => toSecond(entry.Time),
-    LastTime: () => toSecond(entry.LastTime),
-    Type: () => entry.Object.Type,
-    Name: () => escapeControls(entry.Object.Name),
-    Node: () => escapeControls(entry.Node),
-    Message: () => escapeControls(entry.Message),
-    Details: () => escapeControls(`${entry.Message}${spanText(entry)}`),
-  }),
-};
+const fields = "ID Time LastTime Count Kind Action Severity Type Stack Node Message Details".split(" ");
+const shown = ["Time", "Kind", "Action", "Name", "Details"];
+const listing = listingOf("*system.historyContext", fields, shown, { Name: "OBJECT" });
+
+const rowOf = (entry: JournalEntry) => ({
+  ...entry,
+  Time: toSecond(entry.Time),
+  LastTime: toSecond(entry.LastTime),
+  Type: entry.Object.Type,
+  Name: escapeControls(entry.Object.Name),
+  Node: escapeControls(entry.Node),
+  Message: escapeControls(entry.Message),
+  Details: escapeControls(`${entry.Message}${spanText(entry)}`),
+});
 
 /** ` (3 times, last at 02:40:11)`, or ` (until 02:40:11)`. The date is shown if it differs. */
 function spanText({ Time, LastTime, Count, Action }: JournalEntry): string {

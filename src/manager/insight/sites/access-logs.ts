@@ -10,6 +10,7 @@ import {
   type ProxyFacts,
   parseAccessLine,
   serviceOfAlias,
+  wasUpAfter,
 } from "../../../model/index.ts";
 import type { View } from "../../../store/index.ts";
 
@@ -39,7 +40,7 @@ export class AccessLogs {
     const serving = [...this.#proxies.proxyNodes(), ...silent.map(({ node }) => node)];
     // Only the first request of a client reads the retained lines. They outlive a proxy, so any node may have some.
     const isFirstSearch = filter !== undefined && cursor === "";
-    const nodes = isFirstSearch ? [...this.#view.table("node").all()] : serving;
+    const nodes = isFirstSearch ? [...this.#view.table("node").all()].filter(wasUpAfter(filter.sinceMs)) : serving;
     const known = [...cursor.matchAll(/(\w{1,8})-(\w{1,10})/g)];
     const positions = new Map(known.map(([, key, at = ""]) => [key, Number.parseInt(at, 36) || 0]));
     const share = Math.floor(Math.min(bytesMax.node, bytesMax.all / nodes.length));

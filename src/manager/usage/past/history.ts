@@ -6,18 +6,7 @@ import { Copies, type CopiesModules } from "./copies.ts";
 import { figuresIn, periodsOf, shortened, slotsFor } from "./periods.ts";
 import { type RecorderModules, record } from "./recorder.ts";
 import { keptMs } from "./rings.ts";
-import {
-  diskKey,
-  diskOf,
-  figuresOf,
-  type Kind,
-  kindOf,
-  type ObjectType,
-  pulseFigureOf,
-  pulseKey,
-  seriesName,
-  typeOf,
-} from "./series.ts";
+import { diskKey, diskOf, figuresOf, type Kind, kindOf, pulseFigureOf, pulseKey, seriesName } from "./series.ts";
 
 /** A node whose data moves between directories can have had many. */
 const disksMax = 20;
@@ -50,7 +39,7 @@ export class PastUsageReader {
   }
 
   /** The names of the services or the IDs of the nodes that have a history, also if they were removed. */
-  async keys(kind: ObjectType): Promise<readonly string[]> {
+  async keys(kind: Kind): Promise<readonly string[]> {
     const names = await this.copies.names();
     const prefix = seriesName(kind, "");
     return names.flatMap((name) => (name.startsWith(prefix) && name !== pulse ? name.slice(prefix.length) : []));
@@ -60,19 +49,15 @@ export class PastUsageReader {
    * The parts of the range that are older than the history, or in which a whole minute or slot has no sample at all.
    * `isPartial`: the objects with these keys, or any of the type, may have lost samples.
    */
-  async gaps(range: PastRange, type: ObjectType, keys?: readonly string[]) {
+  async gaps(range: PastRange, type: Kind, keys?: readonly string[]) {
     const { nowMs } = this.#modules.time;
     const sinceMs = Math.max(range.sinceMs, nowMs - keptMs + edgeMs);
     const periods = this.#periodsOf({ sinceMs, untilMs: Math.min(range.untilMs, nowMs - settleMs), stepMs: 60_000 });
     const beats = await this.#read("node", pulseKey, range, periods);
     const led = beats.MeasuredSeconds;
     // A history below format 11 has no pulse, so its nodes stand in.
-    const witnesses = (led.includes(0) ? await this.keys("node") : []).slice(0, witnessesMax);
-    const witnessed = await this.#secondsOf(
-      witnesses.map((id) => seriesName("node", id)),
-      periods,
-      false,
-    );
+    const nodes = led.includes(0) ? (await this.copies.names()).filter((name) => kindOf(name) === "node") : [];
+    const witnessed = await this.#secondsOf(nodes.slice(0, witnessesMax), periods, false);
     const damaged = await this.#damagedPeriods(beats, type, keys);
     const isTooOld = range.sinceMs < Math.min(range.untilMs, nowMs - keptMs - edgeMs);
     const gaps = isTooOld ? [{ ...range, untilMs: Math.min(range.untilMs, sinceMs), isPartial: false }] : [];
@@ -88,9 +73,10 @@ export class PastUsageReader {
   }
 
   /** A period is whole if the objects' own series have all of it, or if all series have what the pulse has counted. */
-  async #damagedPeriods(beats: PastUsage, type: ObjectType, keys?: readonly string[]): Promise<ReadonlySet<number>> {
-    const { MeasuredSeconds: led, [pulseFigureOf[type]]: counts } = beats;
-    const all = (await this.copies.names()).filter((name) => name !== pulse && typeOf(kindOf(name)) === type);
+  async #damagedPeriods(beats: PastUsage, type: Kind, keys?: readonly string[]): Promise<ReadonlySet<number>> {
+    const figure = pulseFigureOf(type);
+    const { MeasuredSeconds: led, [figure]: counts } = beats;
+    const all = (await this.copies.names()).filter((name) => name !== pulse && pulseFigureOf(kindOf(name)) === figure);
     const own = all.filter((name) => keys?.includes(name.split(".")[1] ?? ""));
     let open = [...led.keys()].filter((at) => led[at]);
     const prove = async (names: readonly string[], isLocal: boolean, countAt: (at: number) => number) => {

@@ -16,11 +16,8 @@ interface Modules extends Pick<PastUsageModules, "clock" | "signal" | "own" | "c
   readonly requests: Pick<RequestFacts, "sumsIn">;
 }
 
-/** A service with a site, and the last step in which it had one. */
-interface Site {
-  readonly name: string;
-  readonly step: number;
-}
+/** By ID: the services with a site, and the last step in which each had one. */
+type Sites = Map<string, { readonly name: string; readonly step: number }>;
 
 export function swarmTimeOf(
   { store, clock, self }: { readonly store: Store; readonly clock: Clock; readonly self: { readonly nodeId: string } },
@@ -34,7 +31,7 @@ export function swarmTimeOf(
 
 export function pastUsageOf(modules: Modules): PastUsageReader {
   const { store } = modules;
-  const sites = new Map<string, Site>();
+  const sites: Sites = new Map();
   return new PastUsageReader({
     ...modules,
     managers: () => [...store.table("node").by("manager", anyManager)].filter(({ role }) => role === NodeRole.MANAGER),
@@ -42,12 +39,7 @@ export function pastUsageOf(modules: Modules): PastUsageReader {
   });
 }
 
-async function measure(
-  { store, usage, requests }: Modules,
-  sites: Map<string, Site>,
-  step: number,
-  signal: AbortSignal,
-): Promise<Measured> {
+async function measure({ store, usage, requests }: Modules, sites: Sites, step: number, signal: AbortSignal) {
   const measured = await usage.completeSums(signal);
   const Services: Record<string, Measured["Services"][string]> = Object.create(null);
   const Sites: Record<string, Measured["Sites"][string]> = Object.create(null);

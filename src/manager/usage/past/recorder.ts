@@ -5,17 +5,7 @@ import type { Usage } from "../../../docker/index.ts";
 import { type RequestSums, requestsSettleMs, usagePeriodMs } from "../../../model/index.ts";
 import { noUsage } from "../totals.ts";
 import type { Copies } from "./copies.ts";
-import {
-  diskKey,
-  type FigureOf,
-  figuresOf,
-  type Kind,
-  kindOf,
-  pulseFigureOf,
-  pulseKey,
-  seriesName,
-  typeOf,
-} from "./series.ts";
+import { diskKey, type FigureOf, figuresOf, type Kind, kindOf, pulseFigureOf, pulseKey, seriesName } from "./series.ts";
 import type { SwarmTime } from "./time.ts";
 
 /** With more series, the samples of several ticks are written together, so that the cost stops growing. */
@@ -53,8 +43,7 @@ export async function record({ clock, time, copies, measure }: RecorderModules, 
     const samples = pending.getOrInsertComputed(series, () => ({ series, ticks: [], values: [] }));
     samples.ticks.push(tick);
     samples.values.push(...values);
-    const type = typeOf(kindOf(series));
-    if (type) pulse[pulseFigureOf[type]] += 1;
+    if (kindOf(series)) pulse[pulseFigureOf(kind)] += 1;
   };
   try {
     for (let step = -Infinity; ;) {

@@ -22,11 +22,9 @@ export type FigureOf<K extends Kind> = (typeof figuresOf)[K][number];
  * figures count the other samples of that tick, so a series that has lost some is told from one that never had them.
  */
 export const pulseKey = "swarm";
-export const pulseFigureOf = { service: "NanoCPUs", site: "MemoryBytes", node: "RxBytesPerSecond" } as const;
-
-/** A node's figures are in the series of three kinds. */
-export type ObjectType = keyof typeof pulseFigureOf;
-export const typeOf = (kind: Kind | undefined) => (kind === "host" || kind === "disk" ? "node" : kind);
+/** The figure of the pulse that counts a kind. A node has series of three kinds. */
+export const pulseFigureOf = (kind?: Kind) =>
+  kind === "service" ? "NanoCPUs" : kind === "site" ? "MemoryBytes" : "RxBytesPerSecond";
 
 /** Keeps a file's name below 255 bytes. */
 const pathBytesMax = 140;
