@@ -155,7 +155,7 @@ export class UsageCollector {
   }
 
   #warnOfLimit(type: string, count: number): void {
-    // @log The swarm has too many objects of this `type`. The current usage of `count` of them has no chart of the last hour.
+    // @log The swarm has too many objects of this `type`, so some have no chart of the last hour.
     this.#modules.log.warn("no room for more usage histories", { type, count });
   }
 

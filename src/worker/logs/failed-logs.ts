@@ -66,7 +66,7 @@ export class FailedLogs {
     const { clock, log, metrics } = this.#modules;
     const kept = metrics.gauge("skep_worker_failed_logs", "Failed tasks whose last lines this node keeps.");
     const texts = {
-      // @log The disk is full or broken. The lines stay in memory, and the node retries each minute.
+      // @log Check the node's disk, which may be full.
       failureMessage: "storing the lines of failed tasks failed",
       recoveryMessage: "storing the lines of failed tasks recovered",
     };

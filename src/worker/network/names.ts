@@ -114,8 +114,7 @@ export class Names {
     this.#modules = modules;
     this.#shadowing = new Shadowing(modules);
     const texts = {
-      // @log The DNS server has exited, is hung, or cannot bind port 5300. Connections by IP address still work. Skep
-      // retries within 10 s.
+      // @log The DNS server has failed, or cannot bind port 5300. Connections by IP address still work. Skep retries.
       failureMessage: "names of overlay networks are not served",
       recoveryMessage: "names of overlay networks are served again",
     };

@@ -46,7 +46,7 @@ import { Paths, type PathsModules } from "./tunnel/paths.ts";
 
 /** Time until a node that has networks and lacks a program for them checks again. */
 const probeAgainMs = 10_000;
-/** @limit Networks: time until a node notices a new address of its host */
+/** The time until a node notices a new address of its host. */
 const addressCheckMs = 10_000;
 
 export interface NetworksModules
@@ -499,7 +499,7 @@ export class Networks {
     this.#setAbility(kernel ? await kernel.probe(this.#dataPath) : unable(noKernelText));
     const { missing: reason, dataPathAddr } = this.#ability;
     if (reason === "") log.debug("this node can take part in overlay networks", { dataPathAddr });
-    // @log `reason` names what is missing. Other tasks still work. Install it, then restart the daemon.
+    // @log Install what `reason` names, and restart the daemon. Other tasks still work.
     else if (kernel) log.warn("this node cannot take part in overlay networks", { reason });
     this.#kernelProbed.resolve();
   }

@@ -70,7 +70,7 @@ export class Sites {
   constructor(modules: SitesModules) {
     this.#modules = modules;
     const texts = {
-      // @log `fault` gives the cause and a suggested fix. Skep retries within 5 s.
+      // @log Skep retries. If this recurs, fix the cause that the line gives.
       failureMessage: "cannot serve sites",
       recoveryMessage: "sites are served again",
     };

@@ -184,7 +184,7 @@ export class UsageCopy implements LocalUsageCopy {
     if (Math.max(writtenMs, this.#startedMs) > this.#modules.clock.monotonic() - hourMs) {
       if (this.#hasWarnedOfLimit) return false;
       this.#hasWarnedOfLimit = true;
-      // @log The swarm has too many nodes, services and sites. The usage of new ones, such as `series`, is not stored.
+      // @log The swarm has too many nodes, services and sites, so the usage of new ones is not stored.
       this.#modules.log.warn("no room for more series of usage", { series: name });
       return false;
     }

@@ -22,9 +22,9 @@ export interface Ring {
   readonly ticksPerSlot: number;
 }
 
-/** @limit History: usage in periods of a minute */
+/** How long usage is kept in periods of a minute. */
 export const minutesKeptMs = 24 * 3_600_000;
-/** @limit History: usage in periods of five minutes */
+/** How long usage is kept in periods of five minutes. */
 export const keptMs = 30 * 24 * 3_600_000;
 
 /** It has an hour more, so that a day can begin at a round time. */

@@ -64,7 +64,7 @@ export class RetainedLogs {
   async #keepStoring(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     const texts = {
-      // @log The disk is full or broken. The log commands report what is missing.
+      // @log Check the node's disk, which may be full.
       failureMessage: "storing retained logs failed",
       recoveryMessage: "storing retained logs recovered",
     };

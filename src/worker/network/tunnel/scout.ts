@@ -17,7 +17,7 @@ import type { Batch } from "../batch.ts";
 import { movePeer, type Session, setScout } from "./commands.ts";
 import { scoutHandshake, scoutKeyOf } from "./handshake.ts";
 
-/** @limit Networks: longest time between two tests of a better address for a tunnel */
+/** The longest time between two tests of a better address for a tunnel. */
 const waitMaxMs = 300_000;
 const waits = { firstMs: 10_000, maxMs: waitMaxMs };
 const responsesNeeded = 2;
