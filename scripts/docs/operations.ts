@@ -369,7 +369,7 @@ export interface Operations {
    * is being used.
    */
   "POST /backups/init": { query: DryRun; body: api.BackupSetup; answer: api.BackupSetupLine };
-  /** Configures backup verification, and the backups of checkouts. */
+  /** Configures the default schedule, backup verification, and the backups of checkouts. */
   "POST /backups/update": { body: api.BackupUpdate; status: 200 };
   /** Disables backups, and removes the target's settings and keys from the swarm. */
   "POST /backups/off": { status: 200 };
@@ -502,7 +502,13 @@ export interface Operations {
   /** Renews the lock for another 30 s. */
   "POST /stacks/{id}/renew": { query: { lock: string } };
   /** Declares the services of a deploy. Later service changes that carry `?lock=` are recorded as one release. */
-  "POST /stacks/{id}/deploy": { query: { lock: string }; body: api.DeployStartRequest };
+  "POST /stacks/{id}/deploy": {
+    query: { lock: string };
+    body: api.DeployStartRequest;
+    answer: api.DeployStartResponse;
+  };
+  /** Lists the volumes that a deploy would save in a restore point. */
+  "POST /stacks/{id}/restore-point-plan": { body: api.RestorePointRequest; answer: api.RestorePointPlan };
   /** Unlocks the stack, and records the result of the release. */
   "POST /stacks/{id}/unlock": { query: { lock: string }; body: api.DeployEndRequest };
   /** Cancels a deploy or a rollback by revoking its lock. */

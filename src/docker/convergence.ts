@@ -110,6 +110,8 @@ export interface Convergence extends Verdict {
   readonly Start?: StartProgress;
   /** Set while a starting task may be upgrading its volume or its database, so nothing should stop it. */
   readonly StartsWithData?: boolean;
+  /** For a job: a rollback has restored the data from before its last run. */
+  readonly Undone?: boolean;
   /** Why the service may not work although its tasks run, in whole sentences. */
   readonly Hints?: readonly string[];
   /** What endangers the data of the tasks, or prolongs the wait, in whole sentences. */

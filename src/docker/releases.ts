@@ -4,6 +4,7 @@ import type { Preview } from "../gen/skep/v1/releases.ts";
 import type { ReleaseResult } from "../model/index.ts";
 import { timeText } from "./json/write.ts";
 import type { StackDeclaration } from "./projects.ts";
+import type { ServiceSpec } from "./service-spec.ts";
 
 export interface StackHistory extends StackState {
   /** Newest first. */
@@ -79,6 +80,20 @@ export interface StackRelease extends ReleaseSource {
   readonly Changed: readonly string[];
   /** Present for a rollback. */
   readonly RollbackTo?: number;
+  /** The data as it was before this release. A rollback to an earlier release can restore it. */
+  readonly RestorePoints?: readonly RestorePointInfo[];
+}
+
+export interface RestorePointInfo {
+  readonly Volume: string;
+  /** `taking`: the deploy waits. `uploading`: the node has a consistent copy. */
+  readonly State: "taking" | "uploading" | "saved" | "failed";
+  readonly Time?: string;
+  /** The ID of the backup. */
+  readonly Snapshot?: string;
+  /** For a rollback: the set-aside copy with the data that it has replaced. */
+  readonly Copy?: string;
+  readonly Error?: string;
 }
 
 export interface ServiceRelease {
@@ -117,7 +132,29 @@ export interface StackLockResponse {
   readonly ManualRelease?: { readonly Author: string; readonly Commit: string };
 }
 
-export interface DeployStartRequest {
+/** The body of POST /skep/v1/stacks/{id}/restore-point-plan. */
+export interface RestorePointRequest {
+  /** The services that the deploy sends, if they may be jobs or get a new image. */
+  readonly Sent?: readonly {
+    /** Needs only the name, labels, mode, image, command, environment and mounts. */
+    readonly Spec: ServiceSpec;
+    /** More than a restart. */
+    readonly Changed?: boolean;
+    readonly NewImage?: boolean;
+  }[];
+}
+
+export interface RestorePointPlan {
+  readonly Volumes: readonly string[];
+}
+
+export interface DeployStartResponse {
+  /** The deploy must wait for the `RestorePoints` of this release. 0: a manager is too old to store them. */
+  readonly SavingRelease?: number;
+}
+
+export interface DeployStartRequest extends RestorePointRequest {
+  readonly NoRestorePoint?: boolean;
   /** The services of the Compose file. `Pending`: the deploy will create or update it. */
   readonly Services: readonly {
     readonly Name: string;
@@ -151,6 +188,8 @@ export interface StackRollbackRequest {
   readonly Force?: boolean;
   /** Overrides only these refusals: `data` or `room`. */
   readonly Allow?: readonly string[];
+  /** Also restores the release's data from its restore points. */
+  readonly Data?: boolean;
   readonly Message?: string;
 }
 
@@ -161,10 +200,12 @@ export interface StackRollback {
   readonly Steps: readonly {
     /** `create`, `update`, `remove` or `restore` */
     readonly Action: string;
-    /** `service`, `secret` or `config` */
+    /** `service`, `secret`, `config` or `volume` */
     readonly Kind: string;
     readonly Name: string;
     readonly Changes: readonly string[];
+    /** For a volume: the writes after this time are discarded. */
+    readonly Time?: string;
   }[];
   /** The stack gets automatic deploys, which the rollback holds back. */
   readonly Holds?: true;

@@ -8,7 +8,7 @@ import { Scheduler } from "../scheduler/index.ts";
 import { isLeadershipLost, type LoopModules, type Writer } from "../store/index.ts";
 import { Allocator } from "./allocator/index.ts";
 import { Autoscaler } from "./autoscaler/index.ts";
-import { BackupLoop, ClaimCheck, ImageRestorer, KeptBackups } from "./backups/index.ts";
+import { BackupLoop, ClaimCheck, DataRollbacks, ImageRestorer, KeptBackups } from "./backups/index.ts";
 import { Recovery } from "./backups/recovery/index.ts";
 import { Ca, type Pki, RootRotator } from "./ca/index.ts";
 import { CertificateIssuer } from "./certificates/index.ts";
@@ -218,6 +218,7 @@ export class LeaderRuntime {
       reaper: new Reaper(featureOf("reaper")),
       // It carries out the requests of users, so it writes as control.
       releases: new ReleaseLoop(featureOf("control")),
+      dataRollbacks: new DataRollbacks({ ...featureOf("control"), recovery: this.recovery }),
       previews: new PreviewLoop({
         ...featureOf("control"),
         control,

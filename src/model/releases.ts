@@ -17,3 +17,7 @@ export const releasedServicesMax = 1_000;
 
 /** @limit Stacks: dependencies that decide the order of a rollback; with more, a deploy warns */
 export const releasedDependenciesMax = 2_000;
+
+export function dataRollbackText(stack: string, to: number): string {
+  return `To also restore the data of release ${to}, which discards all later writes, run: skep stack rollback --data --to ${to} ${stack}`;
+}

@@ -39,7 +39,15 @@ export {
   declinesBackup,
   homedDirectories,
 } from "./backups/checkouts.ts";
-export { type BackupPlan, backupPlansOf, dumpedVolumeOf, hasUnconfirmedData, savesDirectory } from "./backups/plans.ts";
+export {
+  type BackupPlan,
+  backupPlansOf,
+  defaultScheduleOf,
+  dumpedVolumeOf,
+  hasUnconfirmedData,
+  savesDirectory,
+} from "./backups/plans.ts";
+export { allPoints, changePoints, isDataStep, isOpenPoint, pointStateOf, type StoredPoint } from "./backups/points.ts";
 export { type AccountBinding, accountBindingOf, checkAccountBinding } from "./certificates/binding.ts";
 export { type CertificateBundle, coversName, type NamedBundle, readCertificateBundle } from "./certificates/bundle.ts";
 export {

@@ -1,8 +1,8 @@
 // Reads the requests about releases. Their texts are stored, so each has a bound.
 
-import type { Reader } from "../../docker/index.ts";
+import { decodeService, type Reader } from "../../docker/index.ts";
 import type { DeployedService, ReleaseOrigin } from "../../gen/skep/v1/releases.ts";
-import type { RollbackOptions } from "../../manager/control/index.ts";
+import type { RollbackOptions, SentService } from "../../manager/control/index.ts";
 import { releasedDependenciesMax, releaseTextMax, risks } from "../../model/index.ts";
 import { invalid } from "../texts.ts";
 import { printable } from "./body.ts";
@@ -39,6 +39,14 @@ export function decodeDeployedServices(body: Reader): readonly DeployedService[]
   });
 }
 
+export function decodeSent(body: Reader): readonly SentService[] {
+  return body.objects("Sent").map((each) => {
+    const spec = each.object("Spec");
+    if (spec === undefined) throw invalid("Sent.Spec is required");
+    return { spec: decodeService(spec), isChanged: each.flag("Changed"), hasNewImage: each.flag("NewImage") };
+  });
+}
+
 export function decodeResult(body: Reader): "converged" | "failed" | undefined {
   const result = body.text("Result") || undefined;
   if (result === undefined || result === "converged" || result === "failed") return result;
@@ -52,7 +60,10 @@ export function decodeRollback(body: Reader, isAutomatic: boolean): RollbackOpti
       throw invalid(`Allow must list ${risks.join(" or ")}, not ${JSON.stringify(printable(word))}`);
     return risk;
   });
+  const restoresData = body.flag("Data");
+  if (restoresData && isAutomatic) throw invalid("Data: an automatic rollback never restores data");
   return {
+    restoresData,
     to: body.optionalCount("To"),
     except: body.texts("Except"),
     allowed: body.flag("Force") ? risks : allowed,

@@ -4,6 +4,7 @@ import { wallTime } from "../../base/index.ts";
 import {
   type DatedRelease,
   encodeStackState,
+  type RestorePointInfo,
   type ServiceRelease,
   type StackHistory,
   type StackRelease,
@@ -14,10 +15,11 @@ import {
 import type { Rights } from "../../gen/skep/v1/access.ts";
 import type { JournalEvent } from "../../gen/skep/v1/journal.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";
-import type { Release } from "../../gen/skep/v1/releases.ts";
+import type { Release, RestorePoint } from "../../gen/skep/v1/releases.ts";
 import {
   currentRelease,
   holderText,
+  pointStateOf,
   type RollbackPlan,
   releasesRunBy,
   Stack,
@@ -34,7 +36,7 @@ export function encodeStackHistory(stack: Stack, showsErrors: boolean): StackHis
   const uncreated = stack.releases[0]?.unsent?.uncreated.filter(({ name }) => !stack.services.has(name)) ?? [];
   return {
     Releases: stack.releases.map((each) =>
-      encodeRelease(showsErrors ? each : { ...each, error: "" }, each === current),
+      encodeRelease(showsErrors ? each : { ...each, error: "", points: [] }, each === current),
     ),
     Services: [...stack.allServices.values()].map((service) => encodeService(stack, service)),
     Differences: stack.differences().map(({ name, changes }) => ({ Name: name, Changes: changes })),
@@ -62,7 +64,7 @@ function withEnd(release: StackRelease, events: readonly JournalEvent[] = []): D
   return endedMs >= Date.parse(release.CreatedAt) ? { ...release, EndedAt: timeText(wallTime(endedMs)) } : release;
 }
 
-export function encodeRollback({ target, steps, warnings }: RollbackPlan, release = 0): StackRollback {
+export function encodeRollback({ target, steps, points, warnings }: RollbackPlan, release = 0): StackRollback {
   return {
     To: target.number,
     ...(release > 0 && { Release: release }),
@@ -71,13 +73,14 @@ export function encodeRollback({ target, steps, warnings }: RollbackPlan, releas
       Kind: kind,
       Name: name,
       Changes: changes,
+      ...(kind === "volume" && { Time: timeText(points.find(({ volume }) => volume === name)?.at) }),
     })),
     Warnings: warnings,
   };
 }
 
 function encodeRelease(
-  { number, meta, origin, result, error, changed, rollbackTo }: Release,
+  { number, meta, origin, result, error, changed, rollbackTo, points }: Release,
   Current: boolean,
 ): StackRelease {
   return {
@@ -91,6 +94,19 @@ function encodeRelease(
     Current,
     Changed: changed,
     ...(rollbackTo > 0 && { RollbackTo: rollbackTo }),
+    ...(points.length > 0 && { RestorePoints: points.map(encodePoint) }),
+  };
+}
+
+function encodePoint(point: RestorePoint): RestorePointInfo {
+  const { volume, at, snapshot, aside, error } = point;
+  return {
+    Volume: volume,
+    State: pointStateOf(point),
+    ...(at && { Time: timeText(at) }),
+    ...(snapshot && { Snapshot: snapshot }),
+    ...(aside && { Copy: aside }),
+    ...(error && { Error: error }),
   };
 }
 

@@ -2,15 +2,20 @@
 
 import { millis } from "../../base/index.ts";
 import {
+  type DeployStartResponse,
   encodeStackState,
   type NamedStackState,
   type Reader,
+  type RestorePointPlan,
   type StackLockResponse,
   type StackRollback,
   toJson,
 } from "../../docker/index.ts";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
+  dataToSave,
   hasRecovered,
+  pointsAfter,
   previewOf,
   requireStackOrNewName,
   Stack,
@@ -32,6 +37,7 @@ import {
   decodeOrigin,
   decodeResult,
   decodeRollback,
+  decodeSent,
   decodeText,
 } from "../decode/releases.ts";
 import { encodeRollback, encodeStackHistory, encodeStacks } from "../encode/releases.ts";
@@ -56,9 +62,31 @@ const locksStack: DeployerRule = {
 /** Timeout for a node to list its volumes for a new preview. */
 const listMs = 5_000;
 
+/** A restore point pauses the containers that write its volumes, so the specs must be ones that the deployer may send. */
+const savesData = (type: string): DeployerRule => ({
+  check(deployer, call) {
+    ownStack.check?.(deployer, call);
+    if (call.control.view.cluster?.backups === undefined) return;
+    for (const { spec } of decodeSent(readBody(call.request, type)))
+      deployer.requireAsked(spec, presentSpecOf(call, spec));
+  },
+});
+
+function presentSpecOf({ control, id }: LeaderCall, spec: ServiceSpec): ServiceSpec | undefined {
+  const stack = new Stack(control.view, id);
+  const service = stack.services.get(spec.annotations?.name ?? "");
+  return service && stack.specOf(service);
+}
+
 /** The services get the volumes of the old release again. */
 const rollsStackBack: DeployerRule = {
-  ...ownStack,
+  check(deployer, call) {
+    ownStack.check?.(deployer, call);
+    const { to, restoresData } = optionsOf(call);
+    const stack = new Stack(call.control.view, call.id);
+    const target = to === undefined ? stack.rollbackTarget : stack.release(to);
+    if (restoresData && target) for (const { volume } of pointsAfter(stack, target)) deployer.requireVolume(volume);
+  },
   specs(call) {
     const stack = new Stack(call.control.view, call.id);
     const { to, isAutomatic } = optionsOf(call);
@@ -77,7 +105,18 @@ export const releaseRoutes: readonly Route[] = [
   atLeader("POST", "/skep/v1/stacks/{id}/leftovers", ["plan", "stack", "deploy", ownStack], leftovers),
   atLeader("POST", "/skep/v1/stacks/{id}/lock", ["lock", "stack", "deploy", locksStack], lock),
   atLeader("POST", "/skep/v1/stacks/{id}/renew", ["lock", "stack", "deploy", ownStack], renew),
-  atLeader("POST", "/skep/v1/stacks/{id}/deploy", ["deploy", "stack", "deploy", ownStack], start),
+  atLeader(
+    "POST",
+    "/skep/v1/stacks/{id}/deploy",
+    ["deploy", "stack", "deploy", savesData("DeployStartRequest")],
+    start,
+  ),
+  atLeader(
+    "POST",
+    "/skep/v1/stacks/{id}/restore-point-plan",
+    ["plan", "stack", "deploy", savesData("RestorePointRequest")],
+    planPoint,
+  ),
   atLeader("POST", "/skep/v1/stacks/{id}/unlock", ["lock", "stack", "deploy", ownStack], unlock),
   atLeader("POST", "/skep/v1/stacks/{id}/cancel", ["cancel-deploy", "stack", "deploy", ownStack], cancel),
   atLeader("POST", "/skep/v1/stacks/{id}/rollback-plan", ["plan", "stack", "deploy", rollsStackBack], planRollback),
@@ -154,10 +193,17 @@ async function renew(call: LeaderCall): Promise<ApiResponse> {
 }
 
 async function start(call: LeaderCall): Promise<ApiResponse> {
-  const services = decodeDeployedServices(readBody(call.request, "DeployStartRequest"));
-  const deploy = { services, wasConverged: await isWorking(call), replaced: [] };
-  await call.control.releases.start(call.request.id, nameOf(call), tokenOf(call), deploy);
-  return done();
+  const body = readBody(call.request, "DeployStartRequest");
+  const saving = { sent: decodeSent(body), isSkipped: body.flag("NoRestorePoint") };
+  const deploy = { services: decodeDeployedServices(body), wasConverged: await isWorking(call), replaced: [] };
+  const SavingRelease = await call.control.releases.start(call.request.id, nameOf(call), tokenOf(call), deploy, saving);
+  return jsonText(toJson({ ...(SavingRelease !== undefined && { SavingRelease }) } satisfies DeployStartResponse));
+}
+
+function planPoint(call: LeaderCall): ApiResponse {
+  const sent = decodeSent(readBody(call.request, "RestorePointRequest"));
+  const Volumes = dataToSave(new Stack(call.control.view, nameOf(call)), sent);
+  return jsonText(toJson({ Volumes } satisfies RestorePointPlan));
 }
 
 async function unlock(call: LeaderCall): Promise<ApiResponse> {

@@ -9,6 +9,7 @@ export const resolveImageModes = ["always", "changed", "never"];
 
 export const changeFlags = {
   force: toggle("Stop running tasks even if no node can take their replacements"),
+  "no-restore-point": toggle("Do not back up the data before a migration or a new image"),
   prune: toggle("Prune services that are no longer referenced"),
   "resolve-image": oneOf(
     resolveImageModes,

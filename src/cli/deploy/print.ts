@@ -11,6 +11,7 @@ import { rerunCause } from "./decide/draft.ts";
 import { type Operation, type ProjectPlan, serviceOperations } from "./decide/operations.ts";
 import type { PlannedBuild } from "./prepare/builds.ts";
 import { mountLine, type PlannedMount, withRetained } from "./prepare/mounts/describe.ts";
+import { plannedPoint } from "./restore-point.ts";
 
 interface Step {
   readonly Action: string;
@@ -32,8 +33,18 @@ export async function describePlan(plan: ProjectPlan, builds: readonly PlannedBu
     each.type === "service" ? each.present : each.type === "remove service",
   );
   const records = exists ? await fetchVolumeRecords(client) : [];
-  const steps = [...builds.map(buildStep), ...plan.operations.flatMap((each) => stepOf(each, records) ?? [])];
   const built = new Set(builds.map(({ build }) => build.service));
+  const saved = plan.takesPoint ? await plannedPoint(plan, built, client) : [];
+  const steps = [
+    ...builds.map(buildStep),
+    ...saved.map((Name) => ({
+      Action: "save",
+      Kind: "volume",
+      Name,
+      Notes: ["a restore point, before the first change"],
+    })),
+    ...plan.operations.flatMap((each) => stepOf(each, records) ?? []),
+  ];
   return {
     steps,
     lines: steps.flatMap((step) => stepLines(step, built.has(step.Name), paintFor(io))),

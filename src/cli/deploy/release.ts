@@ -2,7 +2,7 @@
 // that `deploy || rollback` ends on the last good release.
 
 import { dirname } from "node:path";
-import { mountsOf, type StackLockRequest, type StackRollback } from "../../docker/index.ts";
+import { type DeployStartResponse, mountsOf, type StackLockRequest, type StackRollback } from "../../docker/index.ts";
 import { releasedDependenciesMax, releasedServicesMax } from "../../model/index.ts";
 import type { CommandContext } from "../command.ts";
 import { CliError, hasCode, ignoreCliError } from "../errors.ts";
@@ -23,6 +23,7 @@ import { changesServices, operationsOf, type ProjectPlan, serviceOperations } fr
 import { filePathsOf } from "./prepare/mounts/path-presence.ts";
 import type { ReadStack } from "./read/files.ts";
 import type { DeployRequest } from "./request.ts";
+import { awaitPoint, sentServicesOf, warnOfLostPoint } from "./restore-point.ts";
 
 interface Phases {
   /** Changes no service. */
@@ -50,7 +51,13 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
         if (isRefusal(error, request)) await lock.release("failed");
         throw error;
       });
-    const isAnnounced = await announce(plan, lock, context);
+    const announced = await announce(plan, lock, request, context);
+    const saving = announced?.SavingRelease;
+    if (saving !== undefined)
+      await awaitPoint(file.name, saving, request.timeoutMs, context).catch(async (error: unknown) => {
+        if (isRefusal(error, request)) await lock.release("failed");
+        throw error;
+      });
     const options = {
       stack: file.name,
       isQuiet: request.isQuiet,
@@ -59,8 +66,9 @@ export async function asRelease(file: ReadStack, request: DeployRequest, phases:
     const applied = await phases.apply(plan, { client: lock.client, io }, lock).catch(async (error: unknown) => {
       throw error instanceof CliError ? await afterFailure(error, lock, options, context) : error;
     });
+    if (saving) await warnOfLostPoint(file.name, saving, context);
     // Such a command fails although it has changed nothing, so it counts as aborted.
-    if (!isAnnounced && uncheckedImagesError(serviceOperations(plan)) !== undefined) return { plan, applied };
+    if (!announced && uncheckedImagesError(serviceOperations(plan)) !== undefined) return { plan, applied };
     const isWhole = operationsOf(plan, "leave service").every(({ after }) => after === undefined);
     await lock.release(applied.hasConverged && isWhole ? "converged" : undefined, keptFilesOf(plan, request));
     return { plan, applied };
@@ -140,11 +148,16 @@ function declarationOf({
 
 /**
  * Tells the leader what the deploy will send, so that it can evaluate the release without this process. Resolves with
- * false if there is nothing to tell.
+ * undefined if there is nothing to tell.
  */
-async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandContext): Promise<boolean> {
+async function announce(
+  plan: ProjectPlan,
+  lock: StackLock,
+  { flags }: DeployRequest,
+  { io }: CommandContext,
+): Promise<DeployStartResponse | undefined> {
   const rotates = operationsOf(plan, "payload").some(({ action }) => action === "rotate");
-  if (!changesServices(plan) && !rotates && !lock.answer.NeedsRelease) return false;
+  if (!changesServices(plan) && !rotates && !lock.answer.NeedsRelease) return undefined;
   const left = operationsOf(plan, "leave service");
   const Services = [
     ...serviceOperations(plan).map(({ name, action, dependencies }) => ({
@@ -161,8 +174,13 @@ async function announce(plan: ProjectPlan, lock: StackLock, { io }: CommandConte
       [`no release is recorded in the history, because the stack has more than ${releasedServicesMax} services`],
       io,
     );
-  else await lock.announce({ Services });
-  return true;
+  else
+    return lock.announce({
+      Services,
+      ...sentServicesOf(plan),
+      ...(flags["no-restore-point"] && { NoRestorePoint: true }),
+    });
+  return {};
 }
 
 /** The files that the deployed specs already had. Another service may have sent other files to their directories. */
@@ -198,7 +216,11 @@ async function afterFailure(
   await (hasFailed ? lock.release("failed") : lock.abort());
   const state = await readState(options.stack, error.message, context);
   const step = steps?.fix ?? state.wayBack ?? [state.standing ?? [], steps?.otherwise ?? []].flat().join(" ");
-  return new CliError([...lines, ...state.lines, step].filter(Boolean).join("\n"), error.exitCode, error);
+  return new CliError(
+    [...lines, ...state.lines, step, state.withData].filter(Boolean).join("\n"),
+    error.exitCode,
+    error,
+  );
 }
 
 /** Hands the lock over to a rollback, so that no other deploy comes between. The leader knows what to undo. */

@@ -2,6 +2,7 @@
 
 import { escapeControls } from "../../base/index.ts";
 import type { StackRelease, StackRollback } from "../../docker/index.ts";
+import { snapshotTime } from "../../model/index.ts";
 import type { CommandContext } from "../command.ts";
 import { CliError } from "../errors.ts";
 import { untilInterrupted } from "../interrupt.ts";
@@ -9,6 +10,7 @@ import type { Io } from "../io.ts";
 import { ConvergencePoller } from "../progress/convergence.ts";
 import { ProgressView } from "../progress/render.ts";
 import { retryDuringOutage } from "../progress/wait.ts";
+import { humanDuration } from "../words.ts";
 import { readStackHistory } from "./path.ts";
 import { serviceText, siteLines } from "./state.ts";
 
@@ -28,6 +30,11 @@ export function printRollback(stack: string, { To, Release, Steps, Warnings }: S
   io.stdout.write(`${Steps.length > 0 ? title : `A rollback of ${stack} to release ${To} changes nothing`}\n`);
   for (const { Action, Kind, Name, Changes } of Steps)
     io.stdout.write(`  ${Action} ${Kind} ${Name}${Changes.length > 0 ? ` (${Changes.join(", ")})` : ""}\n`);
+  for (const [time, steps] of Map.groupBy(Steps, ({ Time }) => Time)) {
+    if (time === undefined) continue;
+    const since = `${snapshotTime(Date.parse(time))} (${humanDuration(io.now() - Date.parse(time)).toLowerCase()} ago)`;
+    io.stdout.write(`  discard the writes to ${steps.map(({ Name }) => Name).join(", ")} since ${since}\n`);
+  }
   for (const warning of Warnings) io.stderr.write(`WARNING: ${escapeControls(warning)}\n`);
 }
 
@@ -68,7 +75,7 @@ async function lastState(
     });
     if (release.Result === "converged") {
       for (const line of siteLines(convergences)) view.note(line);
-      const isStopped = [...convergences.values()].some(({ Reason }) => Reason === "stopped");
+      const isStopped = Services.some(({ ID, RunsOnce }) => !RunsOnce && convergences.get(ID)?.Reason === "stopped");
       view.note(
         `Stack ${stack} ${isStopped ? "stays stopped" : "converged"}: release ${Release} is the rollback to ${To}`,
       );

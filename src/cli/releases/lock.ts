@@ -1,7 +1,13 @@
 // Holds the lock of a stack during a deploy, so that two deploys never interleave.
 
 import { truncate } from "../../base/index.ts";
-import type { DeployEndRequest, DeployStartRequest, StackLockRequest, StackLockResponse } from "../../docker/index.ts";
+import type {
+  DeployEndRequest,
+  DeployStartRequest,
+  DeployStartResponse,
+  StackLockRequest,
+  StackLockResponse,
+} from "../../docker/index.ts";
 import { lockLeaseMs, releaseTextMax } from "../../model/index.ts";
 import type { Client } from "../client.ts";
 import type { CommandContext } from "../command.ts";
@@ -53,10 +59,12 @@ export class StackLock {
   }
 
   /** From now on, the holder's writes make a release. */
-  async announce(body: DeployStartRequest): Promise<void> {
-    await this.client
-      .post(stackPath(this.#stack, "deploy"), { body })
+  async announce(body: DeployStartRequest): Promise<DeployStartResponse> {
+    const answer = await this.client
+      .post<DeployStartResponse | undefined>(stackPath(this.#stack, "deploy"), { body })
       .catch((error: unknown) => Promise.reject(plainIfHeld(error)));
+    // An older leader sends no body. @compat 0.10
+    return answer ?? {};
   }
 
   /** Frees the stack, once. If the request fails, the lock runs out and the leader finds the result. */

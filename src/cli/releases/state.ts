@@ -2,6 +2,7 @@
 
 import { escapeControls, plural } from "../../base/index.ts";
 import type { Convergence, ServiceRelease, SiteRoute, StackHistory } from "../../docker/index.ts";
+import { dataRollbackText } from "../../model/index.ts";
 import type { CommandContext } from "../command.ts";
 import { ignoreCliError } from "../errors.ts";
 import { ConvergencePoller } from "../progress/convergence.ts";
@@ -22,6 +23,8 @@ interface StackState {
   readonly standing?: string;
   /** For a user who is not content with the release that works. */
   readonly further?: string;
+  /** The command that also undoes what the failed release has done to the data. */
+  readonly withData?: string;
 }
 
 /** The state with all ways back, for a user who has asked for a rollback. */
@@ -40,7 +43,21 @@ export async function readState(stack: string, said: string, context: CommandCon
   return {
     lines: [`Current state of ${stack}:`, ...lines.map((line) => `  ${line}`)],
     ...wayBack(stack, { ...history, Services }, convergences),
+    ...wayBackWithData(stack, history),
   };
+}
+
+function wayBackWithData(stack: string, { Releases }: StackHistory): Pick<StackState, "withData"> {
+  const {
+    Number: number = 0,
+    Result,
+    Changed = [],
+    RestorePoints = [],
+  } = Releases.find((each) => !each.RollbackTo) ?? {};
+  const good = Releases.find((each) => each.Number < number && each.Result === "converged");
+  const isSaved = RestorePoints.length > 0 && RestorePoints.every(({ State }) => State !== "failed");
+  const hasFailed = Result !== "converged" && Changed.length > 0;
+  return good && isSaved && hasFailed ? { withData: dataRollbackText(stack, good.Number) } : {};
 }
 
 /** In a large stack, the services that lack their tasks get the lines. */

@@ -26,6 +26,7 @@ export interface BackupStatus {
   readonly Node?: string;
   /** The service whose labels count. */
   readonly Service?: string;
+  readonly Stack?: string;
   /**
    * `unconfirmed`: the volume has other data than its latest backup. `kept`: no further backup is due. `none`: there
    * is no backup yet.
@@ -139,8 +140,10 @@ export interface BackupRunRequest {
 export interface BackupUpdate {
   /** `restore`: a restore test each month. `read`: a quarter of the data each week. `off`: only the structure. */
   readonly Verify?: VerifyMode;
-  /** Whether to save the paths that projects mount from checkouts on the nodes. Without it, `Verify` is required. */
+  /** Whether to save the paths that projects mount from checkouts on the nodes. */
   readonly Checkouts?: boolean;
+  /** A cron pattern in UTC, for the volumes without the label `skep.backup`. One of the three fields is required. */
+  readonly Schedule?: string;
 }
 
 /** A run has ended when its `Answered` has reached this number. */

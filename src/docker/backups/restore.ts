@@ -14,6 +14,8 @@ export interface SnapshotInfo {
   readonly Hostname: string;
   /** Unknown data had taken the volume's name, so the snapshot is restored only by its id. */
   readonly Unconfirmed: boolean;
+  /** In a list: the releases of the volume's stack whose restore point it is. */
+  readonly Releases?: readonly number[];
 }
 
 export interface SnapshotList {

@@ -2,7 +2,7 @@
 
 import { millis } from "../../base/index.ts";
 import { hasOpenRequest, isCheckDue, nextRunMs, stateId } from "../../model/index.ts";
-import type { BackupPlan } from "../../store/index.ts";
+import type { BackupPlan, StoredPoint } from "../../store/index.ts";
 
 /** @limit Backups: concurrent volume backups */
 const runsMax = 4;
@@ -17,6 +17,8 @@ export interface Work {
   readonly plans: readonly BackupPlan[];
   /** The ids that called for the work. The others only come along. */
   readonly due: ReadonlySet<string>;
+  /** The run takes restore points, and this is one of them. With a time, only their upload is left. */
+  readonly point?: StoredPoint | undefined;
 }
 
 export interface Situation {
@@ -89,8 +91,9 @@ export function decide({ plans, running, mustWait, stateWaitedMs, nowMs }: Situa
   };
 }
 
-/** Whether the run saves the volume only because a user has named the data of another service. */
-export function isIncidental({ id, service }: BackupPlan, { plans, due }: Work): boolean {
+/** Whether the run saves the volume only because a user has named the data of another service, or in place of its dump. */
+export function isIncidental({ id, service, skipsDump }: BackupPlan, { plans, due }: Work): boolean {
+  if (skipsDump) return true;
   const causes = plans.filter((plan) => due.has(plan.id));
   return (
     !due.has(id) &&

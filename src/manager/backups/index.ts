@@ -12,6 +12,8 @@
  *     space before a task runs out.
  * B5  The recovery key is never sent to a node, logged or returned in a response.
  * B6  A manager starts no task that writes data once it knows that a restored swarm has replaced its own.
+ * B7  A restore point has the data from before its release's first change, or an error. It does not expire while its
+ *     release is stored.
  *
  * Start at loop.ts. due.ts, generation.ts and retention.ts decide, volume-run.ts sends the steps to the nodes, and
  * check.ts verifies the backups.
@@ -23,3 +25,4 @@ export { ImageRestorer } from "./images.ts";
 export { KeptBackups } from "./kept.ts";
 export { BackupLoop } from "./loop.ts";
 export type { SaveState } from "./modules.ts";
+export { DataRollbacks } from "./points/rollbacks.ts";

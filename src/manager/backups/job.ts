@@ -1,17 +1,17 @@
 // Carries out one piece of work, and stores its outcomes.
 
-import { type Counter, hasErrorCode, isKind, messageOf } from "../../base/index.ts";
+import { type Counter, hasErrorCode, isKind, messageOf, millis } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";
 import { isWanted, stateOf } from "../../model/index.ts";
-import { type BackupPlan, isLeadershipLost, requestStateRun, type View } from "../../store/index.ts";
+import { type BackupPlan, changePoints, isLeadershipLost, requestStateRun, type View } from "../../store/index.ts";
 import { checkRepository } from "./check.ts";
 import { saveCheckout, VanishedPaths } from "./checkout-run.ts";
 import { suspend } from "./claim-check.ts";
 import type { Work } from "./due.ts";
-import { answer, change, recordFailure, recordSuccess } from "./records.ts";
+import { answer, change, recordFailure, recordSuccess, storedText } from "./records.ts";
 import { forgetExpired, type RunContext, saveState } from "./run.ts";
 import { Displaced } from "./target.ts";
-import { type Report, VolumeRun } from "./volume-run.ts";
+import { type Failure, type Report, VolumeRun } from "./volume-run.ts";
 
 export interface JobModules extends RunContext {
   readonly leadership: AbortSignal;
@@ -22,7 +22,7 @@ export interface JobModules extends RunContext {
 export async function runJob(work: Work, modules: JobModules): Promise<void> {
   try {
     if (work.kind === "check") for (const { id } of work.plans) await checkIfReachable(id, modules);
-    else for (const plan of await save(work, modules)) await followUp(plan, modules);
+    else for (const plan of await save(work, modules)) await followUp(plan, work, modules);
   } catch (error) {
     if (!(error instanceof Displaced)) throw error;
     await suspend(error, modules.target, modules);
@@ -45,16 +45,18 @@ async function checkIfReachable(id: string, modules: JobModules): Promise<void> 
 /** Returns the plans that have a new snapshot. */
 async function save(work: Work, modules: JobModules): Promise<readonly BackupPlan[]> {
   const { store, writer, clock, log, locks, signal, leadership, pacing, runs } = modules;
-  const startMs = clock.now();
+  const startMs = work.point?.at ? millis(work.point.at) : clock.now();
   const open = new Map(work.plans.map((plan) => [plan, surroundingsOf(store, plan)]));
   const saved: BackupPlan[] = [];
   const report: Report = async (plan, outcome) => {
     const before = open.get(plan);
     open.delete(plan);
-    if ("error" in outcome) return fail(plan, outcome.error, before !== surroundingsOf(store, plan), modules);
+    if ("error" in outcome) return fail(plan, outcome, before !== surroundingsOf(store, plan), work, modules);
     await writer.update((tx) => {
       signal.throwIfAborted();
       recordSuccess(tx, plan.record, outcome.last, startMs);
+      const { id: snapshot, at } = outcome.last;
+      if (work.point) changePoints(tx, work.point.release.id, [plan.id], { snapshot, at });
     });
     saved.push(plan);
     pacing.ended(plan.id);
@@ -90,8 +92,9 @@ async function save(work: Work, modules: JobModules): Promise<readonly BackupPla
 /** Records a failure. A run that an update, a move or a restart has disturbed is repeated instead. */
 async function fail(
   { id, record }: BackupPlan,
-  error: unknown,
+  { error, keepsCopy }: Failure,
   hasChanged: boolean,
+  { point }: Work,
   modules: JobModules,
 ): Promise<void> {
   const { writer, clock, log, signal, pacing, runs } = modules;
@@ -100,25 +103,31 @@ async function fail(
   // Somebody may have removed the repository, or the nodes' key.
   const isUnprepared = record.isPrepared && (isKind(error, "NotFound") || isKind(error, "PermissionDenied"));
   if (isUnprepared) await writer.update((tx) => change(tx, id, () => ({ isPrepared: false })));
-  if ((hasChanged || isUnprepared || isKind(error, "Aborted")) && pacing.mayRepeat(id))
-    return log.info("backup interrupted", { name: id, reason });
+  // A repeated run would save the data that the deploy has migrated by now.
+  const mayRepeat = keepsCopy === undefined && (hasChanged || isUnprepared || isKind(error, "Aborted"));
+  if (keepsCopy || (mayRepeat && pacing.mayRepeat(id))) return log.info("backup interrupted", { name: id, reason });
   const cause = {
     ...(error instanceof VanishedPaths && { vanishedPaths: [...error.paths] }),
     ...(hasErrorCode(error, "long-pause") && { isTooBusy: true }),
   };
-  await writer.update((tx) => recordFailure(tx, record, reason, clock.now(), cause));
+  await writer.update((tx) => {
+    recordFailure(tx, record, reason, clock.now(), cause);
+    if (point) changePoints(tx, point.release.id, [id], { error: storedText(reason) });
+  });
   pacing.ended(id);
   runs.add(1, { result: "failed" });
   // @log Earlier backups are intact, and Skep retries. `reason` gives the cause.
   log.warn("backup failed", { name: id, reason });
 }
 
-async function followUp(plan: BackupPlan, modules: JobModules): Promise<void> {
+async function followUp(plan: BackupPlan, { point }: Work, modules: JobModules): Promise<void> {
   const { writer, pacing } = modules;
   if (plan.record.wantsCheck || plan.record.wantsRestoreTest) {
     await checkRepository(plan.id, plan.record, modules);
     await writer.update((tx) => answer(tx, plan.record));
   }
+  // The next deploy or a rollback would wait for it.
+  if (point) return;
   if (plan.record.forgetFailure || pacing.mayForget(plan.id)) await forgetExpired(plan, modules);
 }
 

@@ -17,8 +17,11 @@ import {
 import {
   type BackupPlan,
   backupPlansOf,
+  changePoints,
+  isOpenPoint,
   LeaderLoop,
   type RowChange,
+  requireWritable,
   type Transaction,
   type View,
 } from "../../store/index.ts";
@@ -29,6 +32,7 @@ import { exposeBackups } from "./metrics.ts";
 import type { BackupModules } from "./modules.ts";
 import { checkNodes } from "./node-checks.ts";
 import { Pacing } from "./pacing.ts";
+import { decidePoints } from "./points/decide.ts";
 import { addRequests, change, recordFailure, requestedPlans, upToDate } from "./records.ts";
 import { probeBackupTarget, setUp } from "./setup.ts";
 import { Target } from "./target.ts";
@@ -49,7 +53,7 @@ interface Job {
 }
 
 export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBackups {
-  readonly tables = ["cluster", "backup", "volume", "service", "node"] as const;
+  readonly tables = ["cluster", "backup", "volume", "service", "node", "release"] as const;
   readonly #writes = new Writes(this.modules);
   readonly #pacing = new Pacing(this.modules.clock);
   // @metric On the leader: `saved` or `failed`.
@@ -84,12 +88,14 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     return checkNodes(request.target.url, this.modules, signal);
   }
 
-  async update(requestId: string, { verify, savesCheckouts }: BackupChoices): Promise<void> {
+  async update(requestId: string, { verify, savesCheckouts, schedule }: BackupChoices): Promise<void> {
     await this.#writes.once(requestId, (tx) => {
       const { cluster } = tx;
       requireActive(cluster?.backups);
       if (!cluster?.backups) return "";
+      if (schedule) requireWritable(tx, "cluster.backups.schedule", "Schedule");
       const chosen = {
+        ...(schedule && { schedule }),
         ...(verify && { verify }),
         ...(savesCheckouts !== undefined && { savesCheckouts }),
       };
@@ -130,7 +136,11 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
   }
 
   override onChanges(changes: readonly RowChange[]): void {
-    if (changes.some(({ table }) => table === "cluster" || table === "backup")) this.wakeup.notify();
+    const isUrgent = (change: RowChange): boolean =>
+      change.table === "release"
+        ? !!change.row?.points.some(isOpenPoint)
+        : ["cluster", "backup"].includes(change.table);
+    if (changes.some(isUrgent)) this.wakeup.notify();
     else if (this.#isUsed) this.wakeWithin(soonMs);
   }
 
@@ -140,20 +150,32 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
     const settings = store.cluster?.backups;
     const isOutdated = (job: Job): boolean => !deepEqual(job.settings, settings);
     this.#jobs.cancel(new SwarmError("Aborted", "the backup settings changed"), isOutdated);
+    if (!this.#isUsed) return;
+    const plans = backupPlansOf(store).filter(({ id }) => store.table("backup").get(id));
+    const running = this.#jobs.running.map(({ work }) => work);
+    const mustWait = (id: string): boolean => locks.has(id) || this.#pacing.isBackingOff(id);
+    const { reserved, failures, ...points } = decidePoints(store, { plans, running, mustWait });
+    const isInTheWay = ({ work }: Job): boolean => !work.point && work.plans.some(({ id }) => reserved.has(id));
+    this.#jobs.cancel(new SwarmError("Aborted", "a deploy or a rollback needs the volume"), isInTheWay);
+    if (failures.length > 0)
+      return writer.update((tx) => {
+        for (const { release, volume, error } of failures) changePoints(tx, release.id, [volume], { error });
+        this.wakeup.notify();
+      });
     if (settings === undefined || settings.isSuspended) return;
     const { starts, refused, isStateWaiting, isWaiting } = decide({
-      plans: backupPlansOf(store).filter(({ id }) => store.table("backup").get(id)),
-      running: this.#jobs.running.map(({ work }) => work),
-      mustWait: (id) => locks.has(id) || this.#pacing.isBackingOff(id),
+      plans,
+      running: [...running, ...points.starts],
+      mustWait: (id) => mustWait(id) || reserved.has(id),
       stateWaitedMs: clock.monotonic() - (this.#stateWaitsSinceMs ?? clock.monotonic()),
       nowMs: clock.now(),
     });
     this.#stateWaitsSinceMs = isStateWaiting ? (this.#stateWaitsSinceMs ?? clock.monotonic()) : undefined;
-    for (const work of starts) {
+    for (const work of [...points.starts, ...starts]) {
       const job: Job = { work, settings, progress: { step: "preparing", doneBytes: 0, totalBytes: 0 } };
       this.#jobs.start(work.plans[0]?.id ?? "", (own) => this.#run(job, own, signal), job);
     }
-    this.wakeWithin(isWaiting ? soonMs : tickMs - (clock.now() % tickMs));
+    this.wakeWithin(isWaiting || reserved.size > 0 ? soonMs : tickMs - (clock.now() % tickMs));
     if (refused.length > 0) await writer.update((tx) => this.#refuse(tx, refused.slice(0, rowsPerWrite)));
   }
 
@@ -197,7 +219,7 @@ export class BackupLoop extends LeaderLoop<BackupModules> implements ScheduledBa
       },
     }).catch((error: unknown) => {
       // The work is still due, so this leader or the next repeats it.
-      for (const { id } of work.plans) this.#pacing.backOff(id);
+      if (!signal.aborted) for (const { id } of work.plans) this.#pacing.backOff(id);
       this.modules.log.info("backup interrupted", { name: work.plans[0]?.id, reason: messageOf(error) });
     });
   }

@@ -5,11 +5,14 @@ import type { Clock } from "../../base/index.ts";
 /** @limit Backups: retries of an interrupted backup before it fails */
 const repeatsMax = 3;
 const repeatAfterMs = 5_000;
+/** @limit Backups: time for which the failed upload of a restore point is retried */
+const uploadRetryMs = 15 * 60_000;
 const listEveryMs = 30 * 60_000;
 
 export class Pacing {
   readonly #clock: Clock;
   readonly #repeats = new Map<string, number>();
+  readonly #uploadFailedAtMs = new Map<string, number>();
   readonly #backoffEndMs = new Map<string, number>();
   readonly #comparedAtMs = new Map<string, number>();
   readonly #forgotAtMs = new Map<string, number>();
@@ -35,7 +38,15 @@ export class Pacing {
     return true;
   }
 
+  /** Backs off for a moment. A restore point's copy cannot be made again, so its upload is worth many tries. */
+  mayRetryUpload(id: string): boolean {
+    const nowMs = this.#clock.monotonic();
+    this.backOff(id);
+    return nowMs - this.#uploadFailedAtMs.getOrInsert(id, nowMs) < uploadRetryMs;
+  }
+
   ended(id: string): void {
+    this.#uploadFailedAtMs.delete(id);
     this.#repeats.delete(id);
     this.#backoffEndMs.delete(id);
   }

@@ -4,7 +4,7 @@ import { asError, SwarmError, wallTime } from "../../base/index.ts";
 import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.ts";
 import type { Repository } from "../../gen/skep/v1/transfer.ts";
 import { type BackupProgress, periodMs, stateId } from "../../model/index.ts";
-import { type BackupPlan, backupRecordOf } from "../../store/index.ts";
+import { allPoints, type BackupPlan, backupRecordOf } from "../../store/index.ts";
 import { isDamaged } from "./check-scope.ts";
 import { continuesGeneration, type FoundData, hasDiverged, type Numbering, nextNumbering } from "./generation.ts";
 import { imageSnapshots, saveImages } from "./images.ts";
@@ -93,7 +93,10 @@ export async function forgetExpired({ id, pattern, keepMs }: BackupPlan, context
   if (id === stateId && isUnconfirmed) return;
   progress("pruning");
   const error = await errorOf(context, async () => {
-    const needed = new Set([...store.table("image").all()].map(({ backupSnapshot }) => backupSnapshot));
+    const needed = new Set([
+      ...[...store.table("image").all()].map(({ backupSnapshot }) => backupSnapshot),
+      ...allPoints(store).map(({ snapshot }) => snapshot),
+    ]);
     for (const repository of await repositoriesOf(id, context)) {
       const snapshots = await target.restic.snapshots(repository, signal);
       const heldMs = keepMsOf(backupRecordOf(store, id), clock.now());

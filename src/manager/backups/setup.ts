@@ -83,8 +83,9 @@ export async function setUp(
   if (Buffer.from(bytes).toString().trim() !== claim) throw damaged();
   signal.throwIfAborted();
   await writer.update((tx) => {
-    const { verify, savesCheckouts } = tx.cluster?.backups ?? {};
-    if (tx.cluster) tx.put("cluster", { ...tx.cluster, backups: { ...target.settings, verify, savesCheckouts } });
+    const { verify, savesCheckouts, schedule } = tx.cluster?.backups ?? {};
+    if (tx.cluster)
+      tx.put("cluster", { ...tx.cluster, backups: { ...target.settings, verify, savesCheckouts, schedule } });
     restartRecords(tx, { isOwn, hasBackups: use === "taken" }, clock.now());
   });
   log.info("backups set up", { target: request.target.url });

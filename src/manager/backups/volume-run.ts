@@ -6,8 +6,12 @@
 //
 // If a pause would be too long, each service gets its own. A service that is still too busy fails its backup, until
 // that is overdue. Then its containers are stopped for the last pass of a staging copy.
+//
+// A restore point lets its deploy go on as soon as the staging copies are complete. From then on they are the only
+// source: they outlast a failed upload and a change of leader, and no other way of saving replaces them.
 
 import {
+  atMost,
   hasErrorCode,
   isKind,
   isNoSpace,
@@ -36,17 +40,20 @@ import {
   nodeRepository,
   withPipefail,
 } from "../../model/index.ts";
-import { type BackupPlan, backupPlansOf, backupRecordOf, specOf } from "../../store/index.ts";
+import { type BackupPlan, backupPlansOf, backupRecordOf, changePoints, specOf } from "../../store/index.ts";
 import { hostnamesForBackup, StagingSnapshot, type StepOrder } from "../volumes/transfer/index.ts";
 import { isIncidental, type Work } from "./due.ts";
 import { dumpTaskOf } from "./dump-task.ts";
 import type { FoundData } from "./generation.ts";
 import { beginSnapshot, prepareRepository, type RunContext } from "./run.ts";
 import { baselineOf, contentsOf, isUsuallyEmptied, leastBytes, suddenLoss } from "./sudden-loss.ts";
+import { Displaced } from "./target.ts";
 
 /** @limit Backups: time that a dump waits for a running task */
 const taskWaitMs = 120_000;
 const pollMs = 500;
+/** @limit Backups: time that a restore point waits for the target to respond */
+const claimWaitMs = 30_000;
 
 const pauseRemedy =
   "Skep retries, and stops the task for the last pass once the backup is overdue. To avoid that, back up a dump with the label skep.backup.dump, or keep the engine's data on XFS, which supports reflink copies.";
@@ -55,7 +62,19 @@ const roomRemedy =
 
 /** Each volume gets one outcome, unless it only came along with volumes that all failed. */
 export type Report = (plan: BackupPlan, outcome: Outcome) => Promise<void>;
-type Outcome = { last: LastSnapshot } | { error: unknown };
+type Outcome = { last: LastSnapshot } | Failure;
+
+export interface Failure {
+  readonly error: unknown;
+  /** Present once a restore point has its copy. True: the upload is tried again. */
+  readonly keepsCopy?: boolean;
+}
+
+class RemovedCopy extends SwarmError {
+  constructor(volume: string) {
+    super("Aborted", `the staging copy of ${volume} was removed`);
+  }
+}
 
 type Room = "spare" | "tight";
 
@@ -84,6 +103,8 @@ export class VolumeRun {
   /** The id of each volume's last snapshot. */
   readonly #parents: Record<string, string>;
   readonly #outcomes = new Map<BackupPlan, Outcome>();
+  /** The volumes whose staging copy is a restore point that is not uploaded yet. */
+  readonly #kept = new Set<string>();
   #mayHaveRemains = false;
 
   constructor(work: Work, report: Report, context: RunContext) {
@@ -91,7 +112,7 @@ export class VolumeRun {
     this.#context = context;
     this.#report = report;
     this.#home = work.plans[0]?.row?.home ?? "";
-    this.#moveId = newId(context.random);
+    this.#moveId = work.point?.run || newId(context.random);
     this.#parents = Object.fromEntries(
       work.plans.flatMap(({ id, record: { isPrepared, last } }) => (isPrepared && last ? [[id, last.id]] : [])),
     );
@@ -99,12 +120,14 @@ export class VolumeRun {
 
   /** @throws the failure of all volumes that have no outcome yet */
   async run(): Promise<void> {
-    const { target, signal } = this.#context;
+    const { signal } = this.#context;
+    const { point } = this.#work;
     // The claim is read while the node copies.
-    const claimed = target.requireClaim(signal);
+    const claimed = this.#requireClaim();
     claimed.catch(() => undefined);
     try {
-      await this.#saveFiles(await this.#saveDumps(claimed), claimed);
+      if (point?.at) await this.#uploadPoints({ timeMs: millis(point.at), pauseMs: 0 }, claimed);
+      else await this.#saveFiles(await this.#saveDumps(claimed), claimed);
     } finally {
       // A script may restore as soon as it hears an outcome, and the cleanup keeps the volumes locked.
       if (this.#outcomes.size > 0) await this.cleanUp(signal);
@@ -119,8 +142,50 @@ export class VolumeRun {
     const from = this.#home;
     const to = this.#home;
     const { copier } = this.#context;
-    await Promise.all(this.#work.plans.map(({ id: volume }) => copier.discard({ volume, moveId, from, to }, signal)));
+    const volumes = this.#work.plans.flatMap(({ id }) => (this.#kept.has(id) ? [] : id));
+    await Promise.all(volumes.map((volume) => copier.discard({ volume, moveId, from, to }, signal)));
     this.#mayHaveRemains = signal.aborted;
+  }
+
+  async #requireClaim(): Promise<void> {
+    const { target, clock, signal } = this.#context;
+    const claimed = target.requireClaim(signal).then(() => true);
+    const { point } = this.#work;
+    if (!(await (point && !point.at ? atMost(clock, claimWaitMs, claimed) : claimed)))
+      throw new SwarmError("Unavailable", `the backup target did not respond within ${claimWaitMs / 1_000} s`);
+  }
+
+  /** Stores the time of the points, which lets their deploy go on, and uploads their copies. */
+  async #uploadPoints(instant: Instant, claimed: Promise<void>): Promise<void> {
+    const { writer, pacing, signal } = this.#context;
+    const { plans, point } = this.#work;
+    const volumes = plans.map(({ id }) => id);
+    for (const id of volumes) this.#kept.add(id);
+    const copied = { at: wallTime(instant.timeMs), run: this.#moveId, nodeId: this.#home };
+    if (point && !point.at) await writer.update((tx) => changePoints(tx, point.release.id, volumes, copied));
+    // A node that has lost its leader keeps a copy only if a step asks for it soon.
+    else
+      await Promise.allSettled(volumes.map((id) => this.#step(id, { step: TransferStep.PREPARE, isSnapshot: true })));
+    for (const plan of plans) {
+      const outcome = await outcomeOf(claimed.then(() => this.#uploadPoint(plan, instant)));
+      const error = "error" in outcome ? outcome.error : undefined;
+      if (error instanceof Displaced) throw error;
+      signal.throwIfAborted();
+      const isLost = error instanceof RemovedCopy || lacksRoom(error);
+      const keepsCopy = "error" in outcome && !isLost && pacing.mayRetryUpload(plan.id);
+      if (!keepsCopy) this.#kept.delete(plan.id);
+      this.#outcomes.set(plan, "error" in outcome ? { error, keepsCopy } : outcome);
+    }
+  }
+
+  async #uploadPoint(plan: BackupPlan, instant: Instant): Promise<LastSnapshot> {
+    const { target, signal } = this.#context;
+    // An earlier try may have saved the snapshot, and failed to report it.
+    const mayBeSaved = this.#work.point?.at && plan.record.isPrepared;
+    const listed = mayBeSaved ? await target.restic.snapshots(target.repositoryOf(plan.id), signal) : [];
+    const { id, bytes = 0 } = listed.find(({ run }) => run === this.#moveId) ?? {};
+    if (id) return { id, bytes, at: wallTime(instant.timeMs), isEmpty: false, pauseMs: 0, isDump: false };
+    return this.#uploadCopy({ plan, source: await this.#sourceOf(plan) }, instant);
   }
 
   /** Returns the plans whose files are still to be saved. */
@@ -144,7 +209,8 @@ export class VolumeRun {
     for (const plan of plans) {
       await this.#prepare(plan).then(
         (source) => members.push({ plan, source }),
-        (error: unknown) => this.#report(plan, { error }),
+        // A part of a group is no restore point.
+        (error: unknown) => (this.#work.point ? Promise.reject(error) : this.#report(plan, { error })),
       );
     }
     const followsDump = [...this.#outcomes.values()].some((outcome) => "last" in outcome);
@@ -153,7 +219,8 @@ export class VolumeRun {
       for (const [{ plan }, outcome] of await this.#saveInSomeWay(members, claimed)) this.#outcomes.set(plan, outcome);
     } catch (error) {
       const services = [...Map.groupBy(members, ({ plan }) => plan.service?.id).values()];
-      if (services.length === 1 || this.#context.signal.aborted || isKind(error, "Unavailable")) throw error;
+      const isWhole = services.length === 1 || this.#work.point !== undefined;
+      if (isWhole || this.#context.signal.aborted || isKind(error, "Unavailable")) throw error;
       await claimed;
       // @log The services of a group could not share one pause, so their backups are from different instants.
       this.#context.log.warn("backing up a group in separate pauses", {
@@ -204,6 +271,7 @@ export class VolumeRun {
     await this.#requireRoom(members, room);
     const instant = await this.#copy(members, claimed);
     const outcomes = new Map<Member, Outcome>();
+    if (this.#work.point) return this.#uploadPoints(instant, claimed).then(() => outcomes);
     for (const member of members) {
       const outcome = await outcomeOf(this.#uploadCopy(member, instant));
       if ("error" in outcome && lacksRoom(outcome.error)) throw outcome.error;
@@ -311,7 +379,7 @@ export class VolumeRun {
     await this.#requireSameSource(member);
     const { size, pass } = await this.#step(member.plan.id, { step: TransferStep.PREPARE, isSnapshot: true });
     // A copy that was removed and made again must not pass for an emptied volume.
-    if (size && pass === "") throw new SwarmError("Aborted", `the staging copy of ${member.plan.id} was removed`);
+    if (size && pass === "") throw new RemovedCopy(member.plan.id);
     return this.#uploadFiles(member, size, instant);
   }
 

@@ -38,6 +38,7 @@ export {
   networkLackingNodeAddress,
   notedSinceMs,
   pinned,
+  pointStateOf,
   predecessorOf,
   previewOf,
   projectOf,
@@ -93,12 +94,15 @@ export { formerProjectsOf, hasComposeDefaults, nextBuildsOf, type ProjectChange 
 export { livingProjects } from "./projects/removed.ts";
 export { ExternalVolumeReaper } from "./projects/volume-reaper.ts";
 export { serviceOfClient } from "./releases/client.ts";
+export { finishDataStep, stopForData } from "./releases/data-steps.ts";
 export { currentRelease, isJobInEffect, releasesRunBy } from "./releases/history.ts";
 export { droppedHotfixes, shownHoldOf } from "./releases/hold.ts";
 export { holderText } from "./releases/lock.ts";
 export { ReleaseLoop } from "./releases/loop.ts";
 export { type RollbackOptions, type RollbackPlan, runningInPlaceOf } from "./releases/plan.ts";
+export { dataToSave, isJobUndone, pointsAfter, releasesBySnapshot, type SentService } from "./releases/points.ts";
 export { hasRecovered, type ServiceEvaluator, type ServiceProgress } from "./releases/progress.ts";
+export { endLock } from "./releases/record.ts";
 export { lockedStackWarning, underLock } from "./releases/releases.ts";
 export { Stack } from "./releases/stack.ts";
 export { stackStateOf, stackStates } from "./releases/state.ts";

@@ -61,4 +61,6 @@ export interface BackupProgress {
 export interface BackupChoices {
   readonly verify: VerifyMode | undefined;
   readonly savesCheckouts: boolean | undefined;
+  /** A valid cron pattern. */
+  readonly schedule?: string | undefined;
 }

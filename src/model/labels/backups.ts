@@ -22,7 +22,7 @@ export const backupSchedule = defineLabel<CronPattern | "off">({
   grant: "none",
   values: scheduleValues,
   placeholder: "string",
-  default: backupDefaults.schedule,
+  default: `that of the swarm, or ${backupDefaults.schedule}`,
   help: 'Backup schedule of the service\'s volumes, in UTC ("off", or a cron pattern)',
   parse(text) {
     const pattern = text === "off" ? undefined : patternOf(text);
@@ -30,6 +30,11 @@ export const backupSchedule = defineLabel<CronPattern | "off">({
   },
   explain: (text) => `must be ${scheduleValues}, not ${JSON.stringify(text.slice(0, 64))}: ${faultIn(patternOf(text))}`,
 });
+
+/** Why the text cannot be the swarm's default schedule. */
+export function defaultScheduleFault(text: string): string | undefined {
+  return faultIn(patternOf(text)) || undefined;
+}
 
 export const backupKeep = defineLabel({
   name: "skep.backup.keep",

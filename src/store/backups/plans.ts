@@ -55,6 +55,8 @@ export interface BackupPlan {
   readonly pattern: CronPattern | undefined;
   readonly keepMs: number;
   readonly dump: readonly string[] | undefined;
+  /** This run saves the files, although the volume's backups are dumps. */
+  readonly skipsDump?: boolean;
   readonly blocker: BackupBlocker | undefined;
   /** The volume of the first replica, if `skep.backup.replicas` says that it has the same data. It may be this volume. */
   readonly savedAs?: string | undefined;
@@ -155,7 +157,7 @@ function volumePlan(view: View, id: string, row: Volume | undefined, writers: re
     row,
     service,
     labels,
-    pattern: blocker?.kind === "nothing" ? undefined : patternOf(labels),
+    pattern: blocker?.kind === "nothing" ? undefined : patternOf(labels, defaultScheduleOf(view)),
     keepMs: backupKeep.parse(labels[backupKeep.name] ?? "") ?? backupDefaults.keepMs,
     dump: spec && dumpedVolumeOf(spec, service.id, slot) === id ? backupDump.of(spec) : undefined,
     blocker,
@@ -187,8 +189,16 @@ function lastingLabelsOf(spec: ServiceSpec): Readonly<Record<string, string>> {
   return Object.fromEntries(valid.map((label) => [label.name, label.textIn(spec) ?? ""]));
 }
 
-function patternOf(labels: Readonly<Record<string, string>>): CronPattern | undefined {
-  const schedule = backupSchedule.parse(labels[backupSchedule.name] ?? backupDefaults.schedule);
+/** The schedule of the volumes without a label. */
+export function defaultScheduleOf({ cluster }: View): string {
+  return cluster?.backups?.schedule ?? backupDefaults.schedule;
+}
+
+function patternOf(
+  labels: Readonly<Record<string, string>>,
+  otherwise: string = backupDefaults.schedule,
+): CronPattern | undefined {
+  const schedule = backupSchedule.parse(labels[backupSchedule.name] ?? otherwise);
   return schedule === "off" ? undefined : schedule;
 }
 

@@ -80,14 +80,24 @@ export const examples: readonly (readonly [RegExp, (context: Context) => Example
   ],
   [
     /\/stacks\/.*\/deploy$/,
-    () => ({ query: { lock: "a" }, body: { Services: [{ Name: "a", After: ["b"], Pending: true }] } }),
+    (context) => ({
+      query: { lock: "a" },
+      body: {
+        Services: [{ Name: "a", After: ["b"], Pending: true }],
+        Sent: [{ Spec: service(context), Changed: true }],
+      },
+    }),
+  ],
+  [
+    /\/stacks\/.*\/restore-point-plan$/,
+    (context) => ({ body: { Sent: [{ Spec: service(context), NewImage: true }] } }),
   ],
   [/\/stacks\/.*\/(renew|remove)$/, () => ({ query: { lock: "a" } })],
   [/\/stacks\/.*\/unlock$/, () => ({ query: { lock: "a" }, body: { Result: "failed" } })],
   [
     /\/stacks\/.*\/rollback/,
     ({ random }) => ({
-      body: { To: 1, ...some(random, { Except: ["web"], Force: true, Allow: ["data"], Message: "a" }) },
+      body: { To: 1, ...some(random, { Except: ["web"], Force: true, Allow: ["data"], Data: true, Message: "a" }) },
     }),
   ],
   [/\/services\/.*\/rollback$/, () => ({ query: { to: "1" } })],

@@ -13,6 +13,7 @@ import {
 import { nameKey, volumeUsers } from "../../../manager/control/index.ts";
 import {
   checkedRecoveryKey,
+  defaultScheduleFault,
   hiddenValue,
   isCheckoutId,
   nodeName,
@@ -155,9 +156,12 @@ async function update(call: LeaderCall): Promise<ApiResponse> {
   const text = body.text("Verify");
   const verify = verifyModes.find((each) => each === text);
   const savesCheckouts = body.optionalFlag("Checkouts");
-  if (verify === undefined && (text !== "" || savesCheckouts === undefined))
+  const schedule = body.has("Schedule") ? body.text("Schedule") : undefined;
+  const fault = schedule === undefined ? undefined : defaultScheduleFault(schedule);
+  if (fault) throw invalid(`Schedule must be a cron pattern such as "*/10 * * * *": ${fault}`);
+  if (verify === undefined && (text !== "" || (savesCheckouts ?? schedule) === undefined))
     throw invalid(`Verify must be one of ${verifyModes.join(", ")}`);
-  await leaderPart(call, "backups").update(call.request.id, { verify, savesCheckouts });
+  await leaderPart(call, "backups").update(call.request.id, { verify, savesCheckouts, schedule });
   return done();
 }
 

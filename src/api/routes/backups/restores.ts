@@ -12,6 +12,7 @@ import {
   savedPathOf,
   stateId,
 } from "../../../model/index.ts";
+import { listsSnapshots } from "../../access/deployer-rules.ts";
 import { archiveAnswer, encodeArchiveResult } from "../../archive-answer.ts";
 import type { LeaderCall } from "../../call.ts";
 import { printable } from "../../decode/body.ts";
@@ -25,7 +26,7 @@ import { leaderPart } from "../../to-leader.ts";
 const companionsMax = 200;
 
 export const backupRestoreRoutes: readonly Route[] = [
-  streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "admin"], snapshots),
+  streamAtLeader("GET", "/skep/v1/backups/{id}/snapshots", ["read", "volume", "deploy", listsSnapshots], snapshots),
   streamAtLeader("POST", "/skep/v1/backups/{id}/plan", ["plan", "volume", "admin"], plan),
   streamAtLeader("POST", "/skep/v1/backups/{id}/restore", ["restore", "volume", "admin"], restore),
   streamAtLeader("POST", "/skep/v1/backups/{id}/dump", ["reveal", "volume", "admin"], dump),
@@ -125,7 +126,8 @@ function decodeRequest({ id, query, control }: LeaderCall): SnapshotRestoreReque
 /** Reads `with`, a JSON list such as `["85becc20:shop_data"]`. */
 function decodeCompanions({ id, query }: LeaderCall): NonNullable<SnapshotRestoreRequest["companions"]> {
   if (query.get("with") === "") return [];
-  if (!query.flag("ifLost") || query.flag("overwrite")) throw invalid("with requires ifLost, and excludes overwrite");
+  if (!(query.flag("ifLost") || query.flag("replace")) || query.flag("overwrite") || query.get("as") !== "")
+    throw invalid("with requires ifLost or replace, and excludes as and overwrite");
   const entries = tryParseJson(query.get("with"));
   const malformed = invalid(`with must be a JSON list of at most ${companionsMax} strings of the form SNAPSHOT:VOLUME`);
   if (!Array.isArray(entries) || entries.length > companionsMax) throw malformed;

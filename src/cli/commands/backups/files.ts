@@ -5,13 +5,14 @@ import { savedPathOf, snapshotTime } from "../../../model/index.ts";
 import { splitLines } from "../../board/lines.ts";
 import type { Query } from "../../client.ts";
 import { type CommandContext, verb } from "../../command.ts";
-import { CliError } from "../../errors.ts";
+import { CliError, ignoreCliError } from "../../errors.ts";
 import { text, toggle } from "../../flags/basic.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
 import { humanSize } from "../volumes/words.ts";
 import { downloadSavedFile } from "./download.ts";
-import { snapshotQuery, snapshotText } from "./snapshot-flags.ts";
+import { backupsOfProject, choiceOf, releaseFlag } from "./projects.ts";
+import { snapshotText } from "./snapshot-flags.ts";
 import { askTarget, backupPath, streamFromTarget } from "./target-request.ts";
 
 /** @limit Backups: entries that `backup files` lists without `--quiet` */
@@ -44,6 +45,7 @@ export const files = verb({
     ),
     quiet: toggle("Only display paths, or suppress the progress of a download", { short: "q" }),
     recursive: toggle("Also list the contents of subdirectories", { short: "r" }),
+    release: releaseFlag,
     snapshot: text("Read the snapshot with this ID"),
   },
   async run({ flags, args: [volume = "", given = ""], client, io }) {
@@ -54,14 +56,22 @@ export const files = verb({
     if (output !== undefined && given === "")
       throw new CliError('--output requires the PATH to download: "/" is the whole volume');
     const context = { client, io };
-    const query = { ...snapshotQuery(flags, io.now()), path: savedPathOf(given) };
+    const query = { path: savedPathOf(given), ...(await choiceOf(volume, flags, context)) };
+    const explain = async (error: unknown): Promise<never> => {
+      const ofProject = await backupsOfProject(volume, client).catch(ignoreCliError);
+      throw ofProject
+        ? new CliError(`${volume} is a project, so name one of its volumes: ${ofProject.join(", ")}`)
+        : error;
+    };
     if (output === undefined)
-      return list(volume, { ...query, depth: flags.recursive ? "all" : "children" }, { format, quiet }, context);
+      return list(volume, { ...query, depth: flags.recursive ? "all" : "children" }, { format, quiet }, context).catch(
+        explain,
+      );
     const path = backupPath(volume, "files");
     const found = await askTarget<FoundFile>(
       { method: "GET", path, query: { ...query, depth: "none" }, quiet },
       context,
-    );
+    ).catch(explain);
     await downloadSavedFile(volume, found, { output, quiet }, context);
   },
 });

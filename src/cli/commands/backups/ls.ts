@@ -1,7 +1,7 @@
 // `skep backup ls`
 import type { BackupList, BackupStatus } from "../../../docker/index.ts";
 import { testsRestores } from "../../../model/index.ts";
-import { noArguments, verb } from "../../command.ts";
+import { verb } from "../../command.ts";
 import { toggle } from "../../flags/basic.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
@@ -13,18 +13,31 @@ import { errorsOf, pauseText, separatePauseText, skippedTestText } from "./words
 export const ls = verb({
   name: "ls",
   aliases: ["list"],
-  use: "[OPTIONS]",
+  use: "[OPTIONS] [PROJECT]",
   about: "List the latest backup of each volume, and any data that is not backed up",
-  args: noArguments,
+  args: { min: 0, max: 1 },
+  offers: { names: ["stack"] },
   flags: { format: listFormat, quiet: toggle("Only display names", { short: "q" }) },
-  async run({ flags: { format, quiet = false }, client, io }) {
-    const list = await client.get<BackupList>("/skep/v1/backups");
+  async run({ flags: { format, quiet = false }, args: [project], client, io }) {
+    const all = await client.get<BackupList>("/skep/v1/backups");
+    const list = project === undefined ? all : partOf(all, project);
     io.stdout.write(renderListing(listing(parseTimeMs(list.At)), list.Backups, { format, quiet }));
     // A script reads only the rows, and its user still sees the rest.
     const isForPeople = !quiet && (format === undefined || format === "table");
     (isForPeople ? io.stdout : io.stderr).write(remarksOn(list, isForPeople));
   },
 });
+
+function partOf(list: BackupList, project: string): BackupList {
+  const isOwn = ({ Services }: { readonly Services: readonly string[] }) =>
+    Services.some((name) => name.startsWith(`${project}_`));
+  return {
+    ...list,
+    Backups: list.Backups.filter(({ Stack }) => Stack === project),
+    Unsaved: list.Unsaved?.filter(isOwn) ?? [],
+    UnsavedPaths: list.UnsavedPaths?.filter(isOwn) ?? [],
+  };
+}
 
 function remarksOn(
   { State, Target, Verify = "load", Backups, Unsaved = [], UnsavedPaths = [] }: BackupList,

@@ -10,16 +10,18 @@ import { warn } from "../../io.ts";
 import { dataIdOf } from "../volumes/data-id.ts";
 import { nodeFlag } from "../volumes/flags.ts";
 import { waitForRestoredTasks } from "../volumes/restored-tasks.ts";
+import { backupsOfProject, choiceOf, releaseFlag } from "./projects.ts";
 import { restoreAll } from "./restore-all.ts";
 import { restorePath } from "./restore-path.ts";
+import { restoreProject } from "./restore-project.ts";
 import { requireHomesOff, restoreSnapshots } from "./restore-snapshot.ts";
 import { snapshotFlags, snapshotQuery, snapshotText } from "./snapshot-flags.ts";
 import { askTarget, backupPath } from "./target-request.ts";
 
 export const restore = verb({
   name: "restore",
-  use: "[OPTIONS] VOLUME [PATH] | --all",
-  about: "Restore a volume, or one of its files or directories, or write its database dump to STDOUT",
+  use: "[OPTIONS] VOLUME [PATH] | PROJECT | --all",
+  about: "Restore a volume, one of its files or directories, or a project, or write a database dump to STDOUT",
   examples: [
     { about: "Replace a volume's data with its latest backup", command: "skep backup restore shop_data" },
     {
@@ -30,16 +32,24 @@ export const restore = verb({
       about: "Restore the data from two days ago into a new volume",
       command: "skep backup restore --at 2d --as shop_data_old shop_data",
     },
+    {
+      about: "Open the data of release 3 beside production, in the volumes of the project old",
+      command: "skep backup restore --release 3 --into old shop",
+    },
   ],
   args: { min: 0, max: 2 },
   offers: { names: ["volume"] },
   flags: {
     ...snapshotFlags,
+    release: releaseFlag,
     all: toggle("Restore all volumes whose data is lost"),
     as: text("Restore into a new volume with this name, leaving the original unchanged"),
-    into: text("Restore into another existing volume or bind mount, such as a staging copy, replacing its data", {
-      offers: { names: ["volume"] },
-    }),
+    into: text(
+      "Restore into another existing volume or bind mount, such as a staging copy, replacing its data; for a project, into another project",
+      {
+        offers: { names: ["volume"] },
+      },
+    ),
     node: nodeFlag("Node to restore on, if the volume has no home node or that node has lost the data"),
     overwrite: toggle("Delete the current data before downloading, if the disk has no space for both copies"),
     quiet: quietProgress,
@@ -64,7 +74,7 @@ export const restore = verb({
     if (all === (volume !== undefined))
       throw new CliError("specify one volume, or use --all to restore all lost volumes");
     if (volume === undefined) {
-      const given = (["as", "at", "into", "node", "overwrite", "snapshot", "stdout"] as const).find(
+      const given = (["as", "at", "into", "node", "overwrite", "release", "snapshot", "stdout"] as const).find(
         (name) => flags[name] !== undefined,
       );
       if (given) throw new CliError(`--${given} applies to a single volume and cannot be used with --all`);
@@ -72,13 +82,26 @@ export const restore = verb({
     }
     if (volume === "" || as === "") throw new CliError("the volume name must not be empty");
     const [, path] = args;
+    if (flags.release === undefined) snapshotQuery(flags, io.now());
+    const ofProject = await backupsOfProject(volume, client);
+    if (ofProject) {
+      const given =
+        path === undefined
+          ? (["as", "overwrite", "stdout"] as const).find((name) => flags[name] !== undefined)
+          : "PATH";
+      if (given)
+        throw new CliError(
+          `${given === "PATH" ? "a PATH" : `--${given}`} needs one volume of the project: ${ofProject.join(", ")}`,
+        );
+      return restoreProject(volume, ofProject, { ...flags, quiet, yes }, context);
+    }
     if (path !== undefined) {
       const given = (["as", "into", "node", "overwrite", "stdout"] as const).find((name) => flags[name] !== undefined);
       if (given) throw new CliError(`--${given} applies to a whole volume and cannot be used with a PATH`);
       if (path === "") throw new CliError('the PATH must not be empty: "/" is the whole volume');
-      return restorePath(volume, { path, choice: snapshotQuery(flags, io.now()), quiet, yes }, context);
+      return restorePath(volume, { path, choice: await choiceOf(volume, flags, context), quiet, yes }, context);
     }
-    const query = { ...snapshotQuery(flags, io.now()), as, into, node, overwrite, dump: flags.stdout };
+    const query = { ...(await choiceOf(volume, flags, context)), as, into, node, overwrite, dump: flags.stdout };
     const plan = await askTarget<RestorePlan>(
       { method: "POST", path: backupPath(volume, "plan"), query, quiet },
       context,

@@ -9,6 +9,7 @@ import { warn } from "../../io.ts";
 import { dataIdOf } from "../volumes/data-id.ts";
 import { ByteProgress } from "../volumes/progress.ts";
 import { humanSize } from "../volumes/words.ts";
+import { backupsOfProject } from "./projects.ts";
 import { pauseText, separatePauseText, skippedTestText, unconfirmedText } from "./words.ts";
 
 const pollMs = 200;
@@ -29,8 +30,8 @@ const stepTexts: Readonly<Record<NonNullable<BackupStatus["Progress"]>["Step"], 
 
 export const run = verb({
   name: "run",
-  use: "[OPTIONS] [VOLUME...]",
-  about: "Back up the given volumes now (default: all volumes and the swarm state)",
+  use: "[OPTIONS] [VOLUME|PROJECT...]",
+  about: "Back up the given volumes or projects now (default: all volumes and the swarm state)",
   examples: [
     { about: "Back up everything now", command: "skep backup run" },
     {
@@ -50,8 +51,15 @@ export const run = verb({
     "test-restore": toggle("Verify the backups afterwards by restoring them to a temporary location"),
   },
   async run({ flags: { accept, check = false, detach, quiet = false, "test-restore": isTested }, args, client, io }) {
+    const Volumes: string[] = [];
+    for (const name of args.map(dataIdOf)) {
+      // `--accept` is a statement about one volume's data.
+      const ofProject = accept ? undefined : await backupsOfProject(name, client);
+      Volumes.push(...(ofProject?.filter((each) => !isCheckoutId(each)) ?? [name]));
+    }
+    if (args.length > 0 && Volumes.length === 0) throw new CliError(`no volume of ${args.join(", ")} is backed up`);
     const requests = await client.post<BackupRequests>("/skep/v1/backups/run", {
-      body: { Volumes: args.map(dataIdOf), Accept: accept, Check: check, TestRestore: isTested, ListFiles: !detach },
+      body: { Volumes, Accept: accept, Check: check, TestRestore: isTested, ListFiles: !detach },
     });
     if (detach) return io.stdout.write(requests.map(({ Name }) => `${Name}\n`).join(""));
     const stop = new AbortController();

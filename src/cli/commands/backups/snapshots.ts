@@ -1,30 +1,38 @@
 // `skep backup snapshots`
-import type { SnapshotInfo, SnapshotList } from "../../../docker/index.ts";
-import { shortSnapshotId, snapshotTime, stateId } from "../../../model/index.ts";
+import type { SnapshotInfo } from "../../../docker/index.ts";
+import { isCheckoutId, shortSnapshotId, snapshotTime, stateId } from "../../../model/index.ts";
 import { verb } from "../../command.ts";
 import { toggle } from "../../flags/basic.ts";
 import { listFormat } from "../../flags/shared.ts";
 import { type Listing, renderListing } from "../../format.ts";
 import { humanSize } from "../volumes/words.ts";
-import { askTarget, backupPath } from "./target-request.ts";
+import { backupsOfProject, listSnapshots } from "./projects.ts";
 
 export const snapshots = verb({
   name: "snapshots",
-  use: "[OPTIONS] [VOLUME]",
-  about: "List the backup snapshots of a volume (default: those of the swarm state)",
+  use: "[OPTIONS] [VOLUME|PROJECT]",
+  about: "List the backup snapshots of a volume or project (default: those of the swarm state)",
   args: { min: 0, max: 1 },
   offers: { names: ["volume"] },
   flags: { format: listFormat, quiet: toggle("Only display IDs", { short: "q" }) },
   async run({ flags: { format, quiet = false }, args: [id = stateId], client, io }) {
-    const { Snapshots, Latest } = await askTarget<SnapshotList>(
-      { method: "GET", path: backupPath(id, "snapshots"), quiet: true },
-      { client, io },
+    const ofProject = (await backupsOfProject(id, client))?.filter((name) => !isCheckoutId(name));
+    const rows: Row[] = [];
+    for (const Volume of ofProject ?? [id]) {
+      const { Snapshots, Latest } = await listSnapshots(Volume, { client, io });
+      rows.push(...Snapshots.map((each) => ({ ...each, Volume, isLatest: each.ID === Latest })));
+    }
+    const more = [rows.some(({ Releases }) => Releases) && "Release", ofProject && "Volume"].flatMap(
+      (name) => name || [],
     );
-    io.stdout.write(renderListing(listing(Latest), Snapshots, { format, quiet }));
+    io.stdout.write(renderListing(listing(more), rows, { format, quiet }));
   },
 });
 
-function listing(latest: string | undefined): Listing<SnapshotInfo> {
+type Row = SnapshotInfo & { readonly Volume: string; readonly isLatest: boolean };
+
+/** `more`: the columns that only some lists need. */
+function listing(more: readonly string[]): Listing<Row> {
   return {
     typeName: "*backup.snapshotContext",
     headers: {
@@ -35,8 +43,12 @@ function listing(latest: string | undefined): Listing<SnapshotInfo> {
       Size: "SIZE",
       Node: "NODE",
       State: "STATE",
+      Release: "RELEASE",
+      Volume: "VOLUME",
     },
-    table: "{{.ID}}\t{{.Time}}\t{{.Generation}}\t{{.Kind}}\t{{.Size}}\t{{.Node}}\t{{.State}}",
+    table: ["ID", "Time", "Generation", "Kind", "Size", "Node", "State", ...more]
+      .map((name) => `{{.${name}}}`)
+      .join("\t"),
     quiet: "{{.ID}}",
     columns: (each) => ({
       ID: () => shortSnapshotId(each.ID),
@@ -45,7 +57,9 @@ function listing(latest: string | undefined): Listing<SnapshotInfo> {
       Kind: () => each.Kind,
       Size: () => humanSize(each.Size),
       Node: () => each.Hostname,
-      State: () => (each.ID === latest ? "latest" : each.Unconfirmed ? "unconfirmed" : ""),
+      State: () => (each.isLatest ? "latest" : each.Unconfirmed ? "unconfirmed" : ""),
+      Release: () => each.Releases?.join() ?? "",
+      Volume: () => each.Volume,
     }),
   };
 }

@@ -73,6 +73,7 @@ export const createFlags = {
   force: changeFlags.force,
   "force-recreate": toggle("Replace the tasks, even if nothing has changed"),
   "no-recreate": toggle("Do not update services that already exist"),
+  "no-restore-point": changeFlags["no-restore-point"],
   scale: list("Override the number of replicas (format: SERVICE=NUMBER)", {}, checkScale),
   yes: toggle("Answer yes to every question, including whether to send untracked files", { short: "y" }),
 };

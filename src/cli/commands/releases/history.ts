@@ -1,7 +1,8 @@
 // `skep stack history`: the releases of a stack, newest first.
 
-import { escapeControls } from "../../../base/index.ts";
-import type { StackHistory, StackRelease } from "../../../docker/index.ts";
+import { escapeControls, listSome } from "../../../base/index.ts";
+import type { RestorePointInfo, StackHistory, StackRelease } from "../../../docker/index.ts";
+import { snapshotTime } from "../../../model/index.ts";
 import { oneArgument, verb } from "../../command.ts";
 import { checkStackName } from "../../deploy/read/files.ts";
 import { CliError } from "../../errors.ts";
@@ -41,8 +42,26 @@ export function stackHistoryText(stack: string, found: StackHistory, nowMs: numb
   const none =
     found.Releases.length === 0 ? ["The next 'skep stack deploy' that changes a service will create a release."] : [];
   const end = found.Preview ? [`Preview: ${stateText(found, nowMs)}. Its volumes are deleted with it.`] : [];
-  const notes = [...none, ...historyNotes(found), ...end].map((line) => `${escapeControls(line)}\n`);
+  const notes = [...none, ...found.Releases.flatMap(pointNotes), ...historyNotes(found), ...end].map(
+    (line) => `${escapeControls(line)}\n`,
+  );
   return notes.length === 0 ? table : `${table}\n${notes.join("")}`;
+}
+
+function pointNotes({ Number: number, RestorePoints = [], Changed, RollbackTo }: StackRelease): readonly string[] {
+  // Its deploy has ended before the first change, so no rollback uses the points.
+  if (Changed.length === 0 && !RollbackTo) return [];
+  const stateOf = ({ State, Time = "", Error: error }: RestorePointInfo): string =>
+    error
+      ? `not saved, because ${error}`
+      : `${snapshotTime(Date.parse(Time))}${State === "saved" ? "" : ", uploading"}`;
+  return [...Map.groupBy(RestorePoints, stateOf)].map(([state, points]) => {
+    const names = listSome(
+      points.map(({ Volume, Copy }) => Copy ?? Volume),
+      shownServicesMax,
+    );
+    return `Restore point of release ${number - 1}: ${names} (${state}).`;
+  });
 }
 
 function listing(stack: string, nowMs: number, isWhole: boolean): Listing<StackRelease> {

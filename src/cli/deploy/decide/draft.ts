@@ -219,6 +219,7 @@ function dryRunSpec(
 /** Each update runs a job again. So a job that has completed gets no update for a new login alone. */
 function stateCauses(service: Service, { auth }: Candidate, facts: DraftFacts): readonly string[] {
   const { Spec, ServiceStatus, UpdateStatus } = service;
+  if (facts.convergences.get(service.ID)?.Undone) return ["a rollback has restored the data from before its last run"];
   if (
     isJob(Spec) &&
     facts.convergences.get(service.ID)?.Reason !== "scheduled" &&

@@ -20,6 +20,8 @@ export interface ProjectPlan extends Findings {
   readonly operations: readonly Operation[];
   /** The IDs of the secrets and configs that exist already, by `payloadKey`. */
   readonly payloadIds?: ReadonlyMap<string, string>;
+  /** Whether the data is saved first, if the leader finds that the deploy may migrate it. */
+  readonly takesPoint?: boolean;
 }
 
 export type Operation = { readonly name: string; readonly reasons: readonly string[] } & (

@@ -100,7 +100,8 @@ export function planDeploy(
       : [...missingImageLines(services), ...orphanWarning(staying, request)]),
     ...deployed.flatMap(({ plan }) => plan.Warnings.filter((text) => text.startsWith(lostProtectionPhrase))),
   ];
-  return { name: file.name, operations, warnings, refusals, payloadIds: resources.ids };
+  const takesPoint = request.command !== "run" && !request.flags["no-restore-point"];
+  return { name: file.name, operations, warnings, refusals, payloadIds: resources.ids, takesPoint };
 }
 
 /** Adds the deferred parts if the service changes anyway. A change of its replicas alone must stay just that. */

@@ -1295,7 +1295,11 @@ export interface BackupSettings {
     | string
     | undefined;
   /** The backups include the paths that projects mount from checkouts on the nodes. Absent: they do. */
-  readonly savesCheckouts?: boolean | undefined;
+  readonly savesCheckouts?:
+    | boolean
+    | undefined;
+  /** The cron pattern for everything without the label `skep.backup`. Absent: daily. */
+  readonly schedule?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -8813,6 +8817,7 @@ function createBaseBackupSettings(): BackupSettings {
     verify: undefined,
     replacedBy: undefined,
     savesCheckouts: undefined,
+    schedule: undefined,
   };
 }
 
@@ -8841,6 +8846,9 @@ export const BackupSettings = {
     }
     if (message.savesCheckouts !== undefined) {
       writer.uint32(64).bool(message.savesCheckouts);
+    }
+    if (message.schedule !== undefined) {
+      writer.uint32(11682).string(message.schedule);
     }
     writeUnknown(message, writer);
     return writer;
@@ -8912,6 +8920,13 @@ export const BackupSettings = {
 
           message.savesCheckouts = reader.bool();
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.schedule = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -8940,6 +8955,7 @@ export const BackupSettings = {
     message.verify = object.verify ?? undefined;
     message.replacedBy = object.replacedBy ?? undefined;
     message.savesCheckouts = object.savesCheckouts ?? undefined;
+    message.schedule = object.schedule ?? undefined;
     return message;
   },
 };

@@ -56,6 +56,32 @@ export interface Release {
     | undefined;
   /** The names of the services that its deploy had yet to send when it ended. */
   readonly pending: readonly string[];
+  /** The data as it was before this release changed it. */
+  readonly points: readonly RestorePoint[];
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** One volume or directory at one instant. Without `snapshot`, `aside` and `error`, the leader is still working on it. */
+export interface RestorePoint {
+  readonly volume: string;
+  /** Absent: no consistent copy exists yet. */
+  readonly at:
+    | Timestamp
+    | undefined;
+  /** The node that has the copy. */
+  readonly nodeId: string;
+  /** The transfer whose staging copy has the files until they are uploaded. */
+  readonly run: string;
+  /** restic's id. */
+  readonly snapshot?:
+    | string
+    | undefined;
+  /** The set-aside copy with the data that a rollback has replaced. Empty: there were no files. */
+  readonly aside?:
+    | string
+    | undefined;
+  /** Why the point does not exist. */
+  readonly error?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -164,12 +190,12 @@ export interface RunningRollback {
 }
 
 export interface RollbackStep {
-  /** `restore` for a secret or config. `create`, `update` or `remove` for a service. */
+  /** `restore` for a secret, config or volume. `create`, `update`, `start` or `remove` for a service. */
   readonly action: string;
-  /** `service`, `secret` or `config` */
+  /** `service`, `secret`, `config` or `volume` */
   readonly kind: string;
   readonly name: string;
-  /** The version or the revision to return to, or the service to remove. */
+  /** The version or the revision to return to, the service to start or remove, or the release with the restore point. */
   readonly id: string;
   /** The step waits until these services run. */
   readonly after: readonly string[];
@@ -177,6 +203,8 @@ export interface RollbackStep {
   readonly isLast: boolean;
   /** A user has scaled the service since its last release. */
   readonly keepsReplicas: boolean;
+  /** The rollback has stopped the stack to restore its data, so the step starts its service. */
+  readonly starts?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -290,6 +318,7 @@ function createBaseRelease(): Release {
     files: [],
     awaitsStart: undefined,
     pending: [],
+    points: [],
   };
 }
 
@@ -345,6 +374,9 @@ export const Release = {
     }
     for (const v of message.pending) {
       writer.uint32(11442).string(v!);
+    }
+    for (const v of message.points) {
+      RestorePoint.encode(v!, writer.uint32(11682).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -476,6 +508,13 @@ export const Release = {
 
           message.pending.push(reader.string());
           continue;
+        case 1460:
+          if (tag !== 11682) {
+            break;
+          }
+
+          message.points.push(RestorePoint.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -512,6 +551,128 @@ export const Release = {
     message.files = object.files?.map((e) => DeployedFiles.fromPartial(e)) || [];
     message.awaitsStart = object.awaitsStart ?? undefined;
     message.pending = object.pending?.map((e) => e) || [];
+    message.points = object.points?.map((e) => RestorePoint.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseRestorePoint(): RestorePoint {
+  return {
+    volume: "",
+    at: undefined,
+    nodeId: "",
+    run: "",
+    snapshot: undefined,
+    aside: undefined,
+    error: undefined,
+  };
+}
+
+export const RestorePoint = {
+  encode(message: RestorePoint, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.volume !== "") {
+      writer.uint32(10).string(message.volume);
+    }
+    if (message.at !== undefined) {
+      Timestamp.encode(message.at, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(26).string(message.nodeId);
+    }
+    if (message.run !== "") {
+      writer.uint32(34).string(message.run);
+    }
+    if (message.snapshot !== undefined) {
+      writer.uint32(42).string(message.snapshot);
+    }
+    if (message.aside !== undefined) {
+      writer.uint32(50).string(message.aside);
+    }
+    if (message.error !== undefined) {
+      writer.uint32(58).string(message.error);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RestorePoint {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRestorePoint() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.volume = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.at = Timestamp.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.run = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.snapshot = reader.string();
+          continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.aside = reader.string();
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.error = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RestorePoint>): RestorePoint {
+    return RestorePoint.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RestorePoint>): RestorePoint {
+    const message = createBaseRestorePoint() as any;
+    copyUnknown(object, message);
+    message.volume = object.volume ?? "";
+    message.at = (object.at !== undefined && object.at !== null) ? Timestamp.fromPartial(object.at) : undefined;
+    message.nodeId = object.nodeId ?? "";
+    message.run = object.run ?? "";
+    message.snapshot = object.snapshot ?? undefined;
+    message.aside = object.aside ?? undefined;
+    message.error = object.error ?? undefined;
     return message;
   },
 };
@@ -1200,7 +1361,16 @@ export const RunningRollback = {
 };
 
 function createBaseRollbackStep(): RollbackStep {
-  return { action: "", kind: "", name: "", id: "", after: [], isLast: false, keepsReplicas: false };
+  return {
+    action: "",
+    kind: "",
+    name: "",
+    id: "",
+    after: [],
+    isLast: false,
+    keepsReplicas: false,
+    starts: undefined,
+  };
 }
 
 export const RollbackStep = {
@@ -1225,6 +1395,9 @@ export const RollbackStep = {
     }
     if (message.keepsReplicas !== false) {
       writer.uint32(56).bool(message.keepsReplicas);
+    }
+    if (message.starts !== undefined) {
+      writer.uint32(11680).bool(message.starts);
     }
     writeUnknown(message, writer);
     return writer;
@@ -1286,6 +1459,13 @@ export const RollbackStep = {
 
           message.keepsReplicas = reader.bool();
           continue;
+        case 1460:
+          if (tag !== 11680) {
+            break;
+          }
+
+          message.starts = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1308,6 +1488,7 @@ export const RollbackStep = {
     message.after = object.after?.map((e) => e) || [];
     message.isLast = object.isLast ?? false;
     message.keepsReplicas = object.keepsReplicas ?? false;
+    message.starts = object.starts ?? undefined;
     return message;
   },
 };

@@ -35,7 +35,7 @@ import {
 } from "../../../model/index.ts";
 import { rejoinedNodes } from "../../../scheduler/index.ts";
 import { backupRecordOf, mayWrite, type View } from "../../../store/index.ts";
-import { formerDirectoryOf } from "../../control/index.ts";
+import { formerDirectoryOf, releasesBySnapshot } from "../../control/index.ts";
 import {
   type Archives,
   type Order,
@@ -110,7 +110,12 @@ export class Recovery {
       const snapshots = await this.#snapshotsOf(id, signal);
       if (snapshots.length === 0) this.#choose(id, snapshots, {});
       const latest = this.#restoredOf(id, snapshots) ?? latestSnapshot(withoutIncidental(snapshots));
-      return { Snapshots: snapshots.map(encodeSnapshot), ...(latest && { Latest: latest.id }) };
+      const releases = releasesBySnapshot(this.#modules.store, id);
+      const Snapshots = snapshots.map((each) => {
+        const Releases = releases.get(each.id)?.toReversed();
+        return { ...encodeSnapshot(each), ...(Releases && { Releases }) };
+      });
+      return { Snapshots, ...(latest && { Latest: latest.id }) };
     }, client);
   }
 
@@ -152,6 +157,11 @@ export class Recovery {
         );
       return orders;
     }, client);
+  }
+
+  /** For a restore that the leader has decided on. The volume's data is replaced on its home. */
+  async orderOfSnapshot(volume: string, id: string, signal: AbortSignal): Promise<Omit<RestoreOrder, "moveId">> {
+    return this.#orderOf({ volume, choice: { id }, mayReplace: true }, await this.#snapshotsOf(volume, signal));
   }
 
   dump(volume: string, choice: SnapshotChoice, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
@@ -303,8 +313,9 @@ export class Recovery {
     const node = nodeId === undefined ? chooseNode(store, query) : store.table("node").get(nodeId);
     if (node === undefined) throw new SwarmError("NotFound", `node ${nodeId} is no longer in the swarm`);
     const blocker = blockerForDownload(node, query);
+    const kind = answers.some((each) => each.node.id === node.id && each.copies) ? "FailedPrecondition" : "Unavailable";
     if (blocker !== undefined)
-      throw new SwarmError("FailedPrecondition", `node ${nodeName(node)} cannot store volume ${volume}: ${blocker}`);
+      throw new SwarmError(kind, `node ${nodeName(node)} cannot store volume ${volume}: ${blocker}`);
     const row = requireReplaceable(store, { volume, nodeId: node.id, isHomeOff: true });
     const unfit = blockerForTasks(store, volume, node);
     const isHomeSilent = row !== undefined && row.home !== "" && !isCopyLost(row) && !liveHome(store, row);

@@ -6,6 +6,7 @@ import type { Release, RollbackStep, StackLock } from "../../../gen/skep/v1/rele
 import { lockLeaseMs } from "../../../model/index.ts";
 import {
   ChangeTooLarge,
+  isDataStep,
   LeaderLoop,
   type LoopModules,
   NotLeader,
@@ -144,7 +145,8 @@ export class ReleaseLoop extends LeaderLoop<ReleaseLoopModules> {
     const release = stack.release(lock.release);
     const steps = lock.rollback?.steps ?? [];
     invariant(release !== undefined, "a rollback has its release", { stack: lock.id });
-    const next = this.#unchangedMs(lock) >= stepWaitMaxMs ? overdue : nextOfRollback(stack, release, steps, evaluate());
+    const isOverdue = this.#unchangedMs(lock) >= stepWaitMaxMs && !steps.some(isDataStep);
+    const next = isOverdue ? overdue : nextOfRollback(stack, release, steps, evaluate());
     if ("result" in next) return this.#whileHeld(lock, (tx, held) => endLock(tx, held, next.result, next.error));
     for (const step of next) {
       const refusal = await this.#apply(lock, step);

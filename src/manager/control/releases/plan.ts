@@ -6,6 +6,7 @@ import { type Release, type ReleasedService, RollbackStep } from "../../../gen/s
 import type { ServiceSpec } from "../../../gen/skep/v1/specs.ts";
 import {
   type ChangeFinding,
+  dataRollbackText,
   isActive,
   type PayloadKind,
   payloadUses,
@@ -19,7 +20,7 @@ import {
   siteClaimsOf,
   writtenDataOf,
 } from "../../../model/index.ts";
-import { revisionId, specOf, type View } from "../../../store/index.ts";
+import { revisionId, type StoredPoint, specOf, type View } from "../../../store/index.ts";
 import { keptPayloadWarning, withoutRevoked } from "../payloads/revocations.ts";
 import { servicesUsing } from "../payloads/users.ts";
 import { versionsOf } from "../payloads/versions.ts";
@@ -28,6 +29,7 @@ import type { NodeFacts } from "../volumes/facts.ts";
 import { validateDataChange } from "../volumes/validation.ts";
 import { databaseOf, mayHaveWritten } from "./data.ts";
 import { isAutomaticRun } from "./manual.ts";
+import { planData, pointsAfter } from "./points.ts";
 import { restoredSpec } from "./specs.ts";
 import { memberOf, releaseChanges, type Stack } from "./stack.ts";
 import { type Undo, undoOf } from "./undo.ts";
@@ -41,11 +43,15 @@ export interface RollbackOptions {
   readonly allowed: readonly Risk[];
   /** A failed deploy asks, and no user has seen the plan. */
   readonly isAutomatic: boolean;
+  /** The data returns too, from the restore points. */
+  readonly restoresData?: boolean;
 }
 
 export interface RollbackPlan {
   readonly target: Release;
   readonly steps: readonly PlannedStep[];
+  /** What the steps for volumes restore. */
+  readonly points: readonly StoredPoint[];
   readonly warnings: readonly string[];
   /** The caller refuses the rollback if one of them says so. */
   readonly findings: readonly ChangeFinding[];
@@ -83,7 +89,9 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
     ({ name }) => added.length > 0 && stack.changesSince(target, name).length > 0,
   );
   const needed = new Set(returning.flatMap((each) => needsOf(stack.specOf(each), stack.services.has(each.name))));
-  const parts = [
+  const { points = [], ...data } = options.restoresData ? planData(stack, target, except) : {};
+  const parts: readonly Part[] = [
+    { ...data, steps: points.map(dataStep) },
     ...added.filter(isIncluded).map((service) => planRemoval(stack, service, needed)),
     ...target.services
       .filter(isIncluded)
@@ -91,7 +99,9 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
         undo?.undone.has(member.name) === false ? planUnsent(stack, member, undo) : planReturn(inputs, member),
       ),
   ];
-  const steps = new Map(parts.flatMap(({ steps = [] }) => steps).map((step) => [`${step.action} ${step.id}`, step]));
+  const steps = new Map(
+    parts.flatMap(({ steps = [] }) => steps).map((step) => [`${step.action} ${step.id} ${step.name}`, step]),
+  );
   const warnings = [
     ...(target.result === "converged" ? [] : [`Release ${target.number} did not converge when it was deployed.`]),
     ...(undo?.overtaken.map((name) => `${name} is not rolled back, because it was changed during the deploy.`) ?? []),
@@ -99,7 +109,13 @@ export function planRollback(stack: Stack, options: RollbackOptions, facts: Node
     ...new Set(parts.flatMap(({ warnings = [] }) => warnings)),
   ];
   const findings = validateSteps(inputs, [...steps.values()]);
-  return { target, warnings, findings, steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)) };
+  return {
+    target,
+    points,
+    warnings,
+    findings,
+    steps: [...steps.values()].sort((a, b) => Number(a.isLast) - Number(b.isLast)),
+  };
 }
 
 function findTarget(stack: Stack, to: number | undefined): Release {
@@ -316,14 +332,29 @@ function validateSteps(
   });
 }
 
-function migrationWarnings({ stack, target }: Inputs): readonly string[] {
-  const later = stack.releases.filter(({ number }) => number > target.number);
+function dataStep({ volume, release }: StoredPoint): PlannedStep {
+  return step({ action: "restore", kind: "volume", name: volume, id: release.id }, [
+    `as before release ${release.number}`,
+  ]);
+}
+
+function migrationWarnings({ stack, target, restoresData, isAutomatic }: Inputs): readonly string[] {
+  const points = pointsAfter(stack, target);
+  const savedAt = restoresData ? Math.min(...points.map(({ release }) => release.number)) : Infinity;
+  const later = stack.releases.filter(({ number }) => number > target.number && number < savedAt);
   const ran = later.flatMap((release) => release.changed.flatMap((name) => memberOf(release, name) ?? []));
   const changed = [...stack.services.values()].filter(({ name }) => stack.changesSince(target, name).length > 0);
-  const names = new Set([...ran, ...changed].filter((each) => stack.runsOnce(each)).map(({ name }) => name));
-  return [...names].map(
-    (name) => `${name} has run since release ${target.number}. If it migrated data, the rollback does not undo that.`,
+  const names = new Set(
+    [...ran, ...(restoresData ? [] : changed)].filter((each) => stack.runsOnce(each)).map(({ name }) => name),
   );
+  // A failed deploy names the command itself, after its rollback.
+  const isOffered = !restoresData && !isAutomatic && points.length > 0 && points.every(({ error }) => !error);
+  return [
+    ...[...names].map(
+      (name) => `${name} has run since release ${target.number}. If it migrated data, the rollback does not undo that.`,
+    ),
+    ...(isOffered ? [dataRollbackText(stack.name, target.number)] : []),
+  ];
 }
 
 function step(fields: Partial<PlannedStep>, changes: readonly string[] = []): PlannedStep {

@@ -4,7 +4,7 @@ import { listSome } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { Release, RollbackStep } from "../../../gen/skep/v1/releases.ts";
 import { isStopped, type ReleaseResult } from "../../../model/index.ts";
-import { ownersOf } from "../../../store/index.ts";
+import { isDataStep, ownersOf } from "../../../store/index.ts";
 import { isMinor, type Stack } from "./stack.ts";
 
 /** `running`: all tasks run, but not for long yet, or a site is not ready yet. */
@@ -48,6 +48,8 @@ export function nextOfRollback(
   steps: readonly RollbackStep[],
   evaluate: ServiceEvaluator,
 ): readonly RollbackStep[] | Conclusion {
+  // `DataRollbacks` carries these out first.
+  if (steps.some(isDataStep)) return [];
   const early = steps.filter(({ isLast }) => !isLast);
   if (early.length === 0) {
     const conclusion = conclusionOf(stack, release, evaluate);

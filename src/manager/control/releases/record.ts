@@ -20,6 +20,8 @@ import { withReplaced } from "./undo.ts";
 
 /** @limit Stacks: releases in `stack history`, besides the last two that converged */
 const releasesKept = 10;
+/** @limit Stacks: older releases that stay for their restore points */
+const pointsKept = 5;
 
 /** Runs one write of the lock's holder, and adds the services that it changes to the holder's release. */
 export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T): T {
@@ -40,6 +42,8 @@ export function recordWrite<T>(tx: Transaction, lock: StackLock, write: () => T)
     const old = before.services.get(name);
     const now = after.services.get(name);
     if (returned.includes(name)) return false;
+    // The same job migrates the data again after a rollback has restored it.
+    if (now && before.release(lock.release)?.points[0] && after.runsOnce(now)) return true;
     return lock.rollback || !old || !now || releaseChanges(before.specOf(old), after.specOf(now)).length > 0;
   });
   const changed = [...new Set([...respecified, ...ofSites])];
@@ -119,7 +123,9 @@ export function openRelease(tx: Transaction, stack: Stack, lock: StackLock, targ
     services: present.map((each) => memberFor(each, lock)),
     ...(target && { rollbackTo: target.number, previous: target.previous }),
   });
-  for (const { id } of surplus(releasesOf(tx, stack.name))) tx.delete("release", id);
+  // The step for a volume names the release with its restore point.
+  const named = new Set(lock.rollback?.steps.map(({ id }) => id));
+  for (const { id } of surplus(releasesOf(tx, stack.name))) if (!named.has(id)) tx.delete("release", id);
   return release;
 }
 
@@ -219,7 +225,11 @@ function addRelease(tx: Transaction, stack: string, fields: Partial<Release> & {
 function surplus(newestFirst: readonly Release[]): readonly Release[] {
   const newest = newestFirst[0];
   const good = newestFirst.find(({ result }) => result === "converged");
-  const needed = [good?.number, good?.previous, newest?.rollbackTo];
+  const saving = newestFirst.filter(({ points, changed, rollbackTo }) => points[0] && changed[0] && !rollbackTo);
+  const ofPoints = saving.slice(0, pointsKept).flatMap(({ number }) => [number, number - 1]);
+  // The first of many failed deploys has the data of the good release.
+  const ofGood = saving.findLast(({ number }) => number > (good?.number ?? Infinity));
+  const needed = [ofGood?.number, good?.number, good?.previous, newest?.rollbackTo, ...ofPoints];
   return newestFirst.slice(releasesKept).filter(({ number }) => !needed.includes(number));
 }
 

@@ -4,8 +4,8 @@ import { type Clock, newId, type Random, SwarmError, wallTime } from "../../../b
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import type { RollbackStep } from "../../../gen/skep/v1/releases.ts";
 import { PayloadSpec, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
-import { deepEqual, isJob, isStopped, type PayloadKind, stackOf, withStop } from "../../../model/index.ts";
-import { nameKey, revisionOf, type Transaction } from "../../../store/index.ts";
+import { deepEqual, isJob, isStopped, type PayloadKind, stackOf, withoutStop, withStop } from "../../../model/index.ts";
+import { isDataStep, nameKey, revisionOf, type Transaction } from "../../../store/index.ts";
 import { checkNetworksExist, createNetwork } from "../networks/networks.ts";
 import { outdatedServices, updateServices } from "../payloads/move.ts";
 import { isRevokedVersion, withoutRevoked } from "../payloads/revocations.ts";
@@ -70,10 +70,15 @@ export function applyStep(
   modules: StepModules,
   mayBeStopped = true,
 ): Forgotten {
+  if (isDataStep(step)) return [];
   if (step.kind === "secret" || step.kind === "config") restorePayload(tx, new Stack(tx, stack), step.kind, step);
   else if (step.action === "remove") {
     const service = memberNamed(tx, stack, step.name);
     if (service?.id === step.id && !service.isPlaceholder) return removeService(tx, service);
+  } else if (step.action === "start") {
+    const service = tx.table("service").get(step.id);
+    const started = service && withoutStop(service, storedSpecOf(tx, service), modules.clock.now());
+    if (started) tx.put("service", { ...started, specVersion: tx.version + 1 });
   } else restore(tx, stack, step, modules, mayBeStopped);
   return [];
 }
@@ -96,7 +101,7 @@ function restore(
   const member = memberNamed(tx, stack, step.name);
   const service = member?.isPlaceholder ? undefined : member;
   // A rollback starts nothing, so a user can stop a harmful release and go back before the next start.
-  const staysStopped = service ? isStopped(service) : mayBeStopped && new Stack(tx, stack).isStopped;
+  const staysStopped = !step.starts && (service ? isStopped(service) : mayBeStopped && new Stack(tx, stack).isStopped);
   const stored = tx.table("revision").get(step.id)?.spec;
   if (!stored || (step.action === "update" && !service)) throw new SwarmError("NotFound", "it was removed");
   // `compose down` has removed the stack's networks, and `up` has created only those that the newer file has.
@@ -111,6 +116,7 @@ function restore(
   else createService(tx, newId(modules.random), spec, wallTime(nowMs), { isRollback: true });
   const [row] = tx.table("service").by("name", nameKey(step.name));
   if (row && staysStopped && !isStopped(row)) tx.put("service", withStop(row, spec, nowMs));
+  if (row && step.starts) tx.put("service", withoutStop(row, spec, nowMs));
 }
 
 function returnToSpec(tx: Transaction, service: Service, spec: ServiceSpec, nowMs: number): void {

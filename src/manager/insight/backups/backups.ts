@@ -15,11 +15,13 @@ import {
   type Note,
   nextRunMs,
   savesCheckouts,
+  stackOf,
   verifyModeOf,
 } from "../../../model/index.ts";
 import {
   type BackupPlan,
   backupPlansOf,
+  defaultScheduleOf,
   dumpedVolumeOf,
   hasUnconfirmedData,
   nodeNameById,
@@ -33,13 +35,15 @@ import { unsavedData, unsavedOfService } from "./unsaved-data.ts";
 const dayMs = 86_400_000;
 const namesMax = 5;
 
-/** `names`: only these, and nothing about unsaved data. */
+/** `names`: only these volumes and projects, and nothing about unsaved data. */
 export function listBackups(view: View, nowMs: number, names?: readonly string[]): BackupList {
   const settings = view.cluster?.backups;
   const State = settings === undefined ? "off" : settings.isSuspended ? "suspended" : "on";
   const plans = backupPlansOf(view);
-  const shown = plans.filter(
-    ({ id, record, pattern }) => names?.includes(id) ?? (record.last || (settings && pattern)),
+  const isListed = ({ record, pattern }: BackupPlan) => record.last || (settings && pattern);
+  const projects = names?.filter((name) => !plans.some(({ id }) => id === name));
+  const shown = plans.filter((plan) =>
+    names ? names.includes(plan.id) || (isListed(plan) && projects?.includes(projectOf(view, plan))) : isListed(plan),
   );
   const paths = names === undefined ? unsavedPaths(view, plans) : [];
   return {
@@ -51,6 +55,10 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
     ...(names === undefined && { Unsaved: unsavedData(view, plans) }),
     ...(paths.length > 0 && { UnsavedPaths: paths }),
   };
+}
+
+function projectOf(view: View, { service, row, checkout }: BackupPlan): string {
+  return (service && stackOf(specOf(view, service))) || (row?.stack ?? checkout?.stack ?? "");
 }
 
 export function areBackupsOn({ cluster }: View): boolean {
@@ -75,14 +83,16 @@ function backupStatusOf(view: View, plan: BackupPlan, nowMs: number): BackupStat
   const nextMs = pattern && nextRunMs(record, pattern, nowMs);
   const cleanupFailure = record.forgetFailure || check?.pruneFailure;
   const test = check?.restoreTest;
+  const stack = projectOf(view, plan);
   const isChecked = check && (check.hasRun || check.quarter > 0 || check.failure !== "" || check.hasReadAll);
   return {
     Name: id,
     ...(row?.home && { Node: view.table("node").get(row.home) ? nodeNameById(view, row.home) : row.hostname }),
     ...(checkout?.nodeId && { Node: nodeNameById(view, checkout.nodeId) }),
     ...(service && { Service: service.name }),
+    ...(stack && { Stack: stack }),
     State: stateOf({ ...plan, pattern }, nowMs),
-    Schedule: labels[backupSchedule.name] ?? backupDefaults.schedule,
+    Schedule: labels[backupSchedule.name] ?? (row ? defaultScheduleOf(view) : backupDefaults.schedule),
     KeepDays: Math.round(keepMs / dayMs),
     Generation: record.generation,
     ...(last && {
@@ -161,7 +171,7 @@ export function backupNote(view: View, service: Service): Note | undefined {
   if (schedule === "off") return note("waiting", "off", "Its volumes are not backed up.");
   const dumped = dumpedVolumeOf(spec, service.id, 1);
   const names = volumes.map((id) => (id === dumped ? `${id} (as a dump)` : id));
-  const when = schedule?.text ?? backupDefaults.schedule;
+  const when = schedule?.text ?? defaultScheduleOf(view);
   const keep = backupKeep.of(spec) ?? backupDefaults.keepMs;
   const sentences = [
     ...(names.length > 0

@@ -10,7 +10,7 @@ import {
   specOf,
   type View,
 } from "../../../store/index.ts";
-import { chosenPortWarnings } from "../../control/index.ts";
+import { chosenPortWarnings, isJobUndone } from "../../control/index.ts";
 import { activityOfService } from "../activity.ts";
 import { convergenceOf } from "../convergence.ts";
 import { diskWaitWarnings } from "../disk-waits.ts";
@@ -45,6 +45,7 @@ export function convergenceWithWarnings(view: View, service: Service, nowMs: num
     ...(Start && { Start }),
     ...(Activity && { Activity }),
     ...(start && { StartsWithData: true }),
+    ...(isJobUndone(view, service) && { Undone: true }),
     ...(Warnings.length > 0 && { Warnings }),
     ...(FinalWarnings.length > 0 && { FinalWarnings }),
     ...(Hints.length > 0 && { Hints }),

@@ -119,6 +119,17 @@ export class Archives implements VolumeArchives {
     return explained(this.follow(work, signal), () => restore);
   }
 
+  /** One try of a restore that has no client. The caller discards the staging copies after the last try. */
+  restoreTogether(orders: readonly RestoreOrder[], beforeInstall: () => Promise<void>, signal: AbortSignal) {
+    for (const { volume, nodeId } of orders) requireHarmlessRestore(this.#modules.store, volume, nodeId);
+    const restore = new GroupRestore(orders, this.#modules);
+    const volumes = orders.map(({ volume }) => volume);
+    const reporter = { signal, progress: () => {}, send: () => Promise.resolve() };
+    return this.locks.during(volumes, () =>
+      this.recorded("restore", volumes, orders[0]?.nodeId ?? "", restore.attempt(reporter, beforeInstall)),
+    );
+  }
+
   convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>> {
     const ids = [conversion.directory, conversion.volume];
     return this.follow(

@@ -23,8 +23,8 @@ interface Member {
 export class GroupRestore {
   readonly #members: readonly Member[];
   readonly #modules: RestoreModules;
+  #beforeInstall: (() => Promise<void>) | undefined;
 
-  /** All members have the same node. */
   constructor(orders: readonly RestoreOrder[], modules: RestoreModules) {
     this.#modules = modules;
     this.#members = orders.map((order) => ({
@@ -35,6 +35,16 @@ export class GroupRestore {
     }));
   }
 
+  /**
+   * For a caller whose `beforeInstall` keeps all tasks stopped. Each member is then recorded as soon as it is installed.
+   * The caller cleans up, so it can repeat the rest.
+   */
+  attempt(reporter: ProgressReporter, beforeInstall: () => Promise<void>): Promise<void> {
+    this.#beforeInstall = beforeInstall;
+    return this.#restore(roundsOf(this.#members), reporter);
+  }
+
+  /** All members must have the same node. */
   async run(reporter: ProgressReporter): Promise<ArchiveResult> {
     const { copier, jobs, log, signal: leadership } = this.#modules;
     const nodeId = this.#members[0]?.order.nodeId ?? "";
@@ -58,6 +68,7 @@ export class GroupRestore {
 
   async #restore([round, ...later]: readonly (readonly Member[])[], reporter: ProgressReporter): Promise<void> {
     const { writer } = this.#modules;
+    if (round === undefined && this.#beforeInstall) return;
     if (round === undefined)
       return writer.update((tx) => {
         for (const { installed } of this.#members) installed?.record(tx);
@@ -65,9 +76,13 @@ export class GroupRestore {
     await this.#download(round, reporter);
     // The files at the path of an inner directory have just come with the outer one.
     await Promise.all(round.flatMap(({ order, depth }) => (depth === 0 && order.source.confirm?.()) || []));
+    await this.#beforeInstall?.();
     await writer.update((tx) => this.#expectCopies(tx));
     const install = async (): Promise<void> => {
-      for (const member of round) if (member.install) member.installed = await member.install();
+      for (const member of round) {
+        if (member.install) member.installed = await member.install();
+        if (member.installed && this.#beforeInstall) await writer.update(member.installed.record);
+      }
       await this.#restore(later, reporter);
     };
     await round.reduce(

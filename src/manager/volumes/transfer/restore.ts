@@ -51,6 +51,8 @@ export interface RestoreOrder extends RestoreTarget {
   readonly source: RestoreSource;
   /** The volume is new, and has the data of another. */
   readonly isCopy?: boolean;
+  /** Runs in the transaction that records the restore. `aside`: the copy with the replaced files, or "". */
+  readonly onRecord?: (tx: Transaction, aside: string) => void;
   /** Present: the volume's files are deleted first, unless this throws because the source would not come back. */
   readonly beforeErase?: ((staging: Staging, reporter: ProgressReporter) => Promise<void>) | undefined;
 }
@@ -118,7 +120,11 @@ export class Restore {
 
   /** Fills the staging copy of a group's member, and returns the step that gives it the volume's name. */
   async stage(reporter: ProgressReporter): Promise<() => Promise<Installed>> {
-    const filled = await this.#fill(await this.#prepare(reporter.signal), reporter);
+    const target = await this.#prepare(reporter.signal);
+    // An earlier try with this ID has installed its copy, so the node only repeats its answer.
+    const filled = target.isInstalled
+      ? { labels: {}, hasFiles: false, size: undefined, warnings: [] }
+      : await this.#fill(target, reporter);
     return () => this.#rename(filled, reporter.signal);
   }
 
@@ -259,6 +265,7 @@ export class Restore {
     tx.put("volume", { ...next, copy, keptAt, restoredHostnames });
     const { snapshot, listed } = this.#order.source;
     raiseGeneration(tx, id, home, { snapshot, listed, diskBytes: size?.bytes });
+    this.#order.onRecord?.(tx, aside);
   }
 
   /** Replicas give a volume no home, so any other node may have a copy of their files. */

@@ -58,6 +58,9 @@ function bodiesFor(count: number): Readonly<Record<string, Readonly<Record<strin
       remove: { Remove: changed.map(({ Service }) => Service), Services: [] },
     },
     "/skep/v1/stacks/{id}/data-plan": { update: { Services: changed.map(({ Spec }) => Spec) } },
+    "/skep/v1/stacks/{id}/restore-point-plan": {
+      update: { Sent: changed.map(({ Spec }) => ({ Spec, Changed: true, NewImage: true })) },
+    },
     "/skep/v1/stacks/{id}/rollback-plan": {
       "to changed services": { To: 2 },
       "to other services": { To: 1, Force: true },

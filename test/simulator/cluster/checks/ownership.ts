@@ -177,6 +177,8 @@ const owners: Readonly<
       precedesRefusal: ["control"],
       awaitsStart: ["control"],
       pending: ["control"],
+      // The transaction that records a restore also ends its step of a rollback.
+      points: ["control", "backups", "mover"],
       previous: ["control"],
       files: ["control"],
     },
@@ -248,7 +250,7 @@ const owners: Readonly<
       origin: ["control"],
       release: ["control"],
       deploy: ["control"],
-      rollback: ["control"],
+      rollback: ["control", "mover"],
       since: ["control"],
       declared: ["control"],
     },

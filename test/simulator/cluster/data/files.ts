@@ -47,7 +47,7 @@ export function simVolumeFiles(disk: VolumeDisk, program: SimProgram): VolumeFil
     scan: async (volume, step) => {
       const digest = digestOf((await slowly(volume, step)).content);
       listings.set(step.order.pass, digest);
-      const isSame = listings.get(step.order.base) === digest;
+      const isSame = step.order.base !== "" && listings.get(step.order.base) === digest;
       return { runs: isSame ? [] : [{ scope: SendScope.TREE, hasHoles: false, isMostlyHoles: false }] };
     },
     snapshot: (volume, staging, step, whileStill) =>
