@@ -1,5 +1,5 @@
-// Drafts the change of one service, with the dry run that the leader must try for it. Only the leader can tell whether
-// two specs differ, and what a change would do. Pure.
+// Builds the create or update request for one service of a deploy, and a variant of it for the leader's dry run. Only
+// the leader can tell whether two specs differ, and what a change would do. Pure.
 
 import {
   type Convergence,

@@ -1,4 +1,11 @@
-// Decides what comes next for an open release: steps of its rollback, its result, or more waiting. Pure.
+// Decides what comes next for an unfinished release: more steps of its rollback, its result, or more waiting. Pure.
+//
+// For example, a rollback restores `db`, restores `web`, which depends on `db`, and removes the newer service `cache`:
+//
+// 1. `nextOfRollback` returns the step for `db`, and then no step while its tasks start.
+// 2. Once `db` is running, it returns the step for `web`. If `db` fails, it returns the result `failed` instead.
+// 3. The removal of `cache` is marked `isLast`, and is returned only when the other services have converged.
+// 4. With no step left, it returns the result `converged`.
 
 import { listSome } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,14 @@
-// Writes the rows of releases: opens one with a deploy's first change, follows its services, and stores its result.
+// Writes a stack's release history while a deploy or a rollback holds the stack's lock.
+//
+// For example, `shop` is at release 4, and a user has since changed its service `api` by hand:
+//
+// 1. A deploy updates `web`. `recordWrite` sees its first change, and calls `openRelease`.
+// 2. No release has the present state, so that is stored first, as release 5. The deploy gets release 6, `deploying`.
+// 3. Each later write of the deploy adds its service to release 6.
+// 4. `endLock` stores the result, such as `converged`. If the CLI is killed before it has sent all services, the result
+//    is `interrupted`.
+//
+// A deploy that changes nothing makes no release, unless it fails: then `recordRefusal` stores that.
 
 import { type Service, TaskState } from "../../../gen/skep/v1/objects.ts";
 import type { DeployedFiles } from "../../../gen/skep/v1/projects.ts";

@@ -1,7 +1,8 @@
-// The backups and restores of this leader. They live in memory, so they end with the leadership.
+// Runs the leader's side of volume backups and restores. They exist only in memory, so they end with the leadership, or
+// when the client closes the response.
 //
-// A snapshot is a staging copy on the volume's own node. A restore is PREPARE, UNPACK, COMMIT and
-// INSTALL. Closing the answer ends the work.
+// A backup in `snapshot` mode reads a staging copy on the volume's own node. A restore consists of the steps PREPARE,
+// UNPACK, COMMIT and INSTALL.
 
 import { childController, listSome, newId, SwarmError, Upload, type UploadPiece } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,14 @@
-// Makes sure that the running process enforces the passwords and address lists that it should.
+// Keeps a protected site closed when the running HAProxy cannot enforce its access rules.
+//
+// For example, a user adds a password to the public site `a.test`:
+//
+// 1. The daemon starts a new HAProxy process, which fails. The old process keeps serving `a.test` without the password.
+// 2. `closingCommands` compares the new access rules with the list in the old process's directory, and finds one
+//    missing.
+// 3. It returns a `del map` command for each route of `a.test`. The site then responds with 404, but still serves ACME
+//    challenges.
+//
+// After a successful reload, `lacksBcrypt` logs in with a known password, to detect an HAProxy that cannot verify any.
 
 import { readFile } from "node:fs/promises";
 import { get } from "node:http";
