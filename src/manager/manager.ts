@@ -5,11 +5,11 @@ import type { Message } from "../gen/skep/raft/v1/messages.ts";
 import type { Membership } from "../gen/skep/raft/v1/raft.ts";
 import type { Quorum } from "../model/index.ts";
 import { RaftMember, type RaftModules, type RaftOptions, type RaftStatus, type StateMachine } from "../raft/index.ts";
-import { clusterLevel, isLeadershipLost, oldestRunningLevel, Store, type Writer } from "../store/index.ts";
+import { isLeadershipLost, migrate, Store, type Writer } from "../store/index.ts";
 import { claimWaitMs, dataHoldOf, removeDeadLocks } from "./backups/index.ts";
 import { bootstrapSwarm, type NewSwarm } from "./bootstrap.ts";
 import type { KeyPair, Pki } from "./ca/index.ts";
-import { type Control, fillProtection, type ManagerStatuses } from "./control/index.ts";
+import { type Control, defaultIngress, type ManagerStatuses } from "./control/index.ts";
 import type { ManagerFiles, ManagerHost } from "./host-modules.ts";
 import { ImageReplica } from "./images/index.ts";
 import { exposeData, watchProblems } from "./insight/index.ts";
@@ -24,7 +24,6 @@ import {
   PeerActivity,
   QuorumWatch,
   raftTickSettings,
-  raiseLevel,
   removeOtherMembers,
   StateAge,
   snapshotSettings,
@@ -402,11 +401,8 @@ export class Manager {
     if (newSwarm && this.store.cluster === undefined) {
       await bootstrapSwarm(newSwarm, { raftId, addr }, writer, this.#modules.random);
     }
-    // The loops write the fields of every level up to this one unconditionally.
-    if (clusterLevel(this.store.cluster) < oldestRunningLevel) {
-      await writer.update((tx) => raiseLevel(tx, newId(this.#modules.random), oldestRunningLevel));
-    }
-    await fillProtection(this.store, writer);
+    const { random, log } = this.#modules;
+    await migrate(this.store, writer, { newIngress: () => defaultIngress(newId(random)), log });
     if (!forceNewCluster || this.#hasRemovedOthers) return;
     await removeOtherMembers(this.#self, writer);
     this.#hasRemovedOthers = true;

@@ -1,7 +1,6 @@
 // The record of a project, and the config that stands for it. Removing that config makes the managers forget the
-// project. Format 7 has a part of the record in its label.
+// project.
 
-import { isRecord, tryParseJson } from "../base/index.ts";
 import { networkRowHash } from "./networks/rows.ts";
 
 export const projectLabel = "skep.stack.record";
@@ -39,45 +38,3 @@ export function recordExcess({ dependencies, volumes, externalObjects }: Declare
   if (volumes > projectVolumesMax) return `more than ${projectVolumesMax} volumes`;
   return externalObjects > projectVolumesMax ? `more than ${projectVolumesMax} external objects` : undefined;
 }
-
-export interface ProjectLabel {
-  readonly images: readonly LabelledImage[];
-  readonly sent: readonly string[];
-  readonly accepted: readonly string[];
-  readonly hadDefaults?: boolean;
-}
-
-export interface LabelledImage {
-  /** The image as the Compose file names it. */
-  readonly tag: string;
-  readonly image: string;
-  readonly platforms: readonly { readonly Architecture?: string; readonly OS?: string }[];
-  /** What the services ran at the time. A service with any other build got it later, and keeps it. */
-  readonly replaces: readonly string[];
-}
-
-/** Any deployer can write the label, so whatever has the wrong type is left out. */
-export function parseProjectLabel(text = ""): ProjectLabel {
-  const json = tryParseJson(text);
-  const { images, sent, accepted, hadDefaults } = isRecord(json) ? json : ({} as Readonly<Record<string, unknown>>);
-  return {
-    images: listOf(images)
-      .filter(isRecord)
-      .map((each) => ({
-        tag: textOf(each["tag"]),
-        image: textOf(each["image"]),
-        platforms: listOf(each["platforms"])
-          .filter(isRecord)
-          .map((platform) => ({ Architecture: textOf(platform["Architecture"]), OS: textOf(platform["OS"]) })),
-        replaces: listOf(each["replaces"]).map(textOf),
-      }))
-      .filter(({ image }) => image !== ""),
-    sent: listOf(sent).map(textOf).filter(Boolean),
-    accepted: listOf(accepted).map(textOf).filter(Boolean),
-    ...(hadDefaults === true && { hadDefaults }),
-  };
-}
-
-const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value.slice(-projectEntriesMax) : []);
-// Half of a surrogate pair would not survive the log, so the managers' rows would differ.
-const textOf = (value: unknown): string => (typeof value === "string" ? value.replace(/\p{Cs}/gu, "\ufffd") : "");

@@ -78,7 +78,7 @@ export function replacementOf(task: Task): Replacement | undefined {
 
 /** The id of the task whose place this task takes. Empty for the first task of a slot. */
 export function replacedIdOf(task: Task | undefined): string {
-  return task?.replacement?.of ?? task?.restart?.replaces ?? "";
+  return task?.replacement?.of ?? "";
 }
 
 /** The node for which a rebalance made the task. */
@@ -86,25 +86,10 @@ export function targetNodeOf(task: Task | undefined): string | undefined {
   return task?.targetNodeId;
 }
 
-/** The task as a replacement. It also gets the fields that agents, and managers of the formats 1 to 3, read. */
-export function asReplacement(row: Task, replacement: Replacement): Task {
-  const { isCanary: _, ...task } = row;
-  const restart = task.restart && { ...task.restart, replaces: replacement.of };
-  return { ...task, replacement, restart, ...(replacement.cause === "canary" && { isCanary: true }) };
+export function asReplacement(task: Task, replacement: Replacement): Task {
+  return { ...task, replacement, restart: task.restart && { ...task.restart, replaces: replacement.of } };
 }
 
 function causeOf(task: Task): ReplacementCause | undefined {
-  const stored = task.replacement?.cause as ReplacementCause | "addresses" | undefined;
-  return stored === "addresses" ? "update" : (stored ?? inferredCause(task));
-}
-
-/**
- * The cause of a task that stores none: an older release's restart, or a task that was written below format 4. An
- * outage, a move and a drain need no inference, because their rules look at the old task.
- */
-function inferredCause(task: Task): ReplacementCause | undefined {
-  if (task.isCanary) return "canary";
-  if (task.targetNodeId !== undefined) return "rebalance";
-  if (!task.restart?.replaces) return undefined;
-  return task.restart.backoffMs > 0 ? "restart" : "update";
+  return task.replacement?.cause as ReplacementCause | undefined;
 }

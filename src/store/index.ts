@@ -12,7 +12,7 @@
  * Start at store.ts; draft.ts implements transactions, watch.ts notifies loops of commits, schema.ts lists the tables.
  */
 
-export { confinementOf, markServices, serviceConfinement } from "./access.ts";
+export { confinementOf, serviceConfinement } from "./access.ts";
 export { addressCapacity, usesAtLeastAddresses, virtualAddressesOf } from "./addresses.ts";
 export {
   type AgentFeature,
@@ -111,6 +111,7 @@ export { LeaderLoop } from "./leader-loop.ts";
 export { isLeadershipLost, NotLeader, type ReplicatedLog, UnknownOutcome } from "./log.ts";
 export { mappedView } from "./mapped-view.ts";
 export { ingressOf, isMeshUsed, networkIdsOf, portHolders, publisherOfPort } from "./mesh.ts";
+export { migrate } from "./migrations/index.ts";
 export { isEndedRun } from "./one-offs.ts";
 export { pinned } from "./pinned-view.ts";
 export { notePreviewNode, previewOf, previewsIn, withPreviews } from "./previews.ts";
@@ -140,7 +141,6 @@ export {
 } from "./schema.ts";
 export { type Overlap, overlapsOf, overlapText } from "./sites/overlaps.ts";
 export * from "./sites/protection.ts";
-export { claimFor, opening, rowsOfLabels } from "./sites/protection-by-labels.ts";
 export { sitePayloadOf, siteRulesOf } from "./sites/rules.ts";
 export { type Closure, type RoutesOfName, signInRouteOf } from "./sites/sign-in.ts";
 export { claimsOfRevision, type ServiceClaim, type Site, siteNamed, sitesAround, sitesOf } from "./sites/sites.ts";

@@ -4,26 +4,14 @@ import { storedImageId } from "../base/index.ts";
 import type { Payload, Task } from "../gen/skep/v1/objects.ts";
 import { type ChosenBuild, type DeployedFiles, Project } from "../gen/skep/v1/projects.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
-import {
-  type LabelledImage,
-  namesVolume,
-  parseProjectLabel,
-  payloadName,
-  projectConfigName,
-  projectLabel,
-  replicaNameOf,
-  stackOf,
-} from "../model/index.ts";
+import { namesVolume, payloadName, projectConfigName, projectLabel, replicaNameOf, stackOf } from "../model/index.ts";
 import { taskSpecOf } from "./joins.ts";
 import { nameKey } from "./schema.ts";
 import type { View } from "./view.ts";
 
-/** A project of format 7 has only its config, and gets a row with its next change. */
+/** A project that has no row has an empty record. */
 export function projectOf(view: View, name: string): Project {
-  const row = view.table("project").get(name);
-  if (row) return row;
-  const { images, ...answers } = parseProjectLabel(projectLabelOf(projectConfigOf(view, name)));
-  return Project.fromPartial({ ...answers, id: name, builds: images.map(chosenBuildOf) });
+  return view.table("project").get(name) ?? Project.fromPartial({ id: name });
 }
 
 /** The config that stands for the record. While it exists, the project outlives its services. */
@@ -37,16 +25,7 @@ export function projectConfigOf(view: View, name: string): Payload | undefined {
 export function projectOfConfig(row: Payload): string | undefined {
   const stack = stackOf(row.spec);
   const hasName = stack !== undefined && payloadName(row) === projectConfigName(stack);
-  return hasName && !row.removedAt && projectLabelOf(row) !== undefined ? stack : undefined;
-}
-
-function projectLabelOf(config: Payload | undefined): string | undefined {
-  return config?.spec?.annotations?.labels[projectLabel];
-}
-
-function chosenBuildOf({ tag, image, platforms, replaces }: LabelledImage): ChosenBuild {
-  const stored = platforms.map(({ Architecture = "", OS = "" }) => ({ architecture: Architecture, os: OS }));
-  return { build: { tag, image, platforms: stored }, replaces, declinedBy: [] };
+  return hasName && !row.removedAt && row.spec?.annotations?.labels[projectLabel] !== undefined ? stack : undefined;
 }
 
 /** The hostname that the task's replica had when its service was removed. */
@@ -66,12 +45,7 @@ export function isExternalVolume({ externalVolumes }: Project, name: string): bo
  * repository that `build` has chosen, which no service may have run yet.
  */
 export function imagesOfProjects(view: View, { withChosen }: { readonly withChosen: boolean }): ReadonlySet<string> {
-  const names = new Set([
-    ...[...view.table("project").all()].map(({ id }) => id),
-    ...[...view.table("config").all()].flatMap((row) => projectOfConfig(row) ?? []),
-  ]);
-  const ids = [...names].flatMap((name) => {
-    const { builds, removedServices, files } = projectOf(view, name);
+  const ids = [...view.table("project").all()].flatMap(({ builds, removedServices, files }) => {
     const chosen = new Map(builds.flatMap(storedIdOf).map((id) => [id.split("@", 1)[0], id]));
     return [
       ...(withChosen ? chosen.values() : []),
@@ -94,7 +68,7 @@ export function syncedFilesOf(spec: ServiceSpec | undefined): ReadonlyMap<string
 
 /**
  * The versions that a task with this spec claims: its own while their deploy is in progress or has failed, and otherwise
- * those of the last good deploy or rollback. A path that no deploy of format 8 has sent is left out.
+ * those of the last good deploy or rollback. A path that the record does not list is left out.
  */
 export function claimedFilesOf(view: View, spec: ServiceSpec): readonly DeployedFiles[] {
   const deployed = view.table("project").get(stackOf(spec) ?? "")?.files ?? [];

@@ -301,9 +301,10 @@ function keepsMigrationOut({ path, imports, code }: SourceFile): Violation[] {
 const REPLACEMENT_FIELDS =
   /\brestart\??\.replaces\b|(?<!"task|\.\.)\.(?:replacement|targetNodeId)\b|\{[^{}]*\b(?:replaces|replacement|targetNodeId)\b[^{}]*\}(?: = \w*\.?(?:task|restart)\b|: Task\b)/;
 
-/** The fields differ between the stored formats. */
 function readsReplacementsInOnePlace({ path, code }: SourceFile): Violation[] {
-  const read = /^(gen\/|model\/replacement\.ts)/.test(path) ? null : REPLACEMENT_FIELDS.exec(code);
+  const read = /^(gen\/|model\/replacement\.ts|store\/migrations\/tasks\.ts)/.test(path)
+    ? null
+    : REPLACEMENT_FIELDS.exec(code);
   return read === null ? [] : [`${path} reads ${read[0]}: only model/replacement.ts reads what replaces what`];
 }
 

@@ -12,6 +12,7 @@ import { isWanted, specWarnings } from "../../src/model/index.ts";
 import { specOf } from "../../src/store/index.ts";
 import { SimCluster, type SimServiceOptions } from "../simulator/cluster/index.ts";
 import { serviceSpec } from "../simulator/cluster/spec.ts";
+import { isCanary } from "../support/tasks.ts";
 
 const one = { "skep.canary": "1" };
 
@@ -55,7 +56,7 @@ async function running(options: Partial<SimServiceOptions> = {}) {
     containers,
     change,
     old: containers("app:1"),
-    canaries: (): readonly Task[] => cluster.tasks("web").filter((task) => task.isCanary && isWanted(task)),
+    canaries: (): readonly Task[] => cluster.tasks("web").filter((task) => isCanary(task) && isWanted(task)),
     deploy: (image: string, sim?: string) => change((spec) => withImage(spec, image, sim)),
     steer: (action: "promote" | "pause" | "resume") => cluster.do(user.steer(action, "web")),
     convergence: () => convergenceOf(cluster.store, service(), cluster.clock.now()),

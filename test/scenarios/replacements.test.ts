@@ -1,11 +1,15 @@
 // Each cause of a replacement, with its cause stored, or inferred as in the data of 0.3.
 
 import { describe, expect, test, vi } from "vitest";
-import type { Task } from "../../src/gen/skep/v1/objects.ts";
+import { CanaryFlag } from "../../src/gen/skep/v1/migrations.ts";
+import { Task } from "../../src/gen/skep/v1/objects.ts";
 import { findService } from "../../src/manager/control/index.ts";
 import { isRunning, isWanted, type ReplacementCause, replacementOf } from "../../src/model/index.ts";
 import { Store, type Writer } from "../../src/store/index.ts";
+import { withRetired } from "../../src/store/migrations/retired-fields.ts";
+import { upgraded } from "../../src/store/migrations/rows.ts";
 import { SimCluster, type SimServiceOptions } from "../simulator/cluster/index.ts";
+import { isCanary } from "../support/tasks.ts";
 
 interface Case {
   readonly service: Partial<SimServiceOptions>;
@@ -52,6 +56,13 @@ const cases: Readonly<
   },
 };
 
+function decodedFromFormat3(task: Task): Task {
+  return upgraded(
+    "task",
+    withRetired(Task, CanaryFlag, { ...task, replacement: undefined }, { isCanary: isCanary(task) }),
+  );
+}
+
 /** Two slow tasks of `web` run on w1, and w2 is empty. */
 async function swarmWith(service: Partial<SimServiceOptions>) {
   const lead = vi.spyOn(Store.prototype, "lead");
@@ -61,8 +72,7 @@ async function swarmWith(service: Partial<SimServiceOptions>) {
   const forgetCauses = () =>
     cluster.do(
       writer.update((tx) => {
-        for (const task of [...tx.table("task").all()])
-          if (task.replacement) tx.put("task", { ...task, replacement: undefined });
+        for (const task of [...tx.table("task").all()]) if (task.replacement) tx.put("task", decodedFromFormat3(task));
       }),
     );
   await cluster.do(cluster.user.setAvailability("w2", "PAUSE"));
@@ -92,8 +102,8 @@ describe.each(Object.entries(cases))(
       const candidate = candidateNow() ?? expect.unreachable();
       const old = wanted().find(({ id }) => id === candidate.restart?.replaces) ?? expect.unreachable("it still runs");
       expect(candidate.replacement).toEqual({ of: old.id, cause });
-      expect([candidate.isCanary, candidate.targetNodeId !== undefined]).toEqual([
-        cause === "canary" || undefined,
+      expect([isCanary(candidate), candidate.targetNodeId !== undefined]).toEqual([
+        cause === "canary",
         cause === "rebalance",
       ]);
 
@@ -145,7 +155,7 @@ test("the task that follows a crash has the cause restart, also if its row store
   const rows = cluster
     .tasks("web")
     .filter(isWanted)
-    .flatMap((task) => [task, { ...task, replacement: undefined }]);
+    .flatMap((task) => [task, decodedFromFormat3(task)]);
   expect(rows.map(replacementOf)).toEqual(Array(2).fill({ of: taskId, cause: "restart" }));
 });
 

@@ -48,7 +48,7 @@ async function service(name: string, tasks: number | readonly string[], labels: 
 /** Adds a waiting task beside the running task of slot 1, as a start-first update does. */
 async function replace(name: string): Promise<string | undefined> {
   const restart = { starts: [], backoffMs: 0, notBefore: undefined, runningSince: undefined, replaces: `${name}.1` };
-  const task = { ...aTask({ id: "new", serviceId: name, slot: 1, state: "PENDING" }), restart };
+  const task = aTask({ id: "new", serviceId: name, slot: 1, state: "PENDING", task: { restart } });
   await m.writer.update((tx) => tx.put("task", task));
   await m.clock.settle();
   return m.store.table("task").get("new")?.nodeId;

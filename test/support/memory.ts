@@ -12,6 +12,7 @@ import {
 import type { NodeVolumes } from "../../src/model/index.ts";
 import { isJob } from "../../src/model/index.ts";
 import { type ReplicatedLog, revisionId, Store, type Transaction, type Writer } from "../../src/store/index.ts";
+import { upgraded } from "../../src/store/migrations/rows.ts";
 import { SeededRandom, VirtualClock } from "../simulator/index.ts";
 
 /** The parts that a loop on the leader needs, around one store in memory. */
@@ -223,7 +224,7 @@ export interface TaskOptions {
 /** A task of slot 1, NEW and wanted RUNNING. */
 export function aTask(options: TaskOptions = {}): Task {
   const at = options.atMs === undefined ? undefined : wallTime(options.atMs);
-  return Task.fromPartial({
+  const task = Task.fromPartial({
     id: options.id ?? nextId("task"),
     serviceId: options.serviceId ?? "service",
     revision: options.revision ?? 1,
@@ -233,6 +234,8 @@ export function aTask(options: TaskOptions = {}): Task {
     desiredState: TaskState[options.desired ?? "RUNNING"],
     ...options.task,
   });
+  // A test names the old task only in `restart`.
+  return upgraded("task", task);
 }
 
 /** The cluster row with Docker's defaults. */

@@ -120,7 +120,6 @@ export { serviceTombstone } from "./services/tombstone.ts";
 export { unpairedWarning } from "./services/unpairing.ts";
 export { findSite } from "./sites/maintenance.ts";
 export { openRouteWarnings, plannedRouteWarnings, routeWarnings } from "./sites/protection.ts";
-export { fillProtection } from "./sites/protection-filler.ts";
 export { overlapWarnings } from "./sites/sites.ts";
 export { checkProtectionKept, lostProtectionWarning } from "./sites/traefik.ts";
 export { type HistoryEntry, historyOf } from "./updates/history.ts";

@@ -1,7 +1,7 @@
 // Keeps node roles and the members of the consensus as users want them. It checks them, takes one step (role-step.ts),
 // and checks again.
 
-import { newId, type Random, sleep } from "../../base/index.ts";
+import { sleep } from "../../base/index.ts";
 import { type ConfChange, ConfChangeKind } from "../../gen/skep/raft/v1/raft.ts";
 import type { Cluster, Node } from "../../gen/skep/v1/objects.ts";
 import { NodeRole } from "../../gen/skep/v1/specs.ts";
@@ -9,14 +9,12 @@ import { isOrBecomesManager } from "../../model/index.ts";
 import {
   anyManager,
   beginNotingNodes,
-  clusterLevel,
   LeaderLoop,
   type LoopModules,
   mayWrite,
   type RowChange,
   type Transaction,
 } from "../../store/index.ts";
-import { defaultIngress } from "../control/index.ts";
 import { withLevel } from "../safeguards/index.ts";
 import { asStoreError, type Consensus } from "./consensus.ts";
 import type { KnownManager } from "./directory.ts";
@@ -42,7 +40,6 @@ export interface RoleManagerModules extends Omit<LoopModules, "metrics"> {
   readonly self: KnownManager;
   readonly consensus: Consensus;
   readonly peerActivity: PeerActivity;
-  readonly random: Random;
 }
 
 export class RoleManager extends LeaderLoop<RoleManagerModules> {
@@ -101,7 +98,7 @@ export class RoleManager extends LeaderLoop<RoleManagerModules> {
         return writer.update((tx) => retireRaftIds(tx, [step.raftId]));
       case "raise level":
         log.info("stored format upgraded: all managers support it", { format: step.level });
-        return writer.update((tx) => raiseLevel(tx, newId(this.modules.random)));
+        return writer.update((tx) => raiseLevel(tx));
       case "change":
         return this.#change(step.change, signal);
       case "hand over":
@@ -172,23 +169,14 @@ function demote(tx: Transaction, nodeId: string): void {
 }
 
 /** Raises the swarm's level (MB4). Another manager may have joined since the step was decided. */
-export function raiseLevel(
-  tx: Transaction,
-  ingressId: string,
-  level = commonLevel(tx.table("node").by("manager", anyManager)),
-): void {
+export function raiseLevel(tx: Transaction, level = commonLevel(tx.table("node").by("manager", anyManager))): void {
   if (tx.cluster === undefined || level <= tx.cluster.level) return;
-  const hadOverlays = clusterLevel(tx.cluster) >= 2;
-  const hadProtection = clusterLevel(tx.cluster) >= 6;
   const hadTombstones = mayWrite(tx, "tombstone");
   const raised = withLevel(tx, tx.cluster, level);
   // The store keeps the fields of a level only if the row already has that level.
   tx.put("cluster", { ...tx.cluster, level });
   tx.put("cluster", raised);
   if (!hadTombstones) beginNotingNodes(tx);
-  if (!hadProtection && level >= 6) tx.put("cluster", { ...raised, isFillingProtection: true });
-  // The swarm gets its ingress network only once, so a network that a user removed does not come back.
-  if (!hadOverlays) tx.put("network", defaultIngress(ingressId));
 }
 
 /** Marks raft ids as removed (MB1). */

@@ -5,16 +5,10 @@ import { endRun, isScheduled, isWanted, runIn, scheduleSettingsOf } from "../../
 import { newestLevel, type Store, specOf, type Writer } from "../../store/index.ts";
 import { raiseLevel } from "../members/index.ts";
 
-interface DrillInputs {
-  readonly nowMs: number;
-  /** For a backup from before overlay networks. */
-  readonly ingressId: string;
-}
-
 /** Marks the swarm, and ends the runs that were under way during the backup. Their tasks would start again. */
-export async function beginDrill(store: Store, writer: Writer, { nowMs, ingressId }: DrillInputs): Promise<void> {
+export async function beginDrill(store: Store, writer: Writer, nowMs: number): Promise<void> {
   // A release that would ignore the mark must refuse this data. The only manager reads the newest level.
-  await writer.update((tx) => raiseLevel(tx, ingressId, newestLevel));
+  await writer.update((tx) => raiseLevel(tx, newestLevel));
   await writer.update((tx) => tx.cluster && tx.put("cluster", { ...tx.cluster, isDrill: true }));
   for (const job of [...store.table("service").all()].filter(isScheduled)) {
     const settings = scheduleSettingsOf(specOf(store, job));

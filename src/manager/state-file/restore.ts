@@ -8,7 +8,16 @@ import { NodeRole } from "../../gen/skep/v1/specs.ts";
 import { SnapshotChunk } from "../../gen/skep/v1/store.ts";
 import { isOrBecomesManager } from "../../model/index.ts";
 import type { Sealer } from "../../raft/index.ts";
-import { addToJournal, beginNotingNodes, Store, type Transaction, type View, type Writer } from "../../store/index.ts";
+import {
+  addToJournal,
+  beginNotingNodes,
+  migrate,
+  Store,
+  type Transaction,
+  type View,
+  type Writer,
+} from "../../store/index.ts";
+import { defaultIngress } from "../control/index.ts";
 import { retireRaftIds } from "../members/index.ts";
 import { beginDrill } from "./drill.ts";
 import { damaged, decodeBackupFile, type Frame, type NewDigest } from "./file.ts";
@@ -110,6 +119,7 @@ export async function restoredSnapshot(
 ): Promise<Iterable<Uint8Array>> {
   const { header, store } = backup;
   const writer = store.lead(1);
+  await migrate(store, writer, { newIngress: () => defaultIngress(manager.ingressId) });
   await writer.update((tx) => {
     makeOnlyManager(tx, manager);
     suspendBackups(tx);
@@ -124,7 +134,7 @@ export async function restoredSnapshot(
   await forgetImageCopies(store, writer);
   if (manager.nodeId !== header.nodeId) await removeLostManager(backup, writer, manager);
   await applyRevocations(store, writer, backup.revocations, manager);
-  if (isDrill) await beginDrill(store, writer, manager);
+  if (isDrill) await beginDrill(store, writer, manager.nowMs);
   store.stepDown();
   return store.snapshot();
 }

@@ -10,7 +10,7 @@
 import { wallTime } from "../../base/index.ts";
 import type { Credential } from "../../gen/skep/v1/access.ts";
 import { hasLostRights, isOnNode, orphanedStatus, withRemovedNode } from "../../model/index.ts";
-import { bury, markServices, newestLevel, nodeTombstone, type View, type Writer } from "../../store/index.ts";
+import { bury, newestLevel, nodeTombstone, type View, type Writer } from "../../store/index.ts";
 import { type RotatedSecret, repeatRotation, rotatedSecretsOf } from "../control/index.ts";
 import { raiseLevel } from "../members/index.ts";
 
@@ -50,20 +50,18 @@ interface Restorer {
   /** This node stays, because the restoring host has taken its place. */
   readonly nodeId: string;
   readonly nowMs: number;
-  readonly ingressId: string;
 }
 
 export async function applyRevocations(
   view: View,
   writer: Writer,
   { credentials, removedNodeIds, secrets }: Revocations,
-  { nodeId, nowMs, ingressId }: Restorer,
+  { nodeId, nowMs }: Restorer,
 ): Promise<void> {
   // A release that would ignore these must refuse this data. The only manager reads the newest level.
-  if (credentials.size + secrets.length > 0) await writer.update((tx) => raiseLevel(tx, ingressId, newestLevel));
+  if (credentials.size + secrets.length > 0) await writer.update((tx) => raiseLevel(tx, newestLevel));
   for (const { id } of [...view.table("credential").all()]) {
     const row = credentials.get(id);
-    if (row === undefined) while (await writer.update((tx) => markServices(tx, id)));
     await writer.update((tx) =>
       row ? tx.put("credential", { ...row, isSuspended: true }) : tx.delete("credential", id),
     );

@@ -96,7 +96,7 @@ export function decidingRow(
       // An opening must not open the wider route that gets its requests once its own service is gone.
       if (set?.isOpen && pathCovers(path, route.path) && [route.name, wildcardOver(route.name)].includes(name))
         return row;
-      // Format 5 closed a removed route, but no route below it.
+      // A guard whose value is unknown closes its own route, but no route below it.
       if (protects(set) && (set.value !== "" || (name === address.name && pathCovers(route.path, path)))) return row;
       if (path === "") break;
     }

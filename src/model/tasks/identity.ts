@@ -51,8 +51,7 @@ export function sharesContainer(service: Service, from: ServiceSpec, to: Service
   return !replacesAllTasks({ ...from, task: { ...from.task, forceUpdate } }, to);
 }
 
-/** Format 8 has no upper bound. */
-function isAmongRestarts({ restartedFrom, restartedTo = Number.POSITIVE_INFINITY }: Service, token: number): boolean {
+function isAmongRestarts({ restartedFrom, restartedTo = 0 }: Service, token: number): boolean {
   return restartedFrom !== undefined && token >= restartedFrom && token <= restartedTo;
 }
 

@@ -13,10 +13,15 @@
 
 import type { Rows, TableName } from "../schema.ts";
 import { replicasWithOldLists, replicasWithOneList, volumeWithOldLists, volumeWithOneList } from "./copy-lists.ts";
+import { taskWithReplacement } from "./tasks.ts";
 
 type Migrations = { readonly [T in TableName]?: (row: Rows[T]) => Rows[T] };
 
-const upgrades: Migrations = { volume: volumeWithOneList, replicaCopies: replicasWithOneList };
+const upgrades: Migrations = {
+  task: taskWithReplacement,
+  volume: volumeWithOneList,
+  replicaCopies: replicasWithOneList,
+};
 
 /** By the last level that has the old shape. @compat 0.10 */
 const downgrades = {

@@ -1,6 +1,7 @@
 // Joins the rows of protected routes with the services that serve them.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
+import type { RouteGuard } from "../../gen/skep/v1/protection.ts";
 import { type PortConfig, PortProtocol, type ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
   guardsAt,
@@ -18,15 +19,19 @@ import {
 } from "../../model/index.ts";
 import { specOf } from "../joins.ts";
 import type { View } from "../view.ts";
-import { isProtectedByLabels, rowsOfLabels } from "./protection-by-labels.ts";
 import { sitePayloadOf } from "./rules.ts";
 import { type Closure, type RoutesOfName, signInClosure } from "./sign-in.ts";
+import type { ServiceClaim, Site } from "./sites.ts";
 
-/** Below format 6 it reads every service. */
-export function protectionsOf(view: View): Protections {
-  if (!isProtectedByLabels(view)) return view.table("protection");
-  const rows = rowsOfLabels(view);
-  return { get: (id) => rows.get(id), all: () => rows.values() };
+export const opening: RouteGuard = { isOpen: true, value: "", since: 0 };
+
+/** Returns the route that gets the requests of an address. */
+export function claimFor(
+  sites: Pick<ReadonlyMap<string, Site>, "get">,
+  { name, path }: SiteAddress,
+): ServiceClaim | undefined {
+  const claim = routeFor((sites.get(name) ?? sites.get(wildcardOver(name)))?.claims ?? [], path);
+  return claim?.redirectTo === undefined ? claim : undefined;
 }
 
 interface ServedRoute {
@@ -115,12 +120,10 @@ export function guardsText(part: { readonly guards: readonly HeldGuard[] } | und
   return part?.guards.map(({ guard, value }) => `${guard.key}=${value}`).join(" ") ?? "";
 }
 
-const noRows: Protections = { get: () => undefined, all: () => [] };
-
 /** Returns the container's ports that have a protected route. */
 function protectedPortsOf(view: View, service: Service): readonly number[] {
   const spec = specOf(view, service);
-  const rows = isProtectedByLabels(view) ? noRows : view.table("protection");
+  const rows = view.table("protection");
   return routesOf(spec).flatMap((route) => (guardsAt(rows, spec, route).length > 0 ? route.port : []));
 }
 
@@ -140,7 +143,7 @@ export function openPortsOf<Port extends Pick<PortConfig, "protocol" | "targetPo
  */
 export function heldSpecOf(view: View, service: Service, spec = specOf(view, service)): ServiceSpec {
   const { annotations, sites } = spec;
-  if (sites === undefined || annotations === undefined || isProtectedByLabels(view)) return spec;
+  if (sites === undefined || annotations === undefined) return spec;
   const rows = routesOf(spec).flatMap((route) => view.table("protection").get(routeKey(route)) ?? []);
   let held = spec;
   for (const { key, label, valueIn } of siteGuards) {

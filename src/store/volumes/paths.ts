@@ -55,7 +55,7 @@ export function mountsOneFile(view: View, spec: ServiceSpec, path: string): bool
 /** Whether the path belongs to the stack's project, and not to each host. */
 export function isProjectPath(view: View, stack: string, path: string): boolean {
   const { paths = [], source } = view.table("project").get(stack)?.declared ?? {};
-  // The directory also covers the services of other profiles, and the records of format 8.
+  // The directory also covers the services of other profiles, and a record that lists no paths.
   return [...paths, source?.directory ?? ""].some((root) => isWithin(path, root) && isDirectoryPath(root));
 }
 

@@ -6,15 +6,15 @@ import { AccessRole } from "../../../src/gen/skep/v1/access.ts";
 import { Project } from "../../../src/gen/skep/v1/projects.ts";
 import { ReleaseOrigin } from "../../../src/gen/skep/v1/releases.ts";
 import { forgetRemovedStacks } from "../../../src/manager/control/projects/removed.ts";
-import { parseProjectLabel } from "../../../src/model/index.ts";
+import { newestLevel } from "../../../src/store/index.ts";
 import { SimCluster } from "../../simulator/cluster/index.ts";
 import { commandLineOf, transportOf } from "../support/cluster.ts";
 import { answer } from "../support/io.ts";
 
 const digestOf = (build: number) => `sha256:${String(build).repeat(64)}`;
 
-async function start() {
-  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true });
+async function start(level = newestLevel) {
+  const cluster = await SimCluster.start({ hosts: 0, areManagersHosts: true, isSilent: true, level });
   const state = { build: 1, file: "services: {db: {image: 'db:1'}}" };
   const registry = () => answer(200, { Descriptor: { digest: digestOf(state.build) } });
   const ok = async (...lines: readonly string[]) => {
@@ -39,22 +39,17 @@ async function start() {
 }
 
 describe("the config's label", () => {
-  test("is the record of a project that 0.7 took down, until its next change", async () => {
-    const { cluster, state, ok, build } = await start();
+  test("is the record of a project that 0.7 took down", async () => {
+    const { cluster, state, ok, build } = await start(10);
     const record = { images: [{ tag: "db:1", image: `db:1@${digestOf(1)}` }], hadDefaults: true };
     const labels = `--label com.docker.stack.namespace=shop --label skep.stack.record=${JSON.stringify(record)}`;
     await ok(`config create ${labels} shop_skep-compose -`);
+    await cluster.restartManager();
     state.build = 2;
     await ok("compose up -d");
     expect([build(), cluster.store.table("project").get("shop")?.hadDefaults]).toEqual(["1", true]);
     await ok("compose pull", "compose down", "compose up -d");
     expect(build()).toBe("2");
-  });
-
-  test("may hold anything", () => {
-    const text = '{"images":[1,{"image":7},{"image":"a@b","replaces":{}}],"sent":"x","accepted":[null,"k"]}';
-    const image = { tag: "", image: "a@b", platforms: [], replaces: [] };
-    expect(parseProjectLabel(text)).toEqual({ images: [image], sent: [], accepted: ["k"] });
   });
 });
 

@@ -383,7 +383,7 @@ describe("protection that format 5 stored", () => {
   /** Replaces the rows with what `store` writes, and lets the manager start on that. */
   async function startWithOldData() {
     const { writes, plant } = writer();
-    const swarm = await start({ plant });
+    const swarm = await start({ plant, level: 10 });
     const { cluster, skep } = swarm;
     const open = async (store: (tx: Transaction) => void) => {
       writes.push((tx) => {

@@ -1,5 +1,6 @@
 // Three managers of 0.10 are upgraded in the manual's order, once after a plain `swarm init` and once with all its
 // safeguards. Meanwhile clients use a site, published ports, names and the API, and none of them repeats a request.
+// The first leader of this release is killed in the middle of its migration.
 // The tests share one swarm and build on one another.
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,6 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { newestLevel } from "../../../src/store/index.ts";
 import { needs } from "../../support/programs.ts";
 import { skepProgram } from "../support/daemon.ts";
+import { eventually } from "../support/eventually.ts";
 import { type Host, type Hosts, startHosts, web as webImage } from "../support/index.ts";
 import { type LoadClient, startLoad } from "../support/load/client.ts";
 import { loadImage } from "../support/load/image.ts";
@@ -92,9 +94,30 @@ describe.skipIf(!hasRelease(lastRelease)).each(["plain", "latest"])(title, optio
     await hosts?.end();
   });
 
-  test("each daemon and each changed name server is replaced, and no request or lookup is lost", async () => {
+  test("the followers are upgraded, and a leader that is killed while it migrates loses no record or request", async () => {
     const leader = await leaderOf(hosts, h1);
-    for (const host of [...hosts.all.filter((each) => each !== leader), leader]) await upgrade(host);
+    const followers = hosts.all.filter((each) => each !== leader);
+    for (const host of followers) await upgrade(host);
+    await storeOldProjects(leader);
+    expect(followers.map(migratedBy)).toEqual([0, 0]);
+    const restarted = leader.killDaemon("SIGTERM").then(() => leader.startDaemon());
+    const migrating = () => followers.find((host) => migratedBy(host) > 0);
+    await eventually(() => migrating() !== undefined, { what: "a leader migrates", withinMs: 60_000, everyMs: 5 });
+    const killed = migrating() ?? expect.unreachable();
+    await killed.killDaemon("SIGKILL");
+    console.info(`${killed.name} was killed after ${migratedBy(killed)} of ${oldProjects.length} records`);
+    expect(migratedBy(killed)).toBeLessThan(oldProjects.length - 1);
+    await Promise.all([restarted, killed.startDaemon()]);
+    // The manager of 0.10 may lead next, and must read the rows that are there and the labels of the others.
+    await untilQuorate(leader);
+    await expectOldProjects(leader);
+    await expectNoLoss("the kill");
+    await upgrade(leader);
+    await expectOldProjects(leader);
+    // The killed leader may not have logged its last transaction.
+    expect(hosts.all.reduce((sum, host) => sum + migratedBy(host), 0)).toBeOneOf(
+      [0, 1].map((less) => oldProjects.length - less),
+    );
     await expectNoLoss("the upgrade");
   });
 
@@ -176,15 +199,44 @@ async function safeguards(): Promise<readonly string[]> {
   return allSafeguards.filter((_, at) => has[at]);
 }
 
+const oldProjects = Array.from({ length: 40 }, (_, at) => `old${at}`);
+/** So large that each record takes a transaction of its own. */
+const sentBy = (project: string) => Array.from({ length: 200 }, (_, at) => `/${project}/${at}/`.padEnd(1_400, "x"));
+
+/** Projects that 0.7 took down. 0.10 still has their records only in the labels of their configs. */
+async function storeOldProjects({ daemon }: Host): Promise<void> {
+  for (const name of oldProjects) {
+    const Labels = { "com.docker.stack.namespace": name, "skep.stack.record": JSON.stringify({ sent: sentBy(name) }) };
+    await daemon.http.ok("POST", "/configs/create", { body: { Name: `${name}_skep-compose`, Labels, Data: "YQ==" } });
+  }
+}
+
+async function expectOldProjects({ daemon }: Host): Promise<void> {
+  for (const name of oldProjects) {
+    const { Sent } = (await daemon.http.ok("GET", `/skep/v1/stacks/${name}/record`)).json as { Sent: string[] };
+    expect(Sent.join() === sentBy(name).join(), name).toBe(true);
+  }
+}
+
+/** The number of projects whose migration the host has logged. */
+function migratedBy({ daemon }: Host): number {
+  const lines = daemon.log(100_000).matchAll(/stored rows migrated migration=projects rows=(\d+)/g);
+  return lines.reduce((sum, [, rows]) => sum + Number(rows), 0);
+}
+
+function untilQuorate(host: Host): Promise<unknown> {
+  return soon(async () => {
+    expect(Object.values(await managerStates(host)).sort()).toEqual(["Leader", "Reachable", "Reachable"]);
+  });
+}
+
 /** Waits as the manual says. The old name server must end if its program has changed, and must stay otherwise. */
 async function upgrade(host: Host): Promise<void> {
   const oldNames = await nameServerPid(host);
   const namesOf = (program: readonly string[]) => readFileSync(join(program.at(-1) ?? "", "../../dist/names.cjs"));
   const isSame = namesOf(host.daemon.program).equals(namesOf(skepProgram));
   await replaceDaemon(hosts, host, withOwnCpuShare(skepProgram));
-  await soon(async () => {
-    expect(Object.values(await managerStates(host)).sort()).toEqual(["Leader", "Reachable", "Reachable"]);
-  });
+  await untilQuorate(host);
   await soon(async () => {
     const { stdout } = await host.exec(["ps", "-eo", "pid=,state=,comm="]);
     const running = [...stdout.matchAll(/(\d+) [^Z] skep-names/g)].map(([, pid]) => pid);

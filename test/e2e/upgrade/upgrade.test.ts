@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../../src/base/host/index.ts";
 import { sha256 } from "../../../src/daemon/storage/digest.ts";
+import type { VolumeRecord } from "../../../src/docker/index.ts";
 import { readBackup } from "../../../src/manager/index.ts";
 import { newestLevel, type Store, type TableName } from "../../../src/store/index.ts";
 import { skepProgram } from "../support/daemon.ts";
@@ -63,6 +64,7 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
   let old: readonly string[];
   let asked: unknown;
   let rollouts = 0;
+  let copies: readonly string[] | undefined;
   const managers = (): readonly ManagerHost[] => all.all.slice(0, 3);
   const host = (number: number): ManagerHost => {
     const found = all.all[number - 1];
@@ -76,6 +78,9 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
     all = await startManagers("skep", 5, { program: old });
     await all.form(3);
     await host(1).http.ok("POST", "/services/create", { body: web });
+    const ContainerSpec = { Image: "db:1", Mounts: [{ Type: "volume", Source: "rows", Target: "/data" }] };
+    const TaskTemplate = { ContainerSpec, Placement: { Constraints: ["node.role==worker"] } };
+    await host(1).http.ok("POST", "/services/create", { body: { Name: "db", TaskTemplate } });
     asked = await specOf(host(1));
     expect(asked).toMatchObject(withoutImage(web));
     load = await WriteLoad.start(managers(), { perSecond: 4, registers: registersEach });
@@ -108,6 +113,7 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
     await upgrade(host(3));
     await eventually(() => levelAtLeader() === newestLevel, { what: "the level rises", withinMs: 20_000 });
     await rollOut("web:3");
+    await moveVolume();
     await load.stop();
     const { acknowledged, lost, belied } = await load.account(await all.untilHealthy(managers()));
     expect(acknowledged).toBeGreaterThan(100);
@@ -131,7 +137,7 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
         Object.fromEntries(tables.map((table) => [table, rowsOf(store, table)])),
       );
       expect(first?.["request"]?.size).toBeGreaterThan(0);
-      expect(first?.["service"]?.size).toBe(1 + managers().length * registersEach);
+      expect(first?.["service"]?.size).toBe(2 + managers().length * registersEach);
       for (const other of others) expect(other).toEqual(first);
       return true;
     };
@@ -175,11 +181,30 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
     for (const leading of [skepProgram, old]) {
       await letLead(leading);
       await rollOut(`web:${(rollouts += 1)}-mixed`);
+      await moveVolume();
       for (const { http } of managers()) await http.ok("GET", "/services/web");
       // The new CLI sends what only the newest format can store. An older manager must neither refuse it nor stop.
       await deployWith(skepProgram, host(3));
       await deployWith(old, host(1));
     }
+  }
+
+  /** The leader must know the copies that the last move has left, whichever release stored them. */
+  async function moveVolume(): Promise<void> {
+    const copiesNow = async () => {
+      const [row] = (await host(1).http.ok("GET", "/skep/v1/volume-records")).json as readonly VolumeRecord[];
+      return row?.Home && !row.Move
+        ? [row.Home, ...(row.Stale ?? []).map(({ Node }) => Node)].map(({ Hostname }) => Hostname)
+        : [];
+    };
+    const before = await copiesNow();
+    expect(before).toEqual(copies ?? [expect.stringMatching(/^h[45]$/)]);
+    copies = before[0] === "h4" ? ["h5", "h4"] : ["h4", "h5"];
+    await host(1).http.ok("POST", `/skep/v1/volumes/rows/move?node=${copies[0]}`);
+    await eventually(async () => (await copiesNow()).join() === copies?.join(), {
+      what: "it has moved",
+      withinMs: 60_000,
+    });
   }
 
   /** Deploys, lists and removes a stack. */

@@ -14,6 +14,7 @@ import { contentOf } from "../../simulator/cluster/data/files.ts";
 import { homeHost, prune } from "../../simulator/cluster/data/workload.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../simulator/cluster/index.ts";
 import { Model } from "../../simulator/cluster/model.ts";
+import { isCanary } from "../../support/tasks.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -685,7 +686,7 @@ describe("a backup beside", () => {
     w.cluster.clock.after(350, () => void w.cluster.user.setImage("db", "nginx:2"));
     await expectSaved(w);
     await w.cluster.advance(20_000);
-    expect(w.cluster.tasks("db").some(({ isCanary }) => isCanary)).toBe(true);
+    expect(w.cluster.tasks("db").some(isCanary)).toBe(true);
     await expectSaved(w);
     await w.cluster.do(w.cluster.user.steer("promote", "db"));
     await expectSaved(w);

@@ -59,7 +59,10 @@ edges("a mass failure is paced", {
     found,
     (w, bug) => replace(w, { other: state(bug ? "PENDING" : "FAILED") }),
   ],
-  "a canary may start, but no replica": [found, (w, bug) => replace(w, { candidate: { isCanary: !bug } })],
+  "a canary may start, but no replica": [
+    found,
+    (w, bug) => replace(w, { candidate: bug ? {} : { replacement: { of: "web1", cause: "canary" } } }),
+  ],
   "a task on a stale copy is replaced at once, but not one at its home": [
     found,
     async (w, bug) => {

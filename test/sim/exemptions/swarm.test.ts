@@ -7,6 +7,7 @@ import { ServiceSpec, UpdateFailureAction } from "../../../src/gen/skep/v1/specs
 import type { Transaction } from "../../../src/store/index.ts";
 import { SimCluster, type SimClusterOptions, type SimServiceOptions } from "../../simulator/cluster/index.ts";
 import { serviceSpec } from "../../simulator/cluster/spec.ts";
+import { isCanary } from "../../support/tasks.ts";
 import { type Plant, planted, startsEarly } from "../plants.ts";
 
 type Step = (cluster: SimCluster) => Promise<unknown>;
@@ -94,7 +95,7 @@ const alsoStops = (isHit: (running: Task, written: Task) => boolean = () => true
 /** An orchestrator that makes each task twice, and never stops a canary. */
 const makesTwins = planted("orchestrator", "task", (task, tx) => {
   if (!tx.table("task").get(task.id)) tx.put("task", { ...task, id: `twin${task.id.slice(4)}` });
-  if (!task.isCanary || task.desiredState <= TaskState.COMPLETE) tx.put("task", task);
+  if (!isCanary(task) || task.desiredState <= TaskState.COMPLETE) tx.put("task", task);
 });
 
 const placesOn = (name: string): Plant =>

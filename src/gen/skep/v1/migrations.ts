@@ -44,6 +44,12 @@ export interface ReplicaLists {
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
+/** A `Task` up to level 10. From level 4 on, its `replacement` says the same. */
+export interface CanaryFlag {
+  readonly isCanary?: boolean | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
 function createBaseVolumeLists(): VolumeLists {
   return { stale: [], unasked: [], abandoned: [], newer: [], split: [], diverged: [] };
 }
@@ -291,6 +297,53 @@ export const ReplicaLists = {
     message.inUse = object.inUse?.map((e) => e) || [];
     message.departed = object.departed?.map((e) => e) || [];
     message.dismissed = object.dismissed?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseCanaryFlag(): CanaryFlag {
+  return { isCanary: undefined };
+}
+
+export const CanaryFlag = {
+  encode(message: CanaryFlag, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.isCanary !== undefined) {
+      writer.uint32(240).bool(message.isCanary);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CanaryFlag {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCanaryFlag() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 30:
+          if (tag !== 240) {
+            break;
+          }
+
+          message.isCanary = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<CanaryFlag>): CanaryFlag {
+    return CanaryFlag.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CanaryFlag>): CanaryFlag {
+    const message = createBaseCanaryFlag() as any;
+    copyUnknown(object, message);
+    message.isCanary = object.isCanary ?? undefined;
     return message;
   },
 };

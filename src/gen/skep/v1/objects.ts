@@ -779,10 +779,6 @@ export interface Task {
   readonly outage:
     | TaskOutage
     | undefined;
-  /** The task runs beside the old task of its slot, and does not count as a replica. A promotion clears it. */
-  readonly isCanary?:
-    | boolean
-    | undefined;
   /** A rebalance made the task for this node. The scheduler tries that node first. */
   readonly targetNodeId?:
     | string
@@ -791,7 +787,7 @@ export interface Task {
   readonly filledFolders: readonly string[];
   /** The bind directories without a home that the task writes on its node's own disk. */
   readonly localFolders: readonly string[];
-  /** Absent in a slot's first task, in rows of the formats 1 to 3, and after a restart in format 4. */
+  /** Absent in a slot's first task. */
   readonly replacement?:
     | TaskReplacement
     | undefined;
@@ -849,7 +845,7 @@ export interface StopOverride {
 export interface TaskReplacement {
   /** The old task. */
   readonly of: string;
-  /** "canary", "outage", "fallback", "move", "drain", "rebalance", "update" or "restart". Format 5 also has "addresses". */
+  /** "canary", "outage", "fallback", "move", "drain", "rebalance", "update" or "restart". */
   readonly cause: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
@@ -1254,7 +1250,7 @@ export interface Cluster {
   readonly isDrill?:
     | boolean
     | undefined;
-  /** The leader still fills the table `protection` from the labels of format 5, which decide until then. */
+  /** The leader still fills the table `protection` from the labels of format 5. It starts no loop until then. */
   readonly isFillingProtection?:
     | boolean
     | undefined;
@@ -5532,7 +5528,6 @@ function createBaseTask(): Task {
     networkIds: [],
     stopReason: undefined,
     outage: undefined,
-    isCanary: undefined,
     targetNodeId: undefined,
     filledFolders: [],
     localFolders: [],
@@ -5594,9 +5589,6 @@ export const Task = {
     }
     if (message.outage !== undefined) {
       TaskOutage.encode(message.outage, writer.uint32(122).fork()).ldelim();
-    }
-    if (message.isCanary !== undefined) {
-      writer.uint32(240).bool(message.isCanary);
     }
     if (message.targetNodeId !== undefined) {
       writer.uint32(162).string(message.targetNodeId);
@@ -5750,13 +5742,6 @@ export const Task = {
 
           message.outage = TaskOutage.decode(reader, reader.uint32());
           continue;
-        case 30:
-          if (tag !== 240) {
-            break;
-          }
-
-          message.isCanary = reader.bool();
-          continue;
         case 20:
           if (tag !== 162) {
             break;
@@ -5877,7 +5862,6 @@ export const Task = {
     message.outage = (object.outage !== undefined && object.outage !== null)
       ? TaskOutage.fromPartial(object.outage)
       : undefined;
-    message.isCanary = object.isCanary ?? undefined;
     message.targetNodeId = object.targetNodeId ?? undefined;
     message.filledFolders = object.filledFolders?.map((e) => e) || [];
     message.localFolders = object.localFolders?.map((e) => e) || [];

@@ -11,7 +11,7 @@ import {
   type RightsChange,
   validateCredential,
 } from "../../../model/index.ts";
-import { markServices, nameKey, saveRevocation, type Transaction, type View } from "../../../store/index.ts";
+import { nameKey, saveRevocation, type Transaction, type View } from "../../../store/index.ts";
 import type { PartModules } from "../requests/write.ts";
 
 /** @limit Access: credentials of a swarm, including expired ones */
@@ -45,7 +45,6 @@ export class Credentials {
     if (accessPki === undefined) throw new SwarmError("Unimplemented", "this manager cannot sign credentials");
     const keyHash = accessPki.keyHash(request.publicKey);
     const fresh = store.table("credential").size === 0 ? await accessPki.createAuthority(clock.now()) : undefined;
-    await this.#markAllServices(request.name);
     const id = await writes.once(requestId, (tx) => {
       if (fresh) replaceUnusedAuthority(tx, fresh);
       return this.#insert(tx, request, keyHash);
@@ -73,20 +72,12 @@ export class Credentials {
   }
 
   async revoke(requestId: string, nameOrId: string): Promise<void> {
-    await this.#markAllServices(nameOrId);
     await this.#modules.writes.once(requestId, (tx) => {
       const { id } = findCredential(tx, nameOrId);
-      removeCredential(tx, id);
+      tx.delete("credential", id);
       saveRevocation(tx);
       return id;
     });
-  }
-
-  /** Prepares the removal of a credential that has more services of format 3 than one write can mark. */
-  async #markAllServices(nameOrId: string): Promise<void> {
-    const { store, writes } = this.#modules;
-    const id = (store.table("credential").get(nameOrId) ?? named(store, nameOrId))?.id;
-    if (id !== undefined) while (await writes.step((tx) => markServices(tx, id)));
   }
 
   /** Replaces an expired credential with the same name. */
@@ -99,7 +90,7 @@ export class Credentials {
         "AlreadyExists",
         `credential ${before.name} already exists: revoke it, or choose another name`,
       );
-    if (before) removeCredential(tx, before.id);
+    if (before) tx.delete("credential", before.id);
     if (tx.table("credential").size >= credentialsMax)
       throw new SwarmError(
         "FailedPrecondition",
@@ -144,10 +135,4 @@ export function serverNamesIn(view: View): readonly string[] {
 
 function named(view: View, name: string): Credential | undefined {
   return [...view.table("credential").all()].find((each) => nameKey(each.name) === nameKey(name));
-}
-
-/** Deletes a credential. Its services of format 3 get their mark first, because the mark follows from the credential. */
-function removeCredential(tx: Transaction, id: string): void {
-  markServices(tx, id);
-  tx.delete("credential", id);
 }

@@ -27,7 +27,6 @@ import {
   claimFor,
   heldSpecOf,
   opening,
-  protectionsOf,
   servicesBy,
   siteNamed,
   specOf,
@@ -222,7 +221,7 @@ export function routeWarnings(view: View, service: Service, before: ServiceSpec 
   const gained = routesOf(spec).filter((route) => !had.has(routeKey(route)));
   const isAdded = ({ valueIn }: SiteGuard): boolean => !!valueIn(spec) && !(before && valueIn(before));
   if (spec.sites === undefined || (gained.length === 0 && !siteGuards.some(isAdded))) return [];
-  const rows = protectionsOf(view);
+  const rows = view.table("protection");
   const warnings = siteGuards.flatMap((guard) => {
     if (guard.valueIn(spec) === undefined)
       return gained.flatMap((route) => warningOf(rows, guard, route, service.name));
@@ -240,7 +239,7 @@ export function routeWarnings(view: View, service: Service, before: ServiceSpec 
 export function openRouteWarnings(view: View, service: Service): readonly string[] {
   const spec = heldSpecOf(view, service);
   if (spec.sites === undefined) return [];
-  const rows = protectionsOf(view);
+  const rows = view.table("protection");
   const warnings = siteGuards.flatMap((guard) =>
     routesOf(spec)
       .filter((route) => guard.valueIn(spec) === undefined && rows.get(routeKey(route))?.[guard.key]?.isOpen)

@@ -19,7 +19,7 @@ import {
   stackOf,
   withoutRow,
 } from "../../../model/index.ts";
-import { heldSpecOf, opening, protectionsOf, type View } from "../../../store/index.ts";
+import { heldSpecOf, opening, type View } from "../../../store/index.ts";
 
 /**
  * `view` is from before the deploy, which sends these specs and replaces or removes the services `changedIds`. A route
@@ -32,7 +32,7 @@ export function refusePublicRoutes(view: View, sent: readonly ServiceSpec[], cha
   const specs = [...sent, ...others.map((service) => heldSpecOf(view, service))].filter(({ sites }) => sites);
   for (const guard of siteGuards) {
     const opened = sent.filter((spec) => guard.valueIn(spec) === "").flatMap(routesOf);
-    const rows = withOpenings(protectionsOf(view), guard, opened);
+    const rows = withOpenings(view.table("protection"), guard, opened);
     const guardOf = (route: SiteAddress) => rows.get(routeKey(route))?.[guard.key];
     const added = sent.flatMap((spec) => (guard.valueIn(spec) ? routesOf(spec) : [])).filter((r) => !guardOf(r)?.value);
     for (const spec of specs.filter((each) => guard.valueIn(each) === undefined))

@@ -18,7 +18,7 @@ import {
   siteGuards,
   traefikRestrictions,
 } from "../../../model/index.ts";
-import { allSpecsOf, protectionsOf, servicesBy, type View } from "../../../store/index.ts";
+import { allSpecsOf, servicesBy, type View } from "../../../store/index.ts";
 
 /** `views`: the swarm, and for a plan also its draft. `before`: the service's spec before the change. */
 export function lostProtectionWarning(
@@ -64,7 +64,7 @@ function lostProtectionText(
     proxies: isFirst ? [...present, ...removedSpecs(views[0])] : [],
   });
   if (restrictions.length === 0) return undefined;
-  const rows = protectionsOf(views[0]);
+  const rows = views[0].table("protection");
   const held = routes.map((route) => guardsAt(rows, spec, route).map(({ guard }) => guard));
   const isSettled = (guard: SiteGuard): boolean =>
     guard.label.textIn(spec) !== undefined || held.every((guards) => guards.includes(guard));

@@ -3,19 +3,11 @@
 
 import { type ProxyRoute, ProxyRules, type ProxySite } from "../../../gen/skep/v1/sites.ts";
 import { isGuarded, serviceAlias, wildcardOver } from "../../../model/index.ts";
-import {
-  guardsText,
-  protectionsOf,
-  type SitePart,
-  sitePartsOf,
-  sitePayloadOf,
-  siteRulesOf,
-  type View,
-} from "../../../store/index.ts";
+import { guardsText, type SitePart, sitePartsOf, sitePayloadOf, siteRulesOf, type View } from "../../../store/index.ts";
 
 /** A service with only the defaults gets no rules. */
 export function withRules(view: View, routed: ReadonlyMap<string, ProxySite>) {
-  const rows = protectionsOf(view);
+  const rows = view.table("protection");
   const byService = new Map<string, Map<string, ProxyRules>>();
   const rulesOf = (part: SitePart<ProxyRoute>): ProxyRules => {
     const { serviceId, path } = part.route;

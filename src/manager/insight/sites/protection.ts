@@ -13,7 +13,6 @@ import {
 import {
   type Closure,
   openPortsOf,
-  protectionsOf,
   type ServiceClaim,
   type Site,
   type SitePart,
@@ -33,7 +32,7 @@ export class ProtectionEvaluator {
 
   constructor(view: View, sites: Iterable<Site>) {
     this.#view = view;
-    this.#rows = protectionsOf(view);
+    this.#rows = view.table("protection");
     const routesIn = ({ claims }: Site) =>
       claims.flatMap((claim) => (claim.redirectTo ? [] : { ...claim, serviceId: claim.service.id }));
     const all = sitePartsOf(view, this.#rows, new Map([...sites].map((site) => [site.name, routesIn(site)])));
@@ -126,7 +125,7 @@ const isSame = (a: HeldGuard) => (b: HeldGuard) => a.guard === b.guard && a.rout
 /** Returns a sentence for each route of the service that has a guard. */
 export function protectionForecast(draft: View, service: Service): readonly string[] {
   const spec = specOf(draft, service);
-  const rows = protectionsOf(draft);
+  const rows = draft.table("protection");
   return routesOf(spec).flatMap((route) => {
     const guards = guardsAt(rows, spec, route).map(({ guard, value, route: owner }) => {
       if (owner !== routeKey(route)) return `the ${guard.noun} of ${owner}`;

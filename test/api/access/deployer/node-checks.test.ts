@@ -9,6 +9,7 @@ import { findService } from "../../../../src/manager/control/index.ts";
 import { taskAssignment } from "../../../../src/manager/dispatcher/task-assignment.ts";
 import { scan } from "../../../../src/manager/insight/problems/scan.ts";
 import { revisionId, revisionOf, serviceConfinement } from "../../../../src/store/index.ts";
+import { migrateFrom } from "../../../support/migrations.ts";
 import { accepted, service, twoStacks, volume } from "./swarm.ts";
 
 async function start() {
@@ -66,7 +67,11 @@ test("a change of format 3 is checked if its author is a deployer", async () => 
   await update(admin, web(volume("shop_data")));
   const { id, revision } = findService(store, "shop_web");
   const checkedFor = async (author: string | undefined) => {
-    await writer.update((tx) => tx.put("revision", { ...revisionOf(tx, id, revision), author }));
+    await writer.update((tx) => {
+      tx.put("revision", { ...revisionOf(tx, id, revision), author });
+      tx.put("service", { ...findService(tx, id), confinement: undefined });
+    });
+    await migrateFrom(3, { store, writer });
     return [assignment().confinement?.volumes, assignment().deployerStacks?.names];
   };
   const checked = [["shop_data"], ["shop"]];
@@ -119,6 +124,7 @@ test("a revocation keeps the checks of more services of format 3 than one write 
       tx.put("revision", { ...revision, id: revisionId(id, model.revision), meta: undefined });
       tx.put("service", { ...model, id, name: `shop_${id}`, meta: undefined, previousRevision: undefined });
     });
+  await migrateFrom(3, { store, writer });
   await admin(`DELETE /skep/v1/access/${ci?.id}`);
   expect(store.table("credential").get(ci?.id ?? "")).toBeUndefined();
   expect(ids.filter((id) => !serviceConfinement(store, id)?.volumes.includes("shop_data"))).toEqual([]);
@@ -130,6 +136,7 @@ test("a deployer's change of format 3 stays checked after its credential is revo
   const { id, revision } = findService(store, "shop_web");
   const ci = store.table("credential").oldest();
   await writer.update((tx) => tx.put("revision", { ...revisionOf(tx, id, revision), author: ci?.name }));
+  await migrateFrom(3, { store, writer });
   await admin(`DELETE /skep/v1/access/${ci?.id}`);
   expect(store.table("credential").get(ci?.id ?? "")).toBeUndefined();
   expect(assignment().confinement).toMatchObject({ stacks: ["shop"], volumes: ["shop_data"] });

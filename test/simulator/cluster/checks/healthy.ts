@@ -6,6 +6,7 @@ import { NodeState, type Service, type Task, TaskState, UpdateState } from "../.
 import { NodeAvailability, UpdateOrder } from "../../../../src/gen/skep/v1/specs.ts";
 import { deepEqual, isReady, replicasOf } from "../../../../src/model/index.ts";
 import { type RowChange, slotKeyOf, specOf, taskSpecOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import { hasLostOwner, hasRefusedSidecar, hasWritingSidecar, stopsForGroup } from "./groups.ts";
 import { hasOneWriter, isSwitching } from "./homes.ts";
 import { satisfiesAll } from "./placement.ts";
@@ -79,7 +80,7 @@ function scaleViolation(
 ): string | undefined {
   const { mode } = specOf(view, service);
   if (mode?.$case !== "replicated" || !stops.some(isScaledAway)) return undefined;
-  const tasks = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && !task.isCanary);
+  const tasks = [...view.table("task").by("service", service.id)].filter((task) => isWanted(task) && !isCanary(task));
   const kept = isAutoscaled ? tasks.filter(isHealthy) : tasks;
   // An update in the same write may stop a task that the scale-down kept. The update's rules evaluate that.
   const replaced = stops.filter((task) => !isScaledAway(task));
@@ -112,7 +113,7 @@ const isSilent = ({ outage }: Task): boolean => outage !== undefined && outage.e
 
 /** Whether the task serves. A canary does not count, because a rollback may end it at any time. */
 function isHealthy(task: Task): boolean {
-  return isWanted(task) && isReady(task) && !task.isCanary && !isSilent(task);
+  return isWanted(task) && isReady(task) && !isCanary(task) && !isSilent(task);
 }
 
 /**

@@ -5,6 +5,7 @@ import { NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/obj
 import { NodeAvailability } from "../../../../src/gen/skep/v1/specs.ts";
 import { staleNodesOf } from "../../../../src/model/index.ts";
 import { dataUserOf, type RowChange, slotKey, specOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import { hasLostOwner } from "./groups.ts";
 import { satisfiesAll } from "./placement.ts";
 
@@ -16,7 +17,7 @@ export function prematureStops(changes: readonly RowChange[], view: View): reado
     const { row: task, previous } = change;
     if (previous?.desiredState !== TaskState.RUNNING || task.status?.state !== TaskState.RUNNING) continue;
     // A canary that loses its node proves nothing, so another canary starts. It is no replica.
-    if (task.isCanary) continue;
+    if (isCanary(task)) continue;
     if (
       isInOutage(previous, view) &&
       !hasOtherReason(task, view) &&
@@ -54,5 +55,5 @@ export function isOnStaleCopy(task: Task, view: View): boolean {
 
 function isReplaced({ id, serviceId, slot, nodeId }: Task, view: View): boolean {
   const tasks = view.table("task").by("slot", slotKey(serviceId, slot, nodeId));
-  return [...tasks].some((other) => other.id !== id && !other.isCanary && other.status?.state === TaskState.RUNNING);
+  return [...tasks].some((other) => other.id !== id && !isCanary(other) && other.status?.state === TaskState.RUNNING);
 }

@@ -98,7 +98,6 @@ const owners: Readonly<
       stopReason: orchestrators,
       stopOverride: ["control"],
       outage: orchestrators,
-      isCanary: ["orchestrator"],
       replacement: ["orchestrator"],
       wait: ["allocator", "scheduler", "orchestrator"],
       filledFolders: ["scheduler"],

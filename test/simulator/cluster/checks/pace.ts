@@ -4,6 +4,7 @@ import { millis } from "../../../../src/base/index.ts";
 import { NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../../../../src/gen/skep/v1/specs.ts";
 import { type RowChange, slotKeyOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import { isOnStaleCopy } from "./outages.ts";
 
 const firstWaitMs = 120_000;
@@ -12,7 +13,7 @@ const firstWaitMs = 120_000;
 export function hastyReplacements(changes: readonly RowChange[], view: View): readonly string[] {
   const wrong: string[] = [];
   for (const { table, row: task, previous } of changes) {
-    if (table !== "task" || task === undefined || previous !== undefined || task.isCanary) continue;
+    if (table !== "task" || task === undefined || previous !== undefined || isCanary(task)) continue;
     const old = [...view.table("task").by("slot", slotKeyOf(task))].find(
       (other) => isAwaited(other, view) && (other.outage?.isDeferred || other.id === task.restart?.replaces),
     );
@@ -38,7 +39,7 @@ function hasOtherSlot({ serviceId, slot, jobIteration }: Task, view: View): bool
     (other) =>
       other.slot !== slot &&
       other.jobIteration === jobIteration &&
-      !other.isCanary &&
+      !isCanary(other) &&
       other.desiredState <= TaskState.COMPLETE &&
       (other.status?.state ?? TaskState.NEW) <= TaskState.RUNNING &&
       (other.outage === undefined || other.outage.endedAt !== undefined) &&

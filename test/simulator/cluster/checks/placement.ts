@@ -3,6 +3,7 @@
 import { type Node, NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/objects.ts";
 import { NodeAvailability, PublishMode, type ServiceSpec } from "../../../../src/gen/skep/v1/specs.ts";
 import { type RowChange, type TableName, taskSpecOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import { completesGroup } from "./groups.ts";
 import { homeOf, staysUntilMoved } from "./homes.ts";
 
@@ -62,10 +63,10 @@ function problems(task: Task, view: View): readonly string[] {
   // It may also get the node of the task that stops for it now that it has its addresses. SlotsCheck sees that the two
   // never run together.
   // A canary may join the task that it is to replace, also in the write that places that task.
-  const mayJoin = task.desiredState === TaskState.READY || task.isCanary;
+  const mayJoin = task.desiredState === TaskState.READY || isCanary(task);
   const givesWay = (each: Task): boolean =>
     (each.outage !== undefined && !each.outage.endedAt) || each.id === task.restart?.replaces;
-  const isOwnCanary = (each: Task): boolean => each.isCanary === true && each.restart?.replaces === task.id;
+  const isOwnCanary = (each: Task): boolean => isCanary(each) && each.restart?.replaces === task.id;
   const count = same.filter(
     (each) => !(each.slot === task.slot && ((mayJoin && givesWay(each)) || isOwnCanary(each))),
   ).length;

@@ -3,6 +3,7 @@
 import { NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../../../../src/gen/skep/v1/specs.ts";
 import { type RowChange, specOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import { hasLostOwner } from "./groups.ts";
 import { satisfiesAll } from "./placement.ts";
 
@@ -36,7 +37,7 @@ function hasReason(task: Task, view: View): boolean {
   const node = view.table("node").get(task.nodeId);
   if (!service || hasLostOwner(task, view)) return true;
   // The canary is one too many, or its node has been away.
-  if (task.isCanary) return true;
+  if (isCanary(task)) return true;
   if (service.imported?.isHeld || service.stoppedAt) return true;
   if (node?.status?.state !== NodeState.READY || node.spec?.availability === NodeAvailability.DRAIN) return true;
   const spec = specOf(view, service);

@@ -6,6 +6,7 @@ import { append, millis } from "../../../../src/base/index.ts";
 import { type Node, NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/objects.ts";
 import { type ServiceSpec, UpdateOrder } from "../../../../src/gen/skep/v1/specs.ts";
 import { type RowChange, revisionId, slotKeyOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import type { SimContainer } from "../containers.ts";
 
 /** The leader waits no longer than this for a task to stop (orchestrator O2). */
@@ -32,7 +33,7 @@ export class SlotsCheck {
 
   committed(changes: readonly RowChange[], view: View, instant: Instant): void {
     for (const change of changes) {
-      if (change.table === "task" && change.previous?.isCanary && change.row && !change.row.isCanary)
+      if (change.table === "task" && isCanary(change.previous) && change.row && !isCanary(change.row))
         this.#promotedBeside.set(
           change.id,
           otherTasksOfSlot(change.row, view).map(({ id }) => id),
@@ -79,7 +80,7 @@ export class SlotsCheck {
   }
 
   #isCanaryBeside(task: Task, slot: readonly Task[]): boolean {
-    return task.isCanary === true || slot.some(({ id }) => this.#promotedBeside.get(task.id)?.includes(id));
+    return isCanary(task) || slot.some(({ id }) => this.#promotedBeside.get(task.id)?.includes(id));
   }
 
   /** Whether the task was told to stop, and its successor has waited long enough for that. */

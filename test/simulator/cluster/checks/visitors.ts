@@ -5,6 +5,7 @@ import { NodeState, type Task, TaskState } from "../../../../src/gen/skep/v1/obj
 import { NodeAvailability } from "../../../../src/gen/skep/v1/specs.ts";
 import { hasLostPath, isReady, isServing, isWanted, stateOf } from "../../../../src/model/index.ts";
 import { type RowChange, slotKeyOf, type View } from "../../../../src/store/index.ts";
+import { isCanary } from "../../../support/tasks.ts";
 import type { SimContainer } from "../containers.ts";
 import type { SimHost } from "../host.ts";
 import { addressOf } from "../network.ts";
@@ -31,7 +32,7 @@ export class VisitorsCheck {
       if (candidate && old && isWanted(candidate) && isServing(old) && isReady(old)) continue;
       this.#handovers.delete(id);
       if (!candidate || old?.desiredState !== TaskState.SHUTDOWN || !hasTakenOver(candidate)) continue;
-      const wasCanary = tasks.some((change) => change.id === id && change.previous?.isCanary);
+      const wasCanary = tasks.some((change) => change.id === id && isCanary(change.previous));
       for (const [nodeId, cuts] of visitors) {
         const isCut = this.#cutsBetween(nodeId, candidate.nodeId).some((cut) => cuts.includes(cut));
         if (!isCut && !(wasCanary && isKnownAsLost(nodeId, candidate, view))) continue;
@@ -74,7 +75,7 @@ export class VisitorsCheck {
 }
 
 function hasTakenOver(task: Task): boolean {
-  return isWanted(task) && !task.isCanary && stateOf(task) === task.desiredState;
+  return isWanted(task) && !isCanary(task) && stateOf(task) === task.desiredState;
 }
 
 function isKnownAsLost(nodeId: string, task: Task, view: View): boolean {

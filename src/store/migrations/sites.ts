@@ -1,36 +1,46 @@
-// Protection as format 5 stored it: in the labels of the services, and in `leftGuards` for removed routes.
+// Format 5 stored protection in the labels of the services, and in `leftGuards` for removed routes. Pure.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import { Protection, type RouteGuard } from "../../gen/skep/v1/protection.ts";
 import type { LeftGuard } from "../../gen/skep/v1/releases.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import {
+  deepEqual,
   inheritedRows,
-  routeFor,
   routeKey,
   routeOfKey,
-  type SiteAddress,
   type SiteGuard,
   siteGuards,
   stackOf,
-  wildcardOver,
 } from "../../model/index.ts";
-import { clusterLevel } from "../format.ts";
 import { revisionOf, specOf } from "../joins.ts";
 import { previousSpecOf } from "../rollback.ts";
+import { claimFor, opening } from "../sites/protection.ts";
+import { type ServiceClaim, type Site, sitesOf } from "../sites/sites.ts";
 import type { View } from "../view.ts";
-import { type ServiceClaim, type Site, sitesOf } from "./sites.ts";
+import type { Write } from "./writes.ts";
 
-/** The format that has the table `protection`. */
-const firstLevelWithProtection = 6;
+/** It compares all rows each time, because an earlier leader may have changed services between two steps. */
+export function* protectionOfLabels(view: View): Iterable<Write> {
+  const { cluster } = view;
+  if (!cluster?.isFillingProtection) return;
+  const wanted = rowsOfLabels(view);
+  const table = view.table("protection");
+  for (const { id } of table.all()) if (!wanted.has(id)) yield { kind: "delete", table: "protection", id };
+  for (const row of wanted.values()) {
+    const stored = table.get(row.id);
+    if (!deepEqual({ ...row, meta: stored?.meta }, stored)) yield { kind: "put", table: "protection", row };
+  }
+  yield { kind: "put", table: "cluster", row: { ...cluster, isFillingProtection: undefined } };
+}
 
-/** Whether the table `protection` does not count yet, because no leader has filled it. */
-export function isProtectedByLabels(view: View): boolean {
-  return clusterLevel(view.cluster) < firstLevelWithProtection || view.cluster?.isFillingProtection === true;
+/** Runs once `protection` has their routes. */
+export function* withoutLeftGuards(view: View): Iterable<Write> {
+  for (const { id } of view.table("leftGuards").all()) yield { kind: "delete", table: "leftGuards", id };
 }
 
 /** Returns the rows that close exactly the requests that format 5 closes, by id. */
-export function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
+function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
   const sites = new Map(sitesOf(view).map((site) => [site.name, site]));
   const rows = new Map<string, Protection>();
   const set = (id: string, fields: Partial<Protection>): void =>
@@ -58,7 +68,6 @@ export function rowsOfLabels(view: View): ReadonlyMap<string, Protection> {
   return rows;
 }
 
-export const opening: RouteGuard = { isOpen: true, value: "", since: 0 };
 const unknown: RouteGuard = { isOpen: false, value: "", since: 0 };
 
 /** Returns the id of the row that remembers the spec's routes. The services outside a stack share one row. */
@@ -73,15 +82,6 @@ function staysClosed(view: View, sites: ReadonlyMap<string, Site>, id: string, l
   if (claim === undefined) return true;
   const spec = specOf(view, claim.service);
   return routeKey(claim) !== left.route && leftGuardsId(spec) === id && guard.label.textIn(spec) === undefined;
-}
-
-/** Returns the route that gets the requests of an address. */
-export function claimFor(
-  sites: Pick<ReadonlyMap<string, Site>, "get">,
-  { name, path }: SiteAddress,
-): ServiceClaim | undefined {
-  const claim = routeFor((sites.get(name) ?? sites.get(wildcardOver(name)))?.claims ?? [], path);
-  return claim?.redirectTo === undefined ? claim : undefined;
 }
 
 function sinceOf(view: View, service: Service, { valueIn }: SiteGuard): number {

@@ -1,0 +1,22 @@
+// Raises old data to `oldestRunningLevel`, whose fields the loops write unconditionally. Pure.
+
+import type { Network } from "../../gen/skep/v1/objects.ts";
+import { oldestRunningLevel } from "../agent-features.ts";
+import { clusterLevel } from "../format.ts";
+import { inMesh } from "../schema.ts";
+import type { View } from "../view.ts";
+import type { Write } from "./writes.ts";
+
+const firstLevelWithOverlays = 2;
+const firstLevelWithProtection = 6;
+
+export function* oldestLevel(view: View, newIngress: () => Network): Iterable<Write> {
+  const { cluster } = view;
+  const level = clusterLevel(cluster);
+  if (cluster === undefined || level >= oldestRunningLevel) return;
+  // The swarm gets its ingress network only once, so a network that a user removed does not come back.
+  const [ingress] = view.table("network").by("mesh", inMesh);
+  if (level < firstLevelWithOverlays && !ingress) yield { kind: "put", table: "network", row: newIngress() };
+  const isFillingProtection = level < firstLevelWithProtection || cluster.isFillingProtection;
+  yield { kind: "put", table: "cluster", row: { ...cluster, level: oldestRunningLevel, isFillingProtection } };
+}
