@@ -20,7 +20,7 @@ import type { Log } from "../../base/index.ts";
 import type { Network } from "../../gen/skep/v1/objects.ts";
 import { oldestRunningLevel } from "../agent-features.ts";
 import type { Transaction } from "../draft.ts";
-import { encodeTransaction } from "../entry.ts";
+import { encodeTransaction, entryBytesMax } from "../entry.ts";
 import { clusterLevel, newestLevel } from "../format.ts";
 import type { Writer } from "../store.ts";
 import type { View } from "../view.ts";
@@ -32,7 +32,9 @@ import { protectionOfLabels, withoutLeftGuards } from "./sites.ts";
 import type { Migration, Write } from "./writes.ts";
 
 /** Half of what a transaction may hold. A larger row is written alone. */
-const bytesMax = 512 * 1024;
+const bytesMax = entryBytesMax / 2;
+/** Leaves room for the row's `meta`. */
+const rowBytesMax = entryBytesMax - 64;
 
 export interface MigrateOptions {
   /** Makes the ingress network for a swarm from before overlay networks. */
@@ -53,20 +55,29 @@ export async function migrate(store: View, writer: Writer, options: MigrateOptio
     restarts: boundsOfRestarts,
   };
   for (const [migration, writesOf] of Object.entries(migrations)) {
+    const tooLarge = new Set<string>();
     for (;;) {
-      const rows = await writer.update((tx) => apply(tx, firstBatchOf(writesOf(tx), writesMax)));
+      const rows = await writer.update((tx) => apply(tx, firstBatchOf(writesOf(tx), writesMax, tooLarge)));
       if (rows === 0) break;
       // @log The leader converts data that an earlier release stored. If it is interrupted, the next leader continues.
       log?.info("stored rows migrated", { migration, rows });
     }
+    // @log The converted row would exceed 1 MiB, so the service or project `id` keeps what the earlier release stored. Remove it, and deploy it again.
+    for (const id of tooLarge) log?.warn("a stored row is too large to migrate", { migration, id });
   }
 }
 
-function firstBatchOf(writes: Iterable<Write>, writesMax: number): readonly Write[] {
+/** Adds the rows that fit in no transaction to `tooLarge`. A failed write would keep every leader from starting. */
+function firstBatchOf(writes: Iterable<Write>, writesMax: number, tooLarge: Set<string>): readonly Write[] {
   const batch: Write[] = [];
   let bytes = 0;
   for (const write of writes) {
-    bytes += encodeTransaction([write], oldestRunningLevel).length;
+    const size = encodeTransaction([write], oldestRunningLevel).length;
+    if (write.kind === "put" && size > rowBytesMax) {
+      tooLarge.add(write.row.id);
+      continue;
+    }
+    bytes += size;
     if (batch.length > 0 && (batch.length >= writesMax || bytes > bytesMax)) break;
     batch.push(write);
   }

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { CanaryFlag } from "../../../src/gen/skep/v1/migrations.ts";
 import { Cluster, type DeepPartial, Payload, Revision, Service, Task } from "../../../src/gen/skep/v1/objects.ts";
 import { Project } from "../../../src/gen/skep/v1/projects.ts";
+import { MountType } from "../../../src/gen/skep/v1/specs.ts";
 import { newestLevel, type Transaction } from "../../../src/store/index.ts";
 import { withRetired } from "../../../src/store/migrations/retired-fields.ts";
 import { upgraded } from "../../../src/store/migrations/rows.ts";
@@ -73,4 +74,28 @@ test("the restarts of format 8 end at the last token", async () => {
       );
   });
   expect(store.table("service").get("s")).toMatchObject({ restartedFrom: 5, restartedTo: 7 });
+});
+
+test("a row that no transaction can hold is left as it is, so the leader still starts", async () => {
+  const memory = memoryStore(new VirtualClock());
+  const revisions = [
+    ["large", 1],
+    ["large", 2],
+    ["small", 1],
+  ] as const;
+  for (const [serviceId, number] of revisions) {
+    const source = `volume${number}`.padEnd(serviceId === "large" ? 600_000 : 0, "x");
+    const spec = { task: { container: { mounts: [{ type: MountType.VOLUME, source }] } } };
+    await memory.writer.update((tx) => {
+      tx.put("cluster", Cluster.fromPartial({ id: "c" }));
+      tx.put("service", Service.fromPartial({ id: serviceId, name: serviceId, revision: 1 }));
+      tx.put(
+        "revision",
+        Revision.fromPartial({ id: `${serviceId}.${number}`, serviceId, number, spec, author: "task ci" }),
+      );
+    });
+  }
+  await migrateFrom(3, memory);
+  const marked = [...memory.store.table("service").all()].map(({ confinement }) => confinement?.volumes);
+  expect(marked).toEqual([undefined, ["volume1"]]);
 });
