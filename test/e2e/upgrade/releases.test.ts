@@ -19,20 +19,21 @@ const releasesWith = (script: string): readonly string[] =>
     .filter((path) => path.endsWith(`/${script}`) && !path.startsWith("lib/"))
     .map((path) => path.slice(0, -script.length - 1));
 
-/** The first part of a check reads everything that was stored. The other parts operate on it, which takes minutes. */
-const isOperated = (release: string): boolean => process.env["SKEP_RELEASES"] === "all" || release === lastRelease;
 const stored = releasesWith("check.mjs");
+/** The first part of stored.mjs reads everything that was stored. Its other parts and the release's own check take minutes. */
+const isOperated = (release: string): boolean => process.env["SKEP_RELEASES"] === "all" || release === lastRelease;
 
 // A script waits for half of its time. Without namespaces, all scripts would use the same loopback addresses.
 vi.setConfig({ maxConcurrency: realHosts().ok ? 2 : 1 });
 
 describe.concurrent(...needs(programs, "a release", { timeout: timeoutMs }), () => {
-  test.each(stored.filter(isOperated))("%s: its data opens whole, and the swarm goes on", async (release) => {
-    expect(await runScript(`${release}/check.mjs`)).toContain("the fixture is readable");
+  test.each(stored)("%s: its data opens whole", async (RELEASE) => {
+    const said = await runScript("stored.mjs", { RELEASE, ...(!isOperated(RELEASE) && { ONLY: "1" }) });
+    expect(said).toMatch(/^ok +one manager alone reads all/m);
   });
 
-  test.each(stored.filter((release) => !isOperated(release)))("%s: its data opens whole", async (release) => {
-    expect(await runScript(`${release}/check.mjs`, { ONLY: "1" })).toMatch(/^ok +one manager alone reads all/m);
+  test.each(stored.filter(isOperated))("%s: its swarm goes on", async (release) => {
+    expect(await runScript(`${release}/check.mjs`)).toContain("the fixture is readable");
   });
 
   test.each(releasesWith("surface.mjs"))("%s: its commands, routes and metrics are still there", async (release) => {

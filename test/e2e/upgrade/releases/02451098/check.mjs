@@ -4,9 +4,9 @@
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
-import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addDataPath, addresses, allBytes, askSite, base64, filesOf, repeats, resultIn, until } from "../lib/hosts.mjs";
-import { startAuthority, targetOf } from "../lib/outside.mjs";
+import { check, each, expected, finish, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
+import { addDataPath, allBytes, askSite, base64, filesOf, repeats, resultIn, until } from "../lib/hosts.mjs";
+import { startAuthority } from "../lib/outside.mjs";
 import { differences, read, without } from "../lib/state.mjs";
 import { leads, refused, restored, soon, steady } from "../lib/swarm-checks.mjs";
 
@@ -33,19 +33,8 @@ const containersOf = (hosts, node, service) =>
 const stacks = manifestOf("stacks");
 const shop = manifestOf("shop");
 
-// 1. One manager of two, alone: it can change nothing, so all it has is what was stored.
-await opened(1, "stacks.tar.gz", ["m2"], async (hosts) => {
-  await check(
-    "one manager alone reads all that was stored: releases, locks, the run, rules, homes, revisions, tasks and the trail",
-    async () => {
-      await until("it answers", 60_000, async () => (await hosts.call("m2", "GET", "/v1.47/services")).status === 200);
-      return lost(stacks.state, await read(hosts, "m2"));
-    },
-  );
-});
-
-// 2. All of them: the work that was under way goes on, and the old data is used.
-await opened(2, "stacks.tar.gz", [], async (hosts) => {
+// 1. All of them: the work that was under way goes on, and the old data is used.
+await opened(1, "stacks.tar.gz", [], async (hosts) => {
   const get = (where) => hosts.ask("m1", "GET", where);
   const post = (where, body) => hosts.ask("m2", "POST", where, body);
   /** The images of a service's containers that the engines have now. */
@@ -178,8 +167,8 @@ await opened(2, "stacks.tar.gz", [], async (hosts) => {
   });
 });
 
-// 3. A rollback that has made no step yet. The backup of the large swarm, and the drill that the release made of it.
-await opened(3, "rollback.tar.gz", ["m1"], async (hosts) => {
+// 2. A rollback that has made no step yet. The drill that the release made of the large swarm's backup.
+await opened(2, "rollback.tar.gz", ["m1"], async (hosts) => {
   await check(
     "a deployer's stored rollback restores the config, and updates, creates and removes the services",
     async () => {
@@ -204,14 +193,7 @@ await opened(3, "rollback.tar.gz", ["m1"], async (hosts) => {
     },
   );
 });
-await opened(3, undefined, ["m1"], async (hosts) => {
-  await check("stacks.backup is restored with its releases", async () => {
-    await hosts.skep("m1", "system", "restore", ...addresses, path.join(fixture, "stacks.backup"));
-    await leads(hosts);
-    return lost(restored(stacks.saved), steady(await read(hosts, "m1")));
-  });
-});
-await opened(3, "drill.tar.gz", ["m1"], async (hosts, outside) => {
+await opened(2, "drill.tar.gz", ["m1"], async (hosts, outside) => {
   await check("the drill is still a drill, and calls its webhook only after its end", async () => {
     await leads(hosts);
     const found = [
@@ -226,30 +208,8 @@ await opened(3, "drill.tar.gz", ["m1"], async (hosts, outside) => {
   });
 });
 
-// 4. The swarm with a real engine, from its backup target.
-await opened(4, undefined, [], async (hosts) => {
-  const what = "system restore brings the state back from the target, with releases, rules and the converted folder";
-  if (skips(what, "restic")) return;
-  await check(what, async () => {
-    await hosts.start("m1");
-    fs.writeFileSync(path.join(hosts.directory, "recovery.key"), shop.recoveryKey);
-    await hosts.skep(
-      "m1",
-      "system",
-      "restore",
-      ...addresses,
-      "--env-file",
-      "keys.env",
-      "--recovery-key-file",
-      "recovery.key",
-      targetOf("shop"),
-    );
-    return lost(restored(shop.state), steady(await read(hosts, "m1")));
-  });
-});
-
-// 5. Its data directory on a host that has lost all else. The engine is real and empty.
-await opened(5, "shop.tar.gz", [], async (hosts) => {
+// 3. The data directory of `shop` on a host that has lost all else. The engine is real and empty.
+await opened(3, "shop.tar.gz", [], async (hosts) => {
   if (
     skips(
       "a host with a real engine serves the sites, and restores the folders and volumes",

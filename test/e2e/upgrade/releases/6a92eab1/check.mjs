@@ -12,10 +12,9 @@ import {
 } from "../e0a68b79/lib.mjs";
 import { shell, startEngineOnDisk } from "../e4d4c45b/lib.mjs";
 import { check, expected, finish, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addDataPath, addresses, until } from "../lib/hosts.mjs";
-import { targetOf } from "../lib/outside.mjs";
+import { addDataPath, until } from "../lib/hosts.mjs";
 import { differences } from "../lib/state.mjs";
-import { leads, soon, succeeds } from "../lib/swarm-checks.mjs";
+import { leads, restoreTarget, soon, succeeds } from "../lib/swarm-checks.mjs";
 import { pages, problemsOf, read, refuseDownloads, serveLogin, startDnsProvider, visit } from "./lib.mjs";
 
 const shop = manifestOf("shop");
@@ -29,20 +28,8 @@ const galleryHas = (...wanted) =>
   );
 const reports = async (hosts, start) => (await problemsOf(hosts)).some((line) => line.startsWith(start));
 
-// 1. One manager of two, alone: it can change nothing, so all it has is what was stored.
-await opened(1, "records.tar.gz", [], async (hosts) => {
-  await hosts.start("m2");
-  await check(
-    "one manager alone reads all that was stored: the settings, sites, copies, backups and the projects' paths",
-    async () => {
-      await until("it answers", 60_000, async () => (await hosts.call("m2", "GET", "/v1.47/services")).status === 200);
-      return lost(shop.state, await read(hosts, "m2"));
-    },
-  );
-});
-
-// 2. Two hosts with real engines and their disks, as after an upgrade with a reboot.
-await opened(2, "shop.tar.gz", [], async (hosts, outside) => {
+// 1. Two hosts with real engines and their disks, as after an upgrade with a reboot.
+await opened(1, "shop.tar.gz", [], async (hosts, outside) => {
   const s = (...args) => hosts.skep("m1", ...args);
   if (
     skips(
@@ -207,25 +194,14 @@ await opened(2, "shop.tar.gz", [], async (hosts, outside) => {
   await hosts.stop("engine-w1");
 });
 
-// 3. A new host with an empty disk, and only the backup target of those hosts.
-await opened(3, undefined, [], async (hosts) => {
+// 2. A new host with an empty disk, and only the backup target of those hosts.
+await opened(2, undefined, [], async (hosts) => {
   const s = (...args) => hosts.skep("m1", ...args);
   if (skips("a new host restores the checkouts from the backup target", "root", "x86-64", "dockerd", "restic", "rsync"))
     return;
   shell("mount -t tmpfs -o size=64g none /srv");
-  fs.writeFileSync(path.join(hosts.directory, "recovery.key"), shop.recoveryKey);
   await hosts.start("m1", [], await hosts.startEngine());
-  await s(
-    "system",
-    "restore",
-    ...addresses,
-    "--env-file",
-    "keys.env",
-    "--recovery-key-file",
-    "recovery.key",
-    targetOf("shop"),
-  );
-  await leads(hosts);
+  await restoreTarget(hosts, "shop", shop.recoveryKey);
   await check("the restored swarm has the settings, the sign-in rules and the projects' paths", async () => {
     const part = ({ swarm, sites, projects, backups }) => ({
       settings: swarm.Spec,

@@ -1,12 +1,12 @@
 // Opens what 0.7 stored, and uses it. The measured zone is only compared, because it does not affect embedded engines.
-// The previews expire after 30 days, so part 2 removes them within the 10 minutes that a new leader grants.
+// The previews expire after 30 days, so part 1 removes them within the 10 minutes that a new leader grants.
 import fs from "node:fs";
 import path from "node:path";
 import { seenBy, shell, startEngineOnDisk } from "../e4d4c45b/lib.mjs";
 import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addDataPath, addresses, run, until } from "../lib/hosts.mjs";
-import { differences, without, withoutTokens } from "../lib/state.mjs";
-import { leads, soon, steadyWithoutZones, succeeds } from "../lib/swarm-checks.mjs";
+import { addDataPath, run, until } from "../lib/hosts.mjs";
+import { differences, without } from "../lib/state.mjs";
+import { leads, restoreFile, soon, steadyWithoutZones, succeeds } from "../lib/swarm-checks.mjs";
 import {
   commit,
   composeProject,
@@ -76,19 +76,8 @@ async function otherProjects(hosts) {
   ];
 }
 
-// 1. One manager of two, alone: it can change nothing, so all it has is what was stored.
-await opened(1, "groups.tar.gz", ["m2"], async (hosts) => {
-  await check(
-    "one manager alone reads all that was stored: groups, sidecars, zones, fixed addresses, manual changes and the projects' records",
-    async () => {
-      await until("it answers", 60_000, async () => (await hosts.call("m2", "GET", "/v1.47/services")).status === 200);
-      return lost(groups.state, await read(hosts, "m2"));
-    },
-  );
-});
-
-// 2. The swarm at work. The clone starts before its original, and the distant node last.
-await opened(2, "groups.tar.gz", ["m1", "m2", "w2", "x1"], async (hosts) => {
+// 1. The swarm at work. The clone starts before its original, and the distant node last.
+await opened(1, "groups.tar.gz", ["m1", "m2", "w2", "x1"], async (hosts) => {
   const s = (...args) => hosts.skep("m1", ...args);
   const get = (where) => hosts.ask("m1", "GET", where);
   const workers = ["w1", "w2", "x2"];
@@ -201,21 +190,16 @@ await opened(2, "groups.tar.gz", ["m1", "m2", "w2", "x1"], async (hosts) => {
   });
 });
 
-// 3. The backup of that swarm.
-await opened(3, undefined, ["m1"], async (hosts) => {
+// 2. The backup of that swarm.
+await opened(2, undefined, ["m1"], async (hosts) => {
   await check("groups.backup is restored with its groups, manual changes and the projects' records", async () => {
-    await hosts.skep("m1", "system", "restore", ...addresses, path.join(fixture, "groups.backup"));
-    await leads(hosts);
-    const found = lost(
-      without(withoutTokens(steadyWithoutZones(groups.state)), ["nodes", "audit"]),
-      steadyWithoutZones(await read(hosts, "m1")),
-    );
-    return [...found, ...(await Promise.all([otherPushes(hosts), otherProjects(hosts)])).flat()];
+    await restoreFile(hosts, "groups");
+    return (await Promise.all([otherPushes(hosts), otherProjects(hosts)])).flat();
   });
 });
 
-// 4. A laptop's saved host. A stand-in for ssh notes its arguments, and connects to nothing.
-await opened(4, undefined, [], async ({ checkout, directory }) => {
+// 3. A laptop's saved host. A stand-in for ssh notes its arguments, and connects to nothing.
+await opened(3, undefined, [], async ({ checkout, directory }) => {
   const what = "a command without -H goes to the saved host";
   if (skips(what, "a machine without a daemon")) return;
   await check(what, async () => {
@@ -249,8 +233,8 @@ await opened(4, undefined, [], async ({ checkout, directory }) => {
   });
 });
 
-// 5. A host with a real engine and its disk, as after an upgrade with a reboot. The engine has only the volumes.
-await opened(5, "shop.tar.gz", [], async (hosts) => {
+// 4. A host with a real engine and its disk, as after an upgrade with a reboot. The engine has only the volumes.
+await opened(4, "shop.tar.gz", [], async (hosts) => {
   if (
     skips(
       "a host with a real engine serves the fixed address, the project files and the retained volumes",

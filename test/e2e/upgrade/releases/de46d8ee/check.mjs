@@ -7,31 +7,11 @@ import { shell, startEngineOnDisk } from "../e4d4c45b/lib.mjs";
 import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
 import { addDataPath, until } from "../lib/hosts.mjs";
 import { without } from "../lib/state.mjs";
-import { leads, soon } from "../lib/swarm-checks.mjs";
+import { leads, soon, startAfter } from "../lib/swarm-checks.mjs";
 import { journalOf, logsOf, queueUp, read, requestsOf, siteLogOf, usageOf, warningsOf } from "./lib.mjs";
 
 const [plain, latest] = ["plain", "latest"].map((name) => manifestOf(name));
 const dayMs = 86_400_000;
-
-/** Starts the manager alone, with its clock this long after the recording. A worker that starts later has the same clock. */
-async function startAfter(hosts, { endedMs }, laterMs) {
-  const shiftMs = endedMs + laterMs - Date.now();
-  Object.assign(process.env, {
-    NODE_OPTIONS: `--require ${JSON.stringify(path.join(fixture, "clock.cjs"))}`,
-    FIXTURE_CLOCK_SHIFT_MS: shiftMs,
-  });
-  await hosts.start("m1");
-  await leads(hosts);
-  const { At } = await hosts.ask("m1", "GET", "/skep/v1/problems");
-  if (Math.abs(Date.parse(At) - Date.now() - shiftMs) > 300_000)
-    throw new Error(`clock.cjs does not reach the daemon, whose time is ${At}`);
-}
-
-/** Every setting that a user chose is kept. The version of the defaults is not shown. */
-async function objectsAreWhole(hosts, { state }) {
-  const kept = ({ swarm, ...rest }) => ({ ...rest, swarm: { ...swarm, Spec: without(swarm.Spec, ["Defaults"]) } });
-  return lost(kept(state), kept(await read(hosts)));
-}
 
 /** An entry has the words with which it was stored. Those of the audit trail and of releases are worded when they are read. */
 async function journalIsWhole(hosts, { journal, endedMs }) {
@@ -60,10 +40,6 @@ const logsAreWhole = (hosts, { logs, logsSinceMs }) =>
 // 1. The swarm of a plain `swarm init`, as after a quick restart.
 await opened(1, "plain.tar.gz", [], async (hosts, outside) => {
   await startAfter(hosts, plain, 0);
-  await check(
-    "plain: its objects are whole, with a credential's creators, an image's health check and what a failed deploy did not create",
-    () => objectsAreWhole(hosts, plain),
-  );
   await check("plain: `--log-retention 3d` and `--data-policy pin` survive", async () => {
     const { Spec } = await hosts.ask("m1", "GET", "/v1.47/swarm");
     return expected("the settings", [Spec.LogRetention, Spec.DataPolicy], ["3d", "pin"]);
@@ -115,8 +91,8 @@ await opened(2, "plain.tar.gz", [], async (hosts) => {
 // 3. The swarm that had the defaults of 0.10, after ten minutes. Its worker now has an embedded engine.
 await opened(3, "latest.tar.gz", [], async (hosts) => {
   await startAfter(hosts, latest, 600_000);
-  await check("latest: its objects are whole, with a backup's loss after a new image", () =>
-    objectsAreWhole(hosts, latest),
+  await check("latest: its objects are whole, with a backup's loss after a new image", async () =>
+    lost(latest.state, await read(hosts)),
   );
   await check(
     "latest: the warnings of memory, a reboot, 5xx and OOM kills are still open, with their dates and figures",

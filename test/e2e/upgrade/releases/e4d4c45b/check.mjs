@@ -1,10 +1,9 @@
 import fs from "node:fs";
 import path from "node:path";
-import { check, each, expected, finish, fixture, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
-import { addDataPath, addresses, askWith, filesOf, until } from "../lib/hosts.mjs";
-import { targetOf } from "../lib/outside.mjs";
+import { check, each, expected, finish, lost, manifestOf, opened, skips } from "../lib/checks.mjs";
+import { addDataPath, askWith, filesOf, until } from "../lib/hosts.mjs";
 import { differences } from "../lib/state.mjs";
-import { leads, refused, restored, soon, steady } from "../lib/swarm-checks.mjs";
+import { leads, refused, restoreFile, soon, steady } from "../lib/swarm-checks.mjs";
 import { dataOf, pagesAt, read, seenBy, snapshotsOf, startEngineOnDisk, tunnelKey } from "./lib.mjs";
 
 const siteSpec = (Name, route, Replicas) => ({
@@ -44,19 +43,8 @@ const refusesOpenRoute = (hosts) =>
     hosts.ask("m1", "POST", "/v1.47/services/create", siteSpec("returned", "left.test", 0)),
   );
 
-// 1. One manager of two, alone: it can change nothing, so all it has is what was stored.
-await opened(1, "runs.tar.gz", ["m2"], async (hosts) => {
-  await check(
-    "one manager alone reads all that was stored: previews, holds, protected routes, the credential and the encryption",
-    async () => {
-      await until("it answers", 60_000, async () => (await hosts.call("m2", "GET", "/v1.47/services")).status === 200);
-      return lost(runs.state, await read(hosts, "m2"));
-    },
-  );
-});
-
-// 2. All of them: the work that was under way goes on, and the old data is used.
-await opened(2, "runs.tar.gz", ["m1", "m2", "w1", "w2"], async (hosts) => {
+// 1. All of them: the work that was under way goes on, and the old data is used.
+await opened(1, "runs.tar.gz", ["m1", "m2", "w1", "w2"], async (hosts) => {
   const get = (where) => hosts.ask("m1", "GET", where);
   const isGone = (stack) =>
     soon(async () => {
@@ -123,44 +111,16 @@ await opened(2, "runs.tar.gz", ["m1", "m2", "w1", "w2"], async (hosts) => {
   });
 });
 
-// 3. The backup of that swarm.
-await opened(3, undefined, ["m1"], async (hosts) => {
+// 2. The backup of that swarm.
+await opened(2, undefined, ["m1"], async (hosts) => {
   await check("runs.backup is restored with its previews, numbers, holds and protected routes", async () => {
-    await hosts.skep("m1", "system", "restore", ...addresses, path.join(fixture, "runs.backup"));
-    await leads(hosts);
-    return [
-      ...lost(restored(runs.saved), steady(await read(hosts, "m1"))),
-      ...(await otherVerdicts(hosts)),
-      ...(await refusesOpenRoute(hosts)),
-    ];
+    await restoreFile(hosts, "runs");
+    return [...(await otherVerdicts(hosts)), ...(await refusesOpenRoute(hosts))];
   });
 });
 
-// 4. The swarm with a real engine, from its backup target.
-await opened(4, undefined, [], async (hosts) => {
-  const what =
-    "system restore brings the state back from the target, with the kept volumes' records and the sent files";
-  if (skips(what, "restic")) return;
-  await check(what, async () => {
-    await hosts.start("m1");
-    fs.writeFileSync(path.join(hosts.directory, "recovery.key"), shop.recoveryKey);
-    await hosts.skep(
-      "m1",
-      "system",
-      "restore",
-      ...addresses,
-      "--env-file",
-      "keys.env",
-      "--recovery-key-file",
-      "recovery.key",
-      targetOf("shop"),
-    );
-    return lost(restored(shop.state), steady(await read(hosts, "m1")));
-  });
-});
-
-// 5. Its data directory and its disk, as after an upgrade with a reboot. The engine has only the volumes.
-await opened(5, "shop.tar.gz", [], async (hosts) => {
+// 3. The data directory and the disk of `shop`, as after an upgrade with a reboot. The engine has only the volumes.
+await opened(3, "shop.tar.gz", [], async (hosts) => {
   if (
     skips(
       "a host with a real engine serves the routes, the sent files and the kept volumes",

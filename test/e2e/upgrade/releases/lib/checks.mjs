@@ -5,7 +5,7 @@ import os from "node:os";
 import path from "node:path";
 import { absent, Hosts } from "./hosts.mjs";
 import { Outside } from "./outside.mjs";
-import { differences } from "./state.mjs";
+import { differences, without } from "./state.mjs";
 
 const [script, checkout, place] = process.argv.slice(1);
 const isAlone = place === "alone";
@@ -14,12 +14,35 @@ const directory = fs.mkdtempSync(path.join(os.tmpdir(), "skep-fixture-"));
 process.env.XDG_CACHE_HOME = directory;
 let failed = 0;
 
-export const fixture = path.dirname(script);
-/** No fixture has chosen `--verify restore`, so that value in a manifest stands for the default. */
-export const manifestOf = (name, reviver = (_, value) => value) =>
-  JSON.parse(fs.readFileSync(path.join(fixture, `${name}.json`), "utf8"), (key, value) =>
-    reviver(key, key === "Verify" && value === "restore" ? "load" : value),
-  );
+export const fixture = path.join(path.dirname(script), process.env.RELEASE ?? "");
+
+/** What a release has shown wrongly, or shows no longer: the key, its recorded value, and today's. */
+const corrections = [
+  // No fixture has chosen `--verify restore`, so that value stands for the default.
+  ["Verify", "restore", "load"],
+  ["Defaults", "0.10", undefined],
+];
+/** 0.1 and 0.2 showed their default heartbeat of 1 s as 5 s. */
+const firstCorrections = [
+  ["HeartbeatPeriod", 5e9, 1e9],
+  ["VIP", "<nil>", ""],
+];
+
+export function manifestOf(name) {
+  const text = fs.readFileSync(path.join(fixture, `${name}.json`), "utf8");
+  const parse = (rows) =>
+    JSON.parse(
+      text,
+      (key, value) => (rows.find((row) => row[0] === key && row[1] === value) ?? [key, value, value])[2],
+    );
+  const manifest = parse(corrections);
+  if (!manifest.swarm) return manifest;
+  // The manifests of 0.1 and 0.2 are the state itself.
+  const flat = parse(firstCorrections);
+  // The label `end` is their last write, which may not be committed.
+  for (const { Spec } of Object.values(flat.nodes)) delete Spec.Labels?.end;
+  return { ...flat, state: without(flat, ["checkout", "tokenOfOldRoot", "unlockKey", "oldUnlockKey", "backupKey"]) };
+}
 
 /** `body` returns a line for each fault. */
 export async function check(what, body) {
@@ -71,7 +94,7 @@ export async function opened(part, archive, kept, body) {
 }
 
 export const each = (rows, change) =>
-  Object.fromEntries(Object.entries(rows).map(([name, row]) => [name, change(row)]));
+  Object.fromEntries(Object.entries(rows ?? {}).map(([name, row]) => [name, change(row)]));
 /** What was there has to be there; more than that may have come with a newer version. */
 export const lost = (was, is) =>
   differences(was, is, Infinity)
