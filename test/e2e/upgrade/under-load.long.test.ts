@@ -100,7 +100,8 @@ describe.skipIf(!hasRelease(lastRelease)).each(["plain", "latest"])(title, optio
     for (const host of followers) await upgrade(host);
     await storeOldProjects(leader);
     expect(followers.map(migratedBy)).toEqual([0, 0]);
-    const restarted = leader.killDaemon("SIGTERM").then(() => leader.startDaemon());
+    const leading = await leaderOf(hosts, leader);
+    const restarted = leading.killDaemon("SIGTERM").then(() => leading.startDaemon());
     const migrating = () => followers.find((host) => migratedBy(host) > 0);
     await eventually(() => migrating() !== undefined, { what: "a leader migrates", withinMs: 60_000, everyMs: 5 });
     const killed = migrating() ?? expect.unreachable();
