@@ -176,6 +176,36 @@ describe("a clone on a second node", () => {
   });
 });
 
+test("replicas keep the files of their own clones, one of which a single home would hide", async () => {
+  const fileWith = (replicas: number, labels = {}) => ({
+    name: "shop",
+    services: { web: service(["./up:/up"], { deploy: { replicas, labels } }) },
+  });
+  const { must, save, join, realOn, checkout, cluster, homes, problems } = await start("server", fileWith(2), {
+    "up/logo": "1",
+  });
+  await join("w2");
+  writeTree(realOn("w2")(checkout), { "up/logo": "1" });
+  await must("compose up -d");
+  const nodes = ["w1", "w2"];
+  for (const name of nodes) writeTree(realOn(name)(checkout), { [`up/from-${name}`]: "upload" });
+  const uploadsInUse = async () => {
+    await cluster.advance(130_000);
+    const used = nodes.filter((name) =>
+      cluster.host(name).engine.containers.some(({ phase }) => phase.kind === "running"),
+    );
+    return used
+      .flatMap((name) => fs.readdirSync(`${realOn(name)(checkout)}/up`))
+      .filter((file) => file.startsWith("from-"));
+  };
+  expect([await uploadsInUse(), homes()]).toEqual([["from-w1", "from-w2"], []]);
+  // This label is the rule "one home for each writable path", for one service.
+  save({ "compose.yaml": JSON.stringify(fileWith(2, { "skep.data": "pin" })) });
+  await must("compose up -d");
+  expect([await uploadsInUse(), homes()]).toEqual([[expect.stringMatching(/^from-/)], ["/up"]]);
+  expect(problems()).toContain("their own copies");
+});
+
 test("a restart moves a service once to the clone that has its deleted directory, while the one with data waits", async () => {
   const services = { web: service(["./up:/up", "./conf:/conf:ro"]), db: service(["./conf:/conf:ro"]) };
   const { must, skep, join, realOn, checkout, cluster, problems } = await start(
