@@ -66,7 +66,7 @@ const rowsOf = (store: Store) =>
 describe.each(swarms)("the swarm of %s", (_, name, tables) => {
   const snapshotOf = async () => {
     const bytes = createReadStream(`test/e2e/upgrade/releases/${name}.backup`);
-    return [...(await readBackup(bytes, { clock, newDigest: sha256, sealerOf })).store.snapshot()];
+    return [...(await readBackup(bytes, { clock, newDigest: sha256, sealer: undefined, sealerOf })).store.snapshot()];
   };
 
   test("gets only writes that 0.10 reads, none of them to a task or a revision, and only once", async () => {

@@ -14,7 +14,7 @@ import { migrateFrom } from "../../support/migrations.ts";
 
 const restart = { replaces: "old" };
 
-test.each<readonly [string | undefined, DeepPartial<Task>, boolean?]>([
+test.each<[string | undefined, DeepPartial<Task>, boolean?]>([
   [undefined, {}],
   [undefined, { restart: { backoffMs: 1 } }],
   ["canary", { restart }, true],
