@@ -20,7 +20,8 @@ const exceptions = [
 
 function knowledgeIn({ path, code, imports }: SourceFile): readonly string[] {
   const imported = imports.map(({ target }) => target).filter((target) => /\bmigrations(\/|\.ts)/.test(target));
-  const names = code.match(/\b(leftGuards|isFillingProtection)\b|\._unknownFields\b/g) ?? [];
+  const names =
+    code.match(/\b(leftGuards|isFillingProtection)\b|\._unknownFields\b|\bservice\??\.maintenance\b/g) ?? [];
   const levels = [...code.matchAll(/\b(?:clusterLevel\([^()]*\)|cluster\??\.level) *[<>=!]=*? *(\d+)/g)]
     .filter(([, level]) => Number(level) <= oldestRunningLevel)
     .map(([text]) => text);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../../src/base/host/index.ts";
 import { sha256 } from "../../../src/daemon/storage/digest.ts";
-import type { VolumeRecord } from "../../../src/docker/index.ts";
+import type { SwarmVolume } from "../../../src/docker/index.ts";
 import { readBackup } from "../../../src/manager/index.ts";
 import { newestLevel, type Store, type TableName } from "../../../src/store/index.ts";
 import { skepProgram } from "../support/daemon.ts";
@@ -192,15 +192,14 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
   /** The leader must know the copies that the last move has left, whichever release stored them. */
   async function moveVolume(): Promise<void> {
     const copiesNow = async () => {
-      const [row] = (await host(1).http.ok("GET", "/skep/v1/volume-records")).json as readonly VolumeRecord[];
-      return row?.Home && !row.Move
-        ? [row.Home, ...(row.Stale ?? []).map(({ Node }) => Node)].map(({ Hostname }) => Hostname)
-        : [];
+      const { Copies, Move } = (await host(1).http.ok("GET", "/skep/v1/volumes/rows")).json as SwarmVolume;
+      return Move ? [] : Copies.map(({ Role, Node }) => `${Role} ${Node.Hostname}`).sort();
     };
     const before = await copiesNow();
-    expect(before).toEqual(copies ?? [expect.stringMatching(/^h[45]$/)]);
-    copies = before[0] === "h4" ? ["h5", "h4"] : ["h4", "h5"];
-    await host(1).http.ok("POST", `/skep/v1/volumes/rows/move?node=${copies[0]}`);
+    expect(before).toEqual(copies ?? [expect.stringMatching(/^home h[45]$/)]);
+    const [to, from] = before[0] === "home h4" ? ["h5", "h4"] : ["h4", "h5"];
+    copies = [`home ${to}`, `stale ${from}`];
+    await host(1).http.ok("POST", `/skep/v1/volumes/rows/move?node=${to}`);
     await eventually(async () => (await copiesNow()).join() === copies?.join(), {
       what: "it has moved",
       withinMs: 60_000,
