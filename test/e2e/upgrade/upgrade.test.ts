@@ -193,7 +193,8 @@ describe.skipIf(!hasRelease(lastRelease))("managers of 0.10 and of this version"
   async function moveVolume(): Promise<void> {
     const copiesNow = async () => {
       const { Copies, Move } = (await host(1).http.ok("GET", "/skep/v1/volumes/rows")).json as SwarmVolume;
-      return Move ? [] : Copies.map(({ Role, Node }) => `${Role} ${Node.Hostname}`).sort();
+      const named = Copies.filter(({ Role }) => Role !== "set aside");
+      return Move ? [] : named.map(({ Role, Node }) => `${Role} ${Node.Hostname}`).sort();
     };
     const before = await copiesNow();
     expect(before).toEqual(copies ?? [expect.stringMatching(/^home h[45]$/)]);

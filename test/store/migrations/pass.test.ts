@@ -60,7 +60,7 @@ async function lead(disk: Disk, writesMax: number, entriesMax?: number): Promise
 
 const rowsOf = (store: Store) =>
   tableNames.map((name) =>
-    Object.fromEntries([...store.table(name).all()].map(({ meta: _, ...row }) => [row.id, row])),
+    Object.fromEntries([...store.table(name).all()].map((row) => [row.id, { ...row, meta: undefined }])),
   );
 
 describe.each(swarms)("the swarm of %s", (_, name, tables) => {
