@@ -303,7 +303,7 @@ await opened(3, "shop.tar.gz", [], async (hosts) => {
   await Promise.all([
     check("a rollback serves the stored image of release 1; the stopped stack starts", async () => {
       await hosts.ask("m1", "POST", "/skep/v1/stacks/blog/start", {});
-      await s("stack", "rollback", "shop");
+      await s("stack", "rollback", "--to", "1", "shop");
       const pages = async () =>
         (
           await Promise.all(["https://shop.test/", "https://shop.test/old#127.0.0.2", "http://blog.test/"].map(askSite))
