@@ -165,7 +165,8 @@ function isNamed({ host, atMs }: Written, report: string): boolean {
   });
 }
 
-const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 3) }, (_, at) => freshSeed(at + 1));
+/** The seeds 1 and 7 together find a lost name, a missing gap, a lost note of a node and a hasty deletion. */
+const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 3) }, (_, at) => freshSeed(6 * at + 1));
 
 test.each(seeds)("each line and request is returned once, or its gap is named, with seed %i", async (seed) => {
   const cluster = await SimCluster.start({ seed, hosts: 3, areManagersHosts: true, isSilent: true });

@@ -12,7 +12,8 @@ import { SeededRandom } from "../simulator/random.ts";
 import { freshSeed } from "../support/seeds.ts";
 
 const minuteMs = 60_000;
-const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => freshSeed(at + 1));
+/** The seed 7 has two releases that must not be merged. */
+const seeds = Array.from({ length: Number(process.env["SIM_SEEDS"] ?? 1) }, (_, at) => freshSeed(at + 7));
 
 interface Minute {
   readonly atMs: number;
