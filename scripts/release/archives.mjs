@@ -76,7 +76,8 @@ export function packDeb({ tree, node, directory, isQuick }) {
 
 /**
  * dpkg checks Pre-Depends before it replaces a file, so a host that lacks a library keeps a Node that starts. The engine
- * is only suggested, because apt would otherwise install one beside an engine that it does not know.
+ * is only suggested, because apt would otherwise install one beside an engine that it does not know. A new entry
+ * in Depends would leave Skep unconfigured after `dpkg --install`, so what only one feature needs is recommended.
  */
 function control(version, node, kib, hasRestic) {
   const atomic = node.libraries.some((name) => name.startsWith("libatomic.")) ? ["libatomic1"] : [];
@@ -87,8 +88,9 @@ Architecture: ${node.arch}
 Maintainer: The Skep project
 Installed-Size: ${kib}
 Pre-Depends: ${libraries.join(", ")}
-Depends: iproute2, nftables, iptables, conntrack, haproxy, rsync, btrfs-progs, wireguard-tools
-${hasRestic ? "" : "Recommends: restic (>= 0.17)\n"}Suggests: docker-ce | docker.io, wireguard-go
+Depends: iproute2, nftables, iptables, conntrack, haproxy, rsync, wireguard-tools
+Recommends: btrfs-progs${hasRestic ? "" : ", restic (>= 0.17)"}
+Suggests: docker-ce | docker.io, wireguard-go
 Section: admin
 Priority: optional
 Description: swarm-mode cluster orchestrator for plain Docker Engines
