@@ -1,4 +1,5 @@
-// Chooses how much data a check reads. Pure.
+// Chooses how much data `restic check` reads: none, a quarter or all. It also tells damage from a target that is only
+// unavailable. Pure.
 
 import { hasErrorCode, isKind } from "../../base/index.ts";
 import type { RepositoryCheck } from "../../gen/skep/v1/backup_record.ts";

@@ -1,4 +1,5 @@
-// Proves a record's backups: tests a restore, checks the repository, and prunes a sound repository.
+// Verifies the backups of one volume or of the cluster state, each week or on request. It tests a restore, runs `restic
+// check`, and prunes the repository if that has passed.
 
 import { hasErrorCode, isKind, wallTime } from "../../base/index.ts";
 import type { RepositoryCheck } from "../../gen/skep/v1/backup_record.ts";

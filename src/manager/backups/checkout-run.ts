@@ -1,4 +1,5 @@
-// Saves the paths of a project that no home covers, as one tar archive. It pauses nothing.
+// Backs up the project paths that services mount and that no volume backup includes, as one tar archive. It pauses no
+// task.
 
 import { newId, SwarmError, wallTime } from "../../base/index.ts";
 import type { LastSnapshot } from "../../gen/skep/v1/backup_record.ts";

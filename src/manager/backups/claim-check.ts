@@ -1,5 +1,11 @@
-// Finds out whether a restored swarm has replaced this one (B6). An only manager elects itself, so after a boot only
-// the backup target can tell it that its data is stale.
+// Asks the backup target whether a swarm that was restored from this swarm's backups has replaced it (B6). A single
+// manager elects itself, so after a boot nothing else can tell it that its data is stale.
+//
+// For example, the only host `old` loses power, and a user restores its swarm on `new`:
+//
+// 1. On `new`, `replaceOriginal` writes to the target that the original was replaced.
+// 2. `old` boots. It delays its tasks that write data for up to 10 s, while `ClaimCheck` reads the target.
+// 3. `suspend` stores `replacedBy` and ends the backups of `old`. `dataHoldOf` now keeps those tasks waiting.
 
 import { exponentialMs, sleep, untilAborted, within } from "../../base/index.ts";
 import { type BackupTarget } from "../../model/index.ts";

@@ -1,4 +1,5 @@
-// Chooses the work that starts now. Pure.
+// Decides which backups and repository checks start now, by their schedules, the users' requests and the limits on
+// concurrency. The cluster state waits for the volumes. Pure.
 
 import { millis } from "../../base/index.ts";
 import { hasOpenRequest, isCheckDue, nextRunMs, stateId } from "../../model/index.ts";

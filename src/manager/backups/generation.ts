@@ -1,4 +1,12 @@
-// Chooses the generation of the next snapshot (B1). Pure.
+// Decides whether the next snapshot continues a volume's earlier backups, or starts a new series of them: a generation
+// (B1). Pure.
+//
+// For example, the volume `shop_db` has the snapshots 1 to 40 in generation 1:
+//
+// 1. The next backup finds the same volume with its data. `nextNumbering` returns snapshot 41 in generation 1.
+// 2. Somebody empties the volume. The next snapshot is 42 in generation 2, which is unconfirmed. A restore still uses
+//    41.
+// 3. If the user confirms that the volume is meant to be empty, the next snapshot counts as the latest backup.
 
 import type { BackupRecord, BackupSource, SuddenLoss } from "../../gen/skep/v1/backup_record.ts";
 import { areRivals, type BackupSnapshot, continuesBackups, optionalCopy } from "../../model/index.ts";

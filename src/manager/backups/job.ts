@@ -1,4 +1,4 @@
-// Carries out one piece of work, and stores its outcomes.
+// Runs one backup or repository check that due.ts has chosen, and stores the result.
 
 import { type Counter, hasErrorCode, isKind, messageOf, millis } from "../../base/index.ts";
 import { TaskState } from "../../gen/skep/v1/objects.ts";

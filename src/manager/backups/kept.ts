@@ -1,4 +1,5 @@
-// Lists and forgets the generations that no retention covers: those of removed, replaced and restored volumes.
+// Lists and deletes old generations of backups, for `skep backup kept` and `skep backup forget`. They belong to volumes
+// that were removed, replaced or restored, and never expire.
 
 import { isKind, SwarmError, sleep } from "../../base/index.ts";
 import { encodeSnapshot, type KeptGeneration } from "../../docker/index.ts";

@@ -1,4 +1,5 @@
-// The loop that keeps the records up to date and starts the work that is due. It also takes the users' requests.
+// The leader's control loop for backups. It keeps a row in the `backup` table for each volume, starts the backups and
+// checks that are due, and accepts users' requests for them.
 
 import { messageOf, SwarmError } from "../../base/index.ts";
 import type { BackupSettings } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,4 @@
-// What the parts of this area get from the leader.
+// The dependencies that the leader passes to the backup code.
 
 import type { Random } from "../../base/index.ts";
 import type { Usage } from "../../docker/index.ts";

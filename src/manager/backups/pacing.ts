@@ -1,4 +1,5 @@
-// What only this leader remembers about the records: repeated runs, and when it last listed their snapshots.
+// Limits how often the leader retries a backup, and how often it lists a repository's snapshots. The state is only in
+// memory, so a new leader starts afresh.
 
 import type { Clock } from "../../base/index.ts";
 

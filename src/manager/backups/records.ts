@@ -1,4 +1,4 @@
-// The writes to the table `backup`.
+// Updates the `backup` table, which has the schedule and the latest results of each volume's backups.
 
 import { SwarmError, truncate, wallTime } from "../../base/index.ts";
 import { AccessRole, type Credential } from "../../gen/skep/v1/access.ts";

@@ -1,4 +1,4 @@
-// Chooses the snapshots to forget (B2). Pure.
+// Chooses the snapshots that have expired, for `restic forget` (B2). Pure.
 //
 // A snapshot's age is the sum of the gaps between it and the newest one, and a gap counts for at most one period of the
 // schedule, or one day. So neither a clock that jumps nor a long time without backups ages the old snapshots out.

@@ -1,4 +1,4 @@
-// The parts that all runs share: numbers a snapshot, saves the state and forgets.
+// The steps that all backups share: numbering a snapshot, saving the cluster state, and deleting expired snapshots.
 
 import { asError, SwarmError, wallTime } from "../../base/index.ts";
 import type { BackupRecord, LastSnapshot } from "../../gen/skep/v1/backup_record.ts";

@@ -61,7 +61,7 @@ export function afterSnapshot(record: BackupRecord, last: LastSnapshot): Pick<Ba
   const cleanup = cleanupOf(record, millis(at));
   if (record.isUnconfirmed || contents === undefined) return { loss, cleanup };
   if (loss) {
-    // The user may have mended the dump's command, and its broken output must not become usual.
+    // The user may have fixed the dump's command, and its broken output must not become usual.
     const bytes = loss.isDump ? contents.bytes : loss.bytes;
     return { loss: undefined, cleanup: { at, bytes, rewrites: loss.isRewritten || cleanup?.rewrites === true } };
   }

@@ -1,4 +1,5 @@
-// Decides when a problem has begun or ended. The marks list the open problems, so a new leader continues with them.
+// Records in the history when a problem that `skep system status` shows has begun or ended. Each open problem has a row
+// in `journalMark`, so a new leader continues with it.
 
 import type { Log } from "../../base/index.ts";
 import type { Problem } from "../../docker/index.ts";

@@ -1,5 +1,8 @@
-// A subject reduces a row to a short state. When that differs from the state in the row's mark, the subject says what
-// has happened. A row without a mark is new, or older than the journal, so every time comes from the row.
+// The interface of a subject, which turns the changes of one table's rows into events for `skep system history`.
+//
+// A subject reduces a row to a short state, and the journal stores the last state that it has seen in a mark. When the
+// two differ, the subject describes what has happened. A row without a mark is new, or older than the journal, so an
+// event always takes its time from the row.
 
 import { millis } from "../../base/index.ts";
 import type { Happening, Rows, TableName, View } from "../../store/index.ts";

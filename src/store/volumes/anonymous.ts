@@ -1,5 +1,5 @@
-// Joins a service with the anonymous volumes that its tasks have reported. The row of a named volume remembers the
-// paths below it, because a scale to 0 deletes the tasks.
+// Looks up a service's anonymous volumes, as its tasks have reported them. The row of a named volume also stores the
+// paths of the anonymous volumes below it, because scaling to 0 deletes the tasks.
 
 import { type Service, type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import type { Mount, ServiceSpec } from "../../gen/skep/v1/specs.ts";

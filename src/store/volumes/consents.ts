@@ -1,9 +1,13 @@
-// Makes `--replace-changed` apply once. The flag stays in the spec, and so in every release that has the spec, but a node
-// sees it only while the project's record has a consent for it. Pure.
+// Makes `--replace-changed` apply only once. The flag stays in the spec, and so in every release with that spec. A node
+// sees it only while the project's row has a consent for it. Pure.
 //
-// - A deploy opens a consent by giving a mount a value that no service of the stack has. A rollback never does.
-// - Each node uses it once, when a task with that mount starts there.
-// - It ends when the nodes of all those tasks have used it, or when the path gets other files.
+// For example, `web` mounts `./conf` on the nodes A and B, and a user deploys with the flag:
+//
+// 1. The mount gets a value that no service of the stack has yet, so `consentsAfter` opens a consent. A rollback never
+//    opens one.
+// 2. A task with that mount starts on A, which replaces the changed files. `recordUsedConsents` adds A to `usedOn`.
+// 3. `withOpenConsents` now removes the flag from the tasks of A, but not from those of B.
+// 4. The consent ends when B has used it too, or when the path gets other files.
 
 import { type Task, TaskState } from "../../gen/skep/v1/objects.ts";
 import type { Project, ReplaceConsent } from "../../gen/skep/v1/projects.ts";

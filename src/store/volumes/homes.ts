@@ -1,4 +1,4 @@
-// Joins a task with the rows that say where its data is.
+// Looks up the volumes and directories that a task mounts, and their homes: the nodes that have their data.
 
 import type { Service, Task } from "../../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";

@@ -1,4 +1,12 @@
-// What a volume's move means for its tasks. The orchestrator, the scheduler and the mover all decide by these rules.
+// Decides which volumes must move to another node before a task can run, and which tasks must stop for a move. The
+// orchestrator, the scheduler and the volume mover all use these rules.
+//
+// For example, `db.1` runs on node A with the volume `shop_db`, and a user drains A:
+//
+// 1. `volumesToMove` returns `shop_db`, so the task keeps running on A while the mover copies the files.
+// 2. The move enters the phase SWITCHING for its last pass. `switchingVolumeOf` now returns the volume, so the task
+//    stops.
+// 3. The volume's home becomes node B. Both functions return nothing, and the next task starts on B.
 
 import { NodeState, type Task } from "../../gen/skep/v1/objects.ts";
 import { NodeAvailability, type ServiceSpec } from "../../gen/skep/v1/specs.ts";

@@ -1,4 +1,4 @@
-// Gives each bind mount in the swarm its role, from its project's record and services. Pure.
+// Lists the host paths that services bind-mount, with each path's role and the services that write it. Pure.
 
 import { append } from "../../base/index.ts";
 import type { Service } from "../../gen/skep/v1/objects.ts";

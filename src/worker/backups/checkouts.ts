@@ -1,4 +1,5 @@
-// Saves and restores the paths of a project that no home covers. The snapshot is one tar archive after another.
+// The node's side of the backup and restore of project paths that no volume backup includes. The snapshot is one tar
+// archive after another.
 
 import { formatBytes, messageOf, SwarmError } from "../../base/index.ts";
 import { isDirectoryPath, isWithin } from "../../model/index.ts";

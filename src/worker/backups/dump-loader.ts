@@ -44,7 +44,7 @@ export class DumpLoader {
   }
 
   /**
-   * Resolves when `copy` has the loaded database, which has stopped in order. Returns the paths of the service's other
+   * Resolves when `copy` has the loaded database, which has stopped cleanly. Returns the paths of the service's other
    * named volumes in which it has left files. Those files are not in the copy.
    */
   async load(

@@ -1,5 +1,5 @@
-// Watches the staging copies that only borrow their room: those of backups, restores and tests. Such a copy goes as
-// soon as the tasks need the room, or when no leader comes back for it. The node decides that alone.
+// Removes the temporary copy that a backup, a restore or a restore test has made, as soon as tasks need its disk space
+// or when no leader asks for it any more. The node decides that alone.
 
 import { type Clock, childController, type Log, messageOf, onAbort, SwarmError, sleep } from "../../base/index.ts";
 import type { TreeSize } from "../../gen/skep/v1/transfer.ts";
@@ -17,7 +17,7 @@ const idleMsMax = 30 * 60_000;
 
 export interface ScratchCopy {
   readonly name: string;
-  /** What is free on its disk. Undefined: the copy keeps its room. */
+  /** What is free on its disk. Undefined: the copy keeps its space. */
   readonly room: () => Promise<TreeSize | undefined>;
   /** What must stay free. Absent: the tasks' share of what is free at the start. */
   readonly kept?: TreeSize | undefined;

@@ -1,6 +1,6 @@
-// Compresses text answers. HAProxy decides about a compression before any rule sees the answer, and compares only the
-// start of its type. So the frontend `routes` marks the type of each answer that is safe to compress, and the frontend
-// `sites` compresses the marked answers.
+// Compresses text responses. HAProxy decides about a compression before any rule sees the response, and compares only
+// the start of its type. So the frontend `routes` marks the type of each response that is safe to compress, and the
+// frontend `sites` compresses the marked responses.
 
 import { headBytesMax } from "./limits.ts";
 import { has } from "./syntax.ts";
@@ -8,7 +8,7 @@ import { has } from "./syntax.ts";
 /** Tells the frontend `routes` that the client takes gzip. Its value is the client's version of HTTP. */
 const offer = "skep-gzip";
 const typeMark = "skep/gzip";
-/** A compressed answer gets its own ETag. The task never sees this suffix. */
+/** A compressed response gets its own ETag. The task never sees this suffix. */
 const tagMark = "-skepgz";
 
 const pageTypes = "text/(html|css|javascript|xml)|image/svg[+]xml|application/(javascript|xml|rss[+]xml|wasm)";
@@ -31,7 +31,7 @@ export const compressingLines = [
 /** Rules for `http-request` in the frontend `routes`. */
 export const offerRules = [`set-var(txn.gzip) req.fhdr(${offer})`, `del-header ${offer}`];
 
-/** Returns the lines of a backend whose answers may be compressed. */
+/** Returns the lines of a backend whose responses may be compressed. */
 export function markingLines(version: number): readonly string[] {
   const isOf = (types: string): string => `{ res.fhdr(content-type) -m reg -i '^(${types}) *(;|$)' }`;
   const length = "res.hdr_val(content-length)";
@@ -45,7 +45,8 @@ export function markingLines(version: number): readonly string[] {
       : [
           // An older HAProxy holds back the end of each compressed piece until the next piece comes.
           `unset-var(txn.is_text) if ${isMarked} !${hasLength} ${isOf(dataTypes)}`,
-          // Over HTTP/2 it ends a cut answer as if that were whole. Only the length shows the cut, and a compression removes it.
+          // Over HTTP/2 it ends a cut response as if that were whole. Only the length shows the cut, and a compression
+          // removes it.
           `unset-var(txn.is_text) if { var(txn.gzip) -m str 2 } { ${length} gt ${headBytesMax} }`,
           `set-var(txn.length) ${length} if ${isMarked} { var(txn.gzip) -m str 2 } ${hasLength}`,
           `wait-for-body time 1h if ${has("length")}`,

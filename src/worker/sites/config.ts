@@ -1,5 +1,5 @@
-// Writes the files of one HAProxy process. Names and paths stand only in maps, and only after site-checks.ts.
-// test/worker/sites/example shows the whole result.
+// Generates the configuration and the map files of one HAProxy process. Site names and paths appear only in maps, and
+// only after site-checks.ts has accepted them. test/worker/sites/example shows the whole result.
 
 import type { ProxyRoute, ProxySite } from "../../gen/skep/v1/sites.ts";
 import { holdSeconds } from "../../model/index.ts";

@@ -153,7 +153,7 @@ function forwardingRules(hasTrusted: boolean): readonly string[] {
     `del-header '${anyPunctuation("^(forwarded$|x-forwarded-|x-real-ip$)")}' -m reg if !trusted`,
     ...(hasTrusted
       ? [
-          // A CDN passes on the visitor's own headers, except for the few that it sets itself.
+          // A CDN passes on the client's own headers, except for the few that it sets itself.
           `del-header '${anyPunctuation("^(forwarded$|x-real-ip$|x-forwarded-host$)")}|${forwardedAliases}' -m reg`,
           `add-header x-forwarded-for %[src] if { ${count("x-forwarded-for")} gt 1 }`,
           `set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], %[src]" if { ${count("x-forwarded-for")} eq 1 }`,

@@ -1,4 +1,5 @@
-// Counts the calls that a gRPC server fails at once. They have the status 200, so HAProxy takes them for good answers.
+// Counts the calls that a gRPC server fails at once. They have the status 200, so HAProxy takes them for good
+// responses.
 
 import { fallbackServer } from "./backends.ts";
 

@@ -46,7 +46,9 @@ const cachedBuffers = 32;
 /** HAProxy keeps this much of a buffer free for rewrites. */
 export const reservedBytesOf = (signsIn: boolean): number => 2048 + addedHeaderBytesMax + (signsIn ? signInBytes : 0);
 
-/** Lines of the section `global`. HAProxy needs room for its index of the headers, and for the headers that it adds. */
+/**
+ * Lines of the section `global`. HAProxy needs space for its index of the headers, and for the headers that it adds.
+ */
 export function sizeLines(signsIn: boolean, { requestsMax, version }: Capacity & Build): readonly string[] {
   const bufferBytes = headBytesMax + 14 * 1024 + reservedBytesOf(signsIn);
   return [

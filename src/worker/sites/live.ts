@@ -28,15 +28,15 @@ export function liveLines({ isCutOff, tasks }: LiveState): readonly string[] {
 }
 
 /** Writes the lines of a backend that send a request to the task of its cookie, through the server `chosen`. */
-export function stickyLines(serviceId: string, hiddenPort: number): readonly string[] {
+export function stickyLines(serviceId: string, internalPort: number): readonly string[] {
   // Services on one name must not share a cookie.
   const cookie = `skep_task_${serviceId.slice(0, 8)}`;
   const find = (mark: string, name: string): string =>
-    `str(${hiddenPort}${mark}),concat(,txn.${name}),map_str(${liveFile})`;
+    `str(${internalPort}${mark}),concat(,txn.${name}),map_str(${liveFile})`;
   const rules = [
     `set-var(txn.task) req.cook(${cookie})`,
     `set-var(txn.port) ${find(":", "task")}`,
-    `set-var(txn.count) str(${hiddenPort}),map_str(${liveFile}) if !${has("port")}`,
+    `set-var(txn.count) str(${internalPort}),map_str(${liveFile}) if !${has("port")}`,
     `set-var(txn.place) rand,mod(txn.count) if ${has("count")}`,
     `set-var(txn.new_task) ${find("/", "place")} if ${has("place")}`,
     `set-var(txn.port) ${find(":", "new_task")} if ${has("new_task")}`,

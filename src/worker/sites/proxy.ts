@@ -24,7 +24,7 @@ export const noSites: SiteSet = { sites: [], certificates: [] };
 export interface LiveState {
   /** The node reaches no task, so a load balancer should avoid it. */
   readonly isCutOff: boolean;
-  /** The tasks of sticky services, by hidden port. */
+  /** The tasks of sticky services, by internal port. */
   readonly tasks: ReadonlyMap<
     number,
     readonly { readonly cookie: string; readonly port: number; readonly isDistant?: true }[]
@@ -53,7 +53,7 @@ export interface Proxy {
   takeRequests(): Promise<readonly SiteRequests[]>;
   /** The limit of a small host that clients have reached since the last call. Never rejects. */
   takeReachedLimit(): Promise<ReachedLimit | undefined>;
-  /** Opens a connection to a hidden port, and resets it. May overlap other calls. Never rejects. */
+  /** Opens a connection to an internal port, and resets it. May overlap other calls. Never rejects. */
   connect(port: number): Promise<ConnectOutcome>;
   /**
    * Closes the ports, and ends the proxy once it has no open request or the signal is aborted. The sites stay known to

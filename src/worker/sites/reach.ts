@@ -1,4 +1,4 @@
-// Checks that the proxy can reach the tasks of each site, by connecting to the hidden ports as the proxy does. The
+// Checks that the proxy can reach the tasks of each site, by connecting to the internal ports as the proxy does. The
 // connections carry no request.
 
 import { type Clock, listSome, sleep, Wake } from "../../base/index.ts";
@@ -24,7 +24,7 @@ export interface ReachModules {
   readonly clock: Clock;
   /** Never rejects. */
   readonly connect: (port: number) => Promise<ConnectOutcome>;
-  /** Whether the node's balancer has a task for the hidden port. */
+  /** Whether the node's balancer has a task for the internal port. */
   readonly hasTasks: (port: number) => boolean;
   /** Whether those tasks are all on Down nodes. Their silence is then no fault of this node. */
   readonly areTasksDown?: (port: number) => boolean;

@@ -6,7 +6,7 @@ import { resetsOf } from "./downloads.ts";
 import { grpcErrorsOf } from "./grpc-errors.ts";
 import { ResponseTimer } from "./timing.ts";
 
-/** One line of `show stat`. A backend counts requests when they end, and a server counts the answers of tasks. */
+/** One line of `show stat`. A backend counts requests when they end, and a server counts the responses of tasks. */
 interface Row {
   readonly backend: string;
   readonly server: string;

@@ -28,8 +28,8 @@ export const isGrpcStatus =
   "{ res.hdr(grpc-status) -m found } { res.hdr(content-type) -m reg '^application/grpc($|[+;])' }";
 
 /**
- * Keeps gRPC's answers whole over the HTTP/1 between the frontends. An answer that has only a status must stay one frame,
- * so it travels as 204. Trailers need chunks, which only a compression enforces for an answer with a length.
+ * Keeps gRPC's responses whole over the HTTP/1 between the frontends. A response that has only a status must stay one
+ * frame, so it travels as 204. Trailers need chunks, which only a compression enforces for a response with a length.
  */
 function grpcLines(build: Build): readonly string[] {
   const chunks = ["compression algo identity", "compression type application/grpc"];

@@ -36,7 +36,7 @@ export interface SitesModules
   readonly ingress: () => IngressState;
   /** Undefined: the node does not know its networks yet. */
   readonly stickyTasks?: () => LiveState["tasks"] | undefined;
-  /** Has the balancer lead each of these hidden ports to the tasks of another, unless it has tasks of its own. */
+  /** Has the balancer lead each of these internal ports to the tasks of another, unless it has tasks of its own. */
   readonly setSuccessors?: (ports: ReadonlyMap<number, number>) => void;
   /** Without a session the report is dropped. */
   readonly report: (report: SiteReport) => void;

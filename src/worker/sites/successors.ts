@@ -1,8 +1,13 @@
-// Finds the hidden ports whose held requests another port can serve.
+// Passes the requests that wait for a service without tasks on to the service that has taken over its routes.
 //
-// A request waits at the port that it has chosen. If its route then passes from a service without a task to one that
-// works, the balancer leads the old port to the tasks of the new. The request has passed the old rules and is already
-// rewritten, so that needs one successor for all routes of the port, with the same paths, access rules and protocols.
+// For example, the site `a.test` moves from `old`, which has no task, to `new`:
+//
+// 1. The proxy is holding a request at 61000, the internal port of `old`.
+// 2. The route changes to 61001, and `follow` returns 61001 as the successor of 61000.
+// 3. The load balancer sends the connections for 61000 to the tasks of `new`.
+//
+// The request has already passed the old rules, and is already rewritten. So all routes of a port must have the same
+// successor, with the same paths, access rules and protocols.
 
 import type { ProxyRoute } from "../../gen/skep/v1/sites.ts";
 import { deepEqual, holdSeconds } from "../../model/index.ts";

@@ -1,4 +1,4 @@
-// Small pieces of HAProxy's language.
+// Helpers that write small parts of HAProxy's configuration language.
 
 import { parseRange } from "../../base/index.ts";
 

@@ -2,7 +2,7 @@
 // site it would show a slow release only after many minutes.
 //
 // One variable holds the count in its low bits, and the milliseconds above them. Threads may overwrite each other's
-// additions. Then both parts lose the same answers, and the mean stays true.
+// additions. Then both parts lose the same responses, and the mean stays true.
 
 import type { ResponseTimes } from "../../gen/skep/v1/sites.ts";
 
@@ -24,7 +24,7 @@ export function timingLines(backend: string): readonly string[] {
 export class ResponseTimer {
   readonly #sums = new Map<string, bigint>();
 
-  /** Returns the times since the last call. Undefined: no answer was timed. */
+  /** Returns the times since the last call. Undefined: no response was timed. */
   async take(backend: string, ask: (command: string) => Promise<string>): Promise<ResponseTimes | undefined> {
     const [, digits] = /value=<(\d+)>/.exec(await ask(`get var ${variableOf(backend)}`)) ?? [];
     if (digits === undefined) return undefined;

@@ -1,4 +1,5 @@
-// Restores the paths of a project that no home covers. It fills only paths without files, so it needs no consent.
+// Restores the project paths that no volume backup includes. It fills only paths without files, so it needs no
+// confirmation.
 
 import { listSome, newId, type Random, SwarmError } from "../../../base/index.ts";
 import { encodeSnapshot, encodeVolumeNode, type LostVolume, type RestorePlan } from "../../../docker/index.ts";

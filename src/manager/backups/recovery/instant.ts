@@ -1,4 +1,10 @@
-// Chooses the snapshots that show a group at one instant. Pure.
+// Chooses matching snapshots for volumes that are backed up together, so that a restore gives them the data of one
+// moment. Pure.
+//
+// For example, `db` and `uploads` are saved together each night:
+//
+// 1. On Tuesday, the host dies after it has uploaded `db`, and before `uploads`.
+// 2. The latest snapshot of `uploads` is Monday's, so `snapshotInGroup` chooses Monday's for `db` too.
 
 import { type BackupSnapshot, snapshotTime } from "../../../model/index.ts";
 

@@ -1,4 +1,4 @@
-// Makes the orders with which a node loads a dump into a staging copy. Pure.
+// Builds the requests with which a node loads a database dump into a staging copy of its volume. Pure.
 
 import { PayloadDelivery, TaskAssignment } from "../../../gen/skep/v1/dispatcher.ts";
 import { Task, TaskState } from "../../../gen/skep/v1/objects.ts";

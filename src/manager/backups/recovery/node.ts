@@ -25,9 +25,9 @@ const reasonsMax = 5;
 export interface NodeQuery {
   readonly volume: string;
   readonly snapshot: Pick<BackupSnapshot, "bytes" | "tree" | "hostname">;
-  /** The nodes' copies of the volume, and their room. */
+  /** The nodes' copies of the volume, and their space. */
   readonly answers: readonly NodeCopies[];
-  /** The present files give their room to the restore. */
+  /** The present files give their space to the restore. */
   readonly overwrites?: boolean | undefined;
 }
 
@@ -119,7 +119,7 @@ export function liveHome(view: View, row: Volume | undefined): Node | undefined 
   return row && home && !isDown(home) && !isCopyLost(row) ? home : undefined;
 }
 
-/** Why the data would take room that the node's tasks need. The node that the data came from has had it before. */
+/** Why the data would take space that the node's tasks need. The node that the data came from has had it before. */
 function crowding(node: Node, { volume, snapshot, answers }: NodeQuery): string | undefined {
   const answer = answers.find((each) => each.node.id === node.id);
   const bytes = spaceOf(snapshot);

@@ -54,7 +54,7 @@ export class UsageCopy implements LocalUsageCopy {
   #queue: Promise<unknown> = Promise.resolve();
   #openRequests = 0;
   #shortage: Shortage = {};
-  /** What was deleted for space, until the disk has room for it again. */
+  /** What was deleted to free the disk, until there is space for it again. */
   #deletedBytes = 0;
   #sweepMs: number;
   #isClosed = false;

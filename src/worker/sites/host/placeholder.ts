@@ -1,5 +1,5 @@
 // The self-signed certificate of names that wait for their first certificate. A CDN that redirects to HTTPS can pass
-// on the authority's challenge only after a handshake.
+// on the CA's challenge only after a handshake.
 
 import { generateKeyPairSync, sign } from "node:crypto";
 import { existsSync } from "node:fs";

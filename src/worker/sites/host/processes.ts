@@ -161,7 +161,7 @@ export class Processes {
   async takeRequests(): Promise<readonly SiteRequests[]> {
     await Promise.all([this.#current && this.#count(this.#current), ...this.#old.map((old) => this.#checkOld(old))]);
     if (this.#current?.ring?.destroyed) this.#follow(this.#current);
-    // A start that fails beside an unknown process replaces that process's socket. Only a new process mends that.
+    // A start that fails beside an unknown process replaces that process's socket. Only a new process fixes that.
     if (this.#current && (await this.#hasLostHop())) await this.#kill(this.#current);
     return this.#requests.splice(0);
   }

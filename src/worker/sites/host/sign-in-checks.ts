@@ -1,4 +1,4 @@
-// Has the proxy try each sign-in address as a visitor who has not signed in, to tell the user about a wrong one. The
+// Has the proxy try each sign-in address as a user who has not signed in, to tell the user about a wrong one. The
 // script that admits requests also gives the finding, so the two cannot disagree.
 
 import { get } from "node:http";

@@ -38,7 +38,7 @@ function faultOf(rules: ProxyRules, { knowsBcrypt, hasLua }: Abilities): string 
   return knowsBcrypt ? undefined : "its haproxy cannot verify bcrypt passwords: install the distribution's package";
 }
 
-/** Writes a line for each site that keeps visitors out: its name, and how it does. */
+/** Writes a line for each site that keeps clients out: its name, and how it does. */
 export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   const guards = new Map(
     rules
@@ -58,7 +58,7 @@ export function guardLines({ sites, rules = [] }: SiteSet): readonly string[] {
   });
 }
 
-/** Takes the routes from each site that keeps visitors out. */
+/** Takes the routes from each site that keeps clients out. */
 export function withoutGuardedSites(set: SiteSet): SiteSet {
   const names = new Set(guardLines(set).map((line) => line.split(" ")[0]));
   return { ...set, sites: set.sites.map((site) => (names.has(site.name) ? { ...site, routes: [] } : site)) };

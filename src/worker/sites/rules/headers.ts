@@ -1,4 +1,4 @@
-// Sets and removes the headers of answers. A value stands only in a map, in Base64, so HAProxy expands nothing in it.
+// Sets and removes the headers of responses. A value stands only in a map, in Base64, so HAProxy expands nothing in it.
 
 import { parseHeaders } from "../../../model/index.ts";
 import { has } from "../syntax.ts";

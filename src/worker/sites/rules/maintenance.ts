@@ -1,4 +1,4 @@
-// Answers with a page for a site in maintenance, and for a service that should have no task.
+// Serves a static page for a site in maintenance, and for a service that should have no task.
 
 import { has } from "../syntax.ts";
 import { isService, isServiceIn, type RuledSites, type RulePart, servicesWith } from "./part.ts";
@@ -32,7 +32,7 @@ export function maintenancePart(ruled: RuledSites): RulePart {
       ...[...ruled.rules.values()].flatMap(({ serviceId, holdsUntil }) =>
         holdsUntil ? `unset-var(txn.closed) if ${isService(serviceId)} { date -m int lt ${holdsUntil} }` : [],
       ),
-      // The page is for visitors, so a sign-in service on the same site still answers the proxy.
+      // The page is for browsers, so a sign-in service on the same site still answers the proxy.
       `set-var(txn.closed) bool(1) if { var(txn.site) -m str -f maintenance.list }${signsIn(ruled) ? ` !${isQuestion}` : ""}`,
       ...pages.map(({ serviceId }) => `${answer(`page-${serviceId}.html`)} ${isService(serviceId)}`),
       answer("page.html"),

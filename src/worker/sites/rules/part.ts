@@ -1,4 +1,5 @@
-// What one kind of rule adds to HAProxy's files. A kind that no service uses adds nothing, so it costs no request.
+// The interface of one kind of site rule, such as redirects: the lines and maps that it adds to HAProxy's
+// configuration. A kind that no service uses adds nothing, so it slows no request.
 
 import type { ProxyRules, ProxySite } from "../../../gen/skep/v1/sites.ts";
 

@@ -1,4 +1,5 @@
-// The paths that a server may take a request for.
+// Lists the readings of a request's path: all the paths that different servers may understand it as. Access rules must
+// hold for each of them.
 //
 // The proxy passes a path on as the client wrote it, and servers disagree about what it means:
 //

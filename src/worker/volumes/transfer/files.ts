@@ -34,7 +34,7 @@ export interface Step {
   readonly onProgress?: (progress: TransferProgress) => void;
 }
 
-/** Runs `work` once, while the volume's writers are as still as the step's order demands. */
+/** Runs `work` once, while the volume's writers are as still as the step's request demands. */
 export type WhileStill = <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
 
 export interface Installation {
@@ -75,11 +75,11 @@ export interface Increments {
 
 /** The methods from `prepare` to `unpack` carry out the steps of proto/skep/v1/transfer.proto. */
 export interface VolumeFiles {
-  /** Absent: the host has no bind directories. */
+  /** Absent: the host has no bind-mounted directories. */
   readonly directories?: HostDirectories;
   /** Absent: each backup reads all files. */
   readonly increments?: Increments;
-  /** Absent: the host has no bind directories. */
+  /** Absent: the host has no bind-mounted directories. */
   readonly checkouts?: CheckoutFiles;
   /** Absent: volumes have no files. */
   readonly entries?: VolumeEntries;
@@ -114,7 +114,7 @@ export interface VolumeFiles {
   /** Counts the files, and those that were last written before a wall time. Absent: files have no times. */
   ages?(volume: EngineVolume, atMs: number, signal: AbortSignal): Promise<TransferResult["ages"]>;
   isEmpty(volume: EngineVolume): Promise<boolean>;
-  /** Deletes all files. A bind directory goes as a whole, because its tasks would start on a part of it. */
+  /** Deletes all files. A bind-mounted directory goes as a whole, because its tasks would start on a part of it. */
   erase(volume: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<void>;
   /** Moves all files into an empty volume. */
   setAside(volume: EngineVolume, aside: EngineVolume): Promise<void>;

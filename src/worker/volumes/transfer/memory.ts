@@ -1,4 +1,5 @@
-// The files of an embedded engine's volumes. There are none, so a transfer only takes its time and moves the names.
+// The volume files of the embedded engine, which has no real files. A transfer only waits for a simulated time and
+// moves the names.
 
 import { type Clock, SwarmError, sleep } from "../../../base/index.ts";
 import type { EngineVolume } from "../../../engine/index.ts";

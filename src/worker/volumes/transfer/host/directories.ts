@@ -1,4 +1,4 @@
-// The bind directories of this host, for moves, backups and restores.
+// The bind-mounted directories of this host, for moves, backups and restores.
 
 import { chmod, mkdir, readFile, readlink, realpath, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";

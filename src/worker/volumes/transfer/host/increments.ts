@@ -99,7 +99,7 @@ export class HostIncrements implements Increments {
       appendFile(trusted, files.map(({ record }) => `${record}\0`).join(""), encoding),
     );
     const directory = await made(this.#directoryOf(order.volume));
-    // A rename takes no room. It fails if the disk was so full that the notes are in memory.
+    // A rename takes no space. It fails if the disk was so full that the notes are in memory.
     const keep = (path: string, name: string) => flush(path).then(() => rename(path, join(directory, name)));
     await keep(trusted, names.trusted);
     if (staging) await keep(all, names.all);

@@ -187,7 +187,7 @@ export class HostVolumeFiles implements VolumeFiles {
     return digest === original ? { size, isUnchanged } : { incomplete };
   }
 
-  /** Empties a staging copy, and chooses its first pass. The copy is sparse if the node knows the order's parent. */
+  /** Empties a staging copy, and chooses its first pass. The copy is sparse if the node knows the request's parent. */
   async #beginCopy(staging: EngineVolume, { order, signal }: Step): Promise<(pass: LocalPass) => Promise<void>> {
     await emptyDirectory(treePath(staging), signal);
     const parentId = order.parents[order.volume];
@@ -306,7 +306,7 @@ export class HostVolumeFiles implements VolumeFiles {
   async erase({ name, mountpoint }: EngineVolume, staging: EngineVolume, signal: AbortSignal): Promise<void> {
     if (isBindDirectory(name)) await rename(mountpoint, treePath(staging));
     await emptyDirectory(isBindDirectory(name) ? treePath(staging) : mountpoint, signal);
-    // Some file systems count the room as free only after a flush.
+    // Some file systems count the space as free only after a flush.
     await run(["sync", "--file-system", treePath(staging)], { signal });
   }
 
