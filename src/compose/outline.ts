@@ -1,4 +1,5 @@
-// What commands need to know about a project without converting it.
+// Summarizes the services and volumes of a Compose project, for commands that need not convert it into specs.
+
 import { dnsLabel } from "./convert/names.ts";
 import { child, entriesOf, itemsOf, scalarText, type Tree, textAt } from "./tree.ts";
 

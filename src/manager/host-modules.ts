@@ -1,4 +1,5 @@
-// What a manager gets from its host. A daemon has all of it. Simulations and tests have the part that they need.
+// The dependencies that a manager gets from its host. A daemon passes all of them, and simulations and tests only those
+// that they need.
 
 import type { AskCredentialHelper, Disk } from "../base/index.ts";
 import type { AccessPki, Restic } from "../model/index.ts";

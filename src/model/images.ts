@@ -1,4 +1,4 @@
-// What the API and the nodes know about the images that the managers store.
+// The limits and types of the images that managers store, shared by the API and the nodes.
 
 import type { UploadPiece } from "../base/index.ts";
 import type { Image } from "../gen/skep/v1/images.ts";

@@ -1,5 +1,5 @@
-// The record of a project, and the config that stands for it. Removing that config makes the managers forget the
-// project.
+// The limits of a Compose project's record, which holds what must survive `compose down`, and the name of the config
+// that represents it. Removing that config deletes the record.
 
 import { networkRowHash } from "./networks/rows.ts";
 

@@ -1,4 +1,4 @@
-// What tasks require of a node because of the networks they join.
+// Adds to a task's requirements those that follow from the networks it joins.
 
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";
 import { isEncrypted } from "../model/index.ts";

@@ -1,4 +1,4 @@
-// The checks that a node makes for a task of a deployer's service.
+// Derives which mounts of a service its node must check, because a user with the role `deployer` has chosen them.
 
 import type { Confinement } from "../gen/skep/v1/objects.ts";
 import type { ServiceSpec } from "../gen/skep/v1/specs.ts";

@@ -1,4 +1,4 @@
-// What the daemon gives its worker.
+// The dependencies that the daemon passes to its worker.
 
 import type { Environment } from "../base/index.ts";
 import type { Engine } from "../engine/index.ts";

@@ -1,4 +1,5 @@
-// What is known about a host. The rules see nothing else.
+// The types of the facts that `skep doctor` collects about a host. They are the only input of its rules.
+
 import type { Info, Network, Node, SystemStatus } from "../../docker/index.ts";
 
 export interface Link {

@@ -1,4 +1,5 @@
-// What a change of a node does to its tasks and its data.
+// Prints the plan for a change of a node: the effect on its tasks and its data.
+
 import { escapeControls, plural } from "../../base/index.ts";
 import type { DrainedService, DrainPlan, Node, NodeSpec, VolumeRecord } from "../../docker/index.ts";
 import type { Client } from "../client.ts";

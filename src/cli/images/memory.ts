@@ -1,4 +1,5 @@
-// What this machine remembers of a stack's images. It only saves time: a lost or damaged file costs one whole export.
+// A cache on the user's machine of the images that were built or pushed for a stack. It only saves time: a lost or
+// damaged file costs one full export.
 
 import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-// What a push reads: an image in an engine, or one in a directory.
+// The interface through which a push reads an image, from an engine or from a directory.
 
 import { CliError } from "../errors.ts";
 

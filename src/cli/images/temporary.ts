@@ -1,4 +1,5 @@
-// Where the layers of an image wait on their way to the swarm.
+// Chooses the temporary directory for image layers that are being pushed to the swarm, and explains the errors of a
+// full one.
 
 import { accessSync, constants } from "node:fs";
 import { statfs } from "node:fs/promises";

@@ -1,4 +1,4 @@
-// What the leader needs from its host to get certificates.
+// The interface of the ACME client through which the leader orders certificates from a CA.
 
 import type { AcmeConfig } from "../../gen/skep/v1/specs.ts";
 import type { AccountBinding, DnsLogin, NamedBundle } from "../../store/index.ts";

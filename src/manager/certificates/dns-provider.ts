@@ -1,4 +1,4 @@
-// What the leader needs from a DNS provider. host/cloudflare.ts is one.
+// The interface of a DNS provider, which the leader uses for DNS-01 challenges. host/cloudflare.ts implements it.
 
 /** Each call is a few requests with a time limit, and rejects with a DnsError. */
 export interface DnsProvider {

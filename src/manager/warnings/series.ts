@@ -1,4 +1,5 @@
-// What the decisions share. A series has equal periods, oldest first, and null for a gap.
+// Types and arithmetic for the time series that the warnings evaluate. A series has equal periods, oldest first, and
+// null for a gap.
 
 import type { PastRange } from "../../model/index.ts";
 

@@ -1,4 +1,5 @@
-// What a new credential may be, and the cryptography that it needs.
+// Validates a request for a new API credential, and applies changes to a credential's rights. It also declares the
+// certificate operations that credentials need.
 
 import { goQuote, isAddress, listSome, SwarmError, truncate } from "../../base/index.ts";
 import { AccessRole, type Rights } from "../../gen/skep/v1/access.ts";

@@ -1,4 +1,4 @@
-// What workers, managers and the API share about usage.
+// The intervals, limits and types of resource usage reports, shared by workers, managers and the API.
 
 import type { DiskSpace, UsageCopyAnswer, UsageCopyRequest } from "../../gen/skep/v1/dispatcher.ts";
 

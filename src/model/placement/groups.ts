@@ -1,4 +1,4 @@
-// What a spec says about the services that it runs with.
+// Reads from a spec which placement group a service belongs to. The members of a group run on the same node.
 
 import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
 import { stackOf } from "../access/confinement/stacks.ts";

@@ -1,4 +1,11 @@
-// With Compose's defaults, a replica outlives its tasks: the next task of a slot inherits the container and the hostname.
+// Lets a Compose replica keep its container and its hostname from one task to the next, as under Docker Compose.
+//
+// For example, `mq` has one replica and a volume:
+//
+// 1. Its first task gets a hostname that is derived from the replica's name.
+// 2. The task crashes. The spec is unchanged, so the next task inherits the container, and starts it again.
+// 3. An update changes the image. The next task gets a new container, but keeps the hostname, because the replica has
+//    data that may be named after it.
 
 import { millis } from "../../base/index.ts";
 import { type ReplicaIdentity, type Service, type Task, TaskState } from "../../gen/skep/v1/objects.ts";

@@ -1,4 +1,4 @@
-// What a volume's row says about the copy on its home.
+// Tells from a volume's row whether its home node has lost the data, and whether a task may start with an empty volume.
 
 import { type HomeCopy, HomeCopyState, type Volume } from "../../gen/skep/v1/volume.ts";
 

@@ -1,4 +1,5 @@
-// Joins the rows of protected routes with the services that serve them.
+// Combines the table `protection`, which has the access rules of routes, with the services that serve those routes. It
+// splits each site into parts with one route and one set of rules.
 
 import type { Service } from "../../gen/skep/v1/objects.ts";
 import type { RouteGuard } from "../../gen/skep/v1/protection.ts";

@@ -1,4 +1,4 @@
-// What project files need from the node's file system.
+// The interface through which project files are written to the node's file system.
 
 import type { Semaphore } from "../tasks/semaphore.ts";
 import type { Claimant, Owner, User } from "./ownership.ts";

@@ -1,4 +1,4 @@
-// What the host's build of HAProxy can do.
+// Parses the output of `haproxy -vv`, and tells which features and known bugs the host's HAProxy has.
 
 export interface Build {
   /** 206 for HAProxy 2.6.12. */

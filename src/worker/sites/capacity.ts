@@ -1,4 +1,4 @@
-// How much the proxy of a host takes on at once, so that slow clients cannot exhaust its memory.
+// Limits the proxy's concurrent connections on a host, so that slow clients cannot exhaust its memory.
 
 import type { ReachedLimit } from "../../gen/skep/v1/sites.ts";
 

@@ -1,4 +1,5 @@
-// What one request may ask of the proxy. The application's own server should be the first to refuse.
+// The proxy's limits on a single request, such as the size of its headers. The application's own server should be the
+// first to refuse.
 
 import { addedHeaderBytesMax } from "../../model/index.ts";
 import type { Build } from "./build.ts";

@@ -1,4 +1,4 @@
-// What the worker needs from the program that serves its sites.
+// The interface through which the worker controls the reverse proxy that serves its sites.
 
 import {
   type ProxyCertificate,

@@ -1,4 +1,5 @@
-// Parts of a spec that create and update make from the same flags: restart, update, health, resources, logs.
+// Turns the flags that `service create` and `service update` share into parts of a spec: restart, update, health,
+// resources and logs.
 
 import { definedFields } from "../../../base/index.ts";
 import type { HealthConfig, RestartPolicy, UpdateConfig } from "../../../docker/index.ts";

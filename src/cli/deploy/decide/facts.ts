@@ -1,4 +1,5 @@
-// What the decisions of a deploy are based on. `read/` and `prepare/` find it out.
+// The types of the input for a deploy's decisions, such as the snapshot of the stack's current objects. The code in
+// `read/` and `prepare/` collects that input.
 
 import type { StackNetwork, StackPayload, StackService } from "../../../compose/index.ts";
 import type {

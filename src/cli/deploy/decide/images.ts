@@ -1,4 +1,5 @@
-// What a deploy says about its images: those that no node can get, that have a new digest, or that it could not check.
+// Writes a deploy's messages about images: those that no node can get, that have a new digest, or that could not be
+// checked.
 
 import { imageOf, isJob, modelOf, type ServiceSpec, stackImageLabel } from "../../../docker/index.ts";
 import { writtenDataOf } from "../../../model/index.ts";

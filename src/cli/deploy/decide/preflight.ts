@@ -1,4 +1,4 @@
-// What can be said about a deploy before anything is built or uploaded. Pure.
+// Finds the reasons to refuse a deploy, and its warnings, before anything is built or uploaded. Pure.
 
 import { resolveImageModes } from "../flags.ts";
 import { defaultsOf } from "../read/defaults.ts";

@@ -1,4 +1,4 @@
-// What users change about the certificates of sites.
+// Handles a user's request to order a site's certificate again now, after a failure or before it is due.
 
 import { millis, SwarmError, wallTime } from "../../../base/index.ts";
 import { SiteCertificate } from "../../../gen/skep/v1/certificates.ts";

@@ -1,4 +1,4 @@
-// What the log commands need to know of a service once it is removed.
+// Builds the tombstone of a removed service: the names by which the log commands can still find its logs.
 
 import { millis, truncate } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,5 +1,13 @@
-// Writes the rows of protected routes, and tells the user what changed. Only the labels in a user's create or update
-// write a row, so no rollback and no removal opens a route.
+// Stores the access rules of routes (password, allowlist, single sign-on) in the table `protection`, and warns of their
+// effects. Only the labels in a user's create or update write a row, so no rollback or removal makes a route public.
+//
+// For example:
+//
+// 1. `web` serves a.test, and gets `skep.http.password`. `protect` writes a row for a.test.
+// 2. A later deploy adds `api` with the route a.test/api and no label. `inherit` accepts that, because the row of
+//    a.test covers the route, and `routeWarnings` tells the user.
+// 3. `api` gets `skep.http.password=none`. `open` writes a row that exempts a.test/api, called an *opening*.
+// 4. An update of `web` omits the label. It is refused, because only `none` removes a rule.
 
 import { firstMessages, rpcError, type SwarmError } from "../../../base/index.ts";
 import type { Service } from "../../../gen/skep/v1/objects.ts";

@@ -1,4 +1,4 @@
-// What every proxy should serve, joined from the store's rows. Pure.
+// Derives the sites that every node's proxy should serve from the store. Pure.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import {

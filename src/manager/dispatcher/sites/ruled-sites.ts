@@ -1,5 +1,8 @@
-// Gives each part of a site its rules. A protected path within a route becomes a route of its own to the same tasks, so
-// a proxy needs only its usual match of the longest path. Pure.
+// Attaches the access rules and other settings to the routes that the proxies get. Pure.
+//
+// For example, `web` serves a.test, and only a.test/admin has a password. That path becomes a route of its own to the
+// same tasks, under an alias of the service that has the password. A proxy then needs only its usual match of the
+// longest path.
 
 import { type ProxyRoute, ProxyRules, type ProxySite } from "../../../gen/skep/v1/sites.ts";
 import { isGuarded, serviceAlias, wildcardOver } from "../../../model/index.ts";

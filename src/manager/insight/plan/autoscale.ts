@@ -1,4 +1,4 @@
-// What `plan` says about autoscaling.
+// Describes the effect of autoscaling in the output of `plan`.
 
 import type { Service } from "../../../gen/skep/v1/objects.ts";
 import { autoscalingOf, type Note, replicasOf } from "../../../model/index.ts";

@@ -1,4 +1,4 @@
-// Where the tasks of a planned change would go, and why some would find no node.
+// Predicts on which nodes the tasks of a planned change would run, and why some would find no node.
 
 import { plural, wallTime } from "../../../base/index.ts";
 import type { ExplainedWait, PlacedTasks, Plan, PlannedData } from "../../../docker/index.ts";

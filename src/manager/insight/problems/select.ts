@@ -1,4 +1,4 @@
-// The part of the list of problems that one answer has.
+// Filters the swarm's problems by kind, node or service for an API response, and limits their number.
 
 import { rpcError, truncate } from "../../../base/index.ts";
 import type { Problem, ProblemFilter, ProblemList } from "../../../docker/index.ts";

@@ -1,4 +1,5 @@
-// Where the swarm's data is, and what is wrong with it.
+// Reports which node has each volume and what is wrong with it, for the list of volumes, `service explain`, the
+// dashboards and the metrics.
 
 import { listSome, type Metrics } from "../../../base/index.ts";
 import {

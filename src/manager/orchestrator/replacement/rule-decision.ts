@@ -1,4 +1,4 @@
-// What a rule of rules.ts can say about a task.
+// The type of the decision that a rule in rules.ts returns for a task, such as to wait or to stop it.
 
 import type { Task } from "../../../gen/skep/v1/objects.ts";
 import type { Decision } from "../action.ts";

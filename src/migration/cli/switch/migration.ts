@@ -1,4 +1,4 @@
-// What one run of `move start` or `move back` shares between its groups.
+// The context that one run of `move start` or `move back` shares between its groups of services.
 
 import { mapAtMost } from "../../../base/index.ts";
 import { type Client, filtersParam, segment } from "../../../cli/client.ts";

@@ -1,4 +1,4 @@
-// What the next daemon needs of this one: the sites, and the access log. Later releases must read these files.
+// The files in which the sites and the access log outlast a restart of the daemon. Later releases must read them.
 
 import { writeFileSync } from "node:fs";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";

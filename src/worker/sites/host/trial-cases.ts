@@ -1,4 +1,4 @@
-// What each feature must show in trial.ts.
+// The test cases with which trial.ts checks each undocumented behaviour of the host's HAProxy.
 
 import { once } from "node:events";
 import { createServer } from "node:http";
