@@ -26,6 +26,8 @@ const copyTimeoutMs = 600_000;
 const copiesMax = 16;
 /** The pause after each block, unless a removal waits. The new tasks of a deploy need the processor more. */
 const pauseMs = 10;
+/** Each container that has yet to print its first line takes a connection, and other work needs the engine too. */
+const watchesMax = 256;
 const pollMs = 5_000;
 const retryMs = 60_000;
 
@@ -45,6 +47,7 @@ export class LogCopier {
   /** The IDs of the tasks whose copy has no line yet. */
   readonly #unopened = new Set<string>();
   readonly #slots = new Semaphore(() => copiesMax);
+  readonly #watches = new Semaphore(() => watchesMax);
   readonly wake = new Wake();
   #waitingRemovals = 0;
 
@@ -57,7 +60,8 @@ export class LogCopier {
   /** Stores when a running container's log began, as an open gap. Never rejects. */
   async started(origin: Origin, container: Container, signal: AbortSignal): Promise<void> {
     if (!this.#files.isOn || (await this.#files.beganMsOf(container.id))) return;
-    const fromMs = await beginningOf(this.#engine, container, this.#clock.now(), signal).catch(() => undefined);
+    const watch = () => beginningOf(this.#engine, container, this.#clock.now(), signal);
+    const fromMs = await this.#watches.run(0, watch, signal).catch(() => undefined);
     if (fromMs) await this.#files.addGap({ ...origin, taskId: "" }, fromMs, 0, "rotated");
   }
 
