@@ -66,7 +66,7 @@ export async function awaitPoint(
       if (io.monotonic() >= endMs) throw failure(stack, `timed out waiting for the copy of ${namesOf(taking)}`);
     }
   };
-  const what = `the restore point of ${stack}, or for the upload of the previous one`;
+  const what = `the restore point of ${stack}`;
   const points = await withSlowNotice(what, untilInterrupted(io, wait), io);
   if (points === undefined) throw new CliError(`the deploy of ${stack} was interrupted`, interruptedCode);
   io.stdout.write(`Took a restore point of ${namesOf(points)}\n`);

@@ -1,6 +1,7 @@
 // Restore points before deploys, and rollbacks that restore them.
 
 import { expect, test } from "vitest";
+import { publicProblems } from "../../../src/manager/insight/index.ts";
 import { type Shop, startShop } from "../../support/restore-points.ts";
 
 const ruinous = { web: 2, migration: "sleep 2" };
@@ -311,3 +312,18 @@ test("no series of failed migrations pushes out the good data, and a stopped sta
   expect((await shop.ok("stack rollback --data -y shop")).out).toContain("stays stopped");
   expect([shop.read("shop_rows"), running(shop)]).toEqual(["orders", [0, 0, 0]]);
 });
+
+test.each(["backup restore -y shop_rows", "volume backup shop_rows -o -", "compose down -v"])(
+  "'%s' works right after a deploy",
+  async (line) => {
+    const shop = await startShop({ areManagersHosts: true });
+    shop.breakTarget("saveDirectory", 30_000);
+    shop.ruinAtFirstChange();
+    await shop.ok(shop.deploy(ruinous));
+    await shop.ok(shop.withFile(line, {}));
+    if (line.includes("restore")) expect(shop.read("shop_rows")).toBe("orders");
+    await shop.cluster.advance(120_000);
+    const { leading = expect.unreachable(), clock } = shop.cluster;
+    expect(publicProblems(leading.control, clock.now()).filter(({ Kind }) => Kind.startsWith("backup"))).toEqual([]);
+  },
+);

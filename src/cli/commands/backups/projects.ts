@@ -41,6 +41,6 @@ export async function choiceOf(
   const point = (await listSnapshots(volume, context)).Snapshots.find(({ Releases }) => Releases?.includes(release));
   if (point) return { snapshot: point.ID };
   throw new CliError(
-    `release ${release} has no restore point of ${volume} in the backup target: see 'skep stack history'`,
+    `release ${release} has no restore point of ${volume} in the backup target, or is still uploading it: see 'skep stack history'`,
   );
 }

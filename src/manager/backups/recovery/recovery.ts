@@ -68,7 +68,7 @@ const plannedMs = 10_000;
 
 export interface RecoveryModules extends CheckoutModules {
   readonly clock: Clock;
-  readonly archives: Pick<Archives, "follow" | "locks" | "recorded" | "restoreFrom">;
+  readonly archives: Pick<Archives, "follow" | "locks" | "recorded" | "restoreFrom" | "untilPointsSaved">;
   readonly taskAssignment: AssignmentOf;
   readonly restic?: Restic | undefined;
 }
@@ -122,6 +122,7 @@ export class Recovery {
   plan(request: SnapshotRestoreRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<RestorePlan>> {
     return this.#modules.archives.follow(async ({ signal }) => {
       if (isCheckoutId(request.volume)) return this.#checkouts.plan(request, signal);
+      await this.#modules.archives.untilPointsSaved([request.volume], signal);
       const snapshots = await this.#snapshotsOf(request.volume, signal);
       const { json } = await this.#plan(request, snapshots);
       this.#planned = { listed: new Map([[request.volume, snapshots]]), atMs: this.#modules.clock.monotonic() };

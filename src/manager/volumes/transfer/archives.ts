@@ -4,7 +4,7 @@
 // A backup in `snapshot` mode reads a staging copy on the volume's own node. A restore consists of the steps PREPARE,
 // UNPACK, COMMIT and INSTALL.
 
-import { childController, listSome, newId, SwarmError, Upload, type UploadPiece } from "../../../base/index.ts";
+import { childController, listSome, newId, SwarmError, sleep, Upload, type UploadPiece } from "../../../base/index.ts";
 import { NodeState } from "../../../gen/skep/v1/objects.ts";
 import {
   type ArchiveEvent,
@@ -19,6 +19,7 @@ import {
   parseCopyName,
   type VolumeArchives,
 } from "../../../model/index.ts";
+import { allPoints, isOpenPoint } from "../../../store/index.ts";
 import { archiveSource } from "./archive-source.ts";
 import { Backup } from "./backup.ts";
 import { convertDirectory } from "./convert.ts";
@@ -31,6 +32,9 @@ import { requireHarmlessRestore, requireWholeBackup } from "./whole-volume.ts";
 
 /** @limit Volumes: concurrent volume backups and restores */
 const archivesMax = 32;
+/** @limit Backups: time that a restore or a `volume backup` waits for the upload of a restore point */
+const pointWaitMs = 10 * 60_000;
+const pollMs = 200;
 
 export interface ArchivesModules extends RestoreModules {
   readonly volumes: Pick<NodeVolumes, "list">;
@@ -65,7 +69,7 @@ export class Archives implements VolumeArchives {
     return this.follow(async (reporter) => {
       const run = (): Promise<ArchiveResult> =>
         this.recorded("backup", [volume], nodeId, new Backup(volume, nodeId, reporter, this.#modules).run(mode));
-      const result = await (mode === "live" ? run() : this.locks.during([volume], run));
+      const result = await (mode === "live" ? run() : this.#locked([volume], run, reporter.signal));
       this.#modules.log.info("volume backed up", {
         volume,
         node: this.#modules.jobs.nameOf(nodeId),
@@ -90,12 +94,14 @@ export class Archives implements VolumeArchives {
     const restore = new Restore({ ...request, moveId: id, nodeId, source }, this.#modules);
     const work = (reporter: ProgressReporter): Promise<ArchiveResult> => {
       this.#uploads.set(id, upload);
-      return this.locks
-        .during([volume], () => this.recorded("restore", [volume], nodeId, restore.run(reporter)))
-        .finally(() => {
-          this.#uploads.delete(id);
-          upload.close();
-        });
+      return this.#locked(
+        [volume],
+        () => this.recorded("restore", [volume], nodeId, restore.run(reporter)),
+        reporter.signal,
+      ).finally(() => {
+        this.#uploads.delete(id);
+        upload.close();
+      });
     };
     return { id, events: explained(this.follow(work, signal), () => restore) };
   }
@@ -113,8 +119,10 @@ export class Archives implements VolumeArchives {
       const begun = first && !second ? new Restore(first, this.#modules) : new GroupRestore(orders, this.#modules);
       restore = begun;
       const volumes = orders.map(({ volume }) => volume);
-      return this.locks.during(volumes, () =>
-        this.recorded("restore", volumes, first?.nodeId ?? "", begun.run(reporter)),
+      return this.#locked(
+        volumes,
+        () => this.recorded("restore", volumes, first?.nodeId ?? "", begun.run(reporter)),
+        reporter.signal,
       );
     };
     return explained(this.follow(work, signal), () => restore);
@@ -134,9 +142,29 @@ export class Archives implements VolumeArchives {
   convert<T>(conversion: Conversion, commit: () => Promise<T>, signal: AbortSignal): AsyncIterable<ArchiveEvent<T>> {
     const ids = [conversion.directory, conversion.volume];
     return this.follow(
-      (reporter) => this.locks.during(ids, () => convertDirectory(conversion, commit, reporter, this.#modules)),
+      (reporter) =>
+        this.#locked(ids, () => convertDirectory(conversion, commit, reporter, this.#modules), reporter.signal),
       signal,
     );
+  }
+
+  /** A deploy leaves the upload of its restore point running. The next command must neither fail on it, nor remove its copy. */
+  async untilPointsSaved(volumes: readonly string[], signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    for (const endMs = clock.monotonic() + pointWaitMs; ; await sleep(clock, pollMs, signal)) {
+      const open = allPoints(store).find((point) => isOpenPoint(point) && volumes.includes(point.volume));
+      if (open === undefined) return;
+      if (clock.monotonic() >= endMs)
+        throw new SwarmError(
+          "FailedPrecondition",
+          `the restore point of ${open.volume} is still being uploaded: try again later`,
+        );
+    }
+  }
+
+  async #locked<T>(volumes: readonly string[], work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    await this.untilPointsSaved(volumes, signal);
+    return this.locks.during(volumes, work);
   }
 
   /** Adds the outcome of the work to the journal. */
