@@ -107,6 +107,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   // One file, which waits for each failover.
   postgres: { sources: ["docs/guides/postgres.md", "examples/postgres/"], tests: ["manual/postgres"], isLarge: true },
+  pools: { names: ["pools"], tests: ["volumes/pool"] },
   previews: { names: ["previews"], sources: ["examples/git/"], tests: ["previews/"] },
   "project-files": {
     names: ["mounts", "project-files"],
@@ -135,7 +136,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   volumes: {
     names: ["homes", "volumes"],
-    tests: ["volumes/", "!volumes/{validation,writers,matrix.long}"],
+    tests: ["volumes/", "!volumes/{validation,writers,matrix.long,pool}"],
     isLarge: true,
   },
   week: { tests: ["week/"] },

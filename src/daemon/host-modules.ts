@@ -1,5 +1,6 @@
 // Opens the programs, files and network of this host as one object, which the worker and the manager get whole.
 
+import { resolve } from "node:path";
 import { credentialHelpers, openDisk, systemClock, systemRandom } from "../base/host/index.ts";
 import type { Log } from "../base/index.ts";
 import type { EngineAddress } from "../engine/index.ts";
@@ -15,6 +16,7 @@ import {
   Haproxy,
   HostExecs,
   HostPauseGuard,
+  HostPools,
   HostSentCopies,
   HostSyncedDirectories,
   HostVolumeFiles,
@@ -102,6 +104,7 @@ export async function openHostModules(
     };
   const syncedDirectories = new HostSyncedDirectories(`${dataDir}/laid-files`, log);
   void syncedDirectories.pruneRecords();
+  const volumeFiles = new HostVolumeFiles(`${dataDir}/${directories.transfers}`, inMemory("skep-transfers-"));
   return {
     ...shared,
     ...openHostNetwork(dataDir, log),
@@ -116,7 +119,8 @@ export async function openHostModules(
     syncedDirectories,
     sentCopies: new HostSentCopies(`${dataDir}/${directories.sentFiles}`, sentFiles),
     marks: new HostVolumeMarks(dataDir, systemRandom, systemClock),
-    volumeFiles: new HostVolumeFiles(`${dataDir}/${directories.transfers}`, inMemory("skep-transfers-")),
+    volumeFiles,
+    pools: await HostPools.open(`${resolve(dataDir)}-pools`, volumeFiles, log),
     pauseGuard: new HostPauseGuard(address.path, inMemory("skep-pauses-")),
     execs: new HostExecs(`${dataDir}/${directories.dumps}`),
     proxy: new Haproxy({

@@ -254,6 +254,8 @@ export interface ContainerSummary {
   readonly state: string;
   /** The names of the volumes and the paths of the bind directories that it can write. */
   readonly writable: readonly string[];
+  /** Those that it can only read. Absent: none. */
+  readonly readable?: readonly string[];
 }
 
 /** An event about a container. It is only a hint to check the container again. */

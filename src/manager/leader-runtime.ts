@@ -8,7 +8,7 @@ import { Scheduler } from "../scheduler/index.ts";
 import { isLeadershipLost, type LoopModules, type Writer } from "../store/index.ts";
 import { Allocator } from "./allocator/index.ts";
 import { Autoscaler } from "./autoscaler/index.ts";
-import { BackupLoop, ClaimCheck, DataRollbacks, ImageRestorer, KeptBackups } from "./backups/index.ts";
+import { BackupLoop, ClaimCheck, DataRollbacks, ImageRestorer, KeptBackups, PoolPointTaker } from "./backups/index.ts";
 import { Recovery } from "./backups/recovery/index.ts";
 import { Ca, type Pki, RootRotator } from "./ca/index.ts";
 import { CertificateIssuer } from "./certificates/index.ts";
@@ -47,6 +47,7 @@ import { AccessLogs, offerSiteMetrics } from "./sites/index.ts";
 import { trafficLoops } from "./traffic/index.ts";
 import { type PastUsageReader, pastUsageOf, swarmTimeOf, UsageCollector, type UsageCopy } from "./usage/index.ts";
 import { Mover } from "./volumes/mover/index.ts";
+import { PoolLoop } from "./volumes/pools/index.ts";
 import { Archives, Copier, TransferJobs } from "./volumes/transfer/index.ts";
 import { VolumeMeter, WarningLoop } from "./warnings/index.ts";
 import { ZoneAssigner } from "./zones/index.ts";
@@ -209,6 +210,7 @@ export class LeaderRuntime {
       dispatcher: this.dispatcher,
       enforcer: new Enforcer(featureOf("enforcer")),
       mover: this.mover,
+      pools: new PoolLoop({ ...featureOf("mover"), moves: this.mover }),
       backups: this.backups,
       claimCheck: this.claimCheck,
       rebalancer: new Rebalancer(featureOf("rebalancer")),
@@ -218,6 +220,7 @@ export class LeaderRuntime {
       reaper: new Reaper(featureOf("reaper")),
       // It carries out the requests of users, so it writes as control.
       releases: new ReleaseLoop(featureOf("control")),
+      poolPoints: new PoolPointTaker(featureOf("backups")),
       dataRollbacks: new DataRollbacks({ ...featureOf("control"), recovery: this.recovery }),
       previews: new PreviewLoop({
         ...featureOf("control"),

@@ -51,6 +51,7 @@ export const additions = {
   "volume.keptAt.followsSlot": 11,
   "volume.keptAt.hasImageFiles": 11,
   "volume.keptAt.prunedImage": 11,
+  "volume.pool": 11,
   "revision.spec.hasStrictPorts": 11,
 } as const satisfies Levels;
 

@@ -129,8 +129,9 @@ export interface Indexes {
   /**
    * `home`: a node's id. `move`: the id of a move that is under way. `service`: the name of its service, and of each
    * service with anonymous volumes below it. `path`: see index-keys.ts. `switching`: the home, during that phase of a move.
+   * `pool`: `any`, for each row that has one.
    */
-  volume: "home" | "move" | "keeper" | "protected" | "service" | "path" | "switching" | "pruned";
+  volume: "home" | "move" | "keeper" | "protected" | "service" | "path" | "switching" | "pruned" | "pool";
   backup: never;
   journal: never;
   audit: never;
@@ -223,6 +224,7 @@ export const indexRules: { readonly [T in TableName]: RulesOf<T> } = {
     move: byField((volume) => volume.move?.id ?? ""),
     protected: byField((volume) => (nodesToProtect(volume).length > 0 ? anyProtectedCopy : "")),
     switching: byField(({ home, move }) => (move?.phase === MovePhase.SWITCHING ? home : "")),
+    pool: byField(({ pool }) => (pool ? "any" : "")),
     keeper: byField((volume) => volume.keptAt?.service ?? ""),
     pruned: byField(({ keptAt }) => (keptAt?.prunedImage === undefined ? "" : keptAt.stack)),
     service: {

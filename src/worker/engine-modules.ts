@@ -10,6 +10,7 @@ export interface EngineModules {
 
 /** What the parts need that remove the containers of tasks. */
 export interface RemovalModules extends EngineModules {
+  readonly pools?: { whileRemovable<T>(volume: string, remove: () => Promise<T>): Promise<T> } | undefined;
   /** `setAside` runs before each removal. Absent: the engine's volumes are out of reach. */
   readonly anonymous?: { setAside(containerId: string, signal: AbortSignal): Promise<void> } | undefined;
 }

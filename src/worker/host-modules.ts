@@ -15,6 +15,7 @@ import type { ReadLimitHits } from "./tasks/modules.ts";
 import type { ReadHostCounters } from "./usage/rates.ts";
 import type { HostFiles } from "./volumes/copies.ts";
 import type { VolumeMarks } from "./volumes/marks.ts";
+import type { Pools } from "./volumes/pools/pools.ts";
 import type { VolumeFiles } from "./volumes/transfer/files.ts";
 import type { PauseGuard } from "./volumes/transfer/pause-guard.ts";
 
@@ -35,6 +36,7 @@ export interface WorkerHost extends HostNetwork {
   /** Without them, no task waits for a missing volume. */
   readonly marks: VolumeMarks;
   readonly volumeFiles: VolumeFiles;
+  readonly pools: Pools;
   readonly pauseGuard: PauseGuard;
   readonly execs: MarkedExecs & ExecKiller;
   readonly restic: Restic;

@@ -48,6 +48,7 @@ export { Semaphore } from "./tasks/semaphore.ts";
 export type { TaskSummary } from "./tasks/summary.ts";
 export type { HostFiles } from "./volumes/copies.ts";
 export { removeOnPurpose, unreadableMarks, type VolumeMarks } from "./volumes/marks.ts";
+export type { Pools } from "./volumes/pools/pools.ts";
 export type { VolumeFiles } from "./volumes/transfer/files.ts";
 export { memoryVolumeFiles } from "./volumes/transfer/memory.ts";
 export { timerPauseGuard } from "./volumes/transfer/pause-guard.ts";

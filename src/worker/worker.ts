@@ -42,6 +42,7 @@ import { exposeUsage } from "./usage/metrics.ts";
 import { UsageSampler } from "./usage/sampler.ts";
 import { AnonymousKeeper } from "./volumes/anonymous/keeper.ts";
 import { NewerCopies } from "./volumes/newer-copies.ts";
+import { PoolMover } from "./volumes/pools/mover.ts";
 import type { Pause } from "./volumes/quiesced.ts";
 import { TransferJobs } from "./volumes/transfer/jobs.ts";
 import type { WorkerModules, WorkerOptions } from "./worker-modules.ts";
@@ -107,6 +108,7 @@ export class Worker {
     const { files, volumeFiles } = modules;
     const anonymous = files && volumeFiles && new AnonymousKeeper({ ...modules, files, volumeFiles });
     this.#anonymous = anonymous;
+    const poolMover = modules.pools && new PoolMover({ ...modules, pools: modules.pools });
     this.#newerCopies = new NewerCopies(options.nodeId, modules);
     this.#failedLogs = modules.logDirectory && new FailedLogs(modules.logDirectory, modules);
     const retainedLogs =
@@ -159,6 +161,7 @@ export class Worker {
         reporter: this.#reporter,
         projectFiles,
         anonymous,
+        poolMover,
         contact,
         onWriteErrorChange: () => this.#diskWatch.update(),
         askNodes: (nodeIds) => this.#agent.askNodes(nodeIds),
@@ -240,7 +243,13 @@ export class Worker {
       payloads,
       projectFiles,
     });
-    this.#transfers = new TransferJobs({ ...modules, nodeId: options.nodeId, loader, quiesced: this.#tasks.quiesced });
+    this.#transfers = new TransferJobs({
+      ...modules,
+      nodeId: options.nodeId,
+      loader,
+      poolMover,
+      quiesced: this.#tasks.quiesced,
+    });
     const parts = { engineWatch: this.#engineWatch, tasks: this.#tasks, networks: this.#networks, sites: this.#sites };
     this.#availability = new Availability({ ...modules, ...parts, report: () => this.#agent.reportEngine() });
     this.#agent = new Agent(options, {
@@ -257,6 +266,7 @@ export class Worker {
         {
           ...modules,
           anonymous,
+          poolMover,
           retainedLogs,
           imageTags: this.#imageCollector?.tags,
           running: () => this.#tasks.running,

@@ -22,6 +22,7 @@ import {
   serviceOfClient,
   shownHoldOf,
   stackStates,
+  takesPoints,
   undoOf,
 } from "../../manager/control/index.ts";
 import { acceptFindings, managesStack, withAllowed } from "../../model/index.ts";
@@ -66,7 +67,7 @@ const listMs = 5_000;
 const savesData = (type: string): DeployerRule => ({
   check(deployer, call) {
     ownStack.check?.(deployer, call);
-    if (call.control.view.cluster?.backups === undefined) return;
+    if (!takesPoints(call.control.view)) return;
     for (const { spec } of decodeSent(readBody(call.request, type)))
       deployer.requireAsked(spec, presentSpecOf(call, spec));
   },

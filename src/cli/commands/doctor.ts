@@ -22,6 +22,7 @@ const flags = {
   format: listFormat,
   "tcp-port": uint("TCP port to check (default the swarm's, or 2377)"),
   quiet: toggle("Only show warnings and failures", { short: "q" }),
+  snapshots: toggle("Also measure a commit in a temporary pool, as the label skep.snapshots would make it"),
   ...sshFlags,
 };
 
@@ -60,6 +61,7 @@ async function check(invocation: Invocation<typeof flags>): Promise<readonly Dia
     udpPort: port("udp-port", given["udp-port"]),
     pools: given["addr-pool"],
     dataDir,
+    triesPool: given.snapshots,
   };
   const named = args.map((url) => ({ machine: machineAt(url, io) }));
   const { checkHosts, checkThroughApi } = await import("../doctor/index.ts");

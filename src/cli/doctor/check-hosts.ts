@@ -9,6 +9,7 @@ import { type Diagnostic, failure, warning } from "./diagnostic.ts";
 import { type Context, type HostFacts, skepOf } from "./facts.ts";
 import { gather, skepFacts, type Target } from "./gather.ts";
 import { atOuterAddresses, withoutOpenPaths } from "./nat.ts";
+import { tryPool } from "./pool-trial.ts";
 import { probePorts } from "./port-probe.ts";
 import { runChecks } from "./rules/run-checks.ts";
 import { daemon, swarmFindings } from "./rules/swarm.ts";
@@ -17,6 +18,8 @@ import { type Reached, type SettingOptions, settingOf } from "./setting.ts";
 export interface CheckOptions extends SettingOptions {
   /** The directory of the daemon's flag `--data-dir`. */
   readonly dataDir?: string | undefined;
+  /** Also makes a temporary pool on each host. */
+  readonly triesPool?: boolean | undefined;
 }
 
 /**
@@ -24,6 +27,7 @@ export interface CheckOptions extends SettingOptions {
  * @limit Nodes: hosts that `skep doctor` checks together
  */
 const hostsMax = 250;
+const defaultDataDir = "/var/lib/skep";
 
 /** Checks the hosts. The findings have the order of the targets. A host that cannot be reached is a finding, too. */
 export async function checkHosts(
@@ -36,7 +40,7 @@ export async function checkHosts(
   const unreachable: Diagnostic[] = [];
   const answers = await mapAtMost(targets, hostsAtOnce, async (target): Promise<Reached[]> => {
     try {
-      const facts = await gather(target, options.dataDir ?? "/var/lib/skep", io);
+      const facts = await gather(target, options.dataDir ?? defaultDataDir, io);
       const found = skepOf(facts)?.status.Node.NodeID;
       if (target.nodeId === undefined || found === undefined || found === target.nodeId) return [{ target, facts }];
       throw new CliError(`${target.machine.name} connects to a different node (${found})`);
@@ -58,7 +62,12 @@ export async function checkHosts(
   const direct = await probe(reached, options);
   const outer = atOuterAddresses(reached, direct);
   const context = outer === undefined ? direct : withoutOpenPaths(await probe(outer, options), direct);
-  return [...runChecks(context), ...unreachable];
+  const trials = await mapAtMost(options.triesPool ? reached : [], hostsAtOnce, async ({ target, facts }) => ({
+    Host: facts.name,
+    Check: "snapshots" as const,
+    ...(await tryPool(target.machine, options.dataDir ?? defaultDataDir)),
+  }));
+  return [...runChecks(context), ...trials, ...unreachable];
 }
 
 async function probe(reached: readonly Reached[], options: CheckOptions): Promise<Context> {

@@ -14,6 +14,7 @@ type Check =
   | "clock"
   | "disk"
   | "routes"
+  | "snapshots"
   | "swarm";
 
 export interface Diagnostic {

@@ -7,7 +7,7 @@ import { type Clock, type Log, newId } from "../../base/index.ts";
 import type { DockerEngine, EmbeddedEngine, EngineAddress } from "../../engine/index.ts";
 import type { Restic } from "../../model/index.ts";
 import { nextTurn } from "../../raft/host/index.ts";
-import { removeOnPurpose, type VolumeMarks } from "../../worker/index.ts";
+import { type Pools, removeOnPurpose, type VolumeMarks } from "../../worker/index.ts";
 import { type DaemonOptions, defaults, type ListenAddress } from "../flags.ts";
 import { loadManager } from "../load-manager.ts";
 import type { LocalNode } from "../node.ts";
@@ -20,6 +20,7 @@ export interface ApiParts {
   readonly address: EngineAddress;
   readonly engine: DockerEngine | EmbeddedEngine;
   readonly marks?: VolumeMarks;
+  readonly pools?: Pools;
   readonly node: LocalNode;
   readonly restic: Restic;
   readonly version: string;
@@ -34,7 +35,7 @@ export type Api = Pick<ApiServer, "accept" | "answer" | "answerTask" | "close" |
 
 /** Listens on every address in the flags, or on none. */
 export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise<Api> {
-  const { address, engine, marks, node, version, clock, log, ready } = parts;
+  const { address, engine, marks, pools, node, version, clock, log, ready } = parts;
   for (const host of options.hosts) {
     if (host.kind !== "unix") continue;
     await makeSocketDirectory(dirname(host.path), `unix://${host.path}` === defaults.host, log);
@@ -49,7 +50,8 @@ export async function serveApi(options: DaemonOptions, parts: ApiParts): Promise
       defaultAdvertiseAddr: options.defaultAdvertiseAddr,
       engine: await apiEngine(options.engine, address, engine),
       engineSlackMs: () => apiSlackMs(engine),
-      removeOnPurpose: (name, remove, signal) => removeOnPurpose(name, remove, { engine, marks }, signal),
+      removeOnPurpose: (name, remove, signal) =>
+        removeOnPurpose(name, () => pools?.whileRemovable(name, remove) ?? remove(), { engine, marks }, signal),
       headManifest: async (...args) => (await import("../images/head-manifest.ts")).headManifest(...args),
       newId: () => newId(systemRandom),
       insight: async () => (await loadManager()).createInsight(() => new Promise(nextTurn)),

@@ -6,7 +6,7 @@ import type { VolumeNode } from "../volumes/volume.ts";
 export interface SnapshotInfo {
   readonly ID: string;
   readonly Time: string;
-  /** `files`, `dump` or `state`. */
+  /** `files`, `dump`, `state`, or `local` for a restore point in a pool, which has no generation and no size. */
   readonly Kind: string;
   readonly Generation: number;
   /** The length of its files. */
@@ -113,7 +113,7 @@ export function encodeSnapshot(snapshot: BackupSnapshot): SnapshotInfo {
   return {
     ID: snapshot.id,
     Time: new Date(snapshot.timeMs).toISOString(),
-    Kind: snapshot.kind,
+    Kind: snapshot.poolNodeId ? "local" : snapshot.kind,
     Generation: snapshot.generation,
     Size: snapshot.bytes,
     Hostname: snapshot.hostname,

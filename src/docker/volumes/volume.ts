@@ -101,6 +101,17 @@ export interface SwarmVolumeCopy {
     /** The true values may be higher. */
     readonly Partial: boolean;
   };
+  /** Present: the files are in a pool, which has them and the rest of their project. */
+  readonly Pool?: {
+    readonly Name: string;
+    /** The disk space of the pool, and the part of it that data and restore points use. */
+    readonly Size: number;
+    readonly Used: number;
+    /** The number of restore points, and the times of the first and the last. */
+    readonly Points: number;
+    readonly Oldest?: string;
+    readonly Newest?: string;
+  };
 }
 
 /** The response to a removal or a prune. */

@@ -113,15 +113,19 @@ function lastCheck(health: unknown, healthcheck: unknown): Pick<Container, "last
 /** An element of `GET /containers/json`. */
 export function parseContainerSummary(value: unknown): ContainerSummary {
   const json = object(value);
+  const sources = (isWritable: boolean): readonly string[] =>
+    items(json["Mounts"])
+      .map(object)
+      .filter((mount) => (mount["RW"] === true) === isWritable && ["volume", "bind"].includes(text(mount["Type"])))
+      .map((mount) => text(mount[mount["Type"] === "volume" ? "Name" : "Source"]));
+  const readable = sources(false);
   return {
     id: text(json["Id"]),
     name: withoutSlash(text(items(json["Names"])[0])),
     labels: textMap(json["Labels"]),
     state: text(json["State"]),
-    writable: items(json["Mounts"])
-      .map(object)
-      .filter((mount) => mount["RW"] === true && (mount["Type"] === "volume" || mount["Type"] === "bind"))
-      .map((mount) => text(mount[mount["Type"] === "volume" ? "Name" : "Source"])),
+    writable: sources(true),
+    ...(readable.length > 0 && { readable }),
   };
 }
 

@@ -25,4 +25,5 @@ export { ImageRestorer } from "./images.ts";
 export { KeptBackups } from "./kept.ts";
 export { BackupLoop } from "./loop.ts";
 export type { SaveState } from "./modules.ts";
+export { PoolPointTaker } from "./points/in-pools.ts";
 export { DataRollbacks } from "./points/rollbacks.ts";

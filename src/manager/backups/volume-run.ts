@@ -40,7 +40,7 @@ import {
   nodeRepository,
   withPipefail,
 } from "../../model/index.ts";
-import { type BackupPlan, backupPlansOf, backupRecordOf, changePoints, specOf } from "../../store/index.ts";
+import { type BackupPlan, backupPlansOf, backupRecordOf, changePoints, isInPool, specOf } from "../../store/index.ts";
 import { hostnamesForBackup, StagingSnapshot, type StepOrder } from "../volumes/transfer/index.ts";
 import { isIncidental, type Work } from "./due.ts";
 import { dumpTaskOf } from "./dump-task.ts";
@@ -250,6 +250,9 @@ export class VolumeRun {
 
   /** Tries a copy in spare room, then no copy, and last a copy that leaves the tasks no more than their room. */
   async #saveInSomeWay(members: readonly Member[], claimed: Promise<void>): Promise<Map<Member, Outcome>> {
+    // The node reads a snapshot of the pool, which needs no copy.
+    if (!this.#work.point && members.every(({ plan }) => isInPool(plan.row)))
+      return this.#saveInPlace(members, claimed);
     try {
       return await this.#saveCopies(members, claimed, "spare");
     } catch (error) {

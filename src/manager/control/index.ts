@@ -48,6 +48,7 @@ export {
   revisionsByImage,
   serviceConfinement,
   specOf,
+  takesPoints,
   taskSpecOf,
   withKeptVolumes,
   withPreviews,

@@ -25,6 +25,7 @@ import {
   isSingleWriterSlot,
   type KeptVolume,
   keptVolumesOf,
+  poolsOfTask,
   specOf,
   taskSpecOf,
   type View,
@@ -48,6 +49,7 @@ export function taskData(view: View, task: Task, spec: ServiceSpec): TaskData | 
       ].map(({ id, keptAt }) => [id, keptAt]),
     ),
     required: requiredData(view, task),
+    pools: poolsOfTask(view, task, spec),
     stoppingTasks: onlyCopies.length === 0 ? [] : stoppingTasks(view, task, onlyCopies),
   };
 }

@@ -173,6 +173,8 @@ export interface BackupSnapshot extends SnapshotFacts {
   readonly id: string;
   /** The length of its files. */
   readonly bytes: number;
+  /** Present: it is no backup, but a restore point in a pool on this node. It has no length and no generation. */
+  readonly poolNodeId?: string;
 }
 
 export function bySnapshotOrder(a: SnapshotFacts, b: SnapshotFacts): number {

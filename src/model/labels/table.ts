@@ -17,6 +17,7 @@ import { placementLabels } from "./placement.ts";
 import { previewHostNetwork } from "./previews.ts";
 import { siteRuleLabels } from "./site-rules.ts";
 import { httpLabels } from "./sites.ts";
+import { snapshotsLabel } from "./snapshots.ts";
 import { backupUnsaved } from "./unsaved.ts";
 
 export { type Autoscaling, autoscaleTolerance, autoscalingOf } from "./autoscale.ts";
@@ -28,6 +29,7 @@ export * from "./placement.ts";
 export { previewHostNetwork } from "./previews.ts";
 export * from "./site-rules.ts";
 export * from "./sites.ts";
+export { snapshotsLabel } from "./snapshots.ts";
 export { backupUnsaved } from "./unsaved.ts";
 
 export const skepLabels: readonly SkepLabel<unknown>[] = [
@@ -49,6 +51,7 @@ export const skepLabels: readonly SkepLabel<unknown>[] = [
   ...cronLabels,
   ...backupLabels,
   backupUnsaved,
+  snapshotsLabel,
   ...placementLabels,
   placementGroup,
   sidecarLabel,

@@ -26,6 +26,8 @@ export interface CopiesQuery {
   readonly marks?: readonly string[];
   /** Also asks whether each node can copy volumes, and for its free space. */
   readonly asksRoom?: boolean;
+  /** Also asks whether each node can make a pool, and for all restore points. */
+  readonly asksPool?: boolean;
   /** Also lists the files in each bind-mounted directory. */
   readonly listsFiles?: boolean;
   /** Also has the tasks search their anonymous volumes among `names` for a first write. */
@@ -44,7 +46,7 @@ export type NodeCopies =
   | { readonly node: Node; readonly copies?: undefined; readonly unanswered: Unanswered };
 
 export type NodeDataFacts = Partial<
-  Pick<CopiesAnswer, "removedMarks" | "keepsData" | "freeBytes" | "copyObstacle" | "idMapping">
+  Pick<CopiesAnswer, "removedMarks" | "keepsData" | "freeBytes" | "copyObstacle" | "idMapping" | "poolObstacle">
 >;
 
 export interface Unanswered {

@@ -66,7 +66,8 @@ export function verifiedCopy(view: View, row: Volume, answer: HomeAnswer, isName
 /** Whether the home has another copy than the row knows. */
 function isAnotherCopy(row: Volume, copy: VolumeCopy): boolean {
   // Without marks, a copy that follows a loss is a new one. A directory that has content again was mounted or put back.
-  if (isBindDirectory(row.id) && !isBlankDirectory(copy)) return false;
+  // A move into a pool changes a directory's mark.
+  if (isBindDirectory(row.id) && (copy.pool || !isBlankDirectory(copy))) return false;
   return row.copy?.mark && copy.mark !== undefined ? copy.mark !== row.copy.mark : isCopyLost(row);
 }
 

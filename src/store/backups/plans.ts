@@ -238,7 +238,7 @@ function isAwaitingTask(view: View, { home, service }: Volume): boolean {
 }
 
 /** Finds the services that write a row's volume. It reads the services once for each slot. */
-function writersIn(view: View): (row: Volume) => readonly Service[] {
+export function writersIn(view: View): (row: Volume) => readonly Service[] {
   const bySlot = new Map<number, ReadonlyMap<string, readonly Service[]>>();
   const read = (slot: number): ReadonlyMap<string, readonly Service[]> => {
     const writers = new Map<string, Service[]>();

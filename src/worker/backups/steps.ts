@@ -101,11 +101,12 @@ export class BackupSteps {
     return new InPlaceBackup(live, step, { ...this.#modules, restic: this.#restic(), attachmentOf }).run();
   }
 
-  async publish(volume: EngineVolume, archive: ArchiveFacts, step: Step): Promise<StepResult> {
+  /** `isListed`: the draft has listings for the next backup, unlike that of a restore point. */
+  async publish(volume: EngineVolume, archive: ArchiveFacts, step: Step, isListed = true): Promise<StepResult> {
     const { order, signal } = step;
     const facts = { ...factsOf(order, "files", archive), tree: order.tree };
     const id = await this.#restic().publishDraft(repositoryOf(order), order.snapshotId, facts, signal);
-    await this.#remember(volume, id, { ...step, order: { ...order, ...lastPasses } });
+    if (isListed) await this.#remember(volume, id, { ...step, order: { ...order, ...lastPasses } });
     return { saved: { id, bytes: 0, addedBytes: 0 } };
   }
 

@@ -35,11 +35,11 @@ export class HostVolumeMarks implements VolumeMarks {
     return names?.includes(markName) === false ? "" : undefined;
   }
 
-  async ensure(volume: EngineVolume): Promise<string | undefined> {
+  async ensure(volume: EngineVolume, wanted?: string): Promise<string | undefined> {
     const mark = await this.read(volume);
     if (mark !== "") return mark;
     try {
-      await symlink(newId(this.#random), markPath(volume.mountpoint));
+      await symlink(wanted || newId(this.#random), markPath(volume.mountpoint));
       await syncDirectory(dirname(volume.mountpoint));
     } catch {
       // The disk is full, or another request was faster.

@@ -22,6 +22,7 @@ import { oomKillsStep } from "./oom-kills.ts";
 import { ownerStep } from "./owner.ts";
 import { pauseReportStep } from "./pause-report.ts";
 import { payloadsStep } from "./payloads.ts";
+import { poolEntryStep, poolLinksStep } from "./pools.ts";
 import { probeStep } from "./probe.ts";
 import { fetchedFilesStep, syncedFilesStep } from "./project-files.ts";
 import { quiesceStep } from "./quiesce.ts";
@@ -55,6 +56,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   hostPortsStep,
   mountedImagesStep,
   confinedImagesStep,
+  poolLinksStep,
   unnamedVolumesStep,
   volumesFromStep,
   // It comes after the steps that may wait, so that the engine acts right after the check.
@@ -63,6 +65,7 @@ export const taskSteps: readonly MakeTaskStep[] = [
   syncedFilesStep,
   newDirectoriesStep,
   confinedMountsStep,
+  poolEntryStep,
   // The steps above check the volume that it replaces.
   runOverlaysStep,
   runReadOnlyStep,

@@ -91,6 +91,7 @@ export interface TasksModules extends Environment {
   readonly retainedLogs?: TaskModules["retainedLogs"];
   readonly projectFiles?: TaskModules["projectFiles"];
   readonly marks?: TaskModules["marks"];
+  readonly poolMover?: TaskModules["poolMover"];
   readonly anonymous?: TaskModules["anonymous"];
   readonly apiSocket?: TaskModules["apiSocket"];
   readonly roleSockets?: TaskModules["roleSockets"];
@@ -322,6 +323,7 @@ export class Tasks {
       retainedLogs: this.#modules.retainedLogs,
       projectFiles: this.#modules.projectFiles,
       marks: this.#modules.marks,
+      poolMover: this.#modules.poolMover,
       joining,
       deriveMacs: this.#modules.deriveMacs,
       publishPorts: this.#modules.publishPorts,

@@ -7,12 +7,14 @@ import {
   type CopiesRequest,
   type CopyUsage,
   type CopyUser,
+  type PoolStatus,
   VolumeCopy,
 } from "../../gen/skep/v1/copies.ts";
 import { boundDirectoryOf, isBindDirectory, isLocalVolume, isWithin, parseCopyName } from "../../model/index.ts";
 import { taskLabel } from "../container/names.ts";
 import type { HostMount } from "./file-systems.ts";
 import type { VolumeMarks } from "./marks.ts";
+import type { Pools } from "./pools/pools.ts";
 import { stagingTreePath, type VolumeFiles } from "./transfer/files.ts";
 
 /**
@@ -66,6 +68,12 @@ interface Modules {
   readonly files?: HostFiles | undefined;
   /** Absent: the engine's volumes end with the daemon. */
   readonly marks?: VolumeMarks | undefined;
+  readonly poolMover?:
+    | {
+        readonly pools: Pick<Pools, "obstacle" | "obstacleOf">;
+        statuses(names: readonly string[], listsPoints: boolean, signal: AbortSignal): Promise<Map<string, PoolStatus>>;
+      }
+    | undefined;
   readonly volumeFiles?: Pick<VolumeFiles, "check" | "freeBytes"> | undefined;
   readonly anonymous?: { searchWrites(names: readonly string[]): Promise<readonly string[]> } | undefined;
 }
@@ -75,7 +83,10 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
   const { number, measure } = request;
   const { marks } = modules;
   try {
-    const found = [...(await findVolumes(request, modules, signal)), ...(await findBindDirectories(request, modules))];
+    const found = await withPools(request, modules, signal, async () => [
+      ...(await findVolumes(request, modules, signal)),
+      ...(await findBindDirectories(request, modules)),
+    ]);
     // The notes are read after the list, because a note is written before its volume goes.
     const removedMarks: string[] = [];
     for (const mark of request.marks) if (await marks?.isRemoved(mark)) removedMarks.push(mark);
@@ -85,13 +96,36 @@ export async function listCopies(request: CopiesRequest, modules: Modules, signa
     const stamped = found.map((copy) => ({ ...copy, diskStamp }));
     const copies = measure ? await withUsage(stamped, modules, signal) : stamped;
     const room = request.asksRoom ? await roomFor(modules, signal) : { copyObstacle: "" };
-    const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined, ...room };
+    const poolObstacle = request.asksPool ? await modules.poolMover?.pools.obstacle() : undefined;
+    const answer = { number, copies, error: "", removedMarks, keepsData: marks !== undefined, ...room, poolObstacle };
     if (CopiesAnswer.encode(answer).finish().length <= copiesAnswerBytesMax) return answer;
     const error = `its ${found.length} volumes do not fit in one response: request them by name`;
     return CopiesAnswer.fromPartial({ number, error });
   } catch (error) {
     return CopiesAnswer.fromPartial({ number, error: messageOf(error) });
   }
+}
+
+/** Repairs the symlinks into pools before `find` looks at them. Data whose pool has a fault does not count as missing. */
+async function withPools(
+  { names, asksPool = false }: CopiesRequest,
+  { poolMover }: Modules,
+  signal: AbortSignal,
+  find: () => Promise<VolumeCopy[]>,
+): Promise<VolumeCopy[]> {
+  const statuses = await poolMover?.statuses(names, asksPool, signal);
+  const found = await find();
+  if (!statuses || (statuses.size === 0 && !asksPool)) return found;
+  for (const [name, { fault }] of statuses)
+    if (fault && !found.some((copy) => copy.name === name)) found.push(VolumeCopy.fromPartial({ name }));
+  return Promise.all(
+    found.map(async (copy) => {
+      const pool = statuses.get(copy.name);
+      if (!isBindDirectory(copy.name)) return { ...copy, pool };
+      const poolObstacle = asksPool && !copy.isFile ? await poolMover?.pools.obstacleOf(copy.name) : undefined;
+      return { ...copy, pool, poolObstacle };
+    }),
+  );
 }
 
 async function roomFor(

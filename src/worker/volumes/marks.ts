@@ -5,8 +5,8 @@ import type { Engine, EngineVolume } from "../../engine/index.ts";
 export interface VolumeMarks {
   /** Empty: the volume has no mark. Undefined: the node cannot tell. */
   read(volume: EngineVolume): Promise<string | undefined>;
-  /** The same, but a volume without a mark gets one if the disk takes it. */
-  ensure(volume: EngineVolume): Promise<string | undefined>;
+  /** The same, but a volume without a mark gets one if the disk takes it: `mark`, or a new one. */
+  ensure(volume: EngineVolume, mark?: string): Promise<string | undefined>;
   /** The note outlives the daemon. */
   setRemoved(mark: string, isRemoved: boolean): Promise<void>;
   isRemoved(mark: string): Promise<boolean>;

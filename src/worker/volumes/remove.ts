@@ -76,7 +76,8 @@ async function removeWhenFree(
 ): Promise<void> {
   for (;;) {
     try {
-      return await modules.engine.removeVolume(name, signal);
+      const remove = () => modules.engine.removeVolume(name, signal);
+      return await (modules.pools?.whileRemovable(name, remove) ?? remove());
     } catch (error) {
       const isInUse = error instanceof SwarmError && error.kind === "FailedPrecondition";
       if (!isInUse || modules.clock.monotonic() >= untilMs) throw error;

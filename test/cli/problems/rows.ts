@@ -316,6 +316,10 @@ export const rows = {
     says: "The volume data cannot be moved: no room.",
     cause: (scene) => putData(scene, { failure: { message: "no room", count: 1, at: wallTime(1_000) } }),
   },
+  "volume-pool": {
+    says: "needs attention, because the pool shop is running out of space.",
+    cause: (scene) => putData(scene, { pool: { name: "shop", fault: "the pool shop is running out of space" } }),
+  },
   "volume-anonymous": {
     says: "/data/sub",
     cause(scene) {

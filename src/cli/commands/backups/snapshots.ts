@@ -53,9 +53,9 @@ function listing(more: readonly string[]): Listing<Row> {
     columns: (each) => ({
       ID: () => shortSnapshotId(each.ID),
       Time: () => snapshotTime(Date.parse(each.Time)),
-      Generation: () => String(each.Generation),
+      Generation: () => (each.Kind === "local" ? "" : String(each.Generation)),
       Kind: () => each.Kind,
-      Size: () => humanSize(each.Size),
+      Size: () => (each.Kind === "local" ? "" : humanSize(each.Size)),
       Node: () => each.Hostname,
       State: () => (each.isLatest ? "latest" : each.Unconfirmed ? "unconfirmed" : ""),
       Release: () => each.Releases?.join() ?? "",

@@ -10,7 +10,7 @@ import { warn } from "../../io.ts";
 import { withSlowNotice } from "../../slow-notice.ts";
 import { compareNatural } from "../../words.ts";
 import { nodeFlag, withNode } from "./flags.ts";
-import { copySizeText, lastWriteText } from "./words.ts";
+import { copySizeText, humanSize, lastWriteText } from "./words.ts";
 
 interface Line {
   readonly volume: SwarmVolume;
@@ -40,7 +40,16 @@ export const ls = verb({
     const { Volumes, Warnings } = await withSlowNotice("the nodes to list their volumes", request, io);
     const lines = Volumes.toSorted((a, b) => compareNatural(a.Name, b.Name)).flatMap(volumeRows);
     const shown = quiet ? [...new Map(lines.map((line) => [line.copy.Name, line])).values()] : lines;
-    io.stdout.write(renderListing(listing(io.now()), shown, { format, quiet }));
+    io.stdout.write(
+      renderListing(
+        listing(
+          io.now(),
+          shown.some(({ copy }) => copy.Pool),
+        ),
+        shown,
+        { format, quiet },
+      ),
+    );
     warn(Warnings, io);
   },
 });
@@ -57,7 +66,7 @@ function volumeRows(volume: SwarmVolume): readonly Line[] {
     .map((copy) => ({ volume, copy }));
 }
 
-function listing(nowMs: number): Listing<Line> {
+function listing(nowMs: number, hasPools: boolean): Listing<Line> {
   return {
     typeName: "*formatter.volumeContext",
     headers: {
@@ -67,13 +76,15 @@ function listing(nowMs: number): Listing<Line> {
       State: "STATE",
       Size: "SIZE",
       LastWrite: "LAST WRITE",
+      Points: "RESTORE POINTS",
+      Pool: "POOL",
       Users: "USED BY",
       Error: "ERROR",
       Labels: "LABELS",
       Links: "LINKS",
       Mountpoint: "MOUNTPOINT",
     },
-    table: "{{.Driver}}\t{{.Name}}\t{{.Node}}\t{{.State}}\t{{.Size}}\t{{.LastWrite}}\t{{.Users}}\t{{.Error}}",
+    table: `{{.Driver}}\t{{.Name}}\t{{.Node}}\t{{.State}}\t{{.Size}}\t{{.LastWrite}}\t${hasPools ? "{{.Points}}\t{{.Pool}}\t" : ""}{{.Users}}\t{{.Error}}`,
     raw: "name: {{.Name}}\ndriver: {{.Driver}}\nnode: {{.Node}}\nstate: {{.State}}\nsize: {{.Size}}\n",
     quiet: "{{.Name}}",
     columns: ({ volume, copy }) => ({
@@ -83,6 +94,8 @@ function listing(nowMs: number): Listing<Line> {
       State: () => stateText(volume, copy),
       Size: () => copySizeText(copy),
       LastWrite: () => lastWriteText(copy, nowMs),
+      Points: () => (copy.Pool ? String(copy.Pool.Points) : ""),
+      Pool: () => (copy.Pool ? `${humanSize(copy.Pool.Used)} of ${humanSize(copy.Pool.Size)}` : ""),
       Users: () => usersText(volume, copy).join(","),
       Error: () => errorText(volume, copy),
       Labels: () =>

@@ -25,7 +25,7 @@ const rules = {
   disk,
   routes,
   swarm: (host, context) => daemon(host, daemonsOf(context)),
-} satisfies Record<Diagnostic["Check"], Rule>;
+} satisfies Record<Exclude<Diagnostic["Check"], "snapshots">, Rule>;
 
 export function runChecks(context: Context): readonly Diagnostic[] {
   const ofHosts = context.hosts.flatMap((host) =>

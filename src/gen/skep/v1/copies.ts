@@ -37,6 +37,8 @@ export interface CopiesRequest {
     | undefined;
   /** The directories among `names` of which the leader reads only `real_path`. */
   readonly resolvedOnly: readonly string[];
+  /** Also say whether the node can make a pool, and list the restore points of the copies that are in one. */
+  readonly asksPool?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -56,7 +58,11 @@ export interface CopiesAnswer {
   /** Not empty: the node cannot copy volumes. */
   readonly copyObstacle: string;
   /** For `asks_room`: the IDs to which the engine maps root, as `UID.GID`. Empty: it maps none. */
-  readonly idMapping?: string | undefined;
+  readonly idMapping?:
+    | string
+    | undefined;
+  /** For `asks_pool`: why the node cannot make a pool. Empty: it can. */
+  readonly poolObstacle?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -114,7 +120,15 @@ export interface VolumeCopy {
     | boolean
     | undefined;
   /** A number on the host's disk that grows while the node is a home. An earlier snapshot of the disk has a lower one. */
-  readonly diskStamp?: number | undefined;
+  readonly diskStamp?:
+    | number
+    | undefined;
+  /** Present: the files are in this pool. */
+  readonly pool?:
+    | PoolStatus
+    | undefined;
+  /** For `asks_pool`: why this directory cannot move into a pool. */
+  readonly poolObstacle?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -127,6 +141,29 @@ export interface VolumeCopy_OptionsEntry {
 export interface VolumeCopy_LabelsEntry {
   readonly key: string;
   readonly value: string;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface PoolStatus {
+  readonly name: string;
+  /** The length of the pool's file, and what all its data and restore points take. */
+  readonly sizeBytes: number;
+  readonly usedBytes: number;
+  /** Not empty: the pool or this copy needs a user's attention. */
+  readonly fault: string;
+  /** The restore points that have this copy, the oldest first. Without `asks_pool`, only the oldest and the newest. */
+  readonly points: readonly PoolPoint[];
+  readonly pointCount: number;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+/** A snapshot of a pool. */
+export interface PoolPoint {
+  readonly id: string;
+  /** By the node's clock. */
+  readonly timeMs: number;
+  /** `minute`, `backup` or `deploy`. */
+  readonly cause: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -196,6 +233,7 @@ function createBaseCopiesRequest(): CopiesRequest {
     searchesWrites: undefined,
     isBrief: undefined,
     resolvedOnly: [],
+    asksPool: undefined,
   };
 }
 
@@ -230,6 +268,9 @@ export const CopiesRequest = {
     }
     for (const v of message.resolvedOnly) {
       writer.uint32(898).string(v!);
+    }
+    if (message.asksPool !== undefined) {
+      writer.uint32(960).bool(message.asksPool);
     }
     writeUnknown(message, writer);
     return writer;
@@ -312,6 +353,13 @@ export const CopiesRequest = {
 
           message.resolvedOnly.push(reader.string());
           continue;
+        case 120:
+          if (tag !== 960) {
+            break;
+          }
+
+          message.asksPool = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -337,6 +385,7 @@ export const CopiesRequest = {
     message.searchesWrites = object.searchesWrites ?? undefined;
     message.isBrief = object.isBrief ?? undefined;
     message.resolvedOnly = object.resolvedOnly?.map((e) => e) || [];
+    message.asksPool = object.asksPool ?? undefined;
     return message;
   },
 };
@@ -351,6 +400,7 @@ function createBaseCopiesAnswer(): CopiesAnswer {
     freeBytes: undefined,
     copyObstacle: "",
     idMapping: undefined,
+    poolObstacle: undefined,
   };
 }
 
@@ -379,6 +429,9 @@ export const CopiesAnswer = {
     }
     if (message.idMapping !== undefined) {
       writer.uint32(882).string(message.idMapping);
+    }
+    if (message.poolObstacle !== undefined) {
+      writer.uint32(962).string(message.poolObstacle);
     }
     writeUnknown(message, writer);
     return writer;
@@ -447,6 +500,13 @@ export const CopiesAnswer = {
 
           message.idMapping = reader.string();
           continue;
+        case 120:
+          if (tag !== 962) {
+            break;
+          }
+
+          message.poolObstacle = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -470,6 +530,7 @@ export const CopiesAnswer = {
     message.freeBytes = object.freeBytes ?? undefined;
     message.copyObstacle = object.copyObstacle ?? "";
     message.idMapping = object.idMapping ?? undefined;
+    message.poolObstacle = object.poolObstacle ?? undefined;
     return message;
   },
 };
@@ -495,6 +556,8 @@ function createBaseVolumeCopy(): VolumeCopy {
     submount: undefined,
     isWritten: undefined,
     diskStamp: undefined,
+    pool: undefined,
+    poolObstacle: undefined,
   };
 }
 
@@ -556,6 +619,12 @@ export const VolumeCopy = {
     }
     if (message.diskStamp !== undefined) {
       writer.uint32(7680).uint64(message.diskStamp);
+    }
+    if (message.pool !== undefined) {
+      PoolStatus.encode(message.pool, writer.uint32(11202).fork()).ldelim();
+    }
+    if (message.poolObstacle !== undefined) {
+      writer.uint32(11210).string(message.poolObstacle);
     }
     writeUnknown(message, writer);
     return writer;
@@ -707,6 +776,20 @@ export const VolumeCopy = {
 
           message.diskStamp = longToNumber(reader.uint64() as Long);
           continue;
+        case 1400:
+          if (tag !== 11202) {
+            break;
+          }
+
+          message.pool = PoolStatus.decode(reader, reader.uint32());
+          continue;
+        case 1401:
+          if (tag !== 11210) {
+            break;
+          }
+
+          message.poolObstacle = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -755,6 +838,10 @@ export const VolumeCopy = {
     message.submount = object.submount ?? undefined;
     message.isWritten = object.isWritten ?? undefined;
     message.diskStamp = object.diskStamp ?? undefined;
+    message.pool = (object.pool !== undefined && object.pool !== null)
+      ? PoolStatus.fromPartial(object.pool)
+      : undefined;
+    message.poolObstacle = object.poolObstacle ?? undefined;
     return message;
   },
 };
@@ -871,6 +958,177 @@ export const VolumeCopy_LabelsEntry = {
     copyUnknown(object, message);
     message.key = object.key ?? "";
     message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBasePoolStatus(): PoolStatus {
+  return { name: "", sizeBytes: 0, usedBytes: 0, fault: "", points: [], pointCount: 0 };
+}
+
+export const PoolStatus = {
+  encode(message: PoolStatus, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.sizeBytes !== 0) {
+      writer.uint32(16).uint64(message.sizeBytes);
+    }
+    if (message.usedBytes !== 0) {
+      writer.uint32(24).uint64(message.usedBytes);
+    }
+    if (message.fault !== "") {
+      writer.uint32(34).string(message.fault);
+    }
+    for (const v of message.points) {
+      PoolPoint.encode(v!, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.pointCount !== 0) {
+      writer.uint32(48).uint64(message.pointCount);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PoolStatus {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePoolStatus() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.sizeBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.usedBytes = longToNumber(reader.uint64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.fault = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.points.push(PoolPoint.decode(reader, reader.uint32()));
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.pointCount = longToNumber(reader.uint64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PoolStatus>): PoolStatus {
+    return PoolStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PoolStatus>): PoolStatus {
+    const message = createBasePoolStatus() as any;
+    copyUnknown(object, message);
+    message.name = object.name ?? "";
+    message.sizeBytes = object.sizeBytes ?? 0;
+    message.usedBytes = object.usedBytes ?? 0;
+    message.fault = object.fault ?? "";
+    message.points = object.points?.map((e) => PoolPoint.fromPartial(e)) || [];
+    message.pointCount = object.pointCount ?? 0;
+    return message;
+  },
+};
+
+function createBasePoolPoint(): PoolPoint {
+  return { id: "", timeMs: 0, cause: "" };
+}
+
+export const PoolPoint = {
+  encode(message: PoolPoint, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(16).uint64(message.timeMs);
+    }
+    if (message.cause !== "") {
+      writer.uint32(26).string(message.cause);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PoolPoint {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePoolPoint() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.id = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.uint64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.cause = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PoolPoint>): PoolPoint {
+    return PoolPoint.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PoolPoint>): PoolPoint {
+    const message = createBasePoolPoint() as any;
+    copyUnknown(object, message);
+    message.id = object.id ?? "";
+    message.timeMs = object.timeMs ?? 0;
+    message.cause = object.cause ?? "";
     return message;
   },
 };

@@ -831,6 +831,8 @@ export interface TaskData {
   readonly rivalFolders: readonly RivalFolder[];
   /** The volumes that get the files of other volumes before the task starts, by name. */
   readonly takeovers: { [key: string]: KeptAt };
+  /** The name of the pool in which each volume or directory belongs. */
+  readonly pools: { [key: string]: string };
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -843,6 +845,12 @@ export interface TaskData_RequiredEntry {
 export interface TaskData_TakeoversEntry {
   readonly key: string;
   readonly value: KeptAt | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface TaskData_PoolsEntry {
+  readonly key: string;
+  readonly value: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -6837,6 +6845,7 @@ function createBaseTaskData(): TaskData {
     writesAlone: undefined,
     rivalFolders: [],
     takeovers: {},
+    pools: {},
   };
 }
 
@@ -6862,6 +6871,9 @@ export const TaskData = {
     }
     Object.entries(message.takeovers).forEach(([key, value]) => {
       TaskData_TakeoversEntry.encode({ key: key as any, value }, writer.uint32(5362).fork()).ldelim();
+    });
+    Object.entries(message.pools).forEach(([key, value]) => {
+      TaskData_PoolsEntry.encode({ key: key as any, value }, writer.uint32(11202).fork()).ldelim();
     });
     writeUnknown(message, writer);
     return writer;
@@ -6929,6 +6941,16 @@ export const TaskData = {
             message.takeovers[entry670.key] = entry670.value;
           }
           continue;
+        case 1400:
+          if (tag !== 11202) {
+            break;
+          }
+
+          const entry1400 = TaskData_PoolsEntry.decode(reader, reader.uint32());
+          if (entry1400.value !== undefined) {
+            message.pools[entry1400.key] = entry1400.value;
+          }
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6964,6 +6986,12 @@ export const TaskData = {
       },
       {},
     );
+    message.pools = Object.entries(object.pools ?? {}).reduce<{ [key: string]: string }>((acc, [key, value]) => {
+      if (value !== undefined) {
+        acc[key] = globalThis.String(value);
+      }
+      return acc;
+    }, {});
     return message;
   },
 };
@@ -7082,6 +7110,64 @@ export const TaskData_TakeoversEntry = {
     message.value = (object.value !== undefined && object.value !== null)
       ? KeptAt.fromPartial(object.value)
       : undefined;
+    return message;
+  },
+};
+
+function createBaseTaskData_PoolsEntry(): TaskData_PoolsEntry {
+  return { key: "", value: "" };
+}
+
+export const TaskData_PoolsEntry = {
+  encode(message: TaskData_PoolsEntry, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TaskData_PoolsEntry {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTaskData_PoolsEntry() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.key = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.value = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<TaskData_PoolsEntry>): TaskData_PoolsEntry {
+    return TaskData_PoolsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TaskData_PoolsEntry>): TaskData_PoolsEntry {
+    const message = createBaseTaskData_PoolsEntry() as any;
+    copyUnknown(object, message);
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };

@@ -81,7 +81,11 @@ export interface RestorePoint {
     | string
     | undefined;
   /** Why the point does not exist. */
-  readonly error?: string | undefined;
+  readonly error?:
+    | string
+    | undefined;
+  /** `snapshot` is a restore point in the volume's pool on that node, and is not uploaded. */
+  readonly isInPool?: boolean | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -565,6 +569,7 @@ function createBaseRestorePoint(): RestorePoint {
     snapshot: undefined,
     aside: undefined,
     error: undefined,
+    isInPool: undefined,
   };
 }
 
@@ -590,6 +595,9 @@ export const RestorePoint = {
     }
     if (message.error !== undefined) {
       writer.uint32(58).string(message.error);
+    }
+    if (message.isInPool !== undefined) {
+      writer.uint32(64).bool(message.isInPool);
     }
     writeUnknown(message, writer);
     return writer;
@@ -651,6 +659,13 @@ export const RestorePoint = {
 
           message.error = reader.string();
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.isInPool = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -673,6 +688,7 @@ export const RestorePoint = {
     message.snapshot = object.snapshot ?? undefined;
     message.aside = object.aside ?? undefined;
     message.error = object.error ?? undefined;
+    message.isInPool = object.isInPool ?? undefined;
     return message;
   },
 };

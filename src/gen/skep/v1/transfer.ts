@@ -78,6 +78,14 @@ export const TransferStep = {
   CHECK_TARGET: 42,
   /** PUT_BACK - Copies one entry of a snapshot into the volume, which may be in use. Without `snapshot_id`, it only checks the path. */
   PUT_BACK: 50,
+  /** POOL_COPY - Copies a volume into or out of a pool, while its tasks run. */
+  POOL_COPY: 60,
+  /** POOL_SWITCH - Copies the rest, and makes that copy the volume. No container may run on it. */
+  POOL_SWITCH: 61,
+  /** TAKE_POINT - Takes a restore point of the volume's pool before a deploy. */
+  TAKE_POINT: 62,
+  /** READ_POINT - Sends an entry of a restore point, or its listing. */
+  READ_POINT: 63,
 } as const;
 
 export type TransferStep = typeof TransferStep[keyof typeof TransferStep];
@@ -110,6 +118,10 @@ export namespace TransferStep {
   export type RESTORE_PATHS = typeof TransferStep.RESTORE_PATHS;
   export type CHECK_TARGET = typeof TransferStep.CHECK_TARGET;
   export type PUT_BACK = typeof TransferStep.PUT_BACK;
+  export type POOL_COPY = typeof TransferStep.POOL_COPY;
+  export type POOL_SWITCH = typeof TransferStep.POOL_SWITCH;
+  export type TAKE_POINT = typeof TransferStep.TAKE_POINT;
+  export type READ_POINT = typeof TransferStep.READ_POINT;
 }
 
 export const SendScope = {
@@ -215,7 +227,22 @@ export interface TransferOrder {
     | string
     | undefined;
   /** PUT_BACK. */
-  readonly entry?: VolumeEntry | undefined;
+  readonly entry?:
+    | VolumeEntry
+    | undefined;
+  /** POOL_COPY: the pool that gets the files. Empty: they leave their pool. */
+  readonly pool?:
+    | string
+    | undefined;
+  /**
+   * DOWNLOAD, PUT_BACK, READ_POINT: `snapshot_id` is a restore point of this volume on the node, and no backup.
+   * Without `snapshot_id`, DOWNLOAD reads this set-aside copy.
+   */
+  readonly pointOf?:
+    | string
+    | undefined;
+  /** READ_POINT: `children` or `all` lists the entry with that much of its content. Absent: the content is sent. */
+  readonly listingDepth?: string | undefined;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -365,7 +392,7 @@ export interface TransferResult {
   readonly idMapping: string;
   /** PREPARE: the last complete pass. Empty: none. */
   readonly pass: string;
-  /** PREPARE: that pass has the volume's name already. */
+  /** PREPARE: that pass has the volume's name already. POOL_COPY: the files are there already. */
   readonly isInstalled: boolean;
   /** SCAN: the volume. PREPARE: the staging copy. */
   readonly size:
@@ -393,7 +420,7 @@ export interface TransferResult {
   readonly notResumed: string;
   /** SNAPSHOT, PACK: the writers were paused in place of a stop, because a full disk would not let them start again. */
   readonly isPausedForSpace: boolean;
-  /** UPLOAD, DUMP. PUBLISH: only the id. */
+  /** UPLOAD, DUMP. PUBLISH, TAKE_POINT: only the id. */
   readonly saved:
     | UploadedSnapshot
     | undefined;
@@ -501,6 +528,9 @@ function createBaseTransferOrder(): TransferOrder {
     paths: undefined,
     replicaHostnames: undefined,
     entry: undefined,
+    pool: undefined,
+    pointOf: undefined,
+    listingDepth: undefined,
   };
 }
 
@@ -601,6 +631,15 @@ export const TransferOrder = {
     }
     if (message.entry !== undefined) {
       VolumeEntry.encode(message.entry, writer.uint32(2162).fork()).ldelim();
+    }
+    if (message.pool !== undefined) {
+      writer.uint32(2242).string(message.pool);
+    }
+    if (message.pointOf !== undefined) {
+      writer.uint32(2250).string(message.pointOf);
+    }
+    if (message.listingDepth !== undefined) {
+      writer.uint32(2258).string(message.listingDepth);
     }
     writeUnknown(message, writer);
     return writer;
@@ -843,6 +882,27 @@ export const TransferOrder = {
 
           message.entry = VolumeEntry.decode(reader, reader.uint32());
           continue;
+        case 280:
+          if (tag !== 2242) {
+            break;
+          }
+
+          message.pool = reader.string();
+          continue;
+        case 281:
+          if (tag !== 2250) {
+            break;
+          }
+
+          message.pointOf = reader.string();
+          continue;
+        case 282:
+          if (tag !== 2258) {
+            break;
+          }
+
+          message.listingDepth = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -914,6 +974,9 @@ export const TransferOrder = {
     message.entry = (object.entry !== undefined && object.entry !== null)
       ? VolumeEntry.fromPartial(object.entry)
       : undefined;
+    message.pool = object.pool ?? undefined;
+    message.pointOf = object.pointOf ?? undefined;
+    message.listingDepth = object.listingDepth ?? undefined;
     return message;
   },
 };

@@ -131,7 +131,20 @@ export interface Volume {
     | string
     | undefined;
   /** Present: the last restore has brought the hostnames under which the data was written. */
-  readonly restoredHostnames?: RestoredHostnames | undefined;
+  readonly restoredHostnames?:
+    | RestoredHostnames
+    | undefined;
+  /** Present: the data belongs in a pool, or has yet to leave one. */
+  readonly pool?: VolumePool | undefined;
+  _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
+}
+
+export interface VolumePool {
+  readonly name: string;
+  /** The id of the node that has last reported the data inside the pool. Empty: none has. */
+  readonly nodeId: string;
+  /** Why the data cannot move in or out, or what the home reports about the pool. */
+  readonly fault: string;
   _unknownFields?: { [key: number]: Uint8Array[] } | undefined;
 }
 
@@ -408,6 +421,7 @@ function createBaseVolume(): Volume {
     oldCopies: [],
     provisionalHome: undefined,
     restoredHostnames: undefined,
+    pool: undefined,
   };
 }
 
@@ -481,6 +495,9 @@ export const Volume = {
     }
     if (message.restoredHostnames !== undefined) {
       RestoredHostnames.encode(message.restoredHostnames, writer.uint32(9602).fork()).ldelim();
+    }
+    if (message.pool !== undefined) {
+      VolumePool.encode(message.pool, writer.uint32(11202).fork()).ldelim();
     }
     writeUnknown(message, writer);
     return writer;
@@ -654,6 +671,13 @@ export const Volume = {
 
           message.restoredHostnames = RestoredHostnames.decode(reader, reader.uint32());
           continue;
+        case 1400:
+          if (tag !== 11202) {
+            break;
+          }
+
+          message.pool = VolumePool.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -706,6 +730,78 @@ export const Volume = {
     message.restoredHostnames = (object.restoredHostnames !== undefined && object.restoredHostnames !== null)
       ? RestoredHostnames.fromPartial(object.restoredHostnames)
       : undefined;
+    message.pool = (object.pool !== undefined && object.pool !== null)
+      ? VolumePool.fromPartial(object.pool)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseVolumePool(): VolumePool {
+  return { name: "", nodeId: "", fault: "" };
+}
+
+export const VolumePool = {
+  encode(message: VolumePool, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    if (message.fault !== "") {
+      writer.uint32(26).string(message.fault);
+    }
+    writeUnknown(message, writer);
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): VolumePool {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseVolumePool() as any;
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.name = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nodeId = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.fault = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      readUnknown(message, reader, tag);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<VolumePool>): VolumePool {
+    return VolumePool.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<VolumePool>): VolumePool {
+    const message = createBaseVolumePool() as any;
+    copyUnknown(object, message);
+    message.name = object.name ?? "";
+    message.nodeId = object.nodeId ?? "";
+    message.fault = object.fault ?? "";
     return message;
   },
 };

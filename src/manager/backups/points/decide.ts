@@ -24,7 +24,7 @@ export function decidePoints(
 ): PointDecision {
   const planOf = new Map(plans.map((plan) => [plan.id, plan]));
   const busy = new Set(running.flatMap((work) => work.plans.map(({ id }) => id)));
-  const open = allPoints(view).filter(isOpenPoint);
+  const open = allPoints(view).filter((point) => isOpenPoint(point) && !point.isInPool);
   const uploading = new Set(open.flatMap(({ at, volume }) => (at ? volume : [])));
   const failures: PointDecision["failures"][number][] = [];
   const starts: Work[] = [];

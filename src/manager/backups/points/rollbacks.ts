@@ -14,6 +14,7 @@ import { dataName, isOnNode, nodeName, stopTimeoutMs } from "../../../model/inde
 import {
   allPoints,
   isDataStep,
+  isInPool,
   isLeadershipLost,
   isOpenPoint,
   LeaderLoop,
@@ -35,7 +36,7 @@ const errorLengthMax = 400;
 
 interface Modules extends LoopModules {
   readonly archives: Pick<Archives, "locks" | "restoreTogether">;
-  readonly recovery: Pick<Recovery, "orderOfSnapshot">;
+  readonly recovery: Pick<Recovery, "orderOfSnapshot" | "points">;
   readonly copier: Pick<Copier, "copy" | "discard">;
   /** Aborted when the leadership ends. */
   readonly signal: AbortSignal;
@@ -107,6 +108,16 @@ export class DataRollbacks extends LeaderLoop<Modules> {
     const home = store.table("node").get(to);
     // Only a user can tell that its host is off, so that the data may go elsewhere.
     if (home?.status?.state === NodeState.DOWN) throw new SwarmError("Unavailable", `node ${nodeName(home)} is down`);
+    if (snapshot !== undefined && point.isInPool) {
+      const isKept = from === to && (await recovery.points.list(volume)).some(({ id }) => id === snapshot);
+      if (isKept) return { volume, nodeId: to, source: recovery.points.sourceOf(volume, snapshot) };
+      throw new SwarmError(
+        "NotFound",
+        `the pool of ${dataName(volume)} no longer has the restore point, or its node did not respond`,
+      );
+    }
+    if (aside && from === to && isInPool(store.table("volume").get(volume)))
+      return { volume, nodeId: to, source: recovery.points.sourceOf(aside, "") };
     if (snapshot !== undefined) return recovery.orderOfSnapshot(volume, snapshot, signal);
     const fill: RestoreSource["fill"] = async () => {
       const order = { volume, moveId, from, to, isSnapshot: true, isFinal: true };

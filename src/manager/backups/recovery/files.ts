@@ -30,6 +30,7 @@ import {
 import type { View } from "../../../store/index.ts";
 import { type Archives, requireSameIds, requireUnconverted, type TransferJobs } from "../../volumes/transfer/index.ts";
 import { liveHome } from "./node.ts";
+import type { PoolPoints, SnapshotReader } from "./pool-points.ts";
 import { findSavedPath, notSaved } from "./saved-path.ts";
 
 /** The length at which the lines of a listing are sent. */
@@ -40,6 +41,7 @@ export interface SnapshotFilesModules {
   readonly store: View;
   readonly random: Random;
   readonly jobs: Pick<TransferJobs, "run">;
+  readonly points: Pick<PoolPoints, "readerOf">;
   snapshotOf(volume: string, choice: SnapshotChoice, signal: AbortSignal): Promise<BackupSnapshot>;
   open(volume: string): { readonly restic: Restic; readonly repository: Repository };
 }
@@ -72,10 +74,10 @@ export class SnapshotFiles {
   download(request: FileRequest, client: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotInfo>> {
     return this.#modules.archives.follow(async ({ signal, send, progress }) => {
       const snapshot = await this.#snapshotOf(request, signal);
-      const { restic, repository } = this.#modules.open(request.volume);
-      const exact = mayBeInexact(request.path) ? await this.#walk(request, snapshot, signal) : request.path;
+      const exact =
+        mayBeInexact(request.path) || snapshot.poolNodeId ? await this.#walk(request, snapshot, signal) : request.path;
       let doneBytes = 0;
-      for await (const bytes of restic.readFile(repository, snapshot.id, exact, signal)) {
+      for await (const bytes of this.#readerOf(request, snapshot).readFile(exact, signal)) {
         doneBytes += bytes.length;
         progress("downloading", doneBytes, 0);
         await send(bytes);
@@ -91,21 +93,22 @@ export class SnapshotFiles {
     return archives.follow(async ({ signal, progress }) => {
       const snapshot = await this.#snapshotOf(request, signal);
       const { top, exact } = await this.#find(request, snapshot, signal);
-      const { restic, repository } = this.#modules.open(volume);
       const key = { volume, moveId: newId(random) };
       const entry = {
         path: bytesOfPath(exact),
         isDirectory: top.type === "directory",
         mayReplace: request.mayReplace || isDryRun,
       };
+      const target = snapshot.poolNodeId ? undefined : this.#modules.open(volume);
+      const keyId = store.table("backup").get(volume)?.nodeKeyId;
       const source = {
         snapshotId: snapshot.id,
-        repository: nodeRepository(restic, repository, store.table("backup").get(volume)?.nodeKeyId),
+        ...(target ? { repository: nodeRepository(target.restic, target.repository, keyId) } : { pointOf: volume }),
       };
       return archives.locks.during([volume], async () => {
         const home = this.#homeOf(volume);
         const { idMapping } = await jobs.run(home.id, { ...key, step: TransferStep.CHECK }, signal);
-        requireSameIds(snapshot.idMapping, idMapping, nodeName(home));
+        if (target) requireSameIds(snapshot.idMapping, idMapping, nodeName(home));
         const { hasFiles = false } = await jobs.run(
           home.id,
           {
@@ -145,12 +148,11 @@ export class SnapshotFiles {
     signal: AbortSignal,
     below?: { readonly depth: ListingDepth; readonly add: (file: SavedFile) => Promise<void> },
   ): Promise<{ readonly top: SavedFile; readonly exact: string }> {
-    const { volume, path } = request;
-    const { restic, repository } = this.#modules.open(volume);
+    const { path } = request;
     const exact = mayBeInexact(path) ? await this.#walk(request, snapshot, signal) : path;
     const call = { signal, recurses: below?.depth === "all" };
     let top: SavedFile | undefined;
-    for await (const file of restic.listFiles(repository, snapshot.id, exact, call)) {
+    for await (const file of this.#readerOf(request, snapshot).listFiles(exact, call)) {
       if (top) await below?.add(file);
       top ??= { ...file, path };
       if (!below) break;
@@ -162,9 +164,18 @@ export class SnapshotFiles {
   }
 
   #walk(request: FileRequest, snapshot: BackupSnapshot, signal: AbortSignal): Promise<string> {
-    const { restic, repository } = this.#modules.open(request.volume);
-    const entriesIn = (directory: string) => restic.listNames(repository, snapshot.id, directory, signal);
+    const entriesIn = (directory: string) => this.#readerOf(request, snapshot).listNames(directory, signal);
     return findSavedPath(request.path, nameOf(request, snapshot), entriesIn);
+  }
+
+  #readerOf({ volume }: FileRequest, snapshot: BackupSnapshot): SnapshotReader {
+    if (snapshot.poolNodeId) return this.#modules.points.readerOf(volume, snapshot);
+    const { restic, repository } = this.#modules.open(volume);
+    return {
+      listNames: (path, signal) => restic.listNames(repository, snapshot.id, path, signal),
+      listFiles: (path, call) => restic.listFiles(repository, snapshot.id, path, call),
+      readFile: (path, signal) => restic.readFile(repository, snapshot.id, path, signal),
+    };
   }
 
   async #snapshotOf({ volume, choice }: FileRequest, signal: AbortSignal): Promise<BackupSnapshot> {

@@ -34,7 +34,7 @@ import {
   withoutIncidental,
 } from "../../../model/index.ts";
 import { rejoinedNodes } from "../../../scheduler/index.ts";
-import { backupRecordOf, mayWrite, type View } from "../../../store/index.ts";
+import { backupRecordOf, isInPool, mayWrite, type View } from "../../../store/index.ts";
 import { formerDirectoryOf, releasesBySnapshot } from "../../control/index.ts";
 import {
   type Archives,
@@ -53,6 +53,7 @@ import { type AssignmentOf, type LoadOrders, loaderOf } from "./load.ts";
 import { type Loss, lossOf, lossSince } from "./loss.ts";
 import { LostGroups, listingsMax } from "./lost-groups.ts";
 import { blockerForDownload, blockerForTasks, chooseNode, combinedSize, holdersOf, liveHome, spaceOf } from "./node.ts";
+import { PoolPoints } from "./pool-points.ts";
 import { secretWarnings } from "./secrets.ts";
 
 /**
@@ -65,6 +66,8 @@ const askAgainMs = 2_000;
 const namesMax = 100;
 /** A restore that follows its plan within this time does not list the snapshots again. */
 const plannedMs = 10_000;
+/** A backup that follows a restore point this closely was made from it, and is slower to restore. */
+const samePointMs = 1_000;
 
 export interface RecoveryModules extends CheckoutModules {
   readonly clock: Clock;
@@ -82,6 +85,7 @@ interface Plan {
 
 export class Recovery {
   readonly files: SnapshotFiles;
+  readonly points: PoolPoints;
   readonly #modules: RecoveryModules;
   readonly #checkouts: CheckoutRecovery;
   /** The snapshots that the last plan has listed, by volume. */
@@ -89,9 +93,12 @@ export class Recovery {
 
   constructor(modules: RecoveryModules) {
     this.#modules = modules;
+    this.points = new PoolPoints(modules);
     this.files = new SnapshotFiles({
       ...modules,
-      snapshotOf: async (id, choice, signal) => this.#choose(id, await this.#snapshotsOf(id, signal), choice),
+      points: this.points,
+      snapshotOf: async (id, choice, signal) =>
+        this.#choose(id, await this.#candidates({ volume: id, choice }, signal), choice),
       open: (id) => this.#open(id),
     });
     this.#checkouts = new CheckoutRecovery(modules, {
@@ -107,11 +114,13 @@ export class Recovery {
   /** `id`: a volume's name, or `stateId`. */
   snapshots(id: string, client: AbortSignal): AsyncIterable<ArchiveEvent<SnapshotList>> {
     return this.#modules.archives.follow(async ({ signal }) => {
-      const snapshots = await this.#snapshotsOf(id, signal);
-      if (snapshots.length === 0) this.#choose(id, snapshots, {});
+      const points = await this.points.list(id);
+      const isLocalOnly = points.length > 0 && !this.#modules.store.cluster?.backups;
+      const snapshots = isLocalOnly ? [] : await this.#snapshotsOf(id, signal);
+      if (snapshots.length + points.length === 0) this.#choose(id, snapshots, {});
       const latest = this.#restoredOf(id, snapshots) ?? latestSnapshot(withoutIncidental(snapshots));
       const releases = releasesBySnapshot(this.#modules.store, id);
-      const Snapshots = snapshots.map((each) => {
+      const Snapshots = [...snapshots, ...points].map((each) => {
         const Releases = releases.get(each.id)?.toReversed();
         return { ...encodeSnapshot(each), ...(Releases && { Releases }) };
       });
@@ -123,7 +132,7 @@ export class Recovery {
     return this.#modules.archives.follow(async ({ signal }) => {
       if (isCheckoutId(request.volume)) return this.#checkouts.plan(request, signal);
       await this.#modules.archives.untilPointsSaved([request.volume], signal);
-      const snapshots = await this.#snapshotsOf(request.volume, signal);
+      const snapshots = await this.#candidates(request, signal);
       const { json } = await this.#plan(request, snapshots);
       this.#planned = { listed: new Map([[request.volume, snapshots]]), atMs: this.#modules.clock.monotonic() };
       return json;
@@ -137,7 +146,7 @@ export class Recovery {
     return this.#modules.archives.restoreFrom(async (reporter) => {
       const { signal } = reporter;
       const members = await mapAtMost(requests, listingsMax, async (own) => {
-        const snapshots = this.#plannedFor(own) ?? (await this.#snapshotsOf(own.volume, signal));
+        const snapshots = this.#plannedFor(own) ?? (await this.#candidates(own, signal));
         return { own, snapshots };
       });
       const sizes = () =>
@@ -270,8 +279,9 @@ export class Recovery {
     const { snapshot, node, json } = await this.#plan(request, snapshots);
     if (node === undefined) throw dumpRefusal(volume);
     const placed = { ...request, nodeId: node.id };
-    const source =
-      snapshot.kind === "dump"
+    const source = snapshot.poolNodeId
+      ? this.#pointSourceOf(placed, snapshot)
+      : snapshot.kind === "dump"
         ? this.#dumpSourceOf(placed, snapshot, json.Warnings)
         : this.#sourceOf(placed, snapshot, json.Warnings);
     await source.confirm?.();
@@ -280,7 +290,7 @@ export class Recovery {
       nodeId: node.id,
       isHomeOff,
       isCopy: as !== volume && !request.overwrites,
-      source: as === volume ? { ...source, snapshot, listed: snapshots } : source,
+      source: as === volume && !snapshot.poolNodeId ? { ...source, snapshot, listed: snapshots } : source,
       beforeErase: request.overwrites ? this.#proofOf(volume, snapshot) : undefined,
     };
   }
@@ -294,9 +304,11 @@ export class Recovery {
 
   async #plan(request: SnapshotRestoreRequest, snapshots: readonly BackupSnapshot[]): Promise<Plan> {
     const { store, volumes } = this.#modules;
-    const { volume: original, as: volume = original, nodeId, choice = {} } = request;
+    const { volume: original, as: volume = original, choice = {} } = request;
     if (!request.wantsDump) requireUnconverted(store, volume, original);
     const snapshot = this.#choose(original, snapshots, choice);
+    const nodeId = snapshot.poolNodeId ?? request.nodeId;
+    requirePoolAllows(store, request, snapshot);
     const Snapshot = encodeSnapshot(snapshot);
     const warnings = [
       ...this.#newerWarnings(request, snapshots, snapshot),
@@ -353,6 +365,7 @@ export class Recovery {
 
   /** Chooses a snapshot. If none fits, the error names the directory that has the volume's earlier backups. */
   #choose(id: string, snapshots: readonly BackupSnapshot[], choice: SnapshotChoice): BackupSnapshot {
+    if (snapshots[0]?.poolNodeId) return snapshots[0];
     try {
       if (!isDefault(choice)) return chooseSnapshot(snapshots, choice, wordsFor(id));
       return this.#restoredOf(id, snapshots) ?? chooseSnapshot(withoutIncidental(snapshots), choice, wordsFor(id));
@@ -392,6 +405,12 @@ export class Recovery {
       },
       confirm: () => this.#requireConsent(request, snapshot),
     };
+  }
+
+  #pointSourceOf(request: SnapshotRestoreRequest, point: BackupSnapshot): RestoreSource {
+    const labels = Object.entries(point.labels).filter(([key]) => !key.startsWith("com.docker."));
+    const source = this.points.sourceOf(request.volume, point.id, Object.fromEntries(labels));
+    return { ...source, confirm: () => this.#requireConsent(request, point) };
   }
 
   #dumpSourceOf(request: SnapshotRestoreRequest, snapshot: BackupSnapshot, warnings: readonly string[]): RestoreSource {
@@ -447,6 +466,32 @@ export class Recovery {
     if (loss?.kind !== "lost") throw refusal(loss?.reason ?? "its data is no longer lost");
   }
 
+  /**
+   * Returns the restore point that the request chooses, or else the backups. Without a choice, no point is taken: the
+   * newest one has the damage that the user wants to undo.
+   */
+  async #candidates({ volume, choice = {}, wantsDump }: SnapshotRestoreRequest, signal: AbortSignal) {
+    const { id, atMs } = choice;
+    const hasTarget = this.#modules.store.cluster?.backups !== undefined;
+    const points = wantsDump || (isDefault(choice) && hasTarget) ? [] : await this.points.list(volume);
+    if (points.length > 0 && !hasTarget) {
+      if (!isDefault(choice)) return [chooseSnapshot(points, choice, wordsFor(volume))];
+      const text = `${volume} has restore points, but no backup: choose one with --at, or with --snapshot from 'skep backup snapshots ${shellQuote(volume)}'`;
+      throw new SwarmError("FailedPrecondition", text);
+    }
+    const fitting = points.filter((each) =>
+      id ? each.id.startsWith(id) : each.timeMs - (each.timeMs % 1_000) <= (atMs ?? 0),
+    );
+    if (fitting.length === 0) return this.#snapshotsOf(volume, signal);
+    const point = chooseSnapshot(fitting, choice, wordsFor(volume));
+    if (id) return [point];
+    // A point must be usable while the target is down.
+    const backups = await this.#snapshotsOf(volume, signal).catch(() => []);
+    const isCloser = ({ timeMs, isUnconfirmed, kind }: BackupSnapshot): boolean =>
+      kind === "files" && !isUnconfirmed && timeMs > point.timeMs + samePointMs && timeMs <= (atMs ?? 0);
+    return backups.some(isCloser) ? backups : [point];
+  }
+
   /** Lists a volume's snapshots. */
   async #snapshotsOf(id: string, signal: AbortSignal): Promise<readonly BackupSnapshot[]> {
     // A volume that was never saved has no repository. A target without the state's repository is not the target.
@@ -500,6 +545,22 @@ function olderText(volume: string): string {
 function dumpRefusal(volume: string): SwarmError {
   const text = `the snapshot of volume ${volume} is a dump, which can only be written to standard output, not restored to a node or volume, unless the service has the label skep.backup.load`;
   return new SwarmError("FailedPrecondition", text);
+}
+
+/** A restore point cannot leave its node, and erasing data in a pool would free no space. */
+function requirePoolAllows(
+  view: View,
+  request: SnapshotRestoreRequest,
+  { poolNodeId, hostname }: BackupSnapshot,
+): void {
+  const { volume: original, as: volume = original, nodeId, overwrites } = request;
+  const row = view.table("volume").get(volume);
+  if (overwrites && (poolNodeId || isInPool(row)))
+    throw new SwarmError("FailedPrecondition", "--overwrite does not work with a pool: restore without it");
+  if (poolNodeId && [nodeId, row?.home].some((each) => each && each !== poolNodeId)) {
+    const text = `the restore point is on ${hostname}, and can be restored only there: use --as with a new name, and move that volume`;
+    throw new SwarmError("FailedPrecondition", text);
+  }
 }
 
 /** Refuses a volume that has data or users, because a drill replaces nothing. */

@@ -22,7 +22,17 @@ import {
   scheduleSettingsOf,
   stackOf,
 } from "../../../model/index.ts";
-import { allPoints, backupPlansOf, releasesOf, type StoredPoint, specOf, type View } from "../../../store/index.ts";
+import {
+  allPoints,
+  type BackupPlan,
+  backupPlansOf,
+  isInPool,
+  releasesOf,
+  type StoredPoint,
+  specOf,
+  takesPoints,
+  type View,
+} from "../../../store/index.ts";
 import { isJobInEffect } from "./history.ts";
 import { memberOf, Stack } from "./stack.ts";
 
@@ -46,28 +56,38 @@ interface Writer {
 /** Returns the backed-up data that the deploy may migrate, with the rest of its groups. */
 export function dataToSave(stack: Stack, sent: readonly SentService[]): readonly string[] {
   // A first deploy has no release to return to.
-  if (stack.view.cluster?.backups === undefined || stack.releases.length + stack.services.size === 0) return [];
+  if (!takesPoints(stack.view) || stack.releases.length + stack.services.size === 0) return [];
   const risks = sent.map((each) => riskOf(stack, each));
   // A job may reach a database over any path, even through another service.
   const writers = risks.some(({ migrates }) => migrates)
     ? [...risks.flatMap(({ writers }) => writers), ...writersIn(stack, stack.releases[0]), ...writersIn(stack)]
     : risks.flatMap(({ upgrades, writers }) => (upgrades ? writers : []));
   if (writers.length === 0) return [];
-  const plans = backupPlansOf(stack.view).filter(({ row, pattern }) => row && pattern);
+  const plans = backupPlansOf(stack.view).filter((plan) => plan.row && isSaved(stack.view, plan));
   const written = writtenBy(stack.view, writers);
   const groups = new Set(plans.flatMap(({ id, group }) => (written.has(id) ? [group] : [])));
   return plans.flatMap(({ id, group }) => (groups.has(group) ? id : [])).sort();
 }
 
 /** `isSkipped`: the user deploys without them. They are listed all the same, so that no later point passes for them. */
-export function newPoints(volumes: readonly string[], isSkipped: boolean): readonly RestorePoint[] {
+export function newPoints(view: View, volumes: readonly string[], isSkipped: boolean): readonly RestorePoint[] {
   if (volumes.length > pointsMax && !isSkipped)
     throw new SwarmError(
       "FailedPrecondition",
       `a restore point can have at most ${pointsMax} volumes, and this one would have ${volumes.length}: use --no-restore-point`,
     );
   const error = isSkipped ? "the deploy had --no-restore-point" : undefined;
-  return volumes.slice(0, pointsMax).map((volume) => RestorePoint.fromPartial({ volume, error }));
+  const plans = volumes.length > 0 ? backupPlansOf(view).filter(({ id }) => volumes.includes(id)) : [];
+  // A group is saved at one instant, so either its pool has all of it, or the backups do.
+  const mixed = new Set(plans.flatMap(({ row, group }) => (isInPool(row) ? [] : [group])));
+  const pooled = new Set(plans.flatMap(({ id, group }) => (mixed.has(group) ? [] : id)));
+  return volumes
+    .slice(0, pointsMax)
+    .map((volume) => RestorePoint.fromPartial({ volume, error, ...(pooled.has(volume) && { isInPool: true }) }));
+}
+
+function isSaved(view: View, { row, pattern }: BackupPlan): boolean {
+  return isInPool(row) || (view.cluster?.backups !== undefined && pattern !== undefined);
 }
 
 function riskOf(stack: Stack, { spec, isChanged, hasNewImage }: SentService) {
@@ -155,7 +175,7 @@ export function planData(stack: Stack, target: Release, except: readonly string[
       throw refusal("the releases after it are no longer stored");
   }
   const restored = new Set(points.map(({ volume }) => volume));
-  const unsaved = backupPlansOf(stack.view).flatMap(({ id, row, pattern }) => (row && !pattern ? id : []));
+  const unsaved = backupPlansOf(stack.view).flatMap((plan) => (plan.row && !isSaved(stack.view, plan) ? plan.id : []));
   const left = [...writtenBy(stack.view, writersIn(stack, target)).intersection(new Set(unsaved)).difference(restored)];
   const warning = `Data without backups is not restored: ${listSome(left, namedMax)}.`;
   return { points, warnings: left.length > 0 ? [warning] : [] };

@@ -111,7 +111,7 @@ export class Releases {
       updateProject(tx, name, (project) => withDeclaration(project, lock.declared));
       const volumes = saving && !lock.isRun && !lock.release ? dataToSave(stack, saving.sent) : [];
       // A manager of the release before would drop the points. @compat 0.10
-      const points = mayWrite(tx, "release.points") ? newPoints(volumes, saving?.isSkipped === true) : [];
+      const points = mayWrite(tx, "release.points") ? newPoints(tx, volumes, saving?.isSkipped === true) : [];
       const opens = !lock.release && !lock.isRun && (points.length > 0 || needsRelease(stack, origin));
       const opened = opens ? openRelease(tx, stack, lock) : undefined;
       if (opened && points.length > 0) tx.put("release", { ...opened, points });

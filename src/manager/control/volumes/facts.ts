@@ -40,7 +40,13 @@ export class NodeFacts implements DataFacts {
   /** Undefined: a node that may have the files did not respond. */
   readonly #written = new Map<string, boolean | undefined>();
   readonly #changedMs = new Map<string, number>();
-  readonly #open = { links: new Set<string>(), looks: new Set<string>(), searches: new Set<string>() };
+  readonly #open = {
+    links: new Set<string>(),
+    looks: new Set<string>(),
+    searches: new Set<string>(),
+    pools: new Set<string>(),
+  };
+  readonly #poolAnswers = new Map<string, readonly NodeCopies[]>();
 
   constructor(view: View) {
     this.#view = view;
@@ -55,12 +61,15 @@ export class NodeFacts implements DataFacts {
       const resolvedOnly = [...this.#open.links.difference(this.#open.looks)];
       const names = [...looks, ...resolvedOnly];
       const searched = [...this.#open.searches];
-      if (names.length + searched.length === 0) return result;
+      const pooled = [...this.#open.pools];
+      if (names.length + searched.length + pooled.length === 0) return result;
       for (const open of Object.values(this.#open)) open.clear();
       const query = { names, resolvedOnly, isBrief: true, withinMs: lookTimeoutMs };
       const answers = names.length === 0 ? [] : await volumes.list(query);
       for (const name of looks) this.#answers.set(name, answers);
       for (const name of names) if (!this.#linkAnswers.has(name)) this.#linkAnswers.set(name, answers);
+      const asked = pooled.length === 0 ? [] : await volumes.list({ names: pooled, asksPool: true, isBrief: true });
+      for (const name of pooled) this.#poolAnswers.set(name, asked);
       if (searched.length > 0) await this.#search(searched, volumes, clock);
     }
   }
@@ -149,6 +158,12 @@ export class NodeFacts implements DataFacts {
     if (service === undefined || !isBindDirectory(id)) return undefined;
     const isSynced = writtenDataOf(specOf(this.#view, service)).some((use) => use.id === id && use.mount.files);
     return (isSynced || this.contentOf(id) === "files") && !this.isWritten(id) ? service : undefined;
+  }
+
+  /** Whether each node could keep the data in a pool. Empty until the nodes have been asked. */
+  poolAnswersOn(id: string): readonly NodeCopies[] {
+    if (!this.#poolAnswers.has(id)) this.#open.pools.add(id);
+    return this.#poolAnswers.get(id) ?? [];
   }
 
   hasHome(id: string): boolean {

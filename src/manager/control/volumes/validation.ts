@@ -56,6 +56,7 @@ import type { NodeFacts } from "./facts.ts";
 import { hiddenFiles, takeoverConflicts } from "./hidden-files.ts";
 import { leftDirectoriesOf, mountedSinceMs } from "./mounted-directories.ts";
 import { composeLinesFor } from "./mounts.ts";
+import { poolFindings } from "./pools.ts";
 import { emptyCopies } from "./replicas.ts";
 import { secondWriters, takesOver } from "./second-writers.ts";
 import { splitTrees } from "./trees.ts";
@@ -105,6 +106,7 @@ export function* validateDataInSteps(
     ...(yield* mapInSteps(kept.after, (spec) => hiddenFiles(earlierKeptOf(spec), spec, facts))).flat(),
     ...secondWriters(view, change, facts),
     ...splitTrees(view, change, facts),
+    ...poolFindings(view, change, facts),
     ...(cause === "rollback" || cause === "return" ? olderImages(kept, facts) : []),
     ...(cause === "deploy" ? newDirectories(view, change, facts) : []),
   ];

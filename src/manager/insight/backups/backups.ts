@@ -24,6 +24,7 @@ import {
   defaultScheduleOf,
   dumpedVolumeOf,
   hasUnconfirmedData,
+  isInPool,
   nodeNameById,
   specOf,
   type View,
@@ -40,7 +41,8 @@ export function listBackups(view: View, nowMs: number, names?: readonly string[]
   const settings = view.cluster?.backups;
   const State = settings === undefined ? "off" : settings.isSuspended ? "suspended" : "on";
   const plans = backupPlansOf(view);
-  const isListed = ({ record, pattern }: BackupPlan) => record.last || (settings && pattern);
+  const isListed = ({ record, pattern, row }: BackupPlan) =>
+    record.last || (settings && pattern) || (names && isInPool(row));
   const projects = names?.filter((name) => !plans.some(({ id }) => id === name));
   const shown = plans.filter((plan) =>
     names ? names.includes(plan.id) || (isListed(plan) && projects?.includes(projectOf(view, plan))) : isListed(plan),

@@ -5,6 +5,7 @@ import type { ProblemSeverity, VolumeProblem, VolumeRecord } from "../../../dock
 import type { Login } from "../../../gen/skep/v1/login.ts";
 import { type Cluster, NodeState } from "../../../gen/skep/v1/objects.ts";
 import { migrationConflicts, migrationText } from "../../../migration/insight/index.ts";
+import { dataName } from "../../../model/index.ts";
 import { credentialKinds } from "../access.ts";
 import { withRestoreAdvice } from "../backups/dead-homes.ts";
 import { swarmBackupKinds, volumeBackupKinds } from "../backups/problems.ts";
@@ -41,6 +42,16 @@ export const volumeKinds = {
   "volume-anonymous": {
     about: "An anonymous volume is mounted inside another volume, so its files are neither moved nor backed up.",
     find: (record) => volumeFinding(record, "anonymous volume", "failure", undefined),
+  },
+  "volume-pool": {
+    about: "Data cannot move into or out of its pool, or the pool is full or cannot be mounted.",
+    find({ Name, Home }, { view }) {
+      const { fault, nodeId } = view.table("volume").get(Name)?.pool ?? {};
+      if (!fault) return undefined;
+      const message = `The ${dataName(Name)} on ${Home?.Hostname} needs attention, because ${fault}.`;
+      const remedy = `remove the cause, and Skep tries again: 'skep doctor --snapshots' checks the node`;
+      return { severity: nodeId ? "failure" : "warning", message, remedies: [remedy] };
+    },
   },
   ...splitVolumeKinds,
   ...volumeBackupKinds,

@@ -107,7 +107,10 @@ function extraCopyRole({ nodeId, copy }: FoundCopy, row: Volume | undefined, isB
 }
 
 function encodeCopy({ copy, presence }: FoundCopy, node: VolumeNode, role: CopyRole): SwarmVolumeCopy {
-  const { usage } = copy;
+  const { usage, pool } = copy;
+  const [oldest, newest] = [pool?.points[0], pool?.points.at(-1)].map(
+    (each) => each && new Date(each.timeMs).toISOString(),
+  );
   return {
     Name: copy.name,
     Node: node,
@@ -119,6 +122,15 @@ function encodeCopy({ copy, presence }: FoundCopy, node: VolumeNode, role: CopyR
     Mountpoint: copy.mountpoint,
     CreatedAt: copy.createdAt,
     Containers: copy.containers.filter(({ hasEnded }) => !hasEnded).map(({ name }) => name),
+    ...(pool && {
+      Pool: {
+        Name: pool.name,
+        Size: pool.sizeBytes,
+        Used: pool.usedBytes,
+        Points: pool.pointCount,
+        ...(oldest && newest && { Oldest: oldest, Newest: newest }),
+      },
+    }),
     ...(usage && {
       Usage: {
         Size: usage.bytes,

@@ -21,6 +21,7 @@ export type { ProgressReporter } from "./events.ts";
 export { TransferJobs } from "./jobs.ts";
 export type { VolumeLocks } from "./locks.ts";
 export type { Order, StepOrder } from "./orders.ts";
+export { type Bytes, Pipes } from "./pipes.ts";
 export { type RestoreOrder, type RestoreSource, requireReplaceable, requireSameIds, successorOf } from "./restore.ts";
 export { overwriteHint } from "./restore-room.ts";
 export { StagingSnapshot } from "./staging-snapshot.ts";

@@ -34,7 +34,7 @@ const responseTimeoutMs = 20_000;
  */
 const stepTimeoutMs = 60 * 60_000;
 
-/** The node bounds these steps, which take as long as the backup target needs. */
+/** The node bounds these steps, which take as long as the backup target or the disk needs. */
 const resticSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.UPLOAD,
   TransferStep.DUMP,
@@ -45,6 +45,7 @@ const resticSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.PUBLISH,
   TransferStep.TEST_RESTORE,
   TransferStep.PUT_BACK,
+  TransferStep.POOL_COPY,
 ]);
 
 export interface TransferJobsModules {

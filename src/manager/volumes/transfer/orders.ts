@@ -30,7 +30,11 @@ export type StepOrder =
   | Step<TransferStep.SAVE_PATHS, "repository" | "snapshot" | "paths">
   | Step<TransferStep.RESTORE_PATHS, "repository" | "snapshotId" | "paths" | "labels">
   | Step<TransferStep.DOWNLOAD, "repository" | "snapshotId" | "size", "tree">
-  | Step<TransferStep.PUT_BACK, "entry", "repository" | "snapshotId">
+  | Step<TransferStep.DOWNLOAD, "pointOf" | "snapshotId">
+  | Step<TransferStep.PUT_BACK, "entry", "repository" | "snapshotId" | "pointOf">
+  | Step<TransferStep.POOL_COPY | TransferStep.POOL_SWITCH, "pool">
+  | Step<TransferStep.TAKE_POINT, "companions">
+  | Step<TransferStep.READ_POINT, "snapshotId" | "entry", "listingDepth">
   | Step<TransferStep.DRAFT, "companions" | "repositories" | "snapshot" | "parents">
   | Step<TransferStep.PUBLISH, "repository" | "snapshot" | "snapshotId" | "tree">
   | Step<TransferStep.TEST_RESTORE, "repository" | "snapshotId" | "size", "tree" | "load">;

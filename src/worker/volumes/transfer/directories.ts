@@ -86,6 +86,8 @@ export class VolumesAndDirectories {
   /** The real path of a copy. A copy lies beside the real directory, because a link may lead to another disk. */
   async #pathOf(path: string): Promise<string> {
     const copy = parseCopyName(path);
+    // The directory may have moved into a pool, and its set-aside copies stay beside its link.
+    if (copy?.kind === "aside" && (await this.#directories.exists(path))) return this.#directories.resolve(path);
     const real = await this.#directories.resolve(copy?.volume ?? path);
     return copy ? copyName(real, copy.kind, copy.suffix) : real;
   }

@@ -1,11 +1,20 @@
 // Runs the steps of transfers that the leader orders. A step lives only while the leader repeats its order.
 
-import { childController, type Metrics, messageOf, SwarmError, sleep, type Timer } from "../../../base/index.ts";
+import {
+  childController,
+  type Metrics,
+  messageOf,
+  type Random,
+  SwarmError,
+  sleep,
+  type Timer,
+} from "../../../base/index.ts";
 import { type TransferOrder, type TransferReport, TransferStep } from "../../../gen/skep/v1/transfer.ts";
 import type { Restic } from "../../../model/index.ts";
 import type { DumpLoader } from "../../backups/dump-loader.ts";
 import type { BackupStepsModules } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
+import type { PoolMover } from "../pools/mover.ts";
 import type { QuiescedVolumes } from "../quiesced.ts";
 import type { OpenPipe, TransferKey, VolumeFiles } from "./files.ts";
 import { type PauseGuard, timerPauseGuard } from "./pause-guard.ts";
@@ -27,6 +36,8 @@ export interface TransferJobsModules
   readonly pauseGuard?: PauseGuard | undefined;
   readonly restic?: Restic | undefined;
   readonly loader?: DumpLoader | undefined;
+  readonly poolMover?: PoolMover | undefined;
+  readonly random: Random;
   readonly quiesced: QuiescedVolumes;
   readonly metrics: Metrics;
 }
@@ -57,6 +68,7 @@ const replacingSteps: ReadonlySet<TransferStep> = new Set([
   TransferStep.INSTALL,
   TransferStep.ERASE,
   TransferStep.SET_ASIDE,
+  TransferStep.POOL_SWITCH,
 ]);
 
 export class TransferJobs {
@@ -77,6 +89,10 @@ export class TransferJobs {
   }
 
   async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#sweep(signal), this.#steps?.pools?.keeper.run(signal)]);
+  }
+
+  async #sweep(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     this.#signal = signal;
     this.#steps?.endLeftOverDumps();

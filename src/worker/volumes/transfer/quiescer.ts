@@ -50,7 +50,7 @@ export interface QuiescerModules extends EngineModules {
 }
 
 /** They share one pause. */
-type Volumes = readonly EngineVolume[];
+type Volumes = readonly Pick<EngineVolume, "name" | "mountpoint">[];
 type Work<T> = (signal: AbortSignal) => Promise<T>;
 export type QuiesceOutcome = Pick<TransferResult, "quiescedMs" | "notResumed"> & {
   readonly isPausedForSpace?: boolean;
@@ -80,6 +80,14 @@ export class Quiescer {
       ...(await this.#pauses.run(0, () => this.#whileClosed(volumes, paused, signal), signal)),
       isPausedForSpace,
     };
+  }
+
+  /** Whether a pause would begin without waiting for a writer's start, or for another backup. */
+  async canPause(volumes: Volumes, signal: AbortSignal): Promise<boolean> {
+    const { engine, quiesced } = this.#modules;
+    if (this.#tasksOf(volumes).some((task) => task.isStarting || quiesced.blockerOf(task))) return false;
+    const found = await Promise.all((await this.#writers(volumes, signal)).map(({ id }) => engine.inspect(id, signal)));
+    return !found.some((each) => each?.state.kind === "running" && each.state.health === "starting");
   }
 
   async #hasRoomToStart(signal: AbortSignal): Promise<boolean> {

@@ -31,7 +31,7 @@ export class ReplacementSteps {
     const staging = await this.#volumes.staging(step);
     if (old) refuseUnmovable(old);
     if (old) refuseRunning(old);
-    const aside = old && !(await files.isEmpty(old)) ? await this.#createAside(old, signal) : undefined;
+    const aside = old && !(await files.isEmpty(old)) ? await this.createAside(old, signal) : undefined;
     let isAside = false;
     // An engine cannot change labels, and cannot remove a volume that a stopped container names.
     if (old && !order.isRestore && !deepEqual(old.labels, labels)) {
@@ -75,7 +75,7 @@ export class ReplacementSteps {
   }
 
   /** Creates the set-aside copy. Without Docker's own labels, so that the removal of a stack leaves the copy alone. */
-  async #createAside({ name, labels }: EngineVolume, signal: AbortSignal): Promise<EngineVolume> {
+  async createAside({ name, labels }: EngineVolume, signal: AbortSignal): Promise<EngineVolume> {
     const own = Object.entries(labels).filter(([key]) => !key.startsWith("com.docker."));
     for (let atMs = this.#modules.clock.now(); ; atMs += 1_000) {
       const asideName = copyName(name, "aside", new Date(atMs).toISOString().replace(/[-:]|\.\d+/g, ""));

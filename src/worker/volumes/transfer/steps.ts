@@ -6,7 +6,7 @@
 // next transfer begins, or after one to two idle hours. The copy of a backup is removed sooner: see
 // worker/backups/scratch-copies.ts.
 
-import { isKind, messageOf, SwarmError } from "../../../base/index.ts";
+import { isKind, messageOf, type Random, SwarmError } from "../../../base/index.ts";
 import type { EngineVolume } from "../../../engine/index.ts";
 import { TransferStep, type TreeSize } from "../../../gen/skep/v1/transfer.ts";
 import { isDirectoryPath, parseCopyName, type Restic } from "../../../model/index.ts";
@@ -14,6 +14,8 @@ import type { DumpLoader } from "../../backups/dump-loader.ts";
 import { ScratchCopies, scratchLabels } from "../../backups/scratch-copies.ts";
 import { BackupSteps, type BackupStepsModules } from "../../backups/steps.ts";
 import type { EngineModules } from "../../engine-modules.ts";
+import type { PoolMover } from "../pools/mover.ts";
+import { PoolSteps } from "../pools/steps.ts";
 import { replacingLabels, stagingBaseOf } from "./directories.ts";
 import type { ArchiveFacts, Step, StepResult, TransferKey, VolumeFiles } from "./files.ts";
 import type { Quiescer } from "./quiescer.ts";
@@ -35,6 +37,8 @@ export interface TransferStepsModules
     Pick<BackupStepsModules, "nodeId" | "execs"> {
   readonly files: VolumeFiles;
   readonly quiescer: Quiescer;
+  readonly random: Random;
+  readonly poolMover?: PoolMover | undefined;
   readonly restic?: Restic | undefined;
   readonly loader?: DumpLoader | undefined;
   /** Whether a step of this move runs. */
@@ -59,6 +63,8 @@ const stagingSteps: ReadonlySet<TransferStep> = new Set([
 
 export class TransferSteps {
   readonly scratch: ScratchCopies;
+  /** Undefined: the host has no pools. */
+  readonly pools: PoolSteps | undefined;
   readonly #modules: TransferStepsModules;
   readonly #backups: BackupSteps;
   readonly #volumes: StepVolumes;
@@ -70,6 +76,9 @@ export class TransferSteps {
     this.#replacements = new ReplacementSteps(this.#volumes, modules);
     this.scratch = new ScratchCopies(modules);
     this.#backups = new BackupSteps(modules);
+    const { poolMover: mover } = modules;
+    this.pools =
+      mover && new PoolSteps({ ...modules, mover, volumes: this.#volumes, replacements: this.#replacements });
   }
 
   async run(step: Step): Promise<StepResult> {
@@ -138,6 +147,8 @@ export class TransferSteps {
   async #carryOut(step: Step): Promise<StepResult> {
     const { files } = this.#modules;
     const { order, signal } = step;
+    const inPool = await this.pools?.run(step);
+    if (inPool) return inPool;
     switch (order.step) {
       case TransferStep.CHECK:
         return this.#check(step);
@@ -206,6 +217,7 @@ export class TransferSteps {
   async sweep(isKept: (moveId: string) => boolean, signal: AbortSignal): Promise<void> {
     await this.#volumes.discardStagings(({ moveId }) => !isKept(moveId), signal);
     await this.#modules.files.forgetAllBut(isKept);
+    await this.#modules.poolMover?.pools.discardAllBut(isKept);
   }
 
   async #check(step: Step): Promise<StepResult> {
@@ -252,7 +264,8 @@ export class TransferSteps {
 
   async #publish(step: Step): Promise<StepResult> {
     const volume = await this.#volumes.source(step);
-    return this.#backups.publish(volume, await this.#storedFactsOf(volume), step);
+    const isListed = !this.#modules.poolMover?.memberOf(volume.name);
+    return this.#backups.publish(volume, await this.#storedFactsOf(volume), step, isListed);
   }
 
   async #storedFactsOf(volume: EngineVolume): Promise<ArchiveFacts> {
@@ -281,7 +294,7 @@ export class TransferSteps {
     const hasFiles = await check();
     if (snapshotId === "") return { hasFiles };
     return this.#withScratchCopy(step, async (staging, own) => {
-      await this.#backups.download(staging, own);
+      await (step.order.pointOf === undefined || !this.pools ? this.#backups : this.pools).download(staging, own);
       const outcome = { hasFiles: await check() };
       await entries.putBack(staging, await this.#volumes.source(own), entry, own.signal);
       return outcome;
@@ -319,7 +332,7 @@ export class TransferSteps {
   }
 
   async #prepare(step: Step): Promise<StepResult> {
-    const { files, isBusy } = this.#modules;
+    const { files, isBusy, poolMover } = this.#modules;
     const { order, signal } = step;
     const present = order.isSnapshot ? undefined : await this.#volumes.find(order.volume, signal);
     await files.check(present);
@@ -339,7 +352,7 @@ export class TransferSteps {
       );
       staging = await this.#volumes.create(
         stagingName(order),
-        order.isSnapshot ? scratchLabels : replacingLabels(order.volume),
+        order.isSnapshot ? scratchLabels : poolMover?.memberOf(order.volume) ? {} : replacingLabels(order.volume),
         signal,
       );
     }

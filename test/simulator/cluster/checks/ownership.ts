@@ -291,6 +291,7 @@ const owners: Readonly<
       arrival: ["mover"],
       oldCopies: ["mover"],
       restoredHostnames: ["mover"],
+      pool: ["mover"],
       anonymous: ["dispatcher", "control"],
       convertedTo: ["control"],
       stack: ["control"],

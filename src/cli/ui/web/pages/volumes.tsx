@@ -22,6 +22,7 @@ interface Line {
   readonly health: Health;
   readonly services: readonly string[];
   readonly usage: SwarmVolumeCopy["Usage"];
+  readonly pool?: SwarmVolumeCopy["Pool"];
   readonly backup?: string;
 }
 
@@ -75,6 +76,7 @@ export function VolumesPage({ board }: { board: Board }) {
 
 function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
   const hasBackups = lines.some(({ backup }) => backup);
+  const hasPools = lines.some(({ pool }) => pool);
   return (
     <table class="card">
       <thead>
@@ -84,11 +86,12 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
           <th>State</th>
           <th class="wide number">Size</th>
           <th class="wide">Last write</th>
+          {hasPools && <th class="wide">Restore points</th>}
           {hasBackups && <th class="wide">Last backup</th>}
         </tr>
       </thead>
       <tbody>
-        {lines.map(({ name, node, state, health, services, usage, backup }) => (
+        {lines.map(({ name, node, state, health, services, usage, pool, backup }) => (
           <tr key={`${name} ${node?.ID}`}>
             <td class="clip">
               <b>{name}</b>
@@ -100,6 +103,11 @@ function Copies({ lines, nowMs }: { lines: readonly Line[]; nowMs: number }) {
             </td>
             <td class="wide number">{usage ? `${usage.Partial ? "> " : ""}${bytes(usage.Size)}` : "–"}</td>
             <td class="wide">{usage?.LastWrite ? ago(parseTimeMs(usage.LastWrite), nowMs) : "–"}</td>
+            {hasPools && (
+              <td class="wide">
+                {pool ? `${pool.Points}, in a pool with ${bytes(pool.Used)} of ${bytes(pool.Size)} used` : "–"}
+              </td>
+            )}
             {hasBackups && <td class="wide">{backup || "–"}</td>}
           </tr>
         ))}
@@ -118,7 +126,7 @@ function volumeRows(
   const others = new Map(copies.map((each) => [`${each.copy.Name} ${each.copy.Node.ID}`, each]));
   const lines = homes.map((volume): Line => {
     const key = `${volume.Name} ${volume.Home?.ID}`;
-    const usage = others.get(key)?.copy.Usage;
+    const { Usage: usage, Pool: pool } = others.get(key)?.copy ?? {};
     others.delete(key);
     const { Name: name, Home: node, Services: services } = volume;
     return {
@@ -128,6 +136,7 @@ function volumeRows(
       health: volumeHealth(volume),
       services,
       usage,
+      pool,
       backup: backupText(volume, nowMs),
     };
   });

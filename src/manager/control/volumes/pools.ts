@@ -1,0 +1,150 @@
+// Refuses a change that would put data into a pool which cannot hold it, or hide a pool's data from a task. Pure.
+
+import { NodeAvailability, type ServiceSpec } from "../../../gen/skep/v1/specs.ts";
+import {
+  asksForOneHome,
+  type ChangeFinding,
+  type DataChange,
+  dataName,
+  dataPolicy,
+  dataUsesOf,
+  groupKeyOf,
+  hasOneSlot,
+  isBindDirectory,
+  isBlankDirectory,
+  isResponsive,
+  isWithin,
+  nodeName,
+  oneHomeRemedy,
+  snapshotsLabel,
+  writtenDataOf,
+} from "../../../model/index.ts";
+import { allowsNode, hasFirmHome, hasPoolLabel, specOf, type View } from "../../../store/index.ts";
+import type { NodeFacts } from "./facts.ts";
+
+const withoutLabel = `remove the label ${snapshotsLabel.name}`;
+
+/** A rollback is never refused for a pool. Data that cannot move in stays where it is, and becomes a problem. */
+export function poolFindings(view: View, change: DataChange, facts: NodeFacts): readonly ChangeFinding[] {
+  const { cause, before, after, staying } = change;
+  if (cause === "rollback" || cause === "return") return [];
+  const known = pooledData([...before, ...staying]);
+  const wanted = pooledData([...after, ...staying]);
+  const added = [...wanted].filter(([id]) => !known.has(id) && !view.table("volume").get(id)?.pool?.nodeId);
+  return [
+    ...hiddenLinks(
+      view,
+      change,
+      [...wanted.keys()],
+      added.map(([id]) => id),
+    ),
+    ...added.flatMap(([id, spec]) => [
+      // A new service has no tasks to stop, even if its `pre_start` step has written the data.
+      ...obstacles(view, id, spec, facts).filter(({ remedies }) => remedies || before.length > 0),
+      ...homeless(view, id, spec, facts),
+    ]),
+  ].filter((finding, at, all) => all.findIndex(({ text }) => text === finding.text) === at);
+}
+
+/** The data of the labelled services, of their groups, and of the services that write any of it, each with a writer. */
+function pooledData(specs: readonly ServiceSpec[]): ReadonlyMap<string, ServiceSpec> {
+  const found = new Map<string, ServiceSpec>();
+  const members = new Set(specs.filter(hasPoolLabel));
+  for (const member of members) {
+    for (const { id, place } of writtenDataOf(member)) if (place === "local") found.getOrInsert(id, member);
+    for (const other of specs) {
+      const isGrouped = groupKeyOf(member) !== "" && groupKeyOf(other) === groupKeyOf(member);
+      if (isGrouped || writtenDataOf(other).some(({ id }) => found.has(id))) members.add(other);
+    }
+  }
+  return found;
+}
+
+/** A directory in a pool is a symlink, which leads nowhere in a container that mounts its parent. */
+function hiddenLinks(
+  view: View,
+  { before, after, staying }: DataChange,
+  wanted: readonly string[],
+  added: readonly string[],
+) {
+  const pathsOf = (spec: ServiceSpec) =>
+    dataUsesOf(spec).flatMap(({ id }) => (isBindDirectory(id) ? { id, spec } : []));
+  const old = new Set(before.flatMap(pathsOf).map(({ id }) => id));
+  const fresh = after.flatMap(pathsOf).filter(({ id }) => !old.has(id));
+  const newLinks = added.filter(isBindDirectory);
+  if (fresh.length + newLinks.length === 0) return [];
+  const replaced = new Set([...before, ...after].map(nameOf));
+  const others =
+    newLinks.length > 0
+      ? [...view.table("service").all()].flatMap((each) => (replaced.has(each.name) ? [] : specOf(view, each)))
+      : [];
+  const stored = [...view.table("volume").by("pool", "any")].map(({ id }) => id);
+  const pairs = [
+    ...[...after, ...staying, ...others].flatMap(pathsOf).flatMap((outer) => newLinks.map((link) => ({ outer, link }))),
+    ...fresh.flatMap((outer) => [...wanted, ...stored].map((link) => ({ outer, link }))),
+  ];
+  return pairs.flatMap(({ outer: { id, spec }, link }): ChangeFinding | readonly [] => {
+    if (id === link || !isWithin(link, id)) return [];
+    const text = `${nameOf(spec)} mounts ${id}, and would not see the files of ${link}, which is a symlink while it is in a pool`;
+    return {
+      service: nameOf(spec),
+      text,
+      remedies: ["mount directories that do not contain each other", withoutLabel],
+    };
+  });
+}
+
+/** Asks the data's home, or each node that may become its home. */
+function obstacles(view: View, id: string, spec: ServiceSpec, facts: NodeFacts): readonly ChangeFinding[] {
+  const service = nameOf(spec);
+  const home = hasFirmHome(view, id) ? view.table("volume").get(id)?.home : undefined;
+  return facts.poolAnswersOn(id).flatMap((answer): ChangeFinding | readonly [] => {
+    const { node } = answer;
+    const isCandidate =
+      node.spec?.availability === NodeAvailability.ACTIVE && isResponsive(node) && allowsNode(view, spec, node.id);
+    if (!(home ? node.id === home : isCandidate) || !node.description?.engine) return [];
+    const name = nodeName(node);
+    const obstacle = answer.copies
+      ? (answer.poolObstacle ?? "its Skep version or its engine has no pools")
+      : `it ${answer.unanswered.message}`;
+    const elsewhere = home ? [] : [`keep ${service} off ${name} with a constraint`];
+    if (obstacle)
+      return {
+        service,
+        text: `${name} cannot make a pool for ${service}: ${obstacle}`,
+        remedies: [`check the node with 'skep doctor --snapshots'`, ...elsewhere, withoutLabel],
+      };
+    const copy = answer.copies?.find((each) => each.name === id);
+    if (copy?.poolObstacle)
+      return {
+        service,
+        text: `the directory ${id} cannot move into a pool, because ${copy.poolObstacle}`,
+        remedies: ["keep the data in a directory of its own", withoutLabel],
+      };
+    if (!home || !copy || copy.isFile) return [];
+    return {
+      service,
+      text: `${id} moves into a pool after this change, which stops its tasks briefly. ${copy.mountpoint} then is a symlink, so a backup script on ${name} must follow it`,
+    };
+  });
+}
+
+/** Only data with a home moves into a pool, and the label must not seem to cover other data. */
+function homeless(view: View, id: string, spec: ServiceSpec, facts: NodeFacts): readonly ChangeFinding[] {
+  if (hasFirmHome(view, id) || asksForOneHome(spec) || dataPolicy.of(spec) === "pin") return [];
+  const service = nameOf(spec);
+  if (!hasOneSlot(spec) && writtenDataOf(spec).some((use) => use.id === id && use.mount.source === id))
+    return [
+      { service, text: `the ${dataName(id)} moves into a pool only if all replicas of ${service} run on one node` },
+    ];
+  const copies = facts.poolAnswersOn(id).flatMap(({ copies = [] }) => copies.filter(({ name }) => name === id));
+  const isAdopted = copies.length <= 1 && copies.every((copy) => isBlankDirectory(copy) || copy.laid);
+  if (!isBindDirectory(id) || isAdopted || copies.some((copy) => copy.isFile || copy.isShared || copy.poolObstacle))
+    return [];
+  const text = `the directory ${id} existed before ${service} mounted it, so it has no home, and would stay outside the pool`;
+  return [{ service, text, remedies: [oneHomeRemedy(spec), "mount it read-only, if no task writes there"] }];
+}
+
+function nameOf({ annotations }: ServiceSpec): string {
+  return annotations?.name ?? "";
+}

@@ -1,0 +1,87 @@
+// Decides which volumes and directories belong in a pool. Pure.
+//
+// The label on one service counts for its whole backup group. The labelled groups of a stack share one pool on each
+// node, so a pool keeps its name when a deploy joins or splits groups.
+
+import type { Service, Task } from "../../gen/skep/v1/objects.ts";
+import type { ServiceSpec } from "../../gen/skep/v1/specs.ts";
+import type { Volume } from "../../gen/skep/v1/volume.ts";
+import {
+  dataUsesOf,
+  isJob,
+  isKeptMount,
+  shownSlot,
+  snapshotsLabel,
+  stackOf,
+  writtenDataOf,
+} from "../../model/index.ts";
+import { backupGroupsOf } from "../backups/groups.ts";
+import { writersIn } from "../backups/plans.ts";
+import { groupServicesOf, isGrouped } from "../groups/members.ts";
+import { specOf } from "../joins.ts";
+import type { View } from "../view.ts";
+import { hasFirmHome } from "./homes.ts";
+
+export interface PoolPlan {
+  readonly row: Volume;
+  readonly group: string;
+  readonly writers: readonly Service[];
+  /** The pool in which the data belongs. Empty: none. Undefined: no service says, so it stays where it is. */
+  readonly pool: string | undefined;
+  /** Why it cannot move in. */
+  readonly obstacle: string | undefined;
+}
+
+/** Plans the data that is in a pool, or belongs in one. It reads every service. */
+export function poolPlansOf(view: View): readonly PoolPlan[] {
+  const writersOf = writersIn(view);
+  const rows = [...view.table("volume").all()].filter(({ id }) => hasFirmHome(view, id));
+  const groupOf = backupGroupsOf(view, rows, writersOf);
+  return [...Map.groupBy(rows, ({ id }) => groupOf(id))].flatMap(([group, members]) => {
+    const [wanted] = members.flatMap((row) => writersOf(row).flatMap((each) => poolOfService(view, each) ?? [])).sort();
+    return members.flatMap((row) => {
+      if (wanted === undefined && row.pool === undefined) return [];
+      const writers = writersOf(row);
+      const specs = writers.map((each) => specOf(view, each));
+      // A job may outlast its service, and must not undo that service's label.
+      const pool = wanted ?? (specs.every(isJob) ? undefined : "");
+      const isUnnamed = specs.some((spec) =>
+        dataUsesOf(spec).some(({ id, mount }) => id === row.id && isKeptMount(mount)),
+      );
+      const obstacle = pool && isUnnamed ? "it is an anonymous volume: mount it by its name" : undefined;
+      return { row, group, writers, pool, obstacle };
+    });
+  });
+}
+
+/** The pool for each of a task's own volumes and directories, so that its node can move new data in before the start. */
+export function poolsOfTask(view: View, task: Task, spec: ServiceSpec): Readonly<Record<string, string>> {
+  const service = view.table("service").get(task.serviceId);
+  const own = service && poolOfService(view, service);
+  const entries = (own ? writtenDataOf(spec, task.serviceId, shownSlot(task)) : []).flatMap(({ id, mount }) => {
+    const row = view.table("volume").get(id);
+    const isHome = row?.home === task.nodeId && hasFirmHome(view, id);
+    return own && isHome && !isKeptMount(mount) ? [[id, row.pool?.name ?? own] as const] : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Whether the home has last reported the data inside a pool. */
+export function isInPool(row: Volume | undefined): boolean {
+  return !!row?.home && row.pool?.nodeId === row.home;
+}
+
+export function hasPoolLabel(spec: ServiceSpec): boolean {
+  return snapshotsLabel.of(spec) === "local";
+}
+
+function poolOfService(view: View, service: Service): string | undefined {
+  const members = isGrouped(view, specOf(view, service)) ? groupServicesOf(view, service.id) : [{ service }];
+  const labelled = members.map((each) => each.service).filter((each) => hasPoolLabel(specOf(view, each)));
+  return labelled.map((each) => stackOf(specOf(view, each)) ?? `service.${each.name}`).sort()[0];
+}
+
+/** Whether any deploy may take a restore point. */
+export function takesPoints(view: View): boolean {
+  return view.cluster?.backups !== undefined || [...view.table("volume").by("pool", "any")].some(isInPool);
+}
