@@ -131,7 +131,7 @@ export const areas: Readonly<Record<string, Area>> = {
   sites: { names: ["sites"], tests: ["sites/"] },
   upgrade: {
     names: ["safeguards", "upgrade"],
-    sources: ["src/store/{format,agent-features}.ts", "src/daemon/too-old.ts"],
+    sources: ["src/store/{format,agent-features}.ts", "src/store/migrations/", "src/daemon/too-old.ts"],
     tests: ["upgrade/"],
   },
   volumes: {
