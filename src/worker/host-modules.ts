@@ -1,4 +1,5 @@
-// What a worker gets from its host. A daemon beside its engine has all of it. Other engines and simulations have a part.
+// The dependencies that a worker gets from its host. A daemon on the same machine as its engine passes all of them.
+// With other engines and in simulations, some are absent.
 
 import type { Restic } from "../model/index.ts";
 import type { MarkedExecs } from "./backups/steps.ts";

@@ -1,4 +1,5 @@
-// Joins the state and each volume with the labels that rule its backups. The loop and all views decide by these plans.
+// Derives the backup settings of each volume, and of the swarm's state, from the `skep.backup` labels of its services.
+// The backup loop and all status views use these *plans*.
 
 import { append } from "../../base/index.ts";
 import type { BackupRecord } from "../../gen/skep/v1/backup_record.ts";

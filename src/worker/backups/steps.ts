@@ -1,4 +1,5 @@
-// Carries out the steps between this node and a backup target. The bytes do not pass the leader.
+// Runs the steps in which this node uploads to the backup target or downloads from it. The data does not pass through
+// the leader.
 
 import { type Log, listSome, messageOf, SwarmError } from "../../base/index.ts";
 import type { Engine, EngineVolume, ExecProcess } from "../../engine/index.ts";

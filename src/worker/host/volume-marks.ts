@@ -1,5 +1,7 @@
-// A volume's mark is a link beside its `_data` directory. No container sees it, the engine removes it with the volume,
-// and a copy of the engine's data root keeps it. A short link needs no block of the disk.
+// Gives each volume a random ID, its *mark*, which tells it from a later volume with the same name.
+//
+// The mark is a symlink beside the volume's `_data` directory. No container sees it, the engine removes it with the
+// volume, and a copy of the engine's data root keeps it. A short symlink needs no block of the disk.
 
 import { lstat, open, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-// Lists the snapshots of a volume, plans its restore, and carries the plan out.
+// Handles the restore of a volume from the backup target: lists its snapshots, plans the restore, and runs the plan.
 
 import { type Clock, isKind, mapAtMost, SwarmError, shellQuote, sleep } from "../../../base/index.ts";
 import {

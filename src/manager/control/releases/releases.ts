@@ -1,4 +1,15 @@
-// The requests about releases: the lock of a deploy, and the start of a rollback.
+// Handles the API requests with which a deploy locks a stack and records a release, and with which a user rolls it
+// back.
+//
+// For example, a CI job runs `skep compose up` for the stack `shop`:
+//
+// 1. `lock` returns a token. It refuses if a newer CI run has deployed, or if a manual change has put the stack on
+//    hold.
+// 2. The CLI builds its images, and calls `renew` meanwhile so that the lock does not expire.
+// 3. `start` stores the names of the services that the deploy will send.
+// 4. Each create or update carries the token. `underLock` checks it, and adds the change to the release.
+// 5. `unlock` stores the result. After a failure, the CLI may call `rollBack` instead, which passes the lock to the
+//    leader along with the steps of the rollback. loop.ts then runs those steps.
 
 import { newId, SwarmError } from "../../../base/index.ts";
 import {

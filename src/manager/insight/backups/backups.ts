@@ -1,4 +1,4 @@
-// What lists, dashboards, plans and explanations say about the scheduled backups.
+// Reports the state of the scheduled backups, for their list, the dashboards, plans and explanations.
 
 import { listSome, millis } from "../../../base/index.ts";
 import type { BackupList, BackupStatus, VolumeOverview } from "../../../docker/index.ts";

@@ -1,5 +1,5 @@
-// Runs one step of a transfer on one node. The order is repeated until its outcome arrives, so a step outlives a
-// short break of the node's session.
+// Has a node run one step of a volume's move, backup or restore. The request is repeated until its outcome arrives, so
+// a step survives a short break of the node's session.
 
 import {
   type ErrorCode,

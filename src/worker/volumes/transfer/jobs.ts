@@ -1,4 +1,5 @@
-// Runs the steps of transfers that the leader orders. A step lives only while the leader repeats its order.
+// Runs the steps of volume moves, backups and restores that the leader requests of this node. A step ends when the
+// leader stops repeating its request.
 
 import {
   childController,

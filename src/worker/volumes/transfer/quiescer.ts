@@ -1,5 +1,5 @@
-// Keeps the writers of a volume still while a backup reads it. The node does this alone and replaces no task, so the
-// tasks keep their place and their room if the client, the leader or the daemon dies.
+// Pauses or stops the containers that write a volume while a backup reads it. The node does this alone and replaces no
+// task, so the tasks keep their place and their resources if the client, the leader or the daemon dies.
 
 import {
   childController,
