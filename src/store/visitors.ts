@@ -1,4 +1,5 @@
-// The visitors of a task: the nodes that send it connections through an overlay network. A replacement must lose none.
+// Finds a task's client nodes, or *visitors*: the nodes that send it connections through an overlay network. A
+// replacement must not take over on a node that one of them cannot reach.
 
 import { type Node, NodeState, type Task } from "../gen/skep/v1/objects.ts";
 import { NodeAvailability } from "../gen/skep/v1/specs.ts";

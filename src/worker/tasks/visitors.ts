@@ -1,6 +1,8 @@
-// Finds the nodes that reach a task's predecessor, and would not reach the task. The warnings about lost paths lag
-// behind a cut, so this node probes its peers afresh. Their kernels answer, whatever their release. Only if a peer is
-// silent does the node ask the leader whether that matters.
+// Before a new task replaces an old one, finds the old task's client nodes, or *visitors*, that cannot reach this node.
+//
+// The known warnings about lost paths lag behind a partition, so this node probes its peers afresh. Their kernels
+// respond, whatever release of Skep they run. Only if a peer is silent does the node ask the leader whether that peer
+// needs the task.
 
 import { type Clock, Wake } from "../../base/index.ts";
 import type { LostVisitors, TaskAddress, TaskAssignment, VisitorQuestion } from "../../gen/skep/v1/dispatcher.ts";

@@ -1,4 +1,5 @@
-// Tells a node whether the peers that it cannot reach are visitors of the task that it takes over. Pure.
+// Responds to a node that starts a replacement task and cannot reach some peers. It names the *visitors* among those
+// peers: the client nodes that send connections to the old task, and would therefore lose the service. Pure.
 
 import type { LostVisitors, VisitorQuestion } from "../../../gen/skep/v1/dispatcher.ts";
 import { nodeName } from "../../../model/index.ts";
