@@ -44,7 +44,13 @@ test("a tutorial or guide has at most 1,500 words, and all of them 30,000", () =
   expect(wordsIn(pages.map(read).join(""))).toBeLessThanOrEqual(30_000);
 });
 
-test("no cell of their tables has more than 35 words", () => {
+test("the whole manual has at most 116,000 words", () => {
+  const all = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".md"));
+  expect(all.length).toBeGreaterThan(pages.length);
+  expect(wordsIn(all.map((path) => read(`docs/${path}`)).join(""))).toBeLessThanOrEqual(116_000);
+});
+
+test("no cell of a guide's tables has more than 35 words", () => {
   const cells = pages.flatMap((page) => read(page).match(/(?<=\| ).+?(?= \|)/g) ?? []);
   expect(cells.length).toBeGreaterThan(100);
   expect(cells.filter((cell) => wordsIn(cell) > 35)).toEqual([]);
