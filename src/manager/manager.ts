@@ -434,7 +434,7 @@ export class Manager {
     this.#stopLeaderRuntime(`component ${component} failed`);
     this.#scheduleRestart(writer);
     if (isLeadershipLost(error)) return;
-    // @log Bug. The cluster continues, with another leader if there is one.
+    // @log Bug.
     this.#modules.log.error("control loop failed, restarting the leader's loops", {
       component,
       error: messageOf(error),

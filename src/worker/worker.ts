@@ -535,7 +535,7 @@ export class Worker {
   /** member → removed: this node's work must stop. */
   #removed(message: string): void {
     const { log, removed } = this.#modules;
-    // @log The node was removed with `node rm`. To rejoin, run `swarm leave`, then `swarm join`.
+    // @log To rejoin, run `swarm leave`, then `swarm join`.
     log.error("node removed from the cluster: stopping its containers", { reason: message });
     const signal = this.#runSignal;
     if (!signal) return;

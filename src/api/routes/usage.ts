@@ -12,7 +12,7 @@ import { atLeader, type Route } from "../route.ts";
 import { invalid } from "../texts.ts";
 import { leaderPart } from "../to-leader.ts";
 
-/** @limit History: gaps in the usage that an answer names; it counts the others */
+/** Gaps in the usage that an answer names; it counts the others. */
 const gapsMax = 10;
 
 const finders = { node: findNode, service: findService, task: findTask };

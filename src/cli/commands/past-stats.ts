@@ -12,7 +12,7 @@ import { compareNatural } from "../words.ts";
 import { listingOf, reportCoverage } from "./coverage.ts";
 import { type PeriodFlags, periodQuery } from "./service/logs.ts";
 
-/** @limit History: periods of each object that `--since` prints */
+/** Periods of each object that `--since` prints. */
 const periodsMax = 48;
 const readsAtOnce = 4;
 const unknown = "--";

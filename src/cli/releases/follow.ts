@@ -16,7 +16,7 @@ import { serviceText, siteLines } from "./state.ts";
 
 const pollMs = 500;
 const interruptedCode = 130;
-/** @limit Stacks: default timeout for a rollback */
+/** The default timeout for a rollback. */
 const rollbackWaitMaxMs = 60 * 60_000;
 
 export interface FollowOptions {

@@ -5,9 +5,9 @@ import { millis } from "../../base/index.ts";
 import { hasOpenRequest, isCheckDue, nextRunMs, stateId } from "../../model/index.ts";
 import type { BackupPlan, StoredPoint } from "../../store/index.ts";
 
-/** @limit Backups: concurrent volume backups */
+/** Concurrent volume backups. */
 const runsMax = 4;
-/** @limit Backups: concurrent backups per node */
+/** Concurrent backups per node. */
 const runsPerNodeMax = 2;
 /** Time that the state backup waits for the volume backups. */
 const stateWaitMsMax = 15 * 60_000;

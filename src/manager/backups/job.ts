@@ -116,7 +116,7 @@ async function fail(
   });
   pacing.ended(id);
   runs.add(1, { result: "failed" });
-  // @log Earlier backups are intact, and Skep retries. `reason` gives the cause.
+  // @log Earlier backups are intact, and Skep retries.
   log.warn("backup failed", { name: id, reason });
 }
 

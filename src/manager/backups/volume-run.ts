@@ -222,7 +222,7 @@ export class VolumeRun {
       const isWhole = services.length === 1 || this.#work.point !== undefined;
       if (isWhole || this.#context.signal.aborted || isKind(error, "Unavailable")) throw error;
       await claimed;
-      // @log The services of a group could not share one pause, so their backups are from different instants.
+      // @log The backups of the group's services are from different instants.
       this.#context.log.warn("backing up a group in separate pauses", {
         volume: members[0]?.plan.id,
         reason: messageOf(error),
@@ -368,7 +368,7 @@ export class VolumeRun {
 
   #pauseOf(volume: string, { quiescedMs, notResumed }: TransferResult): number {
     const { log } = this.#context;
-    // @log The node keeps trying to resume the container.
+    // @log Skep retries. If this recurs, fix the cause that the line gives.
     if (notResumed) log.warn("a task may still be paused after its backup", { volume, reason: notResumed });
     return quiescedMs;
   }

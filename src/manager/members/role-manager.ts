@@ -138,7 +138,7 @@ export class RoleManager extends LeaderLoop<RoleManagerModules> {
     if (this.#waiting?.text !== text) this.#waiting = { text, sinceMs: nowMs, isLogged: false };
     if (!this.#waiting.isLogged && nowMs - this.#waiting.sinceMs >= warnAfterMs) {
       this.#waiting.isLogged = true;
-      // @log A promotion or demotion is waiting for a manager: see `reason`. It resumes automatically.
+      // @log A promotion or demotion is waiting for a manager, and resumes automatically.
       log.warn("raft membership change is waiting", { raftId, reason });
     }
     this.wakeWithin(pollMs);
