@@ -1,5 +1,5 @@
 // /networks: shows the swarm's networks and those of this node's engine in one list. For a single network, it asks the
-// side to which the network belongs.
+// side to which the network belongs. On each engine, a *bridge* network with a label stands in for an overlay network.
 
 import { SwarmError } from "../../base/index.ts";
 import { decodeNetwork, isBelow, type Network, toJson } from "../../docker/index.ts";

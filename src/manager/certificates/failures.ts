@@ -57,6 +57,7 @@ function faultOfProblem({ type, detail, status, retryAfterMs }: AuthorityProblem
       keepsOrder: true,
       retryAfterMs,
     };
+  // An error without an HTTP status comes from a challenge that has failed.
   if (status === undefined && type === "connection")
     return { fault: "port", message: `the certificate authority cannot reach port 80: ${says}` };
   if (status === undefined && ["dns", "unauthorized", "incorrectResponse", "tls"].includes(type))
@@ -78,6 +79,7 @@ function plain(text: string): string {
 }
 
 export interface FailureFacts {
+  /** Counts the changes of the ACME settings. A change resets the backoff. */
   readonly generation: number;
   /** The leader's time. */
   readonly nowMs: number;
@@ -96,10 +98,11 @@ export function failureAfter(
   const backoffMs = fault.isCheck
     ? exponentialMs({ firstMs: checkRetryFirstMs, maxMs: checkRetryMaxMs }, checks)
     : exponentialMs({ firstMs: orderRetryFirstMs, maxMs: orderRetryMaxMs }, orders);
-  // A short certificate gets several attempts before it ends.
+  // While a certificate is valid, no wait exceeds a twelfth of its lifetime, so a short one gets several attempts.
   const lifeMs = millis(issued?.notAfter) - millis(issued?.notBefore);
   const boundMs = millis(issued?.notAfter) > authorityNowMs ? Math.max(lifeMs / 12, checkRetryFirstMs) : backoffMs;
-  const waitMs = Math.ceil(Math.max(Math.min(backoffMs, boundMs), Math.min(fault.retryAfterMs ?? 0, retryAfterMaxMs)));
+  const askedMs = Math.min(fault.retryAfterMs ?? 0, retryAfterMaxMs);
+  const waitMs = Math.ceil(Math.max(Math.min(backoffMs, boundMs), askedMs));
   const { message, advice } = fault;
   return { fault: fault.fault, message, advice, at: wallTime(nowMs), waitMs, orders, checks, generation };
 }

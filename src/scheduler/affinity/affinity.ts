@@ -1,4 +1,12 @@
-// Evaluates nodes by the affinity rules of one service. Pure: the census says where the tasks are.
+// Evaluates nodes by the affinity rules of one service. Pure.
+//
+// A service declares its rules in labels. Each applies to a *domain*: one node, or all nodes with the same value of a
+// label. The census counts each service's tasks by domain: `all` of them, and those `staying` on a node that is neither
+// down nor drained. For example, `web` must run with `cache`, and prefers to avoid `batch`:
+//
+// 1. A node without a staying task of `cache` breaks a required rule, and is excluded.
+// 2. Of the other nodes, one with two tasks of `batch` has two unmet wishes, and ranks lower.
+// 3. When `cache` is placed, `web` is its *follower*, and attracts it to a node where `web` runs without it.
 
 import type { Node } from "../../gen/skep/v1/objects.ts";
 import { type DeclaredRule, nodeTopology } from "../../model/index.ts";
@@ -7,7 +15,7 @@ import type { Census } from "./census.ts";
 export interface Rule extends DeclaredRule {
   /** Empty: no service has the name. */
   readonly serviceId: string;
-  /** True: the other service has the label, and names this service. */
+  /** True: the other service has declared the rule about this one. */
   readonly isTheirs: boolean;
   /** The services that require each other in a circle with this rule. Empty: there is no circle. */
   readonly cycle: readonly string[];
@@ -16,7 +24,7 @@ export interface Rule extends DeclaredRule {
 export interface Rules {
   readonly serviceId: string;
   readonly list: readonly Rule[];
-  /** True: the service has data of its own. Then it does not give way to the home of another service. */
+  /** True: the service's data ties it to a node. It then avoids only the tasks of others, and not the nodes of their data. */
   readonly hasHome: boolean;
 }
 
@@ -84,7 +92,7 @@ export class Affinity {
     return begun.length === 0 || begun.some((each) => each.has(domainOf(node)));
   }
 
-  /** A home counts as a task. Otherwise another task could take the place of a database that restarts. */
+  /** The node with a service's data, its *home*, counts as a task. Otherwise another task could take the place of a database that restarts. */
   #countAvoided({ serviceId, topology }: Rule, node: Node): number {
     if (serviceId === this.rules.serviceId) return this.#countOwn(topology, node);
     const { all, homes, domainOf } = this.#census.tally(serviceId, topology);

@@ -1,5 +1,11 @@
 // Keeps the bind mounts of one directory tree on one node, so that they see the same files. For example, a task that
 // mounts /srv/app/uploads goes to the node on which another service writes /srv/app. Pure.
+//
+// The first of these that exists says where the tree is:
+//
+// 1. A *home*: the node that the swarm has recorded for a path above or below the mount.
+// 2. A *neighbour*: a placed task that writes what the mount shows, or sees what it writes.
+// 3. A *sibling*: a home or a neighbour of another path that the project links to this one.
 
 import type { Task } from "../../gen/skep/v1/objects.ts";
 import type { Volume } from "../../gen/skep/v1/volume.ts";
@@ -49,7 +55,7 @@ function siblingNodesOf(view: View, { spec, serviceName }: DataUser, mount: Loca
   const { paths = [] } = linkedPaths.find((each) => each.paths.includes(mount.id)) ?? {};
   return paths.flatMap((id) => [
     ...homesInTree(view, id).map(({ home }) => home),
-    // Two readers must not part before their writer starts.
+    // Readers count as writers here. On two nodes, they could not both see the files of a writer that starts later.
     ...treeNeighboursOf(view, serviceName, { ...mount, id, isWritten: true }).map(({ task }) => task.nodeId),
   ]);
 }
@@ -61,6 +67,7 @@ export function treeNodeIds({ homes, neighbours, siblingNodeIds }: Tree): readon
 }
 
 export interface TreeQuery {
+  /** What each node has at the mount's path. */
   readonly answers: DirectoryAnswers;
   /** The slot's last task that had a container. */
   readonly last: Task | undefined;
@@ -78,7 +85,7 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
     answers.get(nodeId)?.isEmpty === false && !homes.some((row) => hasBeenOn(row, nodeId));
   // Another node would hide the files that the slot has seen so far.
   if (last && hasOwnFiles(last.nodeId)) return undefined;
-  // Every host has its own /var/log.
+  // A path that all nodes have, such as /var/log, is each host's own. A task that mounts it or a parent is no guide.
   const isEverywhere = copies.every((copy) => copy !== undefined);
   const neighbours = tree.neighbours.filter(
     ({ task, mount }) => !(isEverywhere && isWithin(path, mount.id)) && fits(task.nodeId),
@@ -89,6 +96,7 @@ export function treeNeedOf(view: View, tree: Tree, { answers, last, fits }: Tree
   const where = homes.length > 0 ? homesText(view, homes.slice(0, 1)) : others;
   const text = `${where}, and no suitable node has those files of ${path}`;
   const canJoin = (nodeId: string): boolean => fits(nodeId) && (tree.ownHome ?? nodeId) === nodeId;
+  // A reader may use another node's own files if it has replicas, or cannot run where the tree is.
   const mayLeave = readsOwnCopy(view, tree) && (tree.isReplicated || !nodeIds.some(canJoin));
   return { id: path, path, text, isMetBy: ({ id }) => nodeIds.includes(id) || (mayLeave && hasOwnFiles(id)) };
 }

@@ -5,7 +5,7 @@
 //
 // 1. `web` keeps serving the site until `front` is running, and is removed then.
 // 2. If both need the same volume or published port, `web` is removed when `front` is created instead. The proxy holds
-//    the requests until `front` has a task.
+//    the requests until `front` has a task. `front` is then a *rival*: a service that must not exist beside the orphan.
 
 import { containerNameOf, modelOf, type Service, type ServiceSpec } from "../../../docker/index.ts";
 import { httpRoutes, parseRoutes, pathsOverlap, routeKey, writtenDataOf } from "../../../model/index.ts";
@@ -21,12 +21,13 @@ export function successionsOf(pruned: readonly Service[], all: readonly Change[]
     const successors = [...new Set(routesIn(orphan.Spec).flatMap((route) => owners.get(route) ?? []))];
     return successors.length > 0 ? { orphan, successors } : [];
   });
-  // It may not work without an orphan that is removed first, such as its sidecar.
+  // An orphan without routes is removed first. The others may need it, as a sidecar, and then cannot serve any longer.
   const mayOverlap = passing.length === pruned.length;
   const sent = all.filter(({ action }) => action !== "keep");
   return new Map(
     passing.map(({ orphan, successors }) => {
-      // A route that ends with the orphan must not be exempted from an access rule that the deploy adds above it.
+      // A route that exists when a password or an allowlist is added above it stays public. So a route that is about to
+      // end must be gone before the deploy sends any route.
       const dropsRoute = routesIn(orphan.Spec).some((route) => !owners.has(route));
       const isRival = ({ name, spec }: Change): boolean =>
         competes(orphan.Spec, spec) ||

@@ -78,14 +78,18 @@ export function isHistory(task: Task): boolean {
  */
 function finalTaskOf(tasks: readonly Task[]): Task | undefined {
   if (tasks.some((task) => isWanted(task) && !isTerminal(stateOf(task)))) return undefined;
-  // A job's attempt that was stopped is its outcome, too, if the job runs at most once.
+  // A replica's task counts if it ended without being told to stop. A job's task counts if it may have started at all,
+  // because a job that runs at most once must not be run again after that task was stopped.
   const outcomes = tasks.filter((task) =>
     task.jobIteration === undefined ? endedByItself(stateOf(task)) : isAttempt(task),
   );
   return outcomes.reduce<Task | undefined>((best, task) => (best && outranks(best, task) ? best : task), undefined);
 }
 
-/** Whether a task decides over another: the younger does, but a job's completion outranks a needless replacement. */
+/**
+ * The younger task is the outcome. Within one run of a job, a completed task beats a failed one, and that beats one that
+ * was stopped. For example, a task completes on a node that is cut off, and its replacement is then stopped.
+ */
 function outranks(a: Task, b: Task): boolean {
   const rank = (task: Task): number =>
     Number(stateOf(task) === TaskState.COMPLETE) + Number(endedByItself(stateOf(task)));

@@ -1,8 +1,13 @@
-// The time of the whole history: that of most nodes, so that a leader with a wrong clock does no damage.
+// Gives the history its timestamps. They follow the median of the nodes' clocks, so that a leader with a wrong clock does
+// no damage. For example, with three nodes:
+//
+// 1. The leader's clock jumps two hours ahead. The time goes on from the monotonic clock, and the jump is a *candidate*.
+// 2. Heartbeats show that the two others are two hours behind the leader. The candidate is dropped.
+// 3. Had all three jumped, the candidate would have lasted for 30 seconds, and then become the time.
 
 import type { Clock } from "../../../base/index.ts";
 
-/** Smaller changes are ignored, so that consecutive samples get consecutive ticks. */
+/** Smaller changes are ignored, so that the samples keep their even spacing. */
 const toleranceMs = 5_000;
 /** Within this time, the nodes' heartbeats show whether it was only the leader's clock that jumped. */
 const doubtMs = 30_000;
@@ -56,6 +61,7 @@ export class SwarmTime {
   /** Undefined: the nodes that are not measured could still change the median. */
   #measuredOffsetMs(): number | undefined {
     const offsets = this.#offsets();
+    // The lowest and the highest median that the missing measurements allow must nearly agree.
     const offsetMs = median(offsets.map((each) => each ?? -Infinity));
     return median(offsets.map((each) => each ?? Infinity)) - offsetMs < doubtMs ? offsetMs : undefined;
   }
